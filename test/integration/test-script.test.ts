@@ -1,4 +1,5 @@
-// deploy/test with the real jest, in a small project whose tests note that they have run. Each test continues from the previous one.
+// deploy/test with the real jest, in a small project without a repository, whose tests note that they have run.
+// Each test continues from the previous one.
 
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -21,12 +22,11 @@ fs.appendFileSync('ran.log', '${name} ');
 test('${name}', () => { if (fs.existsSync('${name}.log')) eval(fs.readFileSync('${name}.log', 'utf8')); });`;
 
 const names = ['a', 'b', 'c', 'd', 'e', 'f'];
-const commit =
-  'git add -A && git -c user.name=test -c user.email=test@localhost commit -q --allow-empty -m next';
 
 beforeAll(async () => {
   const copied = ['deploy/test', 'deploy/lib.sh', 'deploy/test-tools.sh', '.gitignore'];
-  for (const path of [...copied, 'test/support/summary.mjs', 'test/support/jest-reporter.mjs'])
+  const support = ['summary', 'jest-reporter', 'test-files', 'test-times'];
+  for (const path of [...copied, ...support.map((name) => `test/support/${name}.mjs`)])
     cpSync(join(projectRoot, path), join(dir, path));
   const scripts = { check: 'true', build: 'true', lint: 'true' };
   put('package.json', JSON.stringify({ scripts, jest: { transform: {} } }));
@@ -36,13 +36,21 @@ beforeAll(async () => {
   for (const name of names)
     put(`test/${name === 'a' ? 'sim' : 'unit'}/${name}.test.ts`, noting(name));
   put('test/integration/last.test.ts', noting('last'));
-  await inside(`ln -s ${projectRoot}/node_modules . && git init -q && ${commit}`);
+  put(
+    'test/times.txt',
+    '7 - test/sim/a.test.ts\n- 50 test/unit/b.test.ts\n9 9 test/sim/gone.test.ts\n',
+  );
+  put('docs/page.md', '');
+  put('test/support/page.ts', "require('fs').readFileSync('docs/page.md');");
+  put('test/unit/d.test.ts', `require('../support/page.ts');\n${noting('d')}`);
+  put('test/unit/e.test.ts', `// See docs/page.md.\n${noting('e')}`);
+  await inside(`ln -s ${projectRoot}/node_modules .`);
 });
 afterAll(() => rmSync(dir, { recursive: true }));
 
-async function full(): Promise<{ ran: string; code: number; stdout: string }> {
+async function full(flags = ''): Promise<{ ran: string; code: number; stdout: string }> {
   put('ran.log', '');
-  const { code, stdout } = await inside('setsid --wait deploy/test --full');
+  const { code, stdout } = await inside(`setsid --wait deploy/test --full ${flags}`);
   const ran = readFileSync(join(dir, 'ran.log'), 'utf8').trim().split(' ').toSorted().join(' ');
   return { ran, code, stdout };
 }
@@ -64,8 +72,27 @@ test('a run that is interrupted resumes with the files that have not passed', as
   expect(resumed.stdout).toMatch(/== slowest files\n(?: +\d+ s {2}test\/\S+\n){5}\n/);
 });
 
+test('an edit of the manual repeats only the tests that read it', async () => {
+  put('docs/page.md', 'new');
+  expect(await full()).toMatchObject({ ran: 'b d', code: 1, stdout: ending(6, 1) });
+});
+
+test('shards divide the files by their times, and each resumes on its own', async () => {
+  expect(await full('--shard 1/2')).toMatchObject({ ran: 'c d e f last', stdout: ending(5, 0) });
+  expect(await full('--shard 2/2')).toMatchObject({ ran: 'a b', code: 1 });
+  expect(await full('--shard 2/2')).toMatchObject({ ran: 'b', code: 1 });
+});
+
+test('times are recorded for the files that have passed, in the column of the tier', async () => {
+  expect(await full('--record-times')).toMatchObject({ ran: 'b' });
+  const times = readFileSync(join(dir, 'test/times.txt'), 'utf8');
+  expect(times).toMatch(
+    /- +\d+ +test\/integration\/last.*\n +7 +\d+ +test\/sim\/a.*\n +- +50 +test\/unit\/b/,
+  );
+  expect(times).not.toContain('gone');
+});
+
 test.each([
-  ['a commit', commit],
   ['an edit', 'echo >>test/unit/c.test.ts'],
   ['a new file', 'touch new.ts'],
 ])('after %s, all files run again', async (_, change) => {
@@ -82,4 +109,21 @@ test('a run that has passed counts the earlier files, and leaves nothing to resu
 test('a file that does not load is a failure', async () => {
   put('test/unit/b.test.ts', 'syntax error');
   expect(await full()).toMatchObject({ code: 1, stdout: ending(6, 1) });
+});
+
+test('the search over seeds ends with its time budget, or with the first batch that fails', async () => {
+  cpSync(join(projectRoot, 'test/sim/search.mjs'), join(dir, 'search.mjs'));
+  put(
+    'test/sim/combination.test.ts',
+    "test.each(process.env.NATSWARM_TEST_SEEDS.split(','))('a, seed %s', (seed) => expect(seed).not.toBe('20'));",
+  );
+  const search = `${process.execPath} search.mjs combination --from 5`;
+  expect(await inside(`${search} --minutes 0`)).toMatchObject({
+    code: 0,
+    stdout: expect.stringMatching(/--from 15\n$/),
+  });
+  expect(await inside(search)).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/● a, seed 20.*15 to 24/s),
+  });
 });

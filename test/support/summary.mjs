@@ -1,12 +1,13 @@
-// The end of deploy/test's output: `summary.mjs RESULTS SECONDS`. JavaScript, because it also reports a failed install or build.
+// The end of deploy/test's output: `summary.mjs RESULTS SECONDS [--record-times]`. JavaScript, because it also reports a failed install or build.
 //
 // RESULTS holds `stages` (lines of exit code and name), `unmet` (why files were skipped), and the files of jest-reporter.mjs.
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
+import { recordTimes } from './test-times.mjs';
 
-const [dir, seconds] = process.argv.slice(2);
+const [dir, seconds, flag] = process.argv.slice(2);
 
 /** @type {(name: string) => string} */
 const read = (name) => (existsSync(join(dir, name)) ? readFileSync(join(dir, name), 'utf8') : '');
@@ -25,6 +26,8 @@ function section(title, lines) {
 const files = readdirSync(dir, { recursive: true })
   .filter((name) => /\.(?:passed|json)$/.test(name))
   .map((name) => JSON.parse(read(name)));
+// the time of a file that failed or skipped tests says little about its next run
+if (flag === '--record-times') recordTimes(files.filter((one) => one.failures.length + one.skipped === 0));
 const total = (field) => files.reduce((sum, one) => sum + one[field], 0);
 
 let passed = total('passed');

@@ -34,6 +34,33 @@ test('an unknown area is refused with the list of areas', () => {
   expect([status, stderr]).toEqual([1, expect.stringMatching(/netwrok.* network /)]);
 });
 
+test.each(['', '0/2', '3/2', '1', '1/2 api', '1/2 --record-times'])(
+  '--shard %s is refused',
+  (rest) => {
+    const { status, stderr } = spawnSync('deploy/test', ['--shard', ...rest.split(' ')], options);
+    expect([status, stderr]).toEqual([1, expect.stringContaining('shard')]);
+  },
+);
+
+const listed = (...args: string[]): string[] =>
+  spawnSync(process.execPath, ['test/support/test-files.mjs', ...args], options)
+    .stdout.trim()
+    .split('\n');
+
+test('every test file is in exactly one shard', () => {
+  const files = ['1', '2', '3'].flatMap((index) => listed('shard', index, '3'));
+  expect(files.toSorted()).toEqual(
+    projectFiles.filter((path) => /^test\/.*\.test\.ts$/.test(path)),
+  );
+});
+
+test('the tests that read the manual are found, however they reach it', () => {
+  const readers = listed('manual');
+  for (const name of ['cluster/tutorial', 'integration/requirements', 'unit/layers', 'unit/tidy'])
+    expect(readers).toContain(`test/${name}.test.ts`);
+  expect(readers).not.toContain('test/cluster/smoke.test.ts');
+});
+
 const file = (passed: number, failed: number, skipped = 0): object => ({
   file: 'a.test.ts',
   stage: 'unit',
@@ -59,4 +86,10 @@ test.each<[string, number, object | undefined, string]>([
   );
   rmSync(dir, { recursive: true });
   expect([status, stdout.trim().split('\n').at(-1)]).toEqual([Math.sign(code), line]);
+});
+
+test('a stack trace has the line of the source, although jest-process.ts wraps each module', () => {
+  const [, line] = /test-runner\.test\.ts:(\d+)/.exec(new Error('here').stack ?? '') ?? [];
+  const lines = readProjectFile('test/unit/test-runner.test.ts').split('\n');
+  expect(lines[Number(line) - 1]).toContain('.stack ??');
 });
