@@ -43,7 +43,7 @@ export function isLacking(view: View, service: Service, slot: Slot, now: number)
     isActive(service) &&
     newest.specVersion === service.specVersion &&
     now - lackingSince(slot) < stepMs;
-  // a task on its way shows there how far its image or its health check is
+  // a task on its way shows there how far its image is, or which port it has yet to open
   const { state, err } = newest.status;
   return !isStep || (err !== undefined && state !== 'preparing' && state !== 'starting');
 }

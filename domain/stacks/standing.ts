@@ -87,10 +87,9 @@ const heldMs = 60_000;
 /** Its update is replacing tasks, and none of the new ones has failed, lacks a node, or has long kept its route waiting. */
 export function isProgressing(view: View, name: string, now: number): boolean {
   const service = view.serviceByName(name);
-  const waitMs = service && httpRoutesOf(service.spec.Labels) ? heldMs : Infinity;
   const isHeld = ({ status: { state, err }, meta }: Task): boolean =>
     err !== undefined &&
-    (state === 'pending' || (state === 'starting' && now - meta.updatedAt >= waitMs));
+    (state === 'pending' || (state === 'starting' && now - meta.updatedAt >= heldMs));
   const isStuck = (task: Task): boolean =>
     task.specVersion === service?.specVersion && (endedItself(task) || isHeld(task));
   return (

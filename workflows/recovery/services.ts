@@ -2,7 +2,12 @@ import type { Client } from '../../client/client.ts';
 import { showStatus } from '../../client/progress.ts';
 import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
 import { RunWatch } from '../../domain/stacks/run-watch.ts';
-import { areTasksDone, serviceStatusOf } from '../../domain/stacks/service-status.ts';
+import {
+  areTasksDone,
+  isResting,
+  replicasFrom,
+  serviceStatusOf,
+} from '../../domain/stacks/service-status.ts';
 import { listed } from '../../domain/words.ts';
 import { untilResult } from '../volume/follow.ts';
 
@@ -25,7 +30,8 @@ function stateOf(service: ApiService, tasks: readonly ApiTask[], watch: RunWatch
   const { TaskReason, Running, Desired } = status;
   const hasNoNode = Mode.Global !== undefined && TaskReason === 'running' && Desired === 0;
   const hasLasted = watch.hasLasted(service, tasks, performance.now());
-  if (areTasksDone(TaskReason) && !hasNoNode)
+  const rests = isResting(replicasFrom(service, tasks, Date.now()), Desired);
+  if ((areTasksDone(TaskReason) || rests) && !hasNoNode)
     return hasLasted ? { name } : { name, problem: 'its tasks do not keep running' };
   return {
     name,
