@@ -17,7 +17,7 @@ interface Context extends ProbePorts, ProbeRecord {
 }
 type Outcome = { readonly event: { readonly output: ProbeResult } };
 
-const timeMs = { unsent: 3_000, second: 5_000 } as const;
+const secondMs = 5_000;
 const record = { type: 'record', params: ({ event }: Outcome) => event.output } as const;
 
 /** Asks one port of a routed task for a response, through a proxy. `again` asks now. */
@@ -41,13 +41,15 @@ export const probeMachine = setup({
     report: ({ context }) => context.onResponse(context.response),
   },
   delays: {
-    ...timeMs,
+    second: secondMs,
+    // a deploy may be waiting for the first response
+    unsent: ({ context }) => (context.response.state === 'given' ? 60_000 : 3_000),
     rest: ({ context }) => context.restMs,
-    secondLimit: ({ context }) => context.secondLimitMs,
+    secondLimit: ({ context }) => Math.min(context.secondLimitMs, 60_000),
   },
 }).createMachine({
   id: 'probe',
-  context: ({ input }) => ({ ...input, askedAt: 0, restMs: 0, secondLimitMs: timeMs.second }),
+  context: ({ input }) => ({ ...input, askedAt: 0, restMs: 0, secondLimitMs: secondMs }),
   initial: 'asking',
   states: {
     unsent: { after: { unsent: 'asking' } },

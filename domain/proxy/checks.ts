@@ -6,8 +6,8 @@ import type { Task } from '../model/objects.ts';
 import { proxyId, type Site, type SiteCheck } from '../model/proxy.ts';
 import { isHere } from '../model/task-phase.ts';
 import { serves } from '../network/table.ts';
-import { loopIn } from '../orchestrate/exits.ts';
-import { slotsOf, wantedOf } from '../orchestrate/slot.ts';
+import { loopIn, presentSlots } from '../orchestrate/exits.ts';
+import { wantedOf } from '../orchestrate/slot.ts';
 import { sameData } from '../same-data.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import { proxyServiceOf } from '../store/lookups.ts';
@@ -97,7 +97,7 @@ export function expectsProbingProxy(view: View, now: number): boolean {
   // a crashed task is wanted until its successor is created, so its last change counts, and not its age
   const isComing = (task: Task): boolean =>
     canProbe(view, task) && !isDown(view.node(task.nodeId)) && now - task.meta.updatedAt < startMs;
-  return [...(service ? slotsOf(service, proxyTasks(view)).values() : [])].some(
+  return (service ? presentSlots(view, service) : []).some(
     (slot) => wantedOf(slot).some(isComing) && loopIn(slot, now).length === 0,
   );
 }

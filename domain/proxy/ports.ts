@@ -48,7 +48,7 @@ function detected(service: Service, task: Task): FoundPort {
 }
 
 /** The route as the task's own version has it. */
-const ownRoute = (route: ServiceRoute, task: Task): HttpRoute =>
+export const ownRoute = (route: ServiceRoute, task: Task): HttpRoute =>
   httpRoutesOf(versionOf(route.service, task).Labels)?.find(({ name }) => name === route.name) ??
   route;
 

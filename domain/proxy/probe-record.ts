@@ -1,5 +1,4 @@
 import type { PortResponse, ProbeResult } from '../model/sockets.ts';
-import { compact } from '../spec/compact.ts';
 
 /** What the probes of one port have shown. */
 export interface ProbeRecord {
@@ -7,7 +6,9 @@ export interface ProbeRecord {
   /** Until the next probe. */
   readonly restMs: number;
   /** How long they have failed in the same way. Time without a proxy does not count. */
-  readonly failed?: { readonly result: ProbeResult; readonly ms: number } | undefined;
+  readonly failed?:
+    | Readonly<{ result: ProbeResult; ms: number; hadResponded: boolean }>
+    | undefined;
 }
 
 const timeMs = { retry: 2_000, every: 60_000, rarest: 600_000, overdue: 120_000 } as const;
@@ -17,18 +18,21 @@ const restFactor = 50;
 const promptMs = 10_000;
 
 export function afterProbe(last: ProbeRecord, seen: ProbeResult, tookMs: number): ProbeRecord {
-  const { port, state, isServerUp, isClosed } = last.response;
+  const { port, isServerUp } = last.response;
   if (seen === 'response') {
     const restMs = Math.min(Math.max(timeMs.every, tookMs * restFactor), timeMs.rarest);
     return { response: { port, state: 'given' }, restMs, failed: undefined };
   }
-  const result = tookMs < promptMs ? seen : 'silence';
-  const ms = tookMs + (last.failed?.result === result ? last.failed.ms + last.restMs : 0);
-  const next = { restMs: Math.min(timeMs.retry + ms / 4, timeMs.every), failed: { result, ms } };
-  if (result === 'closed') return { ...next, response: { port, state: 'unknown', isClosed: true } };
-  const response: PortResponse =
-    ms < timeMs.overdue
-      ? compact({ port, state, isServerUp, isClosed })
-      : compact({ port, state: 'overdue' as const, isServerUp });
-  return { ...next, response };
+  // a task that has responded does not close by design
+  const hadResponded = last.failed?.hadResponded ?? last.response.state === 'given';
+  const result = tookMs < promptMs && !hadResponded ? seen : 'silence';
+  const isRepeat = last.failed?.result === result;
+  const ms = tookMs + (isRepeat ? last.failed.ms + last.restMs : 0);
+  const restMs = Math.min(timeMs.retry + ms / 4, timeMs.every + 2 * tookMs);
+  const next = { ...last, restMs, failed: { result, ms, hadResponded } };
+  if (result === 'closed')
+    return isRepeat ? { ...next, response: { port, state: 'unknown', isClosed: true } } : next;
+  const isOverdue = ms >= timeMs.overdue || last.response.state === 'overdue';
+  const state = isOverdue ? 'overdue' : hadResponded ? 'given' : 'awaited';
+  return { ...next, response: { port, state, ...(isServerUp && { isServerUp }) } };
 }

@@ -1,15 +1,18 @@
 /** Whether a task responds to requests. One that only accepts connections must not replace one that works. */
 import type { Service, Task } from '../model/objects.ts';
 import type { PortResponse, ResponseProbe } from '../model/sockets.ts';
-import { routeLabel } from '../spec/http-labels.ts';
+import { type HttpRoute, routeLabel } from '../spec/http-labels.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
-import { isListening, portOf, schemeOf } from './ports.ts';
+import { isListening, ownRoute, portOf, schemeOf } from './ports.ts';
 import { routesOfService, type ServiceRoute } from './routes.ts';
 
+const isProbed = (route: ServiceRoute, task: Task): boolean =>
+  ownRoute(route, task).probe !== 'none';
+
 /** Undefined if it is not probed, as on a node of 0.1. */
-const responsesOf = ({ probe }: ServiceRoute, task: Task): readonly PortResponse[] | undefined =>
-  probe === 'none' ? undefined : task.sockets?.responses;
+const responsesOf = (route: ServiceRoute, task: Task): readonly PortResponse[] | undefined =>
+  isProbed(route, task) ? task.sockets?.responses : undefined;
 
 const responseOf = (route: ServiceRoute, task: Task): PortResponse | undefined =>
   responsesOf(route, task)?.find(({ port }) => port === portOf(route, task));
@@ -21,16 +24,21 @@ export const servedBy = (service: Service): readonly ServiceRoute[] =>
   routesOfService(service).filter(({ options }) => options.redirectTo === undefined);
 
 /** As the application sees it. */
-const pathOf = ({ probe, path, options }: ServiceRoute): string =>
+const pathOf = ({ probe, path, options }: HttpRoute): string =>
   probe ?? ((!options.stripsPrefix && path) || '/');
 
 /** The request for each port of the task that a route uses. */
 export function probesOf(service: Service, task: Task): readonly ResponseProbe[] {
   const probes = servedBy(service)
-    .filter((route) => route.probe !== 'none' && isListening(route, task))
+    .filter((route) => isProbed(route, task) && isListening(route, task))
     .map((route): ResponseProbe => {
       const scheme = schemeOf(route, task) ?? 'http';
-      return { port: portOf(route, task), scheme, host: route.hosts[0] ?? '', path: pathOf(route) };
+      return {
+        port: portOf(route, task),
+        scheme,
+        host: route.hosts[0] ?? '',
+        path: pathOf(ownRoute(route, task)),
+      };
     });
   return probes.filter((one) => one === probes.find(({ port }) => port === one.port));
 }
@@ -78,22 +86,21 @@ export function wouldBeWorse(view: View, route: ServiceRoute, task: Task, now: n
   );
   const mayBeBetter = (old: Task): boolean => {
     const response = responseOf(route, old);
-    if (response === undefined) return false;
+    if (response === undefined) return hasResponded(route);
     if (isBeingAsked && !response.isClosed) return true;
     if (silenceOf(route, old) !== 'unchecked') return response.state !== 'overdue';
     return silenceOf(route, task) !== 'unchecked';
   };
   return tasks
     .filter((old) => old.status.state === 'running' && isWanted(old.desired))
-    .filter((old) => old.specVersion < task.specVersion)
-    .some(mayBeBetter);
+    .some((old) => (old.specVersion < task.specVersion ? mayBeBetter(old) : responds(route, old)));
 }
 
 /** Undefined in the first moments, when every healthy task is silent too. */
 export function silenceText(route: ServiceRoute, task: Task): string | undefined {
   const response = responseOf(route, task);
   if (response === undefined || response.isNew) return undefined;
-  const request = `HEAD ${pathOf(route)} over ${schemeOf(route, task) ?? 'http'}`;
+  const request = `HEAD ${pathOf(ownRoute(route, task))} over ${schemeOf(route, task) ?? 'http'}`;
   const fault = response.isClosed ? 'closes the connection on' : 'does not respond to';
   return `${task.serviceName} listens on port ${portOf(route, task)}, but ${fault} ${request}; if that is intended, set the label ${routeLabel(route.name, 'probe')} to another path or to none`;
 }

@@ -240,7 +240,7 @@ test('silent versions replace nothing, slow ones do, and only a lasting silence 
   await remove(...sites, 'first', 'never', 'sockets');
 });
 
-/** The nodes send their requests from the gateway's address. */
+/** Allow lists refuse the gateway's address, so no probe may come from there. */
 const nodesAddress = (): Promise<string> =>
   swarm.manager.mustDocker(
     'network',

@@ -40,14 +40,14 @@ test('a version that was deployed without a proxy is not ok before one has confi
   await mustRun(swarm.manager, 'proxy', 'disable', '--force');
   await swarm.mustDeploy('works', project('works', {}));
   await swarm.mustDeploy('hangs', project('hangs', { STALL: '900000' }));
-  await mustRun(swarm.manager, 'proxy', 'enable');
-  await swarm.untilStatus('works', 'ok');
+  await mustRun(swarm.manager, 'proxy', 'enable', '--detach');
   const statuses = new Set<string | undefined>();
   const isSettled = async (): Promise<boolean> =>
     statuses.add((await swarm.domain('hangs'))?.Status).size > 1;
   await until(isSettled, 90_000, 'the proxy’s request to time out');
   // its server is up, and no version has responded, as with a server for WebSockets only
   expect([...statuses]).toEqual(['pending', 'unchecked']);
+  await swarm.untilStatus('works', 'ok');
   await swarm.manager.mustDocker('stack', 'rm', 'works', 'hangs');
 });
 

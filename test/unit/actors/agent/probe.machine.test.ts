@@ -48,8 +48,18 @@ test.each<[string, Behaviour, readonly string[]]>([
   ['only accepts connections', () => hangs, ['5 awaited', '137 overdue']],
   ['ignores requests', ignoresUntil(900), ['5 awaited', '5 awaited up', '137 overdue up']],
   ['ignores its first requests', ignoresUntil(12), ['5 awaited', '5 awaited up', '15 given']],
-  ['closes the connection', () => ['closed', 0], ['0 closed']],
-  ['closes it while it starts', (s) => (s < 2 ? ['closed', 0] : responds), ['0 closed', '2 given']],
+  ['closes the connection', () => ['closed', 0], ['0 awaited', '2 closed']],
+  [
+    'closes it once, and hangs',
+    (s) => (s < 2 ? ['closed', 0] : hangs),
+    ['0 awaited', '139 overdue'],
+  ],
+  ['begins to close it', (s) => (s > 0 ? ['closed', 0] : responds), ['0 given', '189 overdue']],
+  [
+    'closes it while it starts',
+    (s) => (s < 2 ? ['closed', 0] : responds),
+    ['0 awaited', '2 given'],
+  ],
   ['stalls for 70 s', (s) => (s >= 60 && s < 130 ? hangs : responds), ['0 given']],
   ['begins to hang', (s) => (s > 0 ? hangs : responds), ['0 given', '197 overdue']],
   [

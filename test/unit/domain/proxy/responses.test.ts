@@ -254,6 +254,15 @@ test('a task that closes probes is replaced at once by another, but not by a sil
   expect(respond(world, silent).mustWait).toBe(true);
 });
 
+test('the last replica of an update waits while the others respond', () => {
+  const world = running({ state: 'given' });
+  const { id } = newest(world);
+  addNewVersion(world);
+  const { specVersion } = newest(world);
+  world.apply([{ op: 'patch', kind: 'task', id, fields: { specVersion } }]);
+  expect(respond(world, silent).mustWait).toBe(true);
+});
+
 test('a task has no error while its first probe is under way', () => {
   const world = running({ state: 'given' });
   addNewVersion(world);
