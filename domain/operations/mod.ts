@@ -13,7 +13,7 @@ import { recoveryOperations } from './recovery.ts';
 import { releaseOperations } from './release.ts';
 import { volumeOperations } from './volume.ts';
 
-/** natswarm's operations, by the end of their subject (docs/internals/contributing.md#an-operation). */
+/** natswarm's operations, by the end of their subject (CONTRIBUTING.md#an-operation). */
 export const operations = {
   ...objectOperations,
   ...releaseOperations,

@@ -1,4 +1,4 @@
-// Version numbers against the recorded releases. See "A release" in docs/internals/contributing.md.
+// Version numbers against the recorded releases. See "A release" in CONTRIBUTING.md.
 
 import { expect, test } from '@jest/globals';
 import { version } from '../../daemon/version.ts';
