@@ -15,7 +15,8 @@ has_tool() {
     traefik) [ -x "$TOOLS/traefik/bin/traefik" ] ;;
     gitea | ttyd) [ -x "$TOOLS/$1/bin/$1" ] ;;
     nextjs) [ -d "$TOOLS/nextjs/.next/standalone/.next/static" ] && diff -r test/fixtures/next-app/app "$TOOLS/nextjs/app" ;;
-    runtimes) [ -d "$TOOLS/runtimes/node_modules" ] ;;
+    servers) [ -x "$TOOLS/servers/sbin/nginx" ] && [ -x "$TOOLS/servers/bin/uvicorn" ] ;;
+    runtimes | node-servers) [ -d "$TOOLS/$1/node_modules" ] ;;
     seaweedfs) [ -x "$TOOLS/seaweedfs/bin/weed" ] ;;
     rest-server) [ -x "$NATSWARM_BIN/restic-rest-server" ] ;;
     postgres) compgen -G '/usr/lib/postgresql/*/bin/postgres' ;;
@@ -33,6 +34,7 @@ has_tool() {
 
 from_apt() { apt_get update && apt_get install --no-install-recommends "$@"; }
 from_conda() { micromamba create -y -q -p "$TOOLS/$1" -c conda-forge "${@:2}"; }
+from_npm() { npm install --prefix "$TOOLS/$1" --ignore-scripts --no-audit --no-fund "${@:2}"; }
 
 # Builds the standalone server as Next.js's own Dockerfile does. The static files come last: has_tool looks for them.
 build_nextjs() {
@@ -55,7 +57,9 @@ install_tool() (
     gitea) from_conda gitea gitea=1.25.5 ;;
     ttyd) from_conda ttyd ttyd=1.7.7 ;;
     nextjs) build_nextjs ;;
-    runtimes) npm install --prefix "$TOOLS/runtimes" --ignore-scripts --no-audit --no-fund deno@2.9.6 bun@1.5.0 ;;
+    servers) from_conda servers nginx=1.31.1 python=3.13 gunicorn=25.3.0 uvicorn=0.54.0 websockets=16.0 grpcio=1.80.0 ;;
+    node-servers) from_npm node-servers express@4.22.3 socket.io@4.8.4 socket.io-client@4.8.4 ws@8.23.4 ;;
+    runtimes) from_npm runtimes deno@2.9.6 bun@1.5.0 ;;
     seaweedfs) from_conda seaweedfs seaweedfs ;;
     rest-server) unpack_from_suite restic-rest-server ;;
     postgres) with_no_service_start from_apt postgresql ;;

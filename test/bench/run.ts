@@ -12,6 +12,7 @@ const benches: Readonly<Record<string, () => Promise<{ readonly bench: Bench }>>
   actors: () => import('./actors.ts'),
   alerts: () => import('./alerts.ts'),
   allocate: () => import('./allocate.ts'),
+  applications: () => import('./applications.ts'),
   chaos: () => import('./chaos.ts'),
   commands: () => import('./commands.ts'),
   consumers: () => import('./consumers.ts'),

@@ -12,7 +12,7 @@ import { must } from './hosts/processes.ts';
 import { withHeaders } from './https.ts';
 import { projectRoot } from './project-files.ts';
 
-const tools = dirname(process.env['NATSWARM_BIN'] ?? '/usr/local/lib/natswarm/bin');
+export const tools = dirname(process.env['NATSWARM_BIN'] ?? '/usr/local/lib/natswarm/bin');
 const giteaEntrypoint = join(projectRoot, 'test/fixtures/gitea-entrypoint.sh');
 
 interface App {

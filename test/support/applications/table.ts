@@ -1,0 +1,125 @@
+// Healthy applications on the servers of deploy/test-tools.sh. They have default settings: one replica, stop-first, no health check.
+
+import type { RequestOptions } from 'node:https';
+import { dirname, join } from 'node:path';
+import { projectRoot } from '../project-files.ts';
+import { tools } from '../real-apps.ts';
+import {
+  type Client,
+  grpcClient,
+  httpClient,
+  longPolls,
+  type Sessions,
+  webSocketClient,
+} from './clients.ts';
+
+export type StepName = 'history' | 'deploy' | 'idle' | 'update' | 'rollback';
+
+export interface Application {
+  /** Of its stack and its site. */
+  readonly name: string;
+  readonly title: string;
+  readonly command: (version: string) => readonly string[];
+  /** An application without a client has no route. */
+  readonly client?: Client;
+  readonly sessions?: (target: RequestOptions) => Sessions;
+  readonly labels?: Readonly<Record<string, string>>;
+  /** A periodic worker exits with 0 by design. It is added to a stack that has a release already. */
+  readonly kind?: 'periodic' | 'job';
+  /** The steps that end with a version that closes the probe's connection. */
+  readonly uncheckedIn?: readonly StepName[];
+}
+
+const servers = `${tools}/servers`;
+const modules = `${tools}/node-servers/node_modules`;
+const programs = join(projectRoot, 'test/fixtures/applications');
+
+/** Bind mounts stand in for an image's layers. */
+export const runtime = {
+  working_dir: programs,
+  environment: { PATH: `${servers}/bin:/bin`, NODE_PATH: modules },
+  volumes: ['/lib', '/lib64', dirname(dirname(process.execPath)), servers, modules, programs].map(
+    (path) => `${path}:${path}:ro`,
+  ),
+};
+
+function nginx(version: string, location = ''): readonly string[] {
+  const config = `daemon off; user root; events {}
+    http { server { listen 8000; location /api { return 200 "${version}"; } ${location} } }`;
+  const script = `cd /tmp && mkdir -p var/log/nginx var/run/nginx var/tmp/nginx && echo '${config}' >nginx.conf &&
+    exec ${servers}/sbin/nginx -p /tmp -c nginx.conf`;
+  return ['sh', '-c', script];
+}
+
+export const applications: readonly Application[] = [
+  {
+    name: 'nginx',
+    title: 'nginx',
+    command: nginx,
+    client: httpClient,
+  },
+  {
+    name: 'nginx444',
+    title: 'nginx, whose update adds "return 444" for /',
+    command: (version) => nginx(version, version === '2' ? 'location / { return 444; }' : ''),
+    client: httpClient,
+    uncheckedIn: ['update'],
+  },
+  {
+    name: 'express',
+    title: 'Express 4, which reads X-Forwarded-For in async middleware',
+    command: () => [process.execPath, 'express.cjs'],
+    client: httpClient,
+  },
+  {
+    name: 'gunicorn',
+    title: 'gunicorn',
+    command: () => ['gunicorn', '--bind=0.0.0.0', 'web:wsgi'],
+    client: httpClient,
+  },
+  {
+    name: 'slowhome',
+    title: 'gunicorn with one worker and a home page of 8 s',
+    command: () => ['gunicorn', '--bind=0.0.0.0', 'web:slow_home'],
+    client: httpClient,
+  },
+  {
+    name: 'uvicorn',
+    title: 'uvicorn',
+    command: () => ['uvicorn', '--host=0.0.0.0', 'web:asgi'],
+    client: httpClient,
+  },
+  {
+    name: 'socketio',
+    title: 'socket.io with polling',
+    command: () => [process.execPath, 'socket-io.cjs'],
+    client: httpClient,
+    sessions: longPolls,
+  },
+  {
+    name: 'websockets',
+    title: 'websockets 16, which closes the connection on HEAD',
+    command: () => ['python', 'websocket_server.py'],
+    client: webSocketClient,
+    uncheckedIn: ['deploy', 'update', 'rollback'],
+  },
+  {
+    name: 'grpc',
+    title: 'gRPC',
+    command: () => ['python', 'grpc_server.py'],
+    client: grpcClient,
+    labels: { 'natswarm.http.scheme': 'h2c' },
+  },
+  {
+    name: 'periodic',
+    title: 'a worker that exits with 0 every 20 s',
+    command: () => ['sleep', '20'],
+    kind: 'periodic',
+  },
+  {
+    name: 'batch',
+    title: 'a job',
+    command: () => ['sleep', '2'],
+    kind: 'job',
+  },
+];
