@@ -93,14 +93,13 @@ export function listeningText(route: ServiceRoute, task: Task): string {
   const { open = [], unreachable = [] } = task.sockets ?? {};
   const port = portOf(route, task);
   const places = [...open.map((one) => `0.0.0.0:${one}`), ...unreachable];
+  if (places.length === 0) return `${task.serviceName} has not opened port ${port} yet`;
   const label = routeLabel(route.name, 'port');
   const remedies = [
     ...(unreachable.length > 0 ? ['make it listen on 0.0.0.0'] : []),
-    ...(places.length > 0 && !places.some((one) => one.endsWith(`:${port}`))
-      ? [`set the label ${label}`]
-      : []),
+    ...(!places.some((one) => one.endsWith(`:${port}`)) ? [`set the label ${label}`] : []),
   ];
-  const found = places.slice(0, 5).join(', ') || 'no TCP port';
+  const found = places.slice(0, 5).join(', ');
   const remedy = remedies.slice(open.length > 0 ? -1 : 0).join(', and ');
   const condition = isOnLoopback(route, task) ? '' : 'unless it is still starting, ';
   return `${task.serviceName} listens on ${found}, but the route needs 0.0.0.0:${port}${remedy && `; ${condition}${remedy}`}`;
