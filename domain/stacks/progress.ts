@@ -51,8 +51,8 @@ export function progressOf(
   if (Reason === 'scheduled') return { state: 'done', text: 'scheduled' };
   const cause = aside(status.Error);
   // no further attempt will come
-  if (TaskReason === 'failed' && spec.TaskTemplate.RestartPolicy?.Condition === 'none')
-    return { state: 'failed', text: `failed${cause}` };
+  const isFinal = Reason === 'failed' || spec.TaskTemplate.RestartPolicy?.Condition === 'none';
+  if (TaskReason === 'failed' && isFinal) return { state: 'failed', text: `failed${cause}` };
   if (isJob(spec)) {
     const text = `${Running}/${Desired} complete`;
     return Reason === 'completed'

@@ -81,7 +81,7 @@ test('a global service that matches no node succeeds, with a warning and a notic
 test.each([
   [{ MaxAttempts: 6 }, ['completed']],
   [{ MaxAttempts: 6, Window: 120e9 }, ['completed']],
-  [{ MaxAttempts: 3 }, ['failed', 'job-failed']],
+  [{ MaxAttempts: 3 }, ['failed', 'job-failed', 'release-failed']],
   [{ MaxAttempts: 2, Window: 1e9 }, ['completed', 'job-failed', 'restart-loop']],
   [{}, ['completed', 'job-failed', 'restart-loop']],
 ])('a job with the policy %j that needs five attempts', (policy, seen) => {
@@ -124,3 +124,14 @@ test.each([
       shop.world.apply([patchOf('task', id, { status: { ...own, err: 'no config' } })]);
   expect(serviceStandings(shop.store, release, shop.world.now)[0]?.text).toMatch(text);
 });
+
+test.each([{ ReplicatedJob: {} }, { Replicated: { Replicas: 1 } }])(
+  'a release fails as soon as a %j has used up its attempts',
+  (Mode) => {
+    shop.world.fate = () => crash;
+    const start = shop.world.now;
+    shop.deploy([withTask(Mode, { RestartPolicy: { Condition: 'on-failure', MaxAttempts: 2 } })]);
+    expect(currentOf(shop.store, 'shop')?.failure?.what).toBe('failed');
+    expect(shop.world.now - start).toBeLessThan(30_000);
+  },
+);
