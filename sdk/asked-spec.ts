@@ -9,8 +9,10 @@ import { convertServiceSpec, serviceType } from '../domain/spec/service.ts';
 import { SwarmError } from './errors.ts';
 
 export interface AskedSpec {
-  /** The spec to which a rollback returned. Rejects if it could not be read. */
-  readonly restored?: Promise<ServiceSpec | undefined>;
+  /** The spec to which a rollback returned. */
+  readonly restored?: ServiceSpec | undefined;
+  /** Why that spec could not be read. */
+  readonly readError?: unknown;
   /** The later changes, as one merge patch. */
   readonly patch: object;
 }
@@ -45,10 +47,11 @@ export function withPatch(asked: AskedSpec | undefined, changes: object): AskedS
  */
 export async function hasAsked(
   spec: ServiceSpec,
-  { restored, patch }: AskedSpec,
+  { restored, readError, patch }: AskedSpec,
   idOf: (network: string) => Promise<string>,
 ): Promise<boolean> {
-  const { TaskTemplate } = (await restored) ?? spec;
+  if (readError !== undefined) throw readError;
+  const { TaskTemplate } = restored ?? spec;
   const repeated = mergePatch(serviceType.schema, { ...spec, TaskTemplate }, patch);
   const stored = spec.TaskTemplate.Networks?.map(({ Target }) => Target) ?? [];
   // the managers append the proxy's network to a service with routes

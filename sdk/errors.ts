@@ -15,6 +15,11 @@ export class SwarmError extends Error {
     this.code = code;
     this.reason = reason;
   }
+
+  /** @internal JSON would omit the message, which a persisted snapshot needs. */
+  toJSON(): object {
+    return { name: this.name, code: this.code, reason: this.reason, message: this.message };
+  }
 }
 
 /** Whether the same request may succeed later, without anybody's help. */

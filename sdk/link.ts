@@ -82,7 +82,7 @@ export class ClientLink {
   readonly warn: (message: string) => void;
   readonly newHolder: () => string;
   readonly monitor: ConnectionMonitor;
-  readonly #id: string;
+  readonly id: string;
   readonly #connection: NatsConnection;
   /** One subscription for each subject, for any number of listeners: a connection may have 256. */
   readonly #heard = new Map<string, { readonly on: Subscription; readonly by: Set<Hearer> }>();
@@ -96,7 +96,7 @@ export class ClientLink {
    * @param id of the client
    */
   constructor(id: string, connection: NatsConnection, options: LinkOptions = {}) {
-    this.#id = id;
+    this.id = id;
     this.#connection = connection;
     this.clock = options.clock ?? systemClock;
     this.warn = options.onWarning ?? printWarning;
@@ -159,7 +159,7 @@ export class ClientLink {
 
   /** Like `ask`, ahead of the requests that wait for their turn: a lease must not expire behind them. */
   askNow(operation: string, body: object, timeoutMs?: number): Promise<BusAnswer> {
-    return this.request(`natswarm.v1.client.${this.#id}.${operation}`, body, timeoutMs);
+    return this.request(`natswarm.v1.client.${this.id}.${operation}`, body, timeoutMs);
   }
 
   /**

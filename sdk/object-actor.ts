@@ -18,6 +18,7 @@ import { didYouMean } from '../domain/nearest.ts';
 import { Queue } from '../lib/async.ts';
 import { hasCode, isOutage, SwarmError } from './errors.ts';
 import { followObject, pollMs, type Reading } from './follow-object.ts';
+import { requireConnection } from './restore.ts';
 import type { AnySwarm } from './swarm.ts';
 
 /**
@@ -107,6 +108,16 @@ type Report =
   | { readonly type: 'refused'; readonly error: SwarmError; readonly outcome: Outcome }
   | { readonly type: 'disconnected'; readonly error: SwarmError };
 
+/** What a persisted snapshot keeps of a driver. */
+interface DriverState<Command, Asked> {
+  /** Commands without a response. */
+  open: number;
+  applied?: Command;
+  asked?: Asked | undefined;
+  /** It is reported only when no command is open. */
+  outcome: Outcome;
+}
+
 /** Reads an object after each of its changes, and sends commands in order. */
 class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, Asked> {
   readonly #kind: ObjectKind<Input, View, string, Command, Asked>;
@@ -115,40 +126,44 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, A
   readonly #end = new AbortController();
   /** Reads take turns with commands, so no view predates a command that was applied. */
   readonly #turns = new Queue();
-  /** Commands without a response. */
-  #open = 0;
-  #applied: Command | undefined;
-  #asked: Asked | undefined;
+  readonly #state: DriverState<Command, Asked>;
   #poll: ReturnType<typeof setTimeout> | undefined;
-  /** It is reported only when no command is open. */
-  #outcome: Outcome = 'pending';
 
   constructor(
     kind: ObjectKind<Input, View, string, Command, Asked>,
     input: Input,
+    state: DriverState<Command, Asked>,
     sendBack: (report: Report) => void,
   ) {
     this.#kind = kind;
     this.#input = input;
+    this.#state = state;
     this.#sendBack = sendBack;
   }
 
   async follow(): Promise<void> {
+    // such a command may have been applied, and a second rollback would undo the first
+    if (this.#state.open > 0) {
+      [this.#state.open, this.#state.outcome] = [0, 'pending'];
+      const text = 'the actor was persisted before its command had a response';
+      this.fail(new SwarmError('Unavailable', text), 'unknown');
+    }
     const read = () => this.#turns.run(() => this.#read());
     const options = { signal: this.#end.signal, awaitsLeader: true };
     for await (const _ of followObject(this.#input.swarm, read, options));
-    if (this.#outcome === 'pending')
+    if (this.#state.outcome === 'pending')
       throw new SwarmError('Unavailable', 'the connection was closed');
   }
 
   command(command: Command): Promise<void> {
     const isFirst =
-      this.#open === 0 && (this.#applied === undefined || this.#outcome !== 'pending');
+      this.#state.open === 0 &&
+      (this.#state.applied === undefined || this.#state.outcome !== 'pending');
     // the previous command may have failed since the last read, and this one would erase the evidence
-    const mustCheck = this.#open === 0 && !isFirst;
-    this.#open += 1;
+    const mustCheck = this.#state.open === 0 && !isFirst;
+    this.#state.open += 1;
     return this.#turns.run(async () => {
-      if (isFirst) [this.#outcome, this.#asked] = ['pending', undefined];
+      if (isFirst) [this.#state.outcome, this.#state.asked] = ['pending', undefined];
       let outage: unknown;
       try {
         if (mustCheck) await this.#read();
@@ -158,10 +173,10 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, A
         this.fail(error, isUnknown ? 'unknown' : 'refused');
         if (isOutage(error)) outage = error;
       } finally {
-        this.#open -= 1;
+        this.#state.open -= 1;
       }
       // the next read reports the outcome, but it would wait for the end of the outage
-      if (outage !== undefined) this.fail(outage, this.#outcome);
+      if (outage !== undefined) this.fail(outage, this.#state.outcome);
       await this.#read();
     });
   }
@@ -172,8 +187,13 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, A
       const text = `a ${this.#kind.id} has no command "${command.type}"${didYouMean(command.type, known)}`;
       throw new SwarmError('InvalidArgument', text);
     }
-    this.#asked = await this.#kind.send?.(this.#input, command, this.#asked, this.#end.signal);
-    this.#applied = command;
+    this.#state.asked = await this.#kind.send?.(
+      this.#input,
+      command,
+      this.#state.asked,
+      this.#end.signal,
+    );
+    this.#state.applied = command;
   }
 
   fail(cause: unknown, outcome: Outcome): void {
@@ -192,7 +212,7 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, A
 
   async #read(): Promise<Reading<View> | undefined> {
     const reading = await this.#withLeader((signal) => this.#kind.read(this.#input, signal));
-    const isRemoving = this.#applied?.type === 'remove';
+    const isRemoving = this.#state.applied?.type === 'remove';
     if (reading === undefined) {
       const outcome = this.#conclude(isRemoving ? 'succeeded' : 'removed');
       // neither an earlier success nor an open command outlasts the object
@@ -203,18 +223,20 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, A
     const { view } = reading;
     const found = isRemoving ? 'pending' : await this.#outcomeIn(reading);
     // a later command may repair anything but a change that was undone
-    const outcome = this.#conclude(this.#open === 0 || found === 'rolled-back' ? found : 'pending');
-    if (this.#open === 0)
+    const outcome = this.#conclude(
+      this.#state.open === 0 || found === 'rolled-back' ? found : 'pending',
+    );
+    if (this.#state.open === 0)
       this.#report({ type: 'seen', state: this.#kind.stateOf(view), view, outcome });
     this.#pollWhilePending(Math.min(pollMs, reading.unprovenMs ?? pollMs));
     return reading;
   }
 
   async #outcomeIn({ view, unprovenMs }: Reading<View>): Promise<Outcome> {
-    const outcome = this.#kind.outcomeOf(view, this.#applied);
-    if (outcome !== 'succeeded' || this.#outcome !== 'pending') return outcome;
+    const outcome = this.#kind.outcomeOf(view, this.#state.applied);
+    if (outcome !== 'succeeded' || this.#state.outcome !== 'pending') return outcome;
     if (unprovenMs !== undefined) return 'pending';
-    const asked = this.#asked;
+    const asked = this.#state.asked;
     if (asked === undefined) return 'succeeded';
     try {
       const isIntact = await this.#withLeader(async (signal) =>
@@ -236,7 +258,7 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, A
   /** Time has no events, and the client may lack the permission for those of the object. */
   #pollWhilePending(afterMs: number): void {
     clearTimeout(this.#poll);
-    if (this.#outcome !== 'pending' || this.#end.signal.aborted) return;
+    if (this.#state.outcome !== 'pending' || this.#end.signal.aborted) return;
     const fail = (error: unknown): void => this.fail(error, 'unknown');
     this.#poll = setTimeout(() => {
       this.#turns.run(() => this.#read()).catch(fail);
@@ -245,8 +267,8 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, A
 
   /** The first result stays. Returns the outcome to report. */
   #conclude(outcome: Outcome): Outcome {
-    if (this.#outcome === 'pending') this.#outcome = outcome;
-    return this.#open === 0 ? this.#outcome : 'pending';
+    if (this.#state.outcome === 'pending') this.#state.outcome = outcome;
+    return this.#state.open === 0 ? this.#state.outcome : 'pending';
   }
 
   #report(report: Report): void {
@@ -262,8 +284,16 @@ export function objectActor<
   Command extends EventObject,
   Asked = unknown,
 >(kind: ObjectKind<Input, View, State, Command, Asked>): ObjectActor<Input, View, State, Command> {
-  const driver = fromCallback<EventObject, WithSwarm>(({ input, sendBack, receive }) => {
-    const own = new ObjectDriver<Input, View, Command, Asked>(kind, input as Input, sendBack);
+  type DriverInput = WithSwarm & { readonly state: DriverState<Command, Asked> };
+  const driver = fromCallback<EventObject, DriverInput>(({ input, sendBack, receive }) => {
+    const { state, ...given } = input;
+    requireConnection(given.swarm);
+    const own = new ObjectDriver<Input, View, Command, Asked>(
+      kind,
+      given as Input,
+      state,
+      sendBack,
+    );
     const fail = (error: unknown): void => own.fail(error, 'unknown');
     own.follow().catch(fail);
     receive((command) => {
@@ -271,6 +301,11 @@ export function objectActor<
     });
     return () => own.stop();
   });
+  // the driver changes its state in place, which must not reach a persisted snapshot
+  driver.getPersistedSnapshot = driver.restoreSnapshot = (snapshot: Snapshot<unknown>) => {
+    const { input, ...rest } = snapshot as ReturnType<typeof driver.getInitialSnapshot>;
+    return { ...rest, input: { ...input, state: { ...input.state } } };
+  };
   const commands = Object.entries<State | undefined>(kind.commands).map(([type, state]) => [
     type,
     { ...(state && { target: `.${state}` }), actions: ['begin', forwardTo(kind.id)] },
@@ -293,7 +328,11 @@ export function objectActor<
   }).createMachine({
     id: kind.id,
     context: ({ input }) => ({ ...input, view: undefined, error: undefined, outcome: 'pending' }),
-    invoke: { id: kind.id, src: 'driver', input: ({ context }) => context },
+    invoke: {
+      id: kind.id,
+      src: 'driver',
+      input: ({ context }) => ({ ...context, state: { open: 0, outcome: 'pending' } }),
+    },
     initial: 'unknown',
     on: {
       ...(Object.fromEntries(commands) as object),

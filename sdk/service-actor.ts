@@ -72,13 +72,16 @@ async function send(
       await patch(input, event.patch);
       return withPatch(asked, event.patch);
     case 'rollback': {
-      const restored = specsOf(input, signal).then(({ PreviousSpec }) => PreviousSpec);
-      // a client that may not read the spec can still roll it back
-      await restored.catch((error: unknown) => {
-        if (isOutage(error)) throw error;
-      });
+      const target = await specsOf(input, signal).then(
+        ({ PreviousSpec }) => ({ restored: PreviousSpec }),
+        (readError: unknown) => {
+          if (isOutage(readError)) throw readError;
+          // a client that may not read the spec can still roll it back
+          return { readError };
+        },
+      );
       await service.rollback();
-      return { restored, patch: {} };
+      return { ...target, patch: {} };
     }
     case 'remove':
       await service.remove();

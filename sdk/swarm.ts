@@ -14,6 +14,7 @@ import { HttpsProxy } from './proxy.ts';
 import { RemoteActor } from './remote-actor.ts';
 import { callOf } from './requester.ts';
 import { type ClientCertificate, keepRenewed } from './renewal.ts';
+import { restoreSnapshot } from './restore.ts';
 import { type LogLine, type LogOptions, readServiceLogs } from './service-logs.ts';
 import { followService, type ServiceView } from './service-view.ts';
 import { Stack } from './stack.ts';
@@ -49,6 +50,8 @@ const pageSize = 500;
 
 /** A swarm client. Failed requests reject with a `SwarmError`, and aborted requests with the signal's reason. */
 export class AnySwarm {
+  /** @internal Marks this connection in a persisted snapshot. */
+  readonly natswarmClient: string;
   readonly #link: ClientLink;
   readonly #closing = sharedScope();
   readonly #consumers = new Set<Promise<void>>();
@@ -57,6 +60,7 @@ export class AnySwarm {
   /** @param holder certificate storage; enables automatic renewal */
   constructor(link: ClientLink, holder?: ClientCertificate) {
     this.#link = link;
+    this.natswarmClient = link.id;
     if (holder !== undefined) background(keepRenewed(link, holder), untold, 'not_renewed');
   }
 
@@ -225,6 +229,14 @@ export class AnySwarm {
   /** Returns a handle to another client's actor. Requires the `actors` permission. */
   actor(address: string): RemoteActor {
     return new RemoteActor(this.#link, address);
+  }
+
+  /**
+   * Copies a result of xstate's `getPersistedSnapshot()`, with this connection in place of the one that its actors and contexts had:
+   * `{ snapshot: swarm.restore(JSON.parse(text)) }`. If they had several clients, call it on each.
+   */
+  restore<Snapshot>(snapshot: Snapshot): Snapshot {
+    return restoreSnapshot(snapshot, this);
   }
 
   async #ownActors(): Promise<OwnActors> {

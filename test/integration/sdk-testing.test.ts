@@ -43,6 +43,37 @@ test('it shares its classes with the SDK, and leaves no timer or handle after cl
   });
 });
 
+test('a machine that invokes an actor continues in another process', async () => {
+  const file = join(project, 'restore.js');
+  await writeFile(
+    file,
+    `import { nodeActor } from 'natswarm/sdk';
+    import { TestSwarm } from 'natswarm/sdk/testing';
+    import { createActor, createMachine, toPromise } from 'xstate';
+    const cluster = await TestSwarm.start();
+    const swarm = await cluster.connect({ name: 'admin', allow: ['admin'] });
+    const until = (target) => ({
+      invoke: {
+        src: nodeActor,
+        input: ({ context }) => ({ swarm: context.swarm, name: 'node-1' }),
+        onSnapshot: { guard: ({ event }) => event.snapshot.matches('ready'), target },
+      },
+    });
+    const states = { first: until('second'), second: until('end'), end: { type: 'final' } };
+    const machine = createMachine({ context: { swarm }, initial: 'first', states });
+    const text = process.argv[2];
+    const actor = createActor(machine, { snapshot: text && swarm.restore(JSON.parse(text)) }).start();
+    if (text) await toPromise(actor);
+    console.log(JSON.stringify(actor.getPersistedSnapshot()));
+    actor.stop();
+    await cluster.close();`,
+  );
+  const first = await run([process.execPath, file]);
+  expect(JSON.parse(first.stdout)).toMatchObject({ value: 'first' });
+  const second = await run([process.execPath, file, first.stdout]);
+  expect(JSON.parse(second.stdout)).toMatchObject({ value: 'end' });
+});
+
 test('neither the daemon’s bundle nor the SDK’s other entries contain it', async () => {
   const { metafile } = await build({
     stdin: {

@@ -34,7 +34,7 @@ test.each([
 });
 
 test('a field that was added after a rollback overwrites it', async () => {
-  const asked = { restored: Promise.resolve(specWith({})), patch: {} };
+  const asked = { restored: specWith({}), patch: {} };
   expect(await hasAsked(specWith({ other: 'x' }), asked, idOf)).toBe(true);
   expect(await hasAsked(specWith({}, { ForceUpdate: 1 }), asked, idOf)).toBe(false);
 });

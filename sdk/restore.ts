@@ -1,0 +1,52 @@
+// A connection cannot be persisted. In a snapshot it leaves a marker: its only enumerable field, `natswarmClient`.
+
+import { SwarmError } from './errors.ts';
+
+interface Marker {
+  readonly natswarmClient: string;
+}
+
+/** Copies plain data. An object for which `replace` has a result is replaced by it. */
+function mapObjects(value: unknown, replace: (part: object) => object | undefined): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  if (Array.isArray(value)) return value.map((item) => mapObjects(item, replace));
+  const replacement = replace(value);
+  if (replacement !== undefined) return replacement;
+  // `Object.prototype` differs between realms, for example in jest
+  const prototype: unknown = Object.getPrototypeOf(value);
+  if (prototype !== null && Object.getPrototypeOf(prototype) !== null) return value;
+  return Object.fromEntries(
+    Object.entries(value).map(([key, part]) => [key, mapObjects(part, replace)]),
+  );
+}
+
+function revivedError({
+  name,
+  code,
+  message,
+  reason,
+}: Partial<SwarmError>): SwarmError | undefined {
+  return name === 'SwarmError' && code ? new SwarmError(code, message ?? '', reason) : undefined;
+}
+
+export function restoreSnapshot<Snapshot>(snapshot: Snapshot, swarm: Marker): Snapshot {
+  const clients = new Set<unknown>();
+  mapObjects(snapshot, (part) => {
+    if ('natswarmClient' in part) clients.add(part.natswarmClient);
+    return undefined;
+  });
+  return mapObjects(snapshot, (part) => {
+    if (!('natswarmClient' in part)) return revivedError(part);
+    // A restarted task has another ID. But several clients may belong to different swarms, and must not be mixed up.
+    return clients.size === 1 || part.natswarmClient === swarm.natswarmClient ? swarm : part;
+  }) as Snapshot;
+}
+
+/** An actor calls this when it starts, so that a forgotten `restore` is an error that names its remedy. */
+export function requireConnection(swarm: object | undefined): void {
+  if (swarm !== undefined && 'askUntil' in swarm) return;
+  throw new SwarmError(
+    'FailedPrecondition',
+    'the actor has no connection. Give it the input "swarm", or pass its persisted snapshot through swarm.restore(snapshot)',
+  );
+}
