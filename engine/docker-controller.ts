@@ -138,7 +138,9 @@ export class DockerController implements Controller {
         await this.#hooks.starting(this.#task, scope);
         this.#isNew = false;
         this.#seen = undefined;
-        await this.#exclusive(() => this.#container().start(), scope).catch(describeStart);
+        await this.#exclusive(() => this.#container().start(), scope)
+          .catch(describeStart)
+          .catch((error: unknown) => this.#failStart(error, scope));
       }
       const run = await this.#watch(scope, (facts) => this.#started(facts));
       await this.#hooks.started(this.#task, scope).catch(async (error: unknown) => {
@@ -268,6 +270,13 @@ export class DockerController implements Controller {
         return facts.id;
       }
     });
+  }
+
+  /** The engine gives a container that it could not start an exit code, such as 127 for a missing command. */
+  async #failStart(error: unknown, scope: AbortSignal): Promise<never> {
+    if (!(error instanceof EngineError) || error.retryable) throw error;
+    const facts = await this.#look(scope).catch(() => undefined);
+    throw facts?.exitCode ? new EarlyExit(exitOf(facts), error.message) : error;
   }
 
   /** The result of a start; undefined while it has to wait. */

@@ -1,4 +1,5 @@
 import type { ApiTask } from '../domain/model/docker-api.ts';
+import { shownExitCode } from '../domain/model/task-status.ts';
 import { isTerminal, type TaskState } from '../domain/task-state.ts';
 import { ifFound, type Reading } from './follow-object.ts';
 import { objectActor } from './object-actor.ts';
@@ -34,6 +35,7 @@ async function read({ swarm, id }: Input, signal: AbortSignal): Promise<Reading<
   } = result as ApiTask & { readonly ID: string };
   const state = Status.State as TaskState;
   const { ContainerID, ExitCode } = Status.ContainerStatus ?? {};
+  const exitCode = shownExitCode(state, ExitCode ?? 0, Status.Reason);
   return {
     view: {
       id: ID,
@@ -41,7 +43,7 @@ async function read({ swarm, id }: Input, signal: AbortSignal): Promise<Reading<
       ...(NodeID !== undefined && { nodeId: NodeID }),
       state,
       desiredState: DesiredState,
-      ...(isTerminal(state) && ContainerID && { exitCode: ExitCode ?? 0 }),
+      ...(isTerminal(state) && ContainerID && exitCode !== undefined && { exitCode }),
       ...(Status.Err !== undefined && { error: Status.Err }),
     },
     index,

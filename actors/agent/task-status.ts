@@ -72,9 +72,9 @@ export function liveStatus(
 
 /** The last status; undefined if the leader already knows of an end. As in Swarm, a failure keeps the last message. */
 export function endStatus(last: Progress, end: End): Progress | undefined {
-  const container = containerOf(end.exit?.container ?? last.container);
   const failure = end.failure ?? (end.stopped ? undefined : exitError(end.exit));
   const exit = end.error instanceof EarlyExit ? end.error.exit : end.exit;
+  const container = containerOf((end.exit ?? exit)?.container ?? last.container);
   const reason = reasonCodes.get(exit?.reason);
   const warning = end.exit?.warning !== undefined && { err: shorten(end.exit.warning) };
   const status: Progress =
@@ -99,8 +99,8 @@ const containerOf = (container: ContainerStatus | undefined): { container?: Cont
 /** A container has ended before its task counted as running. */
 export class EarlyExit extends EngineError {
   readonly exit: ContainerExit;
-  constructor(exit: ContainerExit) {
-    super(exitError(exit) ?? '', false);
+  constructor(exit: ContainerExit, message = exitError(exit) ?? '') {
+    super(message, false);
     this.exit = exit;
   }
 }

@@ -3,6 +3,7 @@ import type { ActionOf, DataOf, EventKind } from '../../domain/events/schemas.ts
 import { compareText } from '../../domain/ids.ts';
 import { limits } from '../../domain/limits.ts';
 import type { Node, Service, Task } from '../../domain/model/objects.ts';
+import { shownExitCode } from '../../domain/model/task-status.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { stackOf } from '../../domain/spec/stack-label.ts';
 import type { Applied } from '../../domain/store/changes.ts';
@@ -105,6 +106,8 @@ export function lostTaskEvents(
 
 function eventOfTask(task: Task, action: ActionOf<'task'>, before: Task | undefined): BusEvent {
   const { id, serviceId, serviceName, serviceLabels, slot, nodeId, desired, status, spec } = task;
+  const state = action === 'lost' ? action : status.state;
+  const exitCode = shownExitCode(state, status.container?.exitCode, status.reason);
   const data: DataOf<'task'> = {
     id,
     service: { id: serviceId, name: serviceName },
@@ -115,7 +118,7 @@ function eventOfTask(task: Task, action: ActionOf<'task'>, before: Task | undefi
     state: status.state,
     desiredState: desired,
     isNewState: status.state !== before?.status.state,
-    ...(status.container !== undefined && { exitCode: status.container.exitCode }),
+    ...(exitCode !== undefined && { exitCode }),
     ...(status.err !== undefined && { error: status.err.slice(0, limits.clientEventTextMax) }),
     ...(before && { previousState: before.status.state }),
   };

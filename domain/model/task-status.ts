@@ -38,3 +38,14 @@ export const reasonOf = (task: {
   readonly isStranded?: boolean;
 }): string | undefined =>
   task.isStranded && !isTerminal(task.status?.state) ? 'stranded' : task.status?.reason;
+
+/** A container that has not exited has the code 0 too. That must not make a lost or failed task look like a success. */
+export function shownExitCode(
+  state: string,
+  code: number | undefined,
+  reason: string | undefined,
+): number | undefined {
+  const isBad = ['failed', 'rejected', 'orphaned', 'lost'].includes(state);
+  // an unhealthy container was stopped, and may really have exited with 0
+  return isBad && code === 0 && reason !== 'unhealthy' ? undefined : code;
+}

@@ -234,9 +234,10 @@ test('32 concurrent patches and 32 concurrent scalings all apply', async () => {
 });
 
 test.each([
-  ['true', 'complete', 'succeeded'],
-  ['false', 'failed', 'failed'],
-])('a task that runs `%s` ends as %s', async (program, value, outcome) => {
+  ['true', 'complete', 'succeeded', 0],
+  ['false', 'failed', 'failed', 1],
+  ['nosuch', 'failed', 'failed', 127],
+])('a task that runs `%s` ends as %s', async (program, value, outcome, exitCode) => {
   const TaskTemplate = {
     ContainerSpec: { Image: SLEEP, Command: [program] },
     RestartPolicy: { Condition: 'none' },
@@ -249,7 +250,7 @@ test.each([
   );
   expect(await waitFor(task, ({ context }) => context.outcome !== 'pending', limit)).toMatchObject({
     value,
-    context: { outcome, view: { exitCode: program === 'true' ? 0 : 1 } },
+    context: { outcome, view: { exitCode } },
   });
 });
 
