@@ -34,6 +34,8 @@ export type Outcome =
   | 'paused'
   | 'restart-loop'
   | 'failed'
+  /** A task was lost with its node, and is not replaced. Its container may still run. */
+  | 'lost'
   /** Another client has overwritten a command's change. */
   | 'replaced'
   /** The object does not exist, and no command of this actor removed it. */

@@ -34,10 +34,14 @@ const outcomes: Partial<Record<ServiceReason, Outcome>> = {
   stopped: 'failed',
 };
 
-function outcomeOf({ reason, update }: ServiceView, command: ServiceEvent | undefined): Outcome {
+function outcomeOf(
+  { reason, update, lost }: ServiceView,
+  command: ServiceEvent | undefined,
+): Outcome {
   // a change has failed as soon as its rollback begins
   const isUndone = update?.startsWith('rollback') && command?.type !== 'rollback';
   if (isUndone && reason !== 'paused') return 'rolled-back';
+  if (lost && reason !== 'failed') return 'lost';
   return (reason && outcomes[reason]) ?? 'pending';
 }
 

@@ -20,6 +20,8 @@ export interface ServiceView {
   readonly reason?: ServiceReason;
   /** What a task waits for, or why its predecessor failed. */
   readonly error?: string;
+  /** The number of tasks that were lost with their nodes and are not replaced, if any. */
+  readonly lost?: number;
 }
 
 type Status = ResponseOf<'service.status'>;
@@ -52,6 +54,7 @@ export async function readService(
       reasons: Reasons,
       reason: Reason,
       ...(error !== undefined && { error }),
+      ...(status.Lost !== undefined && { lost: status.Lost }),
     },
     index: answer.index,
     isAbout: ({ name, service }) => (service?.name ?? name) === Name,

@@ -1,8 +1,9 @@
-import type { ApiTask } from '../domain/model/docker-api.ts';
+import type { ApiNode, ApiTask } from '../domain/model/docker-api.ts';
 import { shownExitCode } from '../domain/model/task-status.ts';
 import { isTerminal, type TaskState } from '../domain/task-state.ts';
+import { hasCode } from './errors.ts';
 import { ifFound, type Reading } from './follow-object.ts';
-import { objectActor } from './object-actor.ts';
+import { type Outcome, objectActor } from './object-actor.ts';
 import type { AnySwarm } from './swarm.ts';
 
 export interface TaskView {
@@ -15,14 +16,26 @@ export interface TaskView {
   /** Present when its container has exited. */
   readonly exitCode?: number;
   readonly error?: string;
+  /** Its node is down or removed, so `state` is only the last known one. */
+  readonly isLost?: true;
 }
 
 interface Input {
   readonly swarm: AnySwarm;
   readonly id: string;
 }
-const states = ['starting', 'running', 'complete', 'failed', 'stopped'] as const;
+const states = ['starting', 'running', 'complete', 'failed', 'stopped', 'lost'] as const;
 type State = (typeof states)[number];
+
+async function isNodeDown(swarm: AnySwarm, id: string, signal: AbortSignal): Promise<boolean> {
+  try {
+    const answer = await ifFound(swarm.askUntil('node.get', { id }, signal));
+    return answer === undefined || (answer.result as ApiNode).Status.State === 'down';
+  } catch (error) {
+    if (hasCode(error, 'PermissionDenied')) return false;
+    throw error;
+  }
+}
 
 async function read({ swarm, id }: Input, signal: AbortSignal): Promise<Reading<TaskView>> {
   const { result, index } = await swarm.askUntil('task.get', { id }, signal);
@@ -36,6 +49,12 @@ async function read({ swarm, id }: Input, signal: AbortSignal): Promise<Reading<
   const state = Status.State as TaskState;
   const { ContainerID, ExitCode } = Status.ContainerStatus ?? {};
   const exitCode = shownExitCode(state, ExitCode ?? 0, Status.Reason);
+  // at the end of its grace period, a task is either stranded or asked to stop
+  const isStopping = !isTerminal(state) && ['shutdown', 'remove'].includes(DesiredState);
+  const isLost =
+    state === 'orphaned' ||
+    Status.Reason === 'stranded' ||
+    (isStopping && NodeID !== undefined && (await isNodeDown(swarm, NodeID, signal)));
   return {
     view: {
       id: ID,
@@ -45,18 +64,25 @@ async function read({ swarm, id }: Input, signal: AbortSignal): Promise<Reading<
       desiredState: DesiredState,
       ...(isTerminal(state) && ContainerID && exitCode !== undefined && { exitCode }),
       ...(Status.Err !== undefined && { error: Status.Err }),
+      ...(isLost && { isLost }),
     },
     index,
     isAbout: (data) => data.id === ID,
-    // the scheduler's errors have no events
-    needsPolling: state === 'pending',
+    // the scheduler's errors have no events, nor has the return of a stranded task
+    needsPolling: state === 'pending' || Status.Reason === 'stranded',
   };
 }
 
-function stateOf({ state }: TaskView): State {
+function stateOf({ state, isLost }: TaskView): State {
+  if (isLost && !isTerminal(state)) return 'lost';
   if (state === 'running' || state === 'complete') return state;
   if (state === 'failed' || state === 'rejected') return 'failed';
   return isTerminal(state) ? 'stopped' : 'starting';
+}
+
+function outcomeOf({ state, isLost }: TaskView): Outcome {
+  if (isTerminal(state)) return state === 'complete' ? 'succeeded' : 'failed';
+  return isLost ? 'lost' : 'pending';
 }
 
 /** Tracks a task. It has succeeded when it has exited with code 0, and has failed when it has ended in any other way. */
@@ -66,6 +92,5 @@ export const taskActor = objectActor<Input, TaskView, State, never>({
   commands: {},
   read: (input, signal) => ifFound(read(input, signal)),
   stateOf,
-  outcomeOf: ({ state }) =>
-    state === 'complete' ? 'succeeded' : isTerminal(state) ? 'failed' : 'pending',
+  outcomeOf,
 });

@@ -10,6 +10,8 @@ export const serviceStatusSchema = v.object({
   Running: v.number(),
   Desired: v.number(),
   Exited: v.number(),
+  /** Tasks that were lost with their nodes and are not replaced, if any. */
+  Lost: v.exactOptional(v.number()),
   Error: v.exactOptional(v.string()),
   MonitorMs: v.exactOptional(v.number()),
   /** The state of its last update. */

@@ -3,6 +3,7 @@
 import type { ApiServiceStatus } from '../model/api-service.ts';
 import type { ApiService, ApiTask } from '../model/docker-api.ts';
 import { isJob, jobRunOf } from '../model/mode.ts';
+import { isDown } from '../model/node-state.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { reasonText } from '../model/reason.ts';
 import { reasonOf } from '../model/task-status.ts';
@@ -11,7 +12,7 @@ import { replicasIn } from '../orchestrate/exits.ts';
 import { serviceReasons } from '../orchestrate/reasons.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
-import { serviceStatusOf } from './service-status.ts';
+import { hasExited, serviceStatusOf, slotsOf } from './service-status.ts';
 
 const timeText = (ms = 0): string => new Date(ms).toJSON() ?? '';
 
@@ -49,6 +50,22 @@ export function apiService(service: Service, tasks: readonly Task[]): ApiService
   };
 }
 
+/** Counts the slots whose last task was lost with its node, and has no replacement. */
+function lostSlots(view: View, service: ApiService): number {
+  const tasks = [...view.tasksOfService(service.ID)].map(apiTask);
+  return slotsOf(service, tasks).filter((slot) => {
+    const [latest] = slot;
+    if (!latest?.NodeID || hasExited(latest)) return false;
+    if (slot.some(({ Status }) => Status.State === 'complete')) return false;
+    if (latest.Status.Reason === 'stranded') return true;
+    if (slot.some(({ DesiredState }) => DesiredState !== 'shutdown')) return false;
+    const node = view.node(latest.NodeID);
+    if (isDown(node) && latest.Status.State !== 'shutdown') return true;
+    // a node that returns stops the task, which must not turn a global job into a success
+    return service.Spec.Mode.GlobalJob !== undefined && node?.spec.Availability !== 'drain';
+  }).length;
+}
+
 /** Costs a plan of the service. */
 export function storedStatusOf(view: View, service: Service, now: number): ApiServiceStatus {
   const { id, spec, updateStatus: update } = service;
@@ -64,10 +81,17 @@ export function storedStatusOf(view: View, service: Service, now: number): ApiSe
   const isBehind = reasons.some(({ kind }) =>
     kind === 'tasks-not-created' ? isUncounted : update === undefined && kind.startsWith('update-'),
   );
+  const status = serviceStatusOf(shown, tasks.map(apiTask), { now, isBehind, replicas });
+  const runsOnce = spec.Mode.Replicated && spec.TaskTemplate.RestartPolicy?.Condition === 'none';
+  const isPending = status.Reason === 'pending';
+  const mayLose = isJob(service) ? status.Reason !== 'scheduled' : runsOnce && isPending;
+  const Lost = mayLose ? lostSlots(view, shown) : 0;
   return {
     ID: id,
     Name: spec.Name,
-    ...serviceStatusOf(shown, tasks.map(apiTask), { now, isBehind, replicas }),
+    ...status,
+    ...(Lost > 0 && { Lost, Error: status.Error ?? 'a task was lost with its node' }),
+    ...(Lost > 0 && isPending && { Reason: 'stopped', TaskReason: 'stopped' }),
     ...(update && { Update: update.state }),
     Reasons: reasons.map(reasonText),
   };
