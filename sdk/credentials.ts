@@ -10,6 +10,8 @@ interface Identity {
   readonly id: string;
   /** The managers' bus addresses, as `host:port`. */
   readonly servers: readonly string[];
+  /** Those of `servers` that the managers have named. They are dropped when their manager leaves. */
+  readonly reported?: readonly string[];
   /** Set for a task, whose node keeps the files current. */
   readonly renewedBy?: 'node';
 }
@@ -29,15 +31,17 @@ export class Credentials implements ClientCertificate {
   readonly #dir: string;
   readonly #isOfTask: boolean;
   /** The addresses that the managers have named last. */
-  #reported: readonly string[] = [];
-  readonly #everReported = new Set<string>();
+  #reported: readonly string[];
+  readonly #everReported: Set<string>;
   #listed: readonly string[];
 
   constructor(dir: string) {
     this.#dir = dir;
-    const { id, servers, renewedBy } = this.#identity();
+    const { id, servers, reported = [], renewedBy } = this.#identity();
     this.id = id;
     this.#listed = servers;
+    this.#reported = servers.filter((server) => reported.includes(server));
+    this.#everReported = new Set(this.#reported);
     this.#isOfTask = renewedBy === 'node';
   }
 
@@ -60,6 +64,23 @@ export class Credentials implements ClientCertificate {
     this.#reported = reported;
     for (const server of reported) this.#everReported.add(server);
     this.onServers(this.servers());
+    try {
+      if (!this.#isOfTask) this.#saveServers();
+    } catch {
+      // a read-only directory works until its certificate is due, and the renewal warns then
+    }
+  }
+
+  /** At the program's next start, all managers that the file lists may be gone. */
+  #saveServers(): void {
+    const stored = this.#identity();
+    // the user may have edited the file, or created another client in its place
+    if (stored.id !== this.id) return;
+    this.#listed = stored.servers;
+    const servers = this.servers();
+    if (servers.toSorted().join() === stored.servers.toSorted().join()) return;
+    const identity: Identity = { ...stored, servers, reported: this.#reported };
+    this.#write('client.json', `${JSON.stringify(identity, undefined, 2)}\n`);
   }
 
   key(): string {
@@ -78,10 +99,7 @@ export class Credentials implements ClientCertificate {
     // the roots first: managers that already have the new one are trusted from here on
     this.#write('ca.pem', Roots);
     this.#write('cert.pem', Certificate);
-    this.#write(
-      'client.json',
-      `${JSON.stringify({ id: this.id, servers: Servers }, undefined, 2)}\n`,
-    );
+    this.takeServers(Servers);
   }
 
   /** Why no manager accepts a connection; undefined if one does. Never rejects. */

@@ -64,6 +64,11 @@ const retryMs = 500;
 const inFlightMax = 32;
 const { signal: never } = new AbortController();
 
+/** The manager that was just lost comes last: if it is silent, an attempt takes 20 s. Ties keep the pool's random order. */
+const leastRecentlyDialed = <Server extends { readonly lastConnect: number }>(
+  pool: readonly Server[],
+): Server | null => [...pool].sort((a, b) => a.lastConnect - b.lastConnect)[0] ?? null;
+
 /** Options for every platform. */
 export const connectionOptions = (id: string) =>
   ({
@@ -74,6 +79,7 @@ export const connectionOptions = (id: string) =>
     ignoreAuthErrorAbort: true,
     pingInterval: 5_000,
     ignoreClusterUpdates: true,
+    reconnectToServer: leastRecentlyDialed,
   }) as const;
 
 /** A client's bus connection. Reconnects automatically. */
