@@ -88,13 +88,17 @@ export function clientWarnings(view: View, spec: ServiceSpec): readonly string[]
   return warnings;
 }
 
-/** Without constraints, any worker that joins later qualifies. */
+/** A worker that joins later qualifies too, unless a constraint excludes its role or names a manager. */
 function mayRunOnWorker(view: View, { TaskTemplate }: ServiceSpec): boolean {
   const constraints = parseConstraints(TaskTemplate.Placement?.Constraints ?? []);
-  const workers = [...view.list('node')].filter(
-    (node) => node.role === 'worker' && recordErrorOf(node) === undefined,
-  );
-  return constraints.length === 0 || workers.some((node) => nodeMatches(constraints, node));
+  const nodes = [...view.list('node')].filter((node) => recordErrorOf(node) === undefined);
+  if (nodes.some((node) => node.role === 'worker' && nodeMatches(constraints, node))) return true;
+  return !constraints.some(({ key, operator, value, matches }) => {
+    const isEqual = operator === '==';
+    if (key.toLowerCase() === 'node.role') return isEqual !== (value.toLowerCase() === 'worker');
+    const namesNode = isEqual && /^node\.(?:id|hostname|ip)$/i.test(key) && !value.includes('/');
+    return namesNode && nodes.some((node) => node.role === 'manager' && matches(node));
+  });
 }
 
 const loopback = /^(?:127\.|\[::1\]:|localhost:)/;

@@ -264,3 +264,20 @@ test('warns if tasks cannot reach the bus', () => {
   ]);
   expect(create(world, 'd', 'read', on('host')).warnings).toBeNull();
 });
+
+test.each([
+  ['node.role==worker', true],
+  ['node.role!=manager', true],
+  ['node.platform.os==linux', true],
+  ['node.labels.ops==yes', true],
+  ['node.hostname==later', true],
+  ['node.id!=n1', true],
+  ['Node.Role == Manager', false],
+  ['node.role!=worker', false],
+  ['node.id==n1', false],
+])('in a swarm of managers, %s warns of workers: %s', (constraint, warns) => {
+  const world = clusterOf(1);
+  world.apply([patchOf('node', 'n1', { role: 'manager' })]);
+  const { warnings } = create(world, 'a', 'admin', { Placement: { Constraints: [constraint] } });
+  expect(JSON.stringify(warnings).includes('can run on a worker')).toBe(warns);
+});
