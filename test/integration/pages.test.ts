@@ -231,7 +231,7 @@ test('the SDK’s programs compile under `strict`, and run; so does that of a pl
       });
   const flaky = `docker service create --detach --name flaky --restart-delay 2s ${SLEEP} false`;
   expect(await inside(flaky, project)).toMatchObject({ code: 0 });
-  const failure = 'flaky exited with 1';
+  const failure = 'flaky: task: non-zero exit (1)';
   // in the order of the page; one program reaches the actor that the one before it runs
   const printed = [failure, 'started: flaky', '', 'shipped', 'pacer is running', '{ pace: 2 }', ''];
   expect(names).toHaveLength(printed.length);

@@ -55,3 +55,11 @@ test('the README quotes ratios from the comparison in docs/performance.md', () =
   expect(ratios).not.toEqual([]);
   expect(measured).toEqual(expect.arrayContaining([...ratios]));
 });
+
+test.each([
+  ['README.md', 'js'],
+  ['sdk/README.md', 'ts'],
+])('the controller of %s consumes every kind of failure', (page, language) => {
+  for (const action of ['failed', 'rejected', 'lost'])
+    expect(programs(page, language)[0]).toContain(`'natswarm.task.${action}'`);
+});

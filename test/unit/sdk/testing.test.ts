@@ -97,3 +97,14 @@ test('after close, waits and calls fail', async () => {
   expect(await codeOf(cluster.connect({ name: 'late', allow: [] }))).toBe('FailedPrecondition');
   expect(await codeOf(swarm.list('node'))).toBe('Unavailable');
 });
+
+test.each([
+  ['pending', []],
+  ['new', [{ Target: 'back' }]],
+])('the first event of a task is `%s` with the networks %j', async (action, Networks) => {
+  await swarm.request('network.create', { spec: { Name: 'back' } });
+  const { index } = await swarm.list('task');
+  await create('web', { Networks });
+  const { value } = await swarm.events({ after: index, types: ['natswarm.task.*'] }).next();
+  expect(value).toMatchObject({ type: `natswarm.task.${action}` });
+});
