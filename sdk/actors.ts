@@ -102,7 +102,7 @@ export class OwnActors {
     link.answer(subjectOf(program, 'tree'), () =>
       this.#standbys.size > 0 && this.#options.size === 0 ? noAnswer : this.#tree(),
     );
-    link.hear(subjectOf(program, '*', 'started'), (message) =>
+    link.subscribe(subjectOf(program, '*', 'started'), (message) =>
       this.#noteTwin(message.subject.split('.')[4] ?? '', message.json()),
     );
     // messages were lost meanwhile
@@ -209,7 +209,7 @@ export class OwnActors {
 
   #announce(name: string, isReply: boolean): void {
     const standby = this.#standbys.has(name);
-    this.#link.say(subjectOf(this.#program, name, 'started'), {
+    this.#link.publish(subjectOf(this.#program, name, 'started'), {
       copy: this.#copy,
       standby,
       isReply,
@@ -255,7 +255,7 @@ export class OwnActors {
       const snapshot = actor.getSnapshot();
       const { keep, kept } = this.#options.get(name) ?? {};
       if (keep !== undefined && snapshot.status !== 'error') kept?.set(keep(snapshot));
-      this.#link.say(subjectOf(this.#program, name, 'state'), this.#view(name, actor));
+      this.#link.publish(subjectOf(this.#program, name, 'state'), this.#view(name, actor));
     } catch (error) {
       this.#options.get(name)?.onFailure?.(error);
     }

@@ -171,7 +171,7 @@ export class Consumer {
   async #ask(verb: string, fields: object, signal: AbortSignal): Promise<unknown> {
     const link = this.#link;
     const body = { id: this.#name, holder: this.#lease.holder, ...fields };
-    const ask = () => link.askNow(`consumer.${verb}`, body);
+    const ask = () => link.request(`consumer.${verb}`, body);
     return (await link.withLeader(() => link.again(ask, signal), signal)).result;
   }
 }

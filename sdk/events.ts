@@ -109,8 +109,8 @@ async function* follow(
   const look = (): void => queue.add('look');
   signal?.addEventListener('abort', end, { once: true });
   const ends = [
-    ...heard.map((subject) => link.hear(subject, (message) => queue.add(eventIn(message)))),
-    link.hear(leaderSubject, look),
+    ...heard.map((subject) => link.subscribe(subject, (message) => queue.add(eventIn(message)))),
+    link.subscribe(leaderSubject, look),
     link.onReturn(look),
     link.onRefused((error) => queue.end(error)),
     link.onClose(end),

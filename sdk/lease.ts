@@ -84,7 +84,7 @@ export class Lease {
     this.#lose();
     await this.#polling;
     if (this.#link.monitor.state.status !== 'connected') return;
-    await this.#link.askNow(`${this.#noun}.release`, { id, holder }, releaseMs).catch(() => {});
+    await this.#link.request(`${this.#noun}.release`, { id, holder }, releaseMs).catch(() => {});
   }
 
   #isHeld(): boolean {
@@ -121,7 +121,7 @@ export class Lease {
     const since = this.#stalledSince ?? this.#link.clock.now();
     this.#stalledSince = undefined;
     try {
-      const { result } = await this.#link.askNow(`${this.#noun}.hold`, this.#request, timeoutMs);
+      const { result } = await this.#link.request(`${this.#noun}.hold`, this.#request, timeoutMs);
       return (result as { readonly Held: boolean }).Held;
     } catch (error) {
       if (hasCode(error, 'ResourceExhausted')) return undefined;

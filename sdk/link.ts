@@ -37,7 +37,7 @@ export interface BusAnswer {
 }
 
 /** @internal */
-type Hearer = (message: Msg) => void;
+type Subscriber = (message: Msg) => void;
 
 interface Open {
   readonly subject: string;
@@ -91,7 +91,10 @@ export class ClientLink {
   readonly id: string;
   readonly #connection: NatsConnection;
   /** One subscription for each subject, for any number of listeners: a connection may have 256. */
-  readonly #heard = new Map<string, { readonly on: Subscription; readonly by: Set<Hearer> }>();
+  readonly #subscriptions = new Map<
+    string,
+    { readonly on: Subscription; readonly by: Set<Subscriber> }
+  >();
   readonly #onReturn = new Set<() => void>();
   /** Requests without a reply. */
   readonly #open = new Set<Open>();
@@ -160,19 +163,19 @@ export class ClientLink {
    * outcome is unknown.
    */
   ask(operation: string, body: object, signal?: AbortSignal): Promise<BusAnswer> {
-    return this.#inFlight.run(() => this.askNow(operation, body), signal);
+    return this.#inFlight.run(() => this.request(operation, body), signal);
   }
 
   /** Like `ask`, ahead of the requests that wait for their turn: a lease must not expire behind them. */
-  askNow(operation: string, body: object, timeoutMs?: number): Promise<BusAnswer> {
-    return this.request(`natswarm.v1.client.${this.id}.${operation}`, body, timeoutMs);
+  request(operation: string, body: object, timeoutMs?: number): Promise<BusAnswer> {
+    return this.requestAt(`natswarm.v1.client.${this.id}.${operation}`, body, timeoutMs);
   }
 
   /**
    * Like `ask`, for any subject that the client may publish to. It does not count in `inFlightMax`: a slow actor must not delay requests
    * to managers.
    */
-  async request(subject: string, body: object, timeout = answerMs): Promise<BusAnswer> {
+  async requestAt(subject: string, body: object, timeout = answerMs): Promise<BusAnswer> {
     const refusal = refusalIn(this.monitor.state);
     if (refusal !== undefined) throw refusal;
     const text = JSON.stringify(body);
@@ -248,24 +251,24 @@ export class ClientLink {
     }
   }
 
-  /** @internal Calls `hearer` with each message, in the order in which they arrive over all subjects. Returns how to unsubscribe. */
-  hear(subject: string, hearer: Hearer): () => void {
-    let heard = this.#heard.get(subject);
-    if (heard === undefined) {
-      const by = new Set<Hearer>();
+  /** @internal Calls `subscriber` with each message, in the order in which they arrive over all subjects. Returns how to unsubscribe. */
+  subscribe(subject: string, subscriber: Subscriber): () => void {
+    let shared = this.#subscriptions.get(subject);
+    if (shared === undefined) {
+      const by = new Set<Subscriber>();
       const callback = (error: Error | null, message: Msg): void => {
-        if (error === null) for (const one of by) heed(one, message);
+        if (error === null) for (const one of by) deliver(one, message);
       };
-      heard = { on: this.#connection.subscribe(subject, { callback }), by };
-      this.#heard.set(subject, heard);
+      shared = { on: this.#connection.subscribe(subject, { callback }), by };
+      this.#subscriptions.set(subject, shared);
     }
-    const { on, by } = heard;
-    by.add(hearer);
+    const { on, by } = shared;
+    by.add(subscriber);
     return () => {
-      by.delete(hearer);
+      by.delete(subscriber);
       if (by.size > 0) return;
       on.unsubscribe();
-      this.#heard.delete(subject);
+      this.#subscriptions.delete(subject);
     };
   }
 
@@ -283,7 +286,7 @@ export class ClientLink {
     await Promise.race([this.#connection.flush(), this.#connection.closed()]);
   }
 
-  say(subject: string, body: object): void {
+  publish(subject: string, body: object): void {
     this.#connection.publish(subject, JSON.stringify(body));
   }
 
@@ -302,9 +305,9 @@ const refusalIn = ({ status, error }: ConnectionState): SwarmError | undefined =
   status === 'reconnecting' ? undefined : error;
 
 /** Malformed messages are ignored: an error would stop the library's reading. */
-function heed(hearer: Hearer, message: Msg): void {
+function deliver(subscriber: Subscriber, message: Msg): void {
   try {
-    hearer(message);
+    subscriber(message);
   } catch {
     // sent by another program
   }

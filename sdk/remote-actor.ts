@@ -48,13 +48,13 @@ export class RemoteActor {
 
   #request(verb: string, body: object, signal?: AbortSignal): Promise<BusAnswer> {
     signal?.throwIfAborted();
-    const answer = this.#link.request(this.#subject(verb), body);
+    const answer = this.#link.requestAt(this.#subject(verb), body);
     return signal === undefined ? answer : within(signal, answer);
   }
 
   /** @param isKnown it ran before, so its end was reported */
   async #ask(isKnown: boolean, signal?: AbortSignal): Promise<ActorView | undefined> {
-    const ask = () => this.#link.request(this.#subject('get'), {});
+    const ask = () => this.#link.requestAt(this.#subject('get'), {});
     try {
       return (await this.#link.again(ask, signal)).result as ActorView;
     } catch (error) {
@@ -81,7 +81,7 @@ export class RemoteActor {
     };
     signal?.addEventListener('abort', end, { once: true });
     const ends = [
-      this.#link.hear(this.#subject('state'), (message) => {
+      this.#link.subscribe(this.#subject('state'), (message) => {
         next = message.json();
         wake();
       }),

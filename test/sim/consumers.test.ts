@@ -24,16 +24,16 @@ fullTest('without faults, no event is handled twice', async () => {
 fullTest(
   'the check finds the loss if events are acknowledged before they are handled',
   async () => {
-    const askNow = Reflect.get(ClientLink.prototype, 'askNow');
+    const request = Reflect.get(ClientLink.prototype, 'request');
     const restore = replaceMethods(ClientLink.prototype, {
-      async askNow(this: ClientLink, operation, body, timeoutMs) {
-        const answer = await askNow.call(this, operation, body, timeoutMs);
+      async request(this: ClientLink, operation, body, timeoutMs) {
+        const answer = await request.call(this, operation, body, timeoutMs);
         const { events } = answer.result as {
           readonly events?: readonly { readonly id: string }[];
         };
         const { id, holder } = body as { readonly id: string; readonly holder: string };
         const event = events?.at(-1)?.id;
-        if (event !== undefined) await askNow.call(this, 'consumer.ack', { id, holder, event });
+        if (event !== undefined) await request.call(this, 'consumer.ack', { id, holder, event });
         return answer;
       },
     });

@@ -32,7 +32,7 @@ function manager() {
       refusals.push(listener);
       return ignore();
     },
-    hear: ignore,
+    subscribe: ignore,
     onReturn: ignore,
     onClose: ignore,
   } as unknown as ClientLink;
