@@ -1,6 +1,6 @@
 import type { Call, ResponseOf } from '../domain/operations/mod.ts';
 import { systemClock } from '../lib/clock.ts';
-import { sleep } from './requester.ts';
+import { poll } from './requester.ts';
 import type { CallOptions } from './types.ts';
 
 /** How far one node is with an image. */
@@ -30,13 +30,17 @@ export async function followPush(
   const ended = new Map<string, NodePush>();
   const pins = new Map<string, NonNullable<NodePush['Pin']>>();
   let left = nodes;
-  for (let healthyAt = systemClock.now(); ; await sleep(askEveryMs, signal)) {
+  let healthyAt = systemClock.now();
+  const push = async () => {
     const mayRetry = systemClock.now() - healthyAt < outageMs;
     const states = await call('image.push', { image, nodes: left, pins: [...pins.values()] }).catch(
       (error: unknown) => {
         if (pins.size === 0 || !mayRetry || !isOutage(error)) throw error;
       },
     );
+    return { states, mayRetry };
+  };
+  for await (const { states, mayRetry } of poll(push, askEveryMs, signal)) {
     if (states === undefined) continue;
     if (!states.some(({ Temporary }) => Temporary)) healthyAt = systemClock.now();
     for (const state of states) {
@@ -46,6 +50,7 @@ export async function followPush(
         ended.set(state.NodeID, state);
     }
     left = states.map(({ NodeID }) => NodeID).filter((id) => !ended.has(id));
-    if (left.length === 0) return [...ended.values()];
+    if (left.length === 0) break;
   }
+  return [...ended.values()];
 }

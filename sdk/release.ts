@@ -1,7 +1,7 @@
 import { hasReason } from '../domain/fault-reasons.ts';
 import type { Call, RequestOf, ResponseOf } from '../domain/operations/mod.ts';
 import { attendanceMs } from '../domain/stacks/history.ts';
-import { sleep } from './requester.ts';
+import { poll } from './requester.ts';
 
 export type ReleaseView = ResponseOf<'release.get'>;
 export type StackHistory = ResponseOf<'release.list'>[number];
@@ -33,8 +33,7 @@ export async function submitInTurn(
       signal?.throwIfAborted();
       if (!hasReason(error, 'stack-busy')) throw error;
     }
-    for (; ; await sleep(5 * everyMs, signal)) {
-      const place = await call('release.wait', { id, key });
+    for await (const place of poll(() => call('release.wait', { id, key }), 5 * everyMs, signal)) {
       if (place.Ahead === 0 && place.Release === undefined) break;
       onWait(place);
     }
@@ -47,13 +46,16 @@ export async function* followRelease(
   id: string,
   signal?: AbortSignal,
 ): AsyncGenerator<ReleaseView, void> {
-  for (let dueAt = 0; ; await sleep(everyMs, signal)) {
+  let dueAt = 0;
+  const read = async (): Promise<ReleaseView> => {
     if (performance.now() >= dueAt) {
       dueAt = performance.now() + attendanceMs.noted;
       // earlier managers lack the operation, and keep the turn without it
       await call('release.attend', { id }).catch(() => undefined);
     }
-    const release = await call('release.get', { id });
+    return call('release.get', { id });
+  };
+  for await (const release of poll(read, everyMs, signal)) {
     yield release;
     if (hasEnded(release)) return;
   }

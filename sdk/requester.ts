@@ -27,3 +27,17 @@ export const sleep = (
   ms: number,
   signal: AbortSignal = new AbortController().signal,
 ): Promise<void> => pause(systemClock, ms, signal);
+
+/** Yields a result of `read` now and after each interval, until the caller leaves. An abort only ends the pause: `read` has to report it. */
+export async function* poll<T>(
+  read: () => Promise<T>,
+  intervalMs: number | ((last: T) => number),
+  signal: AbortSignal = new AbortController().signal,
+): AsyncGenerator<T, never> {
+  for (;;) {
+    const last = await read();
+    yield last;
+    const ms = typeof intervalMs === 'number' ? intervalMs : intervalMs(last);
+    if (ms > 0) await pause(systemClock, ms, signal);
+  }
+}

@@ -6,7 +6,7 @@ import {
 } from '../domain/operations/local-volume.ts';
 import type { BusOperation, RequestOf, ResponseOf } from '../domain/operations/mod.ts';
 import { volumeMeant } from '../domain/volumes/directories.ts';
-import { callOf, type OptionsOf, type Requester, sleep } from './requester.ts';
+import { callOf, type OptionsOf, poll, type Requester } from './requester.ts';
 import type { CallOptions } from './types.ts';
 
 export type RestoreOptions = OptionsOf<'volume.restore'>;
@@ -56,8 +56,8 @@ export class Volume {
     options: OptionsOf<'volume.verify'> = {},
   ): Promise<NonNullable<LocalVolume['LastVerification']>> {
     const { ID } = await this.#call('volume.verify', { ...options, id: this.name });
-    for (; ; await sleep(pollMs, options.signal)) {
-      const result = passedVerification(await this.get(options), ID);
+    for (const volumes = poll(() => this.get(options), pollMs, options.signal); ; ) {
+      const result = passedVerification((await volumes.next()).value, ID);
       if (result !== undefined) return result;
     }
   }
@@ -97,7 +97,7 @@ export class Volume {
   }
 
   async #follow(transferId: string, options: CallOptions): Promise<void> {
-    while (!hasTransferEnded(await this.get(options), transferId))
-      await sleep(pollMs, options.signal);
+    for await (const volume of poll(() => this.get(options), pollMs, options.signal))
+      if (hasTransferEnded(volume, transferId)) return;
   }
 }
