@@ -22,12 +22,6 @@ export type OptionsOf<Name extends BusOperation, Given extends string = 'id'> = 
 > &
   CallOptions;
 
-/** Resolves after `ms`, or as soon as the signal aborts. */
-export const sleep = (
-  ms: number,
-  signal: AbortSignal = new AbortController().signal,
-): Promise<void> => pause(systemClock, ms, signal);
-
 /** Yields a result of `read` now and after each interval, until the caller leaves. An abort only ends the pause: `read` has to report it. */
 export async function* poll<T>(
   read: () => Promise<T>,

@@ -1,5 +1,5 @@
 import type { ResponseOf } from '../domain/operations/mod.ts';
-import { sleep } from './requester.ts';
+import { poll } from './requester.ts';
 import type { SwarmReader } from './service-view.ts';
 
 /** One line of a task's log. */
@@ -29,13 +29,15 @@ export async function* readServiceLogs(
   let places: object | undefined;
   let marks: object | undefined;
   let warned = new Set<string>();
-  for (;;) {
+  const read = async (): Promise<Page | undefined> => {
     const asked = { id, tail, since: since?.toISOString(), places, marks };
     const answer = await swarm.askUntil('service.logs', asked, signal).catch((error: unknown) => {
       if (signal?.aborted !== true) throw error;
     });
-    if (answer === undefined) return;
-    const page = answer.result as Page;
+    return answer?.result as Page | undefined;
+  };
+  for await (const page of poll(read, (last) => (last?.isMore ? 0 : lookEveryMs), signal)) {
+    if (page === undefined) return;
     // A cause that lasts is in every page, and is reported once.
     const causes = new Set(page.omitted?.map(({ message }) => message));
     for (const cause of causes)
@@ -46,8 +48,6 @@ export async function* readServiceLogs(
       yield line;
     }
     ({ places, marks } = page);
-    if (page.isMore) continue;
-    if (!isFollowing) return;
-    await sleep(lookEveryMs, signal);
+    if (!page.isMore && !isFollowing) return;
   }
 }
