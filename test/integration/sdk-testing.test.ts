@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { build } from 'esbuild';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { cp, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { run } from '../support/engine.ts';
@@ -72,6 +72,14 @@ test('a machine that invokes an actor continues in another process', async () =>
   expect(JSON.parse(first.stdout)).toMatchObject({ value: 'first' });
   const second = await run([process.execPath, file, first.stdout]);
   expect(JSON.parse(second.stdout)).toMatchObject({ value: 'end' });
+});
+
+test('the unit test of the jobs example passes', async () => {
+  await cp(join(projectRoot, 'deploy/examples/jobs'), project, { recursive: true });
+  const file = join(project, 'render.test.js');
+  const { code, stdout, stderr } = await run([process.execPath, '--test-reporter=tap', file]);
+  expect(stdout + stderr).toContain('# pass 1\n');
+  expect(code).toBe(0);
 });
 
 test('neither the daemon’s bundle nor the SDK’s other entries contain it', async () => {

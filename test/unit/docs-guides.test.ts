@@ -46,6 +46,12 @@ test('the guide’s controller is the README’s, which pages.test.ts runs', () 
   expect(programs('docs/guides/write-controller.md', 'js')).toEqual(programs('README.md', 'js'));
 });
 
+test('the guide’s job is the example’s, which run-jobs.test.ts runs', () => {
+  expect(programs('docs/guides/run-jobs.md', 'js')).toEqual([
+    readProjectFile('deploy/examples/jobs/render.js'),
+  ]);
+});
+
 test('the README quotes ratios from the comparison in docs/performance.md', () => {
   const ratios = matchesOf(readProjectFile('README.md'), /([\d.]+)×/g);
   const measured = matchesOf(
