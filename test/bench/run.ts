@@ -25,6 +25,7 @@ const benches: Readonly<Record<string, () => Promise<{ readonly bench: Bench }>>
   freeze: () => import('./freeze.ts'),
   images: () => import('./images.ts'),
   idle: () => import('./idle.ts'),
+  jobs: () => import('./jobs.ts'),
   join: () => import('./join.ts'),
   lists: () => import('./lists.ts'),
   logs: () => import('./logs.ts'),
