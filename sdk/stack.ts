@@ -7,6 +7,7 @@ import {
   type StackHistory,
   submitInTurn,
 } from './release.ts';
+import type { WithUnknowns } from './compatible-types.ts';
 import { callOf, type OptionsOf, type Requester } from './requester.ts';
 import type { CallOptions } from './types.ts';
 
@@ -34,7 +35,10 @@ export class Stack {
   }
 
   /** Waits for its turn, and then for the outcome, unless `detach` is set. Rejects with `Aborted` if the release does not succeed. */
-  async deploy(options: DeployOptions): Promise<ReleaseView> {
+  async deploy<Given extends object = object>(
+    given: DeployOptions | ({ readonly services: object } & WithUnknowns<Given, DeployOptions>),
+  ): Promise<ReleaseView> {
+    const options = given as DeployOptions;
     const call = callOf(this.#swarm, options);
     const request = { ...options, id: this.name };
     const { ID } = await submitInTurn(call, request, () => undefined, options.signal);

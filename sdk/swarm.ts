@@ -1,9 +1,10 @@
 import type { AnyActorLogic } from 'xstate';
-import type { BusOperation } from '../domain/operations/mod.ts';
+import type { BusOperation, RequestOf as UntypedRequest } from '../domain/operations/mod.ts';
 import { pause } from '../lib/clock.ts';
 import { background } from '../lib/report.ts';
 import { inScope, sharedScope, untilDone } from '../lib/scopes.ts';
 import { OwnActors, type RunOptions } from './actors.ts';
+import type { Castable, Faked, WithUnknowns } from './compatible-types.ts';
 import type { Connection } from './connection.ts';
 import { type ConsumeOptions, Consumer, type EventHandler } from './consumer.ts';
 import { isOutage, SwarmError } from './errors.ts';
@@ -20,6 +21,7 @@ import { followService, type ServiceView } from './service-view.ts';
 import { Stack } from './stack.ts';
 import type {
   CallOptions,
+  ChangeEvent,
   ObjectOf,
   RequestOf,
   ResponseOf,
@@ -35,11 +37,14 @@ export type { CallOptions, Shown };
 
 /** A list result. Call `events({ after: index })` to receive every later change. */
 export interface Listed<Item = Shown> {
-  readonly items: readonly Item[];
+  readonly items: Castable<Item>;
   readonly index: number;
 }
 
 type Filters = Readonly<Record<string, readonly string[]>>;
+type CallRequest<Name extends BusOperation> = RequestOf<Name> & {
+  readonly idempotencyKey?: string;
+};
 type KindOf<Name> = Name extends `${infer Kind}.list` ? Kind : never;
 type ListedKind = KindOf<BusOperation>;
 
@@ -73,9 +78,9 @@ export class AnySwarm {
    * Calls a bus operation, such as `service.create` with `{ spec }` (see docs/bus.md). The request is retried for up to a minute and applied
    * at most once. `Unavailable` means that no manager responded and the outcome is unknown.
    */
-  async call<Name extends BusOperation>(
+  async call<Name extends BusOperation, Given extends object = object>(
     operation: Name,
-    request: RequestOf<Name> & { readonly idempotencyKey?: string },
+    request: CallRequest<Name> | (UntypedRequest<Name> & WithUnknowns<Given, CallRequest<Name>>),
     options?: CallOptions,
   ): Promise<ResponseOf<Name>> {
     return (await this.request(operation, request, options)) as ResponseOf<Name>;
@@ -181,10 +186,14 @@ export class AnySwarm {
   }
 
   /** Streams cluster events in order and without duplicates, until the signal aborts. Throws if the managers refuse the client. */
-  events<Selector extends TypeSelector = TypeSelector>(
-    options: EventOptions<Selector> = {},
-  ): AsyncGenerator<SwarmEvent<Selector>, void> {
-    return followEvents(this.#link, options) as AsyncGenerator<SwarmEvent<Selector>, void>;
+  events<Selector extends TypeSelector = TypeSelector, Fake extends never = never>(
+    options?: EventOptions<Selector>,
+  ): AsyncGenerator<SwarmEvent<Selector> | Faked<Fake, ChangeEvent>, void>;
+  events<Selector extends TypeSelector = TypeSelector, Fake extends never = never>(
+    options?: EventOptions<Selector>,
+  ): AsyncGenerator<SwarmEvent<Selector> | Faked<Fake, ChangeEvent>, void>;
+  events(options: EventOptions = {}): AsyncGenerator<ChangeEvent, void> {
+    return followEvents(this.#link, options);
   }
 
   /**
@@ -287,6 +296,12 @@ export class Service {
   logs(options: LogOptions = {}): AsyncGenerator<LogLine, void> {
     return readServiceLogs(this.#swarm, this.name, options, this.#warn);
   }
+  get<Fake extends never = never>(
+    options?: CallOptions,
+  ): Promise<ServiceObject | Faked<Fake, Shown>>;
+  get<Fake extends never = never>(
+    options?: CallOptions,
+  ): Promise<ServiceObject | Faked<Fake, Shown>>;
   get(options?: CallOptions): Promise<ServiceObject> {
     return this.#swarm.call('service.get', { id: this.name }, options);
   }
@@ -301,7 +316,10 @@ export class Service {
    * Updates the service.
    * @param patch a JSON merge patch for the Docker service spec, such as `{ Labels: { a: 'b' } }`
    */
-  async patch(patch: ServiceSpec, options?: CallOptions): Promise<void> {
+  async patch<Given extends object = object>(
+    patch: ServiceSpec | WithUnknowns<Given, ServiceSpec>,
+    options?: CallOptions,
+  ): Promise<void> {
     const { Warnings } = await this.#swarm.call('service.patch', { id: this.name, patch }, options);
     for (const warning of Warnings ?? []) this.#warn?.(`service ${this.name}: ${warning}`);
   }

@@ -11,6 +11,7 @@ import type { TypeOf } from '../domain/model/decode.ts';
 import type { secretType } from '../domain/spec/dependency.ts';
 import type { nodeType } from '../domain/spec/node.ts';
 import type { serviceType } from '../domain/spec/service.ts';
+import type { Castable } from './compatible-types.ts';
 
 export type { EventType, TypeSelector };
 
@@ -88,7 +89,7 @@ export type ResponseOf<Name extends operation.OperationName> =
   Name extends `${infer Kind extends keyof Objects}.get`
     ? Objects[Kind]
     : Name extends `${infer Kind extends keyof Objects}.list`
-      ? readonly Objects[Kind][]
+      ? Castable<Objects[Kind]>
       : operation.ResponseOf<Name>;
 
 /** Any event, without the types of its data. */

@@ -3,7 +3,18 @@
 import { expect, test } from '@jest/globals';
 import type Docker from 'dockerode';
 import { eventTypes } from '../../../domain/events/schemas.ts';
-import type { ChangeEvent, EventOptions, Shown, Swarm } from '../../../sdk/mod.ts';
+import type {
+  ChangeEvent,
+  EventOptions,
+  Listed,
+  Service,
+  ServiceObject,
+  ServiceSpec,
+  Shown,
+  Swarm,
+  SwarmEvent,
+  TaskObject,
+} from '../../../sdk/mod.ts';
 import type { EventType } from '../../../sdk/types.ts';
 
 test('the event types are known at run time as well', () => {
@@ -97,4 +108,103 @@ export async function released(
     found.push(copy, data['service'], data['service'] as { name: string }, data as { id: string });
   }
   return found;
+}
+
+type OwnTask = { ID: string; NodeID: string; Status: { State: 'running' | 'failed' } };
+type OwnService = { ID: string; Spec: { Name: string; Labels: Record<string, string> } };
+
+export async function releasedCasts(swarm: Swarm): Promise<readonly unknown[]> {
+  const { items } = await swarm.list('task');
+  return [
+    items as OwnTask[],
+    items as readonly OwnTask[],
+    items as { ID: string; Later: number }[],
+    items[0] as OwnTask,
+    items.filter(({ ID }) => ID !== '') as OwnTask[],
+    (await swarm.list('task', {}, ['Status'])).items as OwnTask[],
+    (await swarm.call('task.list', {})) as OwnTask[],
+    (await swarm.list('service')).items as OwnService[],
+    (await swarm.service('web').get()) as OwnService,
+  ];
+}
+
+export function releasedFakes(
+  listed: Listed,
+  event: ChangeEvent,
+  seen: object[],
+): readonly [Pick<Swarm, 'list' | 'events'>, Pick<Swarm, 'list'>, Pick<Service, 'get' | 'patch'>] {
+  return [
+    {
+      list: (kind) =>
+        Promise.resolve({ items: [{ ID: kind, Status: { State: 'new' } }], index: 1 }),
+      async *events(options) {
+        yield await Promise.resolve({ ...event, id: String(options?.after) });
+      },
+    },
+    { list: () => Promise.resolve(listed) },
+    {
+      get: () => Promise.resolve({ ID: 's1', Spec: { Name: 'web' } }),
+      patch: (patch) => Promise.resolve(void seen.push(patch)),
+    },
+  ];
+}
+
+export async function releasedUnknowns(
+  swarm: Swarm,
+  value: unknown,
+  record: Record<string, unknown>,
+): Promise<void> {
+  const web = swarm.service('web');
+  await web.patch({ Labels: { a: value, b: null }, Mode: value });
+  await web.patch({ Labels: record, TaskTemplate: record });
+  await web.patch({ TaskTemplate: { ContainerSpec: { Image: value, Env: ['A=1', value] } } });
+  await web.patch({
+    EndpointSpec: { Ports: [{ TargetPort: value, Protocol: 'tcp' }, { TargetPort: 1 }] },
+  });
+  await swarm.call('service.patch', { id: 'web', patch: { Labels: { a: value } } });
+  await swarm.call('service.create', { spec: { Name: value }, idempotencyKey: 'a' });
+  await swarm.stack('shop').deploy({ services: [{ spec: { Name: value } }], detach: true });
+  // @ts-expect-error: a spec is still required
+  await swarm.stack('shop').deploy({ services: [{}] });
+  // @ts-expect-error: the other fields are still checked
+  await web.patch({ Name: value, TaskTemplate: { ContainerSpec: { Image: 5 } } });
+  // @ts-expect-error: the same
+  await swarm.call('service.create', { spec: { Name: 5, Mode: value } });
+  // @ts-expect-error: no such field
+  await web.patch({ Name: value, Lables: value });
+  // @ts-expect-error: a name is a string
+  await web.patch({ Name: {} });
+  // @ts-expect-error: the same
+  await web.patch({ Name: [value] });
+  // @ts-expect-error: only specs may have unknown values
+  await swarm.call('service.get', { id: value });
+}
+
+/** What programs wrote once specs and objects had types. */
+export async function releasedWithTypes(
+  swarm: Swarm,
+  task: TaskObject,
+  seen: ServiceSpec[],
+  derived: [
+    Awaited<ReturnType<Service['get']>>,
+    Parameters<Service['patch']>[0],
+    ReturnType<Swarm['events']>,
+  ],
+): Promise<readonly unknown[]> {
+  const { items } = await swarm.list<'task'>('task');
+  const fake: Pick<Service, 'patch'> = {
+    patch: (patch) => Promise.resolve(void seen.push(patch, { Name: patch.Name })),
+  };
+  return [
+    fake,
+    derived satisfies [ServiceObject, ServiceSpec, AsyncGenerator<SwarmEvent>],
+    { items: [task] as const, index: 1 } satisfies Listed<TaskObject>,
+    items.includes(task),
+    items.concat(task),
+    items.reduce((sum, { Slot = 0 }) => sum + Slot, 0),
+    items.find(({ Slot }) => Slot === 1)?.Status.State,
+    items.flatMap(({ Status }) => [Status.State]),
+    swarm.events<'natswarm.task.*'>(),
+    swarm.call<'service.get'>('service.get', { id: 'web' }),
+  ];
 }
