@@ -1,5 +1,7 @@
 import { isLeaderless } from '../domain/fault-reasons.ts';
 
+const brand = Symbol.for('natswarm.SwarmError');
+
 /** Thrown when a request fails. */
 export class SwarmError extends Error {
   override readonly name = 'SwarmError';
@@ -19,6 +21,14 @@ export class SwarmError extends Error {
   /** @internal JSON would omit the message, which a persisted snapshot needs. */
   toJSON(): object {
     return { name: this.name, code: this.code, reason: this.reason, message: this.message };
+  }
+  /** @internal */
+  get [brand](): true {
+    return true;
+  }
+  /** @internal One process may load several builds of this class: the ES module, CommonJS and the one for browsers. */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    return this === SwarmError ? brand in Object(value) : super[Symbol.hasInstance](value);
   }
 }
 
