@@ -5,13 +5,14 @@
 //   part-….js      one for each module that is imported dynamically: the daemon, the definitions of all commands, and what
 //                  single commands need
 //
-// It also bundles `natswarm/sdk/testing` with the manager and the agent.
+// It also bundles the SDK for Node.js (bundle-sdk.js).
 // A part is self-contained, because an upgrade may replace the files below a running daemon. The optional ones implement ports.
 // With two arguments it puts all of another program, whose entry is the first, into the second (test/fixtures/programs/make).
 // `--in-place FILE…` builds programs of the benchmarks as natswarm itself is built.
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 import { build } from 'esbuild';
+import { bundleSdk } from './bundle-sdk.js';
 import { commit } from './commit.js';
 import { sharedShapes } from './shared-shapes.js';
 
@@ -61,22 +62,12 @@ const apart = (parts, filter) => ({
     });
   },
 });
-/** Leaves out the other modules of the SDK, and dockerode, which the API's routes import: the testing swarm has no engine. */
-const forTesting = {
-  name: 'for-testing',
-  setup({ onResolve }) {
-    onResolve({ filter: /^dockerode$/ }, ({ path }) => ({ path, namespace: 'unused' }));
-    onResolve({ filter: /^\.\// }, ({ path, kind, resolveDir }) =>
-      kind !== 'entry-point' && resolveDir === resolve('dist/sdk') ? { path, external: true } : undefined,
-    );
-  },
-};
 /** Loaded only by daemons that export traces, call CSI plugins, send alerts, or work for the HTTPS proxy. */
 const optional = /\/(span-exporter|csi-client|acme|proxy-host|alert-sender)\.js$/;
 
 const dir = 'dist/cmd';
 const [entry, file] = process.argv.slice(2);
-const { version, dependencies } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8'));
+const { version } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8'));
 const common = {
   allowOverwrite: true,
   bundle: true,
@@ -132,13 +123,5 @@ else {
     await bundle(module, join(dir, name), module === definitions ? /^\./ : optional);
   // whose packages are in it, for the copyright file of the Debian package
   writeFileSync('dist/program.json', JSON.stringify([...sources]));
-  // The rest of the SDK stays outside, so that a test and its program share classes such as `SwarmError`.
-  await build({
-    ...common,
-    entryPoints: ['dist/sdk/testing.js'],
-    outfile: 'dist/package/sdk/testing.js',
-    sourcemap: false,
-    plugins: [unused, forTesting],
-    external: [...common.external, ...Object.keys(dependencies)],
-  });
+  await bundleSdk(common, unused);
 }

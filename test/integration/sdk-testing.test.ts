@@ -83,7 +83,7 @@ test('the unit test of the jobs example passes', async () => {
 });
 
 test('neither the daemon’s bundle nor the SDK’s other entries contain it', async () => {
-  const { metafile } = await build({
+  const { metafile, outputFiles } = await build({
     stdin: {
       contents: "import 'natswarm/sdk'; import 'natswarm/sdk/browser';",
       resolveDir: project,
@@ -97,6 +97,9 @@ test('neither the daemon’s bundle nor the SDK’s other entries contain it', a
   const ofDaemon = readProjectFile('dist/program.json');
   expect(ofSdk).toContain('sdk/link.js');
   expect(ofSdk).not.toMatch(/simulation\/|sdk\/testing|\/actors\/manager\//);
+  // the SDK for Node.js is a bundle, whose sources esbuild does not see
+  expect(readProjectFile('dist/package/sdk/testing.js')).toContain('SimulatedSwarm');
+  expect(outputFiles[0]?.text.includes('SimulatedSwarm')).toBe(false);
   expect(ofDaemon).toContain('actors/manager/manager.js');
   expect(ofDaemon).not.toMatch(/simulation\/|sdk\/testing/);
 });

@@ -74,9 +74,11 @@ test('private parts of others are used in the listed files only', () => {
   expect(listed).toEqual(expect.arrayContaining(using));
 });
 
-test('every package that runs has one exact version', () => {
+test('every package that runs has one exact version, except xstate, which applications share', () => {
   const versions = { ...manifest.dependencies, ...manifest.devDependencies };
-  for (const name of imported) expect(versions[name]).toMatch(/^(npm:@?[\w/-]+@)?\d+\.\d+\.\d+$/);
+  expect(versions['xstate']).toBe('^5.19.2');
+  for (const name of imported.filter((other) => other !== 'xstate'))
+    expect(versions[name]).toMatch(/^(npm:@?[\w/-]+@)?\d+\.\d+\.\d+$/);
 });
 
 test('only what the SDK imports is installed with natswarm: its program has the rest in it', () => {
