@@ -27,6 +27,7 @@ export const faultReasons = [
   'lost-leadership',
   'no-container',
   'too-fast',
+  'too-many-requests',
   'driver-failed',
   'not-holder',
   'client-removed',

@@ -196,6 +196,8 @@ export class ClientRequests {
       throw new Fault(
         'ResourceExhausted',
         `${limits.clientRequestsMax} requests of this client are still open: wait for some of them`,
+        'manager',
+        'too-many-requests',
       );
     const definition = definitionNamed(name);
     const { request, warnings } = readRequest(name, definition, 'bus', body);
@@ -216,8 +218,10 @@ export class ClientRequests {
       ...(traceparent !== undefined && { traceparent }),
     };
     const operation = name as BusOperation;
+    // long polls must leave room for the client's other requests
+    const hurry = operation === 'service.wait' && open > limits.clientRequestsMax * 0.75;
     const answer = await (this.#own(client, id, operation, meant) ??
-      this.#run(client, operation, meant, caller));
+      this.#run(client, operation, hurry ? { ...meant, waitMs: 0 } : meant, caller));
     if (warnings.length === 0) return { index: view.index, ...answer };
     return {
       index: view.index,
@@ -268,7 +272,8 @@ export class ClientRequests {
       throw new Fault('NotFound', `service ${service} not found`);
     const older = (nodeId: string): string | undefined => tooOld(view, nodeId, 'logs');
     const { swarm, readers, logTurns } = api;
-    const source = { swarm, readers, logTurns, older };
+    const reportsRemoved = view.service(service)?.jobDigest !== undefined;
+    const source = { swarm, readers, logTurns, older, reportsRemoved };
     return { result: await readLogPage(source, view.tasksOfService(service), request) };
   }
 

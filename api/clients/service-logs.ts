@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { StringDecoder } from 'node:string_decoder';
 import { daemonFault, Fault } from '../../domain/errors.ts';
+import { hasReason } from '../../domain/fault-reasons.ts';
 import { limits } from '../../domain/limits.ts';
 import type { LogChunk } from '../../domain/logs/frames.ts';
 import type { LogQuery } from '../../domain/logs/options.ts';
@@ -42,6 +43,8 @@ const gapCauses = {
 interface LogSource extends Pick<Deps, 'swarm' | 'readers' | 'logTurns'> {
   /** Why a node cannot read logs; undefined if it can. */
   readonly older: (nodeId: string) => string | undefined;
+  /** Whether a removed container is an omission. For most services it is routine. */
+  readonly reportsRemoved?: boolean;
 }
 
 /**
@@ -142,13 +145,15 @@ async function pageOf(
 /** Reads until the page is full or the log ends. */
 async function fill(
   page: { add(line: ReadLine): boolean; interrupt?(): void },
-  { swarm, readers, logTurns, older }: LogSource,
+  { swarm, readers, logTurns, older, reportsRemoved }: LogSource,
   task: Task,
   options: LogQuery,
   scope: AbortSignal,
 ): Promise<LogFailure | undefined> {
   const failed = (error: unknown): LogFailure | undefined => {
     page.interrupt?.();
+    if (reportsRemoved && hasReason(error, 'no-container'))
+      return { reason: 'unreadable', message: `the container of task ${task.id} was removed` };
     return logFailureOf(task, error, older(task.nodeId));
   };
   const lineIn = lineParser();

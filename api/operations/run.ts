@@ -7,6 +7,7 @@ import { alertHandlers } from './alert.ts';
 import { clientHandlers } from './client.ts';
 import { forward, type Handlers } from './handler.ts';
 import { imageHandlers } from './image.ts';
+import { jobHandlers } from './job.ts';
 import { maintenanceHandlers } from './maintenance.ts';
 import { objectHandlers } from './objects.ts';
 import { proxyHandlers } from './proxy.ts';
@@ -21,6 +22,7 @@ import { volumeHandlers } from './volume.ts';
 export const handlers: Handlers = {
   ...objectHandlers,
   ...serviceHandlers,
+  ...jobHandlers,
   'service.rebalance': rebalance,
   ...releaseHandlers,
   ...volumeHandlers,

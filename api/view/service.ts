@@ -1,5 +1,5 @@
 import { isUpdateActive } from '../../domain/model/convergence.ts';
-import { isJob, jobRunOf } from '../../domain/model/mode.ts';
+import { isJob, jobResultView, jobRunOf } from '../../domain/model/mode.ts';
 import type { Service, Task } from '../../domain/model/objects.ts';
 import { runsPlugin } from '../../domain/model/plugin.ts';
 import type { ContainerSpec, ServiceSpec, TaskSpec } from '../../domain/model/spec.ts';
@@ -102,6 +102,7 @@ export function serviceView(
         JobIteration: iterationView(jobRunOf(service)),
         ...(service.executedAt !== undefined && { LastExecution: goTime(service.executedAt) }),
         ...(service.nextRunAt !== undefined && { NextExecution: goTime(service.nextRunAt) }),
+        ...jobResultView(service),
       },
     }),
   };

@@ -6,6 +6,7 @@ import {
   copiesLevel,
   directoriesLevel,
   homesLevel,
+  jobResultsLevel,
   jobsLevel,
   movesLevel,
   pluginsLevel,
@@ -29,6 +30,7 @@ import { backupPlanOf, checkBackupLabels } from '../spec/backup-labels.ts';
 import { checkComposeLabels } from '../spec/compose-labels.ts';
 import { checkEngineLabels } from '../spec/engine-labels.ts';
 import { envSecretsOf } from '../spec/env-secrets.ts';
+import { checkJobLabels } from '../spec/job-labels.ts';
 import { checkServiceLabelNames } from '../spec/known-labels.ts';
 import { newServiceName } from '../spec/name.ts';
 import { portBindingsIn } from '../spec/publish-labels.ts';
@@ -58,6 +60,7 @@ import { checkDependencies } from './dependency.ts';
 import { checkSpecVersion, existing, objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
 import { withLocalImages } from './local-images.ts';
+import { oneOffSpec } from './one-off-job.ts';
 import { checkConnections, networkIdOf } from './service-networks.ts';
 import { claimRoutes } from './route-claims.ts';
 import { routeWarnings, withProxyNetwork } from './service-routes.ts';
@@ -102,6 +105,11 @@ function checkFeatures(view: View, spec: ServiceSpec, before?: ServiceSpec): voi
     requireFeature(view, controllersLevel, 'bus credentials for services');
 }
 
+function checkJob(view: View, spec: ServiceSpec, jobDigest = ''): void {
+  if (checkJobLabels(spec, jobDigest !== ''))
+    requireFeature(view, jobResultsLevel, 'deadlines and retention of jobs');
+}
+
 function warningsOf(view: View, spec: ServiceSpec, before?: ServiceSpec): readonly string[] | null {
   const warnings = [
     ...startFirstWarnings(view, { spec }),
@@ -118,10 +126,11 @@ const scaledReplicas = (service: Service | undefined): number | undefined =>
 
 export const serviceCreate: Command = command(
   'service.create',
-  { registryAuth: field.text, images: field.raw, ...specFields },
+  { registryAuth: field.text, jobDigest: field.text, images: field.raw, ...specFields },
   (view, ctx, body) => {
     const isTaken = (name: string): boolean => view.serviceByName(name) !== undefined;
-    const bare = convertServiceSpec(body.spec, {
+    const { jobDigest } = body;
+    const bare = convertServiceSpec(jobDigest ? oneOffSpec(view, body.spec) : body.spec, {
       apiVersion: body.apiVersion,
       newName: () => newServiceName(ctx.random, isTaken),
       networkId: (word) => networkIdOf(view, word),
@@ -136,6 +145,7 @@ export const serviceCreate: Command = command(
     checkDependencies(view, spec);
     if (isJob({ spec })) requireFeature(view, jobsLevel, 'jobs');
     checkFeatures(view, spec);
+    checkJob(view, spec, jobDigest);
     checkSchedule(spec, ctx.now, ctx.nextRun);
     checkUpdateWindows(spec, ctx.now, ctx.nextRun);
     checkVolumeSettings(view, ctx, spec);
@@ -144,7 +154,8 @@ export const serviceCreate: Command = command(
         'AlreadyExists',
         `name conflicts with an existing object: service ${spec.Name} already exists`,
       );
-    const object = { id, spec, specVersion: 1, ...claims, ...runFields(spec, undefined, ctx.now) };
+    const ofJob = { ...runFields(spec, undefined, ctx.now), ...(jobDigest && { jobDigest }) };
+    const object = { id, spec, specVersion: 1, ...claims, ...ofJob };
     const change: Change = { op: 'put', kind: 'service', object };
     return { changes: [change], result: { id, warnings: warningsOf(view, spec) } };
   },
@@ -269,6 +280,7 @@ export const serviceUpdate: Command = command('service.update', updateFields, (v
   const claims = claimRoutes(view, ctx, spec, service);
   checkDependencies(view, spec);
   checkFeatures(view, spec, service.spec);
+  checkJob(view, spec, service.jobDigest);
   checkSchedule(spec, ctx.now, ctx.nextRun);
   checkUpdateWindows(spec, ctx.now, ctx.nextRun);
   checkVolumeSettings(view, ctx, spec, service.spec);

@@ -26,6 +26,7 @@ export const proxyLevel = 22;
 export const copiesLevel = 23;
 export const controllersLevel = 24;
 export const directoriesLevel = controllersLevel;
+export const jobResultsLevel = 25;
 
 /**
  * The feature levels of a cluster, and what each adds. A cluster reaches a level when all of its managers support it; decisions
@@ -74,6 +75,7 @@ export const featureLevels: readonly { readonly level: number; readonly adds: st
     level: controllersLevel,
     adds: 'durable consumers, standby actors, bus credentials for services, tracked directories, backups with the method live, options of tmpfs mounts, and checks of releases',
   },
+  { level: jobResultsLevel, adds: 'outcomes, deadlines and retention of jobs' },
 ];
 export const newestLevel = Math.max(...featureLevels.map(({ level }) => level));
 

@@ -92,7 +92,10 @@ export interface ApiService extends Versioned {
     readonly DesiredTasks: number;
     readonly CompletedTasks?: number;
   };
-  readonly JobStatus?: Pick<ApiTask, 'JobIteration'> & { readonly LastExecution?: string };
+  readonly JobStatus?: Pick<ApiTask, 'JobIteration'> & {
+    readonly LastExecution?: string;
+    readonly Result?: { readonly Outcome: string };
+  };
   readonly UpdateStatus?: {
     readonly State: string;
     readonly Message?: string;

@@ -1,3 +1,4 @@
+import type { JobEnd } from './job-end.ts';
 import type { ServiceSpec } from './spec.ts';
 
 interface Moded {
@@ -20,3 +21,14 @@ export const jobRunOf = ({
   readonly specVersion: number;
   readonly runVersion?: number;
 }): number => runVersion;
+
+/** The recorded end of a job's present run. */
+export const jobEndOf = (job: Service): JobEnd | undefined =>
+  job.jobEnd?.run === jobRunOf(job) ? job.jobEnd : undefined;
+
+/** The same, as the API shows it. */
+export function jobResultView(job: Service) {
+  const end = jobEndOf(job);
+  const exit = end?.exitCode !== undefined && { ExitCode: end.exitCode };
+  return { ...(end && { Result: { Outcome: end.outcome, Cause: end.cause, ...exit } }) };
+}

@@ -22,6 +22,7 @@ import type {
 import type { NodeCsiInfo, VolumeAttachment } from './csi.ts';
 import type { BackupTerms } from './backup-terms.ts';
 import type { LogLimit, LowDisk } from './disks.ts';
+import type { JobEnd } from './job-end.ts';
 import type { Absence, Outage } from './outage.ts';
 import type { ContainerStatus, TaskExit, TaskStatus } from './task-status.ts';
 
@@ -277,6 +278,10 @@ export interface Service extends Stored {
   readonly executedAt?: number;
   /** The `specVersion` with which the last run of a scheduled job began, or 0 before the first run. Other jobs run with each version. */
   readonly runVersion?: number;
+  /** Read it with `jobEndOf`. */
+  readonly jobEnd?: JobEnd;
+  /** Marks a one-off job of `service.run`: the digest of the spec that its caller wrote. */
+  readonly jobDigest?: string;
   /** The first failure of the runs that their successors have replaced while they were retried, ms. */
   readonly failingSince?: number;
   /** When the next scheduled run is due, ms; absent until it is computed. */

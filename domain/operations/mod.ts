@@ -6,6 +6,7 @@ import { clientOperations } from './client.ts';
 import { consumerOperations } from './consumer.ts';
 import type { Definition } from './definition.ts';
 import { imageOperations } from './image.ts';
+import { jobOperations } from './job.ts';
 import { maintenanceOperations } from './maintenance.ts';
 import { objectOperations } from './objects.ts';
 import { proxyOperations } from './proxy.ts';
@@ -16,6 +17,7 @@ import { volumeOperations } from './volume.ts';
 /** natswarm's operations, by the end of their subject (CONTRIBUTING.md#an-operation). */
 export const operations = {
   ...objectOperations,
+  ...jobOperations,
   ...releaseOperations,
   ...volumeOperations,
   ...recoveryOperations,

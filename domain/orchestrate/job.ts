@@ -1,5 +1,5 @@
 import { limits } from '../limits.ts';
-import { jobRunOf } from '../model/mode.ts';
+import { jobEndOf, jobRunOf } from '../model/mode.ts';
 import type { Task } from '../model/objects.ts';
 import type { ReplicatedJob } from '../model/spec.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
@@ -7,6 +7,7 @@ import { isWanted, taskStateRank } from '../task-state.ts';
 import { exitsIn } from './exits.ts';
 import { reconcileGlobal } from './global.ts';
 import { historyLimit } from './history.ts';
+import { concludeJob } from './job-end.ts';
 import { repairSlot } from './restart.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { completionOf, isIdle, type Slot } from './slot.ts';
@@ -19,7 +20,12 @@ import { completionOf, isIdle, type Slot } from './slot.ts';
 export function reconcileJob(builder: ServicePlanBuilder): void {
   if (followSchedule(builder) || jobRunOf(builder.service) === 0) return;
   if (!stopFormerRuns(builder) && builder.slots.size === 0)
-    return builder.note({ kind: 'earlier-run-stopping' });
+    builder.note({ kind: 'earlier-run-stopping' });
+  else if (jobEndOf(builder.service) === undefined) advanceRun(builder);
+  concludeJob(builder);
+}
+
+function advanceRun(builder: ServicePlanBuilder): void {
   const { ReplicatedJob: replicated } = builder.service.spec.Mode;
   const slots =
     replicated === undefined ? reconcileGlobal(builder) : slotsAtWork(builder, replicated);
@@ -63,7 +69,7 @@ function followSchedule(builder: ServicePlanBuilder): boolean {
 }
 
 function isAtWork({ service, slots }: ServicePlanBuilder): boolean {
-  if (jobRunOf(service) === 0) return false;
+  if (jobRunOf(service) === 0 || jobEndOf(service) !== undefined) return false;
   const { TotalCompletions = 0 } = service.spec.Mode.ReplicatedJob ?? {};
   return (
     slots.size < TotalCompletions ||

@@ -10,6 +10,7 @@ import { reconcileGlobal } from './global.ts';
 import { pruneHistory } from './history.ts';
 import { reconcileJob } from './job.ts';
 import { stopUnprepared } from './job-before.ts';
+import { expiryOf } from './job-end.ts';
 import type { Plan } from './plan.ts';
 import { reconcileReplicas } from './replicated.ts';
 import { isSteady, promote, repairSlot } from './restart.ts';
@@ -26,6 +27,8 @@ import { countUpdateFailures } from './update-failure.ts';
 export function planService(view: View, serviceId: string, ctx: Context): Plan {
   const service = view.service(serviceId);
   if (service === undefined) return planRemoved(view, serviceId, ctx);
+  if (expiryOf(service) <= ctx.now)
+    return { changes: [{ op: 'delete', kind: 'service', id: serviceId }], wakeAt: ctx.now };
   const builder = new ServicePlanBuilder(view, service, ctx);
   if (!countUpdateFailures(builder)) {
     builder.wake(ctx.now);

@@ -151,6 +151,8 @@ function retry(builder: ServicePlanBuilder, slot: Slot, old: Task): void {
 function mayRestart(builder: ServicePlanBuilder, task: Task, slot: Slot): boolean {
   const { Condition = 'any', MaxAttempts = 0, Window = 0 } = task.spec.RestartPolicy ?? {};
   if (task.isCancelled || hasFailedForGood(task)) return false;
+  // a one-off job runs at most once, even if it is preempted
+  if (Condition === 'none' && builder.service.jobDigest !== undefined) return false;
   if ((task.displaced || task.owner) && !endedItself(task)) return true;
   if (Condition === 'none') return false;
   const node = builder.nodeOf(task);

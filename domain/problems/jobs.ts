@@ -1,4 +1,4 @@
-import { isGlobal } from '../model/mode.ts';
+import { isGlobal, jobEndOf } from '../model/mode.ts';
 import { type Service, taskName } from '../model/objects.ts';
 import { exitsIn, hasAttempts, presentSlots } from '../orchestrate/exits.ts';
 import { failuresMin } from '../orchestrate/health.ts';
@@ -40,13 +40,15 @@ export function jobProblems(view: View, service: Service, now: number): readonly
   const last = failure ?? (isGlobal(service) ? undefined : given.at(-1));
   const about = { name: service.spec.Name, ids: [service.id] };
   const problems: Found[] = [];
+  const end = jobEndOf(service);
+  const stopped = end ? `was stopped: ${end.cause}` : 'has lost its node';
   if (last !== undefined)
     problems.push({
       ...about,
       kind: 'job-failed',
       what: `has ${counted(failed.length, 'failed task')}`,
       since: last.meta.updatedAt,
-      why: `${failure ? failureText(last) : `${taskName(last)} ${last.isCancelled ? 'was cancelled' : 'has lost its node'}`}. Run it again with docker service update --force ${service.spec.Name}.`,
+      why: `${failure ? failureText(last) : `${taskName(last)} ${last.isCancelled ? 'was cancelled' : stopped}`}. Run it again with docker service update --force ${service.spec.Name}.`,
       missing: failed.length,
     });
   const dueAt = scheduleOf(service.spec) && service.nextRunAt;

@@ -127,6 +127,8 @@ function ofServices(view: View, now: number): readonly Found[] {
 }
 
 function ofJob(view: View, job: Service, now: number): readonly Found[] {
+  // its caller gets the result
+  if (job.jobDigest !== undefined) return [];
   const retried = retriedJobProblems(view, job, now);
   // a rollback runs no jobs, but a schedule does
   const isOver = scheduleOf(job.spec) === undefined && isUndone(view, job, job.executedAt);

@@ -1,6 +1,6 @@
 import { type Objects, ofKinds } from '../kinds/table.ts';
 import { groupBy } from '../maps.ts';
-import { isGlobal, isJob, jobRunOf } from '../model/mode.ts';
+import { isGlobal, isJob, jobEndOf, jobRunOf } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
 import type { Recovery, SavedImage } from '../model/recovery.ts';
 import type { Release } from '../model/release.ts';
@@ -79,7 +79,7 @@ function keptTasks(view: View, service: Service): readonly Task[] {
   });
 }
 
-function restoredService(view: View, service: Service, { isDrill }: SwarmRestore): Service {
+function restoredService(view: View, service: Service, { isDrill, asOf }: SwarmRestore): Service {
   const { spec } = service;
   // the engine would send a drill's logs to the real collector
   const TaskTemplate = isDrill
@@ -91,7 +91,15 @@ function restoredService(view: View, service: Service, { isDrill }: SwarmRestore
     nextRunAt: undefined,
     moving: undefined,
     ...(dropsRun(view, service) && { runVersion: 0 }),
+    ...interruptedJob(service, asOf),
   });
+}
+
+/** A one-off job may have finished after the backup, so it is not repeated. */
+function interruptedJob(job: Service, at: number): Pick<Service, 'jobEnd'> {
+  if (job.jobDigest === undefined || jobEndOf(job) !== undefined) return {};
+  const cause = 'the swarm was restored from a backup';
+  return { jobEnd: { run: jobRunOf(job), at, outcome: 'lost', cause } };
 }
 
 function lostHome(view: View, home: VolumeHome, { volumes }: SwarmRestore): VolumeHome {

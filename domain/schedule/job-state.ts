@@ -1,4 +1,4 @@
-import { isGlobal, jobRunOf } from '../model/mode.ts';
+import { isGlobal, jobEndOf, jobRunOf } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { hasFailedForGood } from '../spec/backup-labels.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
@@ -15,6 +15,8 @@ export interface JobState {
  * How the present run of a job stands. It has failed when its restart policy gives a task up; if that never happens, at the first failure.
  */
 export function jobStateOf(view: Pick<View, 'tasksOfService'>, job: Service): JobState {
+  const end = jobEndOf(job);
+  if (end && end.outcome !== 'succeeded') return { state: 'failed', error: end.cause };
   const complete = new Set<number | string>();
   const ended = new Map<number | string, Task>();
   for (const task of view.tasksOfService(job.id)) {

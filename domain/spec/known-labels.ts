@@ -14,6 +14,7 @@ import { envSecretsLabel } from './env-secrets.ts';
 import { invalid } from './faults.ts';
 import { outageGraceLabel } from './outage-label.ts';
 import { httpLabels, labelsBeside, withoutRouteName } from './http-labels.ts';
+import { jobLabels } from './job-labels.ts';
 import { labelDescriptions } from './label-descriptions.ts';
 import { placementLabel, priorityLabel, startLabel, zoneLabel } from './labels.ts';
 import { volumeBackupLabels } from './mount-labels.ts';
@@ -29,6 +30,7 @@ import { windowLabels } from './window-labels.ts';
 export const knownLabels = {
   service: [
     ...scheduleLabels,
+    ...Object.values(jobLabels),
     ...windowLabels,
     ...canaryLabels,
     ...publishLabels,

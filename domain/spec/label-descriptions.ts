@@ -13,6 +13,16 @@ export const labelDescriptions = {
     description:
       'Concurrency policy for a scheduled run that is due while the previous one is still running.',
   },
+  'natswarm.job.timeout': {
+    value: 'duration',
+    description:
+      'Deadline for each run of a replicated [job](bus.md#jobs), including scheduling and retries.',
+  },
+  'natswarm.job.retain': {
+    value: 'duration, at least `1s`',
+    description:
+      'Removes a replicated job this long after its end. Refused for scheduled jobs and in stack files.',
+  },
   'natswarm.update-window': {
     value: 'cron expression',
     description:

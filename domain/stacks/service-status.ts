@@ -107,6 +107,7 @@ function taskReasonOf(
 ): TaskReason {
   const { Spec: spec } = service;
   if (spec.Labels?.['natswarm.schedule'] !== undefined) return 'scheduled';
+  if ((service.JobStatus?.Result?.Outcome ?? 'succeeded') !== 'succeeded') return 'failed';
   const { running, desired } = taskCounts(service);
   const { Condition, MaxAttempts = 0 } = spec.TaskTemplate.RestartPolicy ?? {};
   const down = slots.flatMap((slot) => (slot.some(isServing) ? [] : slot.slice(0, 1)));

@@ -2,7 +2,7 @@
 
 import type { ApiServiceStatus } from '../model/api-service.ts';
 import type { ApiService, ApiTask } from '../model/docker-api.ts';
-import { isJob, jobRunOf } from '../model/mode.ts';
+import { isJob, jobResultView, jobRunOf } from '../model/mode.ts';
 import { isDown } from '../model/node-state.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { reasonText } from '../model/reason.ts';
@@ -39,7 +39,9 @@ export function apiService(service: Service, tasks: readonly Task[]): ApiService
     Version: { Index: 0 },
     Spec: spec,
     ServiceStatus: taskTally(spec.Mode, service, tasks),
-    ...(isJob(service) && { JobStatus: { JobIteration: { Index: jobRunOf(service) } } }),
+    ...(isJob(service) && {
+      JobStatus: { JobIteration: { Index: jobRunOf(service) }, ...jobResultView(service) },
+    }),
     ...(update && {
       UpdateStatus: {
         State: update.state,

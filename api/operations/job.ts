@@ -1,0 +1,105 @@
+import { createHash } from 'node:crypto';
+import { daemonFault } from '../../domain/errors.ts';
+import { compareText } from '../../domain/ids.ts';
+import { decode } from '../../domain/model/decode.ts';
+import { jobEndOf, jobResultView, jobRunOf } from '../../domain/model/mode.ts';
+import { jobWaitMsMax } from '../../domain/operations/job.ts';
+import { hasFinalLogs } from '../../domain/orchestrate/job-end.ts';
+import { isRecord } from '../../domain/same-data.ts';
+import { hasJobLabels, jobLabels } from '../../domain/spec/job-labels.ts';
+import { serviceType } from '../../domain/spec/service.ts';
+import type { View } from '../../domain/store/view.ts';
+import { pause, systemClock } from '../../lib/clock.ts';
+import { inScope } from '../../lib/scopes.ts';
+import type { Deps } from '../call.ts';
+import { clientFault } from '../http/errors.ts';
+import { required } from '../resolve.ts';
+import { serviceActions } from '../routes/service.ts';
+import type { Handlers } from './handler.ts';
+
+const depthMax = 32;
+
+export const jobHandlers: Handlers = {
+  async 'service.run'(deps, { spec: written, timeoutMs, retainMs }, caller) {
+    const spec = decode(serviceType, written);
+    const { Name } = spec;
+    if (!Name) throw daemonFault('InvalidArgument', 'a job needs a name');
+    const jobDigest = createHash('sha256')
+      .update(JSON.stringify(canonical(written)))
+      .digest('hex');
+    // first, because the networks or the image of a finished job may be gone
+    const known = sameJob(await deps.swarm.read(), Name, jobDigest);
+    if (known !== undefined) return known;
+    const Labels = {
+      ...spec.Labels,
+      ...(timeoutMs !== undefined && { [jobLabels.timeout]: `${timeoutMs}ms` }),
+      ...(retainMs !== undefined && { [jobLabels.retain]: `${retainMs}ms` }),
+    };
+    const given = { spec: { ...spec, Labels }, jobDigest, apiVersion: deps.identity.maxVersion };
+    try {
+      const { body } = await serviceActions.create(deps, caller, given);
+      const { ID, Warnings } = body as { ID: string; Warnings: readonly string[] | null };
+      return { ID, ...(Warnings && { Warnings }) };
+    } catch (error) {
+      if (clientFault(error).code !== 'AlreadyExists') throw error;
+      const winner = sameJob(await deps.swarm.read(), Name, jobDigest);
+      if (winner === undefined) throw error;
+      return winner;
+    }
+  },
+
+  async 'service.wait'(deps, { id, waitMs = 0 }) {
+    const view = await readAtEnd(deps, id, Math.min(waitMs, jobWaitMsMax));
+    const job = required('service', id, view.service(id));
+    const result = jobResultView(job);
+    const HasFinalLogs = result.Result !== undefined && hasFinalLogs(view, job);
+    return { ID: id, Run: jobRunOf(job), ...result, HasFinalLogs };
+  },
+};
+
+/** Without the order of keys, unset fields, and the IDs of secrets and configs, which a rotation changes. */
+function canonical(value: unknown, path: readonly string[] = []): unknown {
+  if (path.length > depthMax) throw daemonFault('InvalidArgument', 'the spec is nested too deeply');
+  if (Array.isArray(value)) return value.map((item) => canonical(item, [...path, '']));
+  if (!isRecord(value)) return value;
+  const isReference = /^(secrets|configs)$/i.test(path.at(-2) ?? '');
+  return Object.fromEntries(
+    Object.entries(value)
+      .filter(([key, item]) => item !== null && !(isReference && /^(secret|config)id$/i.test(key)))
+      .sort(([a], [b]) => compareText(a, b))
+      .map(([key, item]) => [key, canonical(item, [...path, key])]),
+  );
+}
+
+/** Throws `AlreadyExists` if the name belongs to anything else. */
+function sameJob(view: View, name: string, digest: string): { readonly ID: string } | undefined {
+  const found = view.serviceByName(name);
+  if (found === undefined) return undefined;
+  if (found.jobDigest === digest && jobRunOf(found) === 1) return { ID: found.id };
+  const how = found.jobDigest === digest ? 'and has been updated' : 'with another spec';
+  const text = `service ${name} already exists ${how}: use another name, or remove it`;
+  throw daemonFault('AlreadyExists', text);
+}
+
+/** The state when the job has ended or is removed, or after `waitMs`. */
+async function readAtEnd({ swarm, closing }: Deps, id: string, waitMs: number): Promise<View> {
+  const ended = new AbortController();
+  const unwatch = swarm.watch((changes) => {
+    for (const { kind, id: changed, after } of changes)
+      if (kind === 'service' && changed === id && (!after || jobEndOf(after))) ended.abort();
+  });
+  try {
+    const view = await swarm.read();
+    const job = required('service', id, view.service(id));
+    if (!hasJobLabels(job.spec))
+      throw daemonFault(
+        'FailedPrecondition',
+        `service ${job.spec.Name} is not a job with the label ${jobLabels.timeout} or ${jobLabels.retain}`,
+      );
+    if (jobEndOf(job) !== undefined || waitMs === 0) return view;
+    await inScope([ended.signal, closing], (scope) => pause(systemClock, waitMs, scope));
+    return await swarm.read();
+  } finally {
+    unwatch();
+  }
+}

@@ -1,0 +1,116 @@
+/** The outcome, deadline and retention of jobs with the labels `natswarm.job.*`. */
+import { jobResultsLevel, levelOf } from '../format/levels.ts';
+import { limits } from '../limits.ts';
+import type { JobEnd } from '../model/job-end.ts';
+import { jobEndOf, jobRunOf } from '../model/mode.ts';
+import { isDown } from '../model/node-state.ts';
+import type { Service, Task } from '../model/objects.ts';
+import { printableLine } from '../printable.ts';
+import { hasJobLabels, jobDurationIn, removalObstacle } from '../spec/job-labels.ts';
+import { hostOfNode } from '../store/lookups.ts';
+import type { View } from '../store/view.ts';
+import { isFailure, isTerminal } from '../task-state.ts';
+import type { ServicePlanBuilder } from './service-plan-builder.ts';
+import { completionOf, isIdle, newestOf } from './slot.ts';
+
+type Verdict = Omit<JobEnd, 'run' | 'at'>;
+
+/** When the job is removed, ms. */
+export function expiryOf(job: Service): number {
+  const end = jobEndOf(job);
+  if (end === undefined || removalObstacle(job.spec, job.jobDigest !== undefined)) return Infinity;
+  return end.at + (jobDurationIn(job.spec.Labels, 'retain') ?? Infinity);
+}
+
+/** Records the outcome once, and stops what is left of the run. Call it after the restart policy has been applied. */
+export function concludeJob(builder: ServicePlanBuilder): void {
+  const { service, view, now } = builder;
+  if (jobEndOf(service) === undefined) {
+    if (!hasJobLabels(service.spec) || levelOf(view.cluster()) < jobResultsLevel) return;
+    const verdict = verdictOfTasks(builder) ?? verdictOfDeadline(builder);
+    if (verdict === undefined) return;
+    // it may quote a node
+    const cause = printableLine(verdict.cause.slice(0, limits.clientEventTextMax));
+    builder.patchService({ jobEnd: { ...verdict, cause, run: jobRunOf(service), at: now } });
+  }
+  for (const slot of builder.slots.values())
+    for (const task of slot.tasks)
+      if (task.status.state !== 'complete') builder.shutdown(slot, task);
+  builder.wake(expiryOf(builder.service));
+}
+
+function verdictOfTasks({ service, slots, view }: ServicePlanBuilder): Verdict | undefined {
+  const total = service.spec.Mode.ReplicatedJob?.TotalCompletions ?? 0;
+  const open = [...slots.values()].filter((slot) => completionOf(slot) === undefined);
+  if (slots.size < total || !open.every(isIdle)) return undefined;
+  if (open.length === 0) return { outcome: 'succeeded', cause: 'exited with code 0', exitCode: 0 };
+  const verdicts = open.flatMap((slot) => newestOf(slot) ?? []).map((one) => failureOf(view, one));
+  const [first] = verdicts;
+  if (first?.outcome !== 'not-started') return first;
+  // callers take `not-started` to mean that nothing was done
+  const hasOtherRun = [...slots.values()].some(({ tasks }) => tasks.some(mayHaveRun));
+  return hasOtherRun ? { ...first, outcome: 'failed' } : first;
+}
+
+/**
+ * Nodes of all versions send no code for this, only Swarm's fixed words: a failure keeps the message of the last state, and the error
+ * of a container that has exited begins with `task: `.
+ */
+const isStartFailure = ({ state, message, err = '' }: Task['status']): boolean =>
+  (state === 'rejected' || (state === 'failed' && message === 'starting')) &&
+  !err.startsWith('task: ');
+
+/** A short task may never be reported as running, so only its failure can show that it did not start. */
+const mayHaveRun = ({ nodeId, runningAt, status }: Task): boolean =>
+  nodeId !== '' && (runningAt !== undefined || !isStartFailure(status));
+
+function failureOf(view: View, task: Task): Verdict {
+  const { state, err, message, container } = task.status;
+  if (!isFailure(state)) return { outcome: 'lost', cause: lossOf(view, task) };
+  // a container that has not exited has the code 0
+  const exit = container?.exitCode ? { exitCode: container.exitCode } : {};
+  return { outcome: mayHaveRun(task) ? 'failed' : 'not-started', cause: err ?? message, ...exit };
+}
+
+function lossOf(view: View, { nodeId, displaced }: Task): string {
+  const node = view.node(nodeId);
+  const name = `node ${hostOfNode(view, nodeId)}`;
+  if (displaced) return `its task was preempted on ${name}`;
+  if (node === undefined) return `${name} was removed`;
+  if (isDown(node)) return `${name} is down`;
+  return node.spec.Availability === 'drain' ? `${name} was drained` : `${name} stopped its task`;
+}
+
+function verdictOfDeadline(builder: ServicePlanBuilder): Verdict | undefined {
+  const { spec, executedAt, meta, runVersion } = builder.service;
+  const timeoutMs = jobDurationIn(spec.Labels, 'timeout') ?? Infinity;
+  // scheduled runs begin by the wall clock
+  const now = runVersion === undefined ? builder.now : builder.wallNow;
+  const leftMs = (executedAt ?? meta.createdAt) + timeoutMs - now;
+  if (leftMs > 0) {
+    builder.wake(builder.now + leftMs);
+    return undefined;
+  }
+  const tasks = [...builder.slots.values()].flatMap((slot) => slot.tasks);
+  const error = tasks.findLast(({ status }) => status.err !== undefined)?.status.err;
+  const detail = `within ${timeoutMs / 1_000} s${error === undefined ? '' : `: ${error}`}`;
+  return tasks.some(mayHaveRun) || isPruned(tasks)
+    ? { outcome: 'timed-out', cause: `did not finish ${detail}` }
+    : { outcome: 'not-started', cause: `did not start ${detail}` };
+}
+
+function isPruned(tasks: readonly Task[]): boolean {
+  const ids = new Set(tasks.map(({ id }) => id));
+  return tasks.some(({ replaces }) => replaces !== undefined && !ids.has(replaces));
+}
+
+/** Whether every task of the present run has stopped writing, and is still on a node that can be asked for its log. */
+export function hasFinalLogs(view: View, job: Service): boolean {
+  const tasks = [...view.tasksOfService(job.id)].filter(({ run }) => run === jobRunOf(job));
+  const isReadable = ({ nodeId, status }: Task): boolean =>
+    isTerminal(status.state) &&
+    status.container !== undefined &&
+    view.node(nodeId) !== undefined &&
+    !isDown(view.node(nodeId));
+  return tasks.length > 0 && !isPruned(tasks) && tasks.filter(mayHaveRun).every(isReadable);
+}

@@ -1,0 +1,52 @@
+/** A job's deadline and retention. The leader records the outcome of a job that has one of them. */
+import { durationWithin } from '../duration.ts';
+import type { Labels, ServiceSpec } from '../model/spec.ts';
+import { invalid } from './faults.ts';
+import { labelOf } from './labels.ts';
+import { scheduleOf } from './schedule-labels.ts';
+import { stackOf } from './stack-label.ts';
+
+export const jobLabels = {
+  timeout: 'natswarm.job.timeout',
+  retain: 'natswarm.job.retain',
+} as const;
+type Setting = keyof typeof jobLabels;
+const settings = ['timeout', 'retain'] as const;
+
+/** A waiting client needs a moment to read the result. */
+const leastMs = { timeout: 1, retain: 1_000 } as const;
+const mostMs = 365 * 86_400_000;
+
+/** ms; undefined if the label is absent or invalid. */
+export const jobDurationIn = (labels: Labels, setting: Setting): number | undefined =>
+  durationWithin(labelOf(labels, jobLabels[setting]) ?? '', leastMs[setting], mostMs);
+
+export const hasJobLabels = ({ Labels: labels, Mode }: ServiceSpec): boolean =>
+  Mode.ReplicatedJob !== undefined &&
+  settings.some((setting) => jobDurationIn(labels, setting) !== undefined);
+
+/**
+ * Why the leader must not remove this job.
+ * @param isOneOff `service.run` has created it, so no stack file has it
+ */
+export function removalObstacle(spec: ServiceSpec, isOneOff: boolean): string | undefined {
+  if (scheduleOf(spec) !== undefined) return 'removing a scheduled job would end its schedule';
+  if (stackOf(spec.Labels) !== undefined && !isOneOff)
+    return 'the job belongs to a stack, whose next deploy would run it again';
+  return undefined;
+}
+
+/** Returns whether the spec has one of the labels. */
+export function checkJobLabels(spec: ServiceSpec, isOneOff: boolean): boolean {
+  const given = settings.filter((one) => labelOf(spec.Labels, jobLabels[one]) !== undefined);
+  for (const setting of given) {
+    const label = `label ${jobLabels[setting]}`;
+    if (spec.Mode.ReplicatedJob === undefined)
+      throw invalid(`${label} is for services in mode replicated-job`);
+    if (jobDurationIn(spec.Labels, setting) === undefined)
+      throw invalid(`${label} must be a duration from ${leastMs[setting]}ms to 365d, such as 10m`);
+    const obstacle = setting === 'retain' && removalObstacle(spec, isOneOff);
+    if (obstacle) throw invalid(`${label} is not supported here: ${obstacle}`);
+  }
+  return given.length > 0;
+}
