@@ -18,6 +18,8 @@ export interface LogOptions {
 type Page = ResponseOf<'service.logs'>;
 
 const lookEveryMs = 1_000;
+/** Requests in a row that may bring nothing of a partly read log. */
+const stallsMax = 3;
 
 /** Streams a service's logs, ordered per task and without duplicates, until the signal aborts. */
 export async function* readServiceLogs(
@@ -29,6 +31,8 @@ export async function* readServiceLogs(
   let places: object | undefined;
   let marks: object | undefined;
   let warned = new Set<string>();
+  let stalls = 0;
+  let isBehind = false;
   const read = async (): Promise<Page | undefined> => {
     const asked = { id, tail, since: since?.toISOString(), places, marks };
     const answer = await swarm.askUntil('service.logs', asked, signal).catch((error: unknown) => {
@@ -36,10 +40,19 @@ export async function* readServiceLogs(
     });
     return answer?.result as Page | undefined;
   };
-  for await (const page of poll(read, (last) => (last?.isMore ? 0 : lookEveryMs), signal)) {
+  for await (const page of poll(read, () => (isBehind ? 0 : lookEveryMs), signal)) {
     if (page === undefined) return;
+    // A slow node's page ends at the manager's timeout, and the next one continues there.
+    const { omitted = [] } = page;
+    const partial = omitted.filter(
+      ({ reason, task = '' }) => reason === 'no-answer' && task in page.places,
+    );
+    const hasAdvanced = partial.some(({ task }) => page.lines.some((line) => line.task === task));
+    stalls = hasAdvanced || partial.length === 0 ? 0 : stalls + 1;
+    const resumes = hasAdvanced || (!isFollowing && partial.length > 0 && stalls < stallsMax);
+    const missing = omitted.filter((one) => !(resumes && partial.includes(one)));
     // A cause that lasts is in every page, and is reported once.
-    const causes = new Set(page.omitted?.map(({ message }) => message));
+    const causes = new Set(missing.map(({ message }) => message));
     for (const cause of causes)
       if (!warned.has(cause)) warn?.(`the logs of service ${id} are incomplete: ${cause}`);
     warned = causes;
@@ -48,6 +61,7 @@ export async function* readServiceLogs(
       yield line;
     }
     ({ places, marks } = page);
-    if (!page.isMore && !isFollowing) return;
+    isBehind = page.isMore || hasAdvanced;
+    if (!isBehind && !isFollowing && !resumes) return;
   }
 }
