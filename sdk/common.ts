@@ -6,6 +6,8 @@ export type { ConsumeOptions, Delivery, EventHandler } from './consumer.ts';
 export type { ConnectOptions } from './link.ts';
 export { SwarmError } from './errors.ts';
 export type { EventOptions } from './events.ts';
+export type { JobOptions, JobOutcome, JobResult } from './job.ts';
+export { type JobInput, jobActor } from './job-actor.ts';
 export { type ServiceEvent, serviceActor } from './service-actor.ts';
 export type { LogLine, LogOptions } from './service-logs.ts';
 export { isSettled, isStopped, type ServiceView } from './service-view.ts';

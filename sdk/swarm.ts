@@ -10,6 +10,7 @@ import { type ConsumeOptions, Consumer, type EventHandler } from './consumer.ts'
 import { isOutage, SwarmError } from './errors.ts';
 import { type EventOptions, followEvents } from './events.ts';
 import { followPush, type NodePush, type PushOptions } from './image-push.ts';
+import { type JobOptions, type JobResult, Jobs } from './job.ts';
 import { type BusAnswer, type ClientLink, untold } from './link.ts';
 import { HttpsProxy } from './proxy.ts';
 import { RemoteActor } from './remote-actor.ts';
@@ -60,6 +61,7 @@ export class AnySwarm {
   readonly #link: ClientLink;
   readonly #closing = sharedScope();
   readonly #consumers = new Set<Promise<void>>();
+  readonly #jobs: Jobs = new Jobs(this, (message) => this.#link.warn(message));
   #own: Promise<OwnActors> | undefined;
 
   /** @param holder certificate storage; enables automatic renewal */
@@ -148,6 +150,14 @@ export class AnySwarm {
 
   service(name: string): Service {
     return new Service(this, name, this.#link.warn);
+  }
+
+  /**
+   * Runs a one-off job, or attaches to the retained one with this name and spec. Resolves with its result, whatever the outcome, and waits
+   * through outages. The signal ends the wait, not the job.
+   */
+  runJob(name: string, options: JobOptions): Promise<JobResult> {
+    return this.#jobs.run(name, options);
   }
 
   stack(name: string): Stack {

@@ -5,8 +5,10 @@ import { nodeGivenUp } from '../domain/assign/node-status.ts';
 import { Fault } from '../domain/errors.ts';
 import type { Client } from '../domain/model/client.ts';
 import type { Task } from '../domain/model/objects.ts';
+import { isWanted } from '../domain/task-state.ts';
 import { pause, systemClock } from '../lib/clock.ts';
 import { type SimulatedNode, SimulatedSwarm } from '../simulation/swarm.ts';
+import { printOutput } from '../simulation/task-output.ts';
 import { SwarmError } from './errors.ts';
 import { ClientLink, type ConnectOptions } from './link.ts';
 import { Swarm } from './mod.ts';
@@ -21,6 +23,11 @@ export interface TestClient extends ConnectOptions {
   readonly name: string;
   /** Permissions, as for `natswarm client create --allow`. */
   readonly allow: readonly string[];
+}
+
+export interface TestJobOutput {
+  /** Lines of standard output. */
+  readonly logs?: readonly string[] | undefined;
 }
 
 const nodesMax = 100;
@@ -79,27 +86,47 @@ export class TestSwarm {
    * @param target a task's ID, or a service's name or ID for any of its tasks
    */
   async failTask(target: string, exitCode = 1): Promise<string> {
-    if (!Number.isInteger(exitCode) || exitCode < 1 || exitCode > 255)
-      throw new SwarmError('InvalidArgument', 'the exit code must be an integer from 1 to 255');
+    checkFailureCode(exitCode);
     const view = this.#manager.view();
-    const service = view.service(target) ?? view.serviceByName(target);
-    if (service === undefined && view.task(target) === undefined)
+    if (!(view.service(target) ?? view.serviceByName(target) ?? view.task(target)))
       throw new SwarmError('NotFound', `no service or task ${target}`);
+    return this.#exit(target, exitCode);
+  }
+
+  /** Makes a task of the job print the lines and exit with code 0. Waits up to 15 s for the job to be created and to run. */
+  async completeJob(name: string, { logs }: TestJobOutput = {}): Promise<void> {
+    await this.#exit(name, 0, logs);
+  }
+
+  /** Like `completeJob`, with another exit code: 1 by default. */
+  async failJob(
+    name: string,
+    { exitCode = 1, logs }: TestJobOutput & { readonly exitCode?: number | undefined } = {},
+  ): Promise<void> {
+    checkFailureCode(exitCode);
+    await this.#exit(name, exitCode, logs);
+  }
+
+  async #exit(target: string, exitCode: number, logs: readonly string[] = []): Promise<string> {
+    const view = this.#manager.view();
+    const tasks = (): readonly (Task | undefined)[] => {
+      const service = view.service(target) ?? view.serviceByName(target);
+      return service ? [...view.tasksOfService(service.id)] : [view.task(target)];
+    };
     const isRunning = (task: Task | undefined): boolean => task?.status.state === 'running';
     const crash = (task: Task | undefined): string | undefined => {
-      if (task?.desired !== 'running' || !isRunning(task)) return undefined;
+      if (!task || !isWanted(task.desired) || !isRunning(task)) return undefined;
       const engine = this.#swarm.nodes.find(({ id }) => id === task.nodeId)?.engine;
       if (engine?.get(task.id)?.state !== 'running') return undefined;
+      printOutput(engine, task.id, logs);
       engine.crash(task.id, exitCode);
       return task.id;
     };
     let id = '';
     await this.#until(`a task of ${target} is running`, () =>
-      [...(service ? view.tasksOfService(service.id) : [view.task(target)])].some(
-        (task) => (id = crash(task) ?? '') !== '',
-      ),
+      tasks().some((task) => (id = crash(task) ?? '') !== ''),
     );
-    await this.#until(`task ${id} has failed`, () => !isRunning(view.task(id)));
+    await this.#until(`task ${id} has exited`, () => !isRunning(view.task(id)));
     return id;
   }
 
@@ -176,4 +203,9 @@ export class TestSwarm {
     if (failure !== undefined)
       throw new SwarmError('Internal', `the testing swarm has crashed: ${failure}`);
   }
+}
+
+function checkFailureCode(exitCode: number): void {
+  if (!Number.isInteger(exitCode) || exitCode < 1 || exitCode > 255)
+    throw new SwarmError('InvalidArgument', 'the exit code must be an integer from 1 to 255');
 }

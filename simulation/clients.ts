@@ -18,6 +18,7 @@ export interface SimulatedFront extends Pick<Runtime, 'clock' | 'wallNow' | 'rep
   readonly nodeId: string;
   readonly manager: Manager;
   readonly bus: Bus;
+  readonly taskLogs?: LocalSwarm['taskLogs'];
   readonly archive: MemoryArchive<PlacedEvent>;
 }
 
@@ -59,7 +60,7 @@ export function serveSimulatedClients(front: SimulatedFront): Unsubscribe {
   };
 }
 
-const swarmOf = ({ nodeId, manager }: SimulatedFront): LocalSwarm =>
+const swarmOf = ({ nodeId, manager, taskLogs = unsupported }: SimulatedFront): LocalSwarm =>
   partly<LocalSwarm>({
     local: () => ({
       state: 'active',
@@ -72,6 +73,7 @@ const swarmOf = ({ nodeId, manager }: SimulatedFront): LocalSwarm =>
     command: async (name, body) => (await manager.command(name, body)).result,
     read: () => manager.read(),
     watch: (listener) => manager.watch(listener),
+    taskLogs,
     leaderId: () => manager.leaderId(),
     realUse: () => manager.realUse,
     // all images come from a registry

@@ -1,11 +1,13 @@
 import type { NatsConnection } from '@nats-io/nats-core';
 import { Agent } from '../actors/agent/agent.ts';
 import { Manager } from '../actors/manager/manager.ts';
+import type { LogItem, LogReading } from '../actors/manager/remote/task-logs.ts';
 import { withIngress } from '../domain/allocate/ingress.ts';
-import { errorText } from '../domain/errors.ts';
+import { errorText, Fault } from '../domain/errors.ts';
 import type { Client } from '../domain/model/client.ts';
 import { clusterSpecForInit } from '../domain/spec/cluster.ts';
 import type { Change } from '../domain/store/changes.ts';
+import { isNodeUp } from '../domain/store/lookups.ts';
 import { Registry } from '../supervisors/registry.ts';
 import { MemoryArchive } from './archive.ts';
 import { connectionOn } from './client-connection.ts';
@@ -19,6 +21,7 @@ import { SimLog } from './log.ts';
 import { SimNetwork } from './network.ts';
 import { SimProcess } from './process.ts';
 import { Random } from './random.ts';
+import { readOutput } from './task-output.ts';
 import { VirtualClock } from './virtual-clock.ts';
 
 export interface SimulatedNode {
@@ -77,6 +80,7 @@ export class SimulatedSwarm {
       bus,
       manager,
       archive: new MemoryArchive(),
+      taskLogs: (reading) => this.#logs(manager, reading),
     });
     manager.start();
     const changes = this.#firstObjects();
@@ -100,6 +104,12 @@ export class SimulatedSwarm {
   readonly #fail = (error: unknown): void => {
     this.failure ??= errorText(error);
   };
+
+  async *#logs(manager: Manager, reading: LogReading): AsyncIterable<LogItem> {
+    const node = this.nodes.find(({ id }) => id === reading.task.nodeId);
+    if (!node || !isNodeUp(manager.view(), node.id)) throw new Fault('Unavailable', 'node is down');
+    yield readOutput(node.engine, reading);
+  }
 
   #node(hostname: string): SimulatedNode {
     const engine = new SimulatedEngine({

@@ -1,0 +1,151 @@
+import { hasReason } from '../domain/fault-reasons.ts';
+import type { JobOutcome } from '../domain/model/job-end.ts';
+import { jobWaitMsMax } from '../domain/operations/job.ts';
+import { Queue, within } from '../lib/async.ts';
+import { systemClock } from '../lib/clock.ts';
+import { inScope } from '../lib/scopes.ts';
+import { hasCode, SwarmError } from './errors.ts';
+import { JobLog } from './job-log.ts';
+import { sleep } from './requester.ts';
+import type { LogLine } from './service-logs.ts';
+import type { CallOptions, ResponseOf, ServiceSpec } from './types.ts';
+
+export type { JobOutcome };
+
+export interface JobOptions extends CallOptions {
+  /** Docker's service spec. Secrets, configs and networks need only their names. */
+  readonly spec: ServiceSpec;
+  /** The leader stops the job this long after its creation. Default: no deadline. */
+  readonly timeoutMs?: number | undefined;
+  /** The leader removes the job this long after its end. At least a second; default: one hour. */
+  readonly retainMs?: number | undefined;
+  /** Receives each line, from the job's start. If it throws or rejects, so does the call. */
+  readonly onLog?: ((line: LogLine) => unknown) | undefined;
+}
+
+export interface JobResult {
+  readonly outcome: JobOutcome;
+  /** An explanation for people. */
+  readonly cause: string;
+  /** 0 only if the job has succeeded. */
+  readonly exitCode: number | undefined;
+  /** At most the last 10,000 lines, and 4 million characters. */
+  readonly logs: LogLine[];
+  readonly logsComplete: boolean;
+}
+
+interface JobClient {
+  askUntil(operation: string, body: object, signal: AbortSignal): Promise<{ result: unknown }>;
+  withLeader<T>(attempt: () => Promise<T>, signal: AbortSignal): Promise<T>;
+}
+
+/** A client may have 64 open requests. Jobs use half of them, however many there are: long polls, and lanes for all other requests. */
+const longPollsMax = 24;
+const laneCount = 8;
+const pollMs = 250;
+/** Many jobs poll less often, so that together they poll at most 200 times a second. */
+const pollMsPerJob = 5;
+const logPollMs = 500;
+
+/** Runs the one-off jobs of one connection. */
+export class Jobs {
+  readonly #swarm: JobClient;
+  readonly #warn: (message: string) => void;
+  readonly #lanes = Array.from({ length: laneCount }, () => ({ queue: new Queue(), open: 0 }));
+  #longPolls = 0;
+  #count = 0;
+
+  constructor(swarm: JobClient, warn: (message: string) => void) {
+    this.#swarm = swarm;
+    this.#warn = warn;
+  }
+
+  async run(name: string, options: JobOptions): Promise<JobResult> {
+    options.signal?.throwIfAborted();
+    this.#count += 1;
+    return inScope(options.signal ? [options.signal] : [], (scope) =>
+      within(scope, this.#run(name, options, scope)),
+    ).finally(() => (this.#count -= 1));
+  }
+
+  async #run(name: string, options: JobOptions, signal: AbortSignal): Promise<JobResult> {
+    const { onLog } = options;
+    const id = await this.#create(name, options, signal);
+    const log = new JobLog((from) => this.#inLane('service.logs', { id, ...from }, signal), onLog);
+    for (;;) {
+      const nextAt = systemClock.now() + Math.max(pollMs, pollMsPerJob * this.#count);
+      // by name, because a client with narrow permissions is not told that an ID is gone
+      const status = await this.#wait(name, onLog ? logPollMs : jobWaitMsMax, signal);
+      if (status.ID !== id) throw new SwarmError('NotFound', `job ${name} was removed`);
+      if (status.Run !== 1)
+        throw new SwarmError('Aborted', `job ${name} was updated, which has started another run`);
+      if (status.Result !== undefined) {
+        const { Outcome: outcome, Cause: cause, ExitCode: exitCode } = status.Result;
+        return { outcome, cause, exitCode, ...(await log.finish(status.HasFinalLogs, signal)) };
+      }
+      const isBehind = onLog !== undefined && (await log.readSome());
+      if (!isBehind) await sleep(Math.max(0, nextAt - systemClock.now()), signal);
+    }
+  }
+
+  async #create(name: string, options: JobOptions, signal: AbortSignal): Promise<string> {
+    const { spec, timeoutMs, retainMs } = options;
+    // JSON would turn these into null, which means the default
+    if (![timeoutMs, retainMs].every((ms) => Number.isFinite(ms ?? 0)))
+      throw new SwarmError('InvalidArgument', 'timeoutMs and retainMs must be finite numbers');
+    // with the key, a retry does not repeat a job whose retention has ended during an outage
+    const idempotencyKey = crypto.randomUUID();
+    const request = { spec: { ...spec, Name: name }, timeoutMs, retainMs, idempotencyKey };
+    try {
+      const { ID, Warnings = [] } = await this.#inLane('service.run', request, signal);
+      for (const warning of Warnings) this.#warn(`job ${name}: ${warning}`);
+      return ID;
+    } catch (error) {
+      // a spec can also ask for something that is not implemented
+      if (!hasCode(error, 'Unimplemented') || (await this.#knowsJobs(signal))) throw error;
+      const text = 'the managers cannot run one-off jobs: upgrade natswarm on all managers';
+      throw new SwarmError('FailedPrecondition', text);
+    }
+  }
+
+  #knowsJobs(signal: AbortSignal): Promise<boolean> {
+    return this.#inLane('service.wait', {}, signal).then(
+      () => true,
+      (error: unknown) => !hasCode(error, 'Unimplemented'),
+    );
+  }
+
+  #wait(id: string, waitMs: number, signal: AbortSignal): Promise<ResponseOf<'service.wait'>> {
+    if (this.#longPolls >= longPollsMax) return this.#inLane('service.wait', { id }, signal);
+    this.#longPolls += 1;
+    return this.#send('service.wait', { id, waitMs }, signal).finally(() => (this.#longPolls -= 1));
+  }
+
+  #inLane<Name extends Operation>(
+    name: Name,
+    body: object,
+    signal: AbortSignal,
+  ): Promise<ResponseOf<Name>> {
+    const lane = this.#lanes.reduce((best, one) => (one.open < best.open ? one : best));
+    lane.open += 1;
+    return lane.queue.run(() => this.#send(name, body, signal)).finally(() => (lane.open -= 1));
+  }
+
+  /** Every request of a job can be repeated, so it outlasts outages. */
+  async #send<Name extends Operation>(
+    name: Name,
+    body: object,
+    signal: AbortSignal,
+  ): Promise<ResponseOf<Name>> {
+    const attempt = () => this.#swarm.askUntil(name, body, signal);
+    for (; ; await sleep(pollMs, signal))
+      try {
+        return (await this.#swarm.withLeader(attempt, signal)).result as ResponseOf<Name>;
+      } catch (error) {
+        // copies of a program share the limit
+        if (!hasReason(error, 'too-many-requests')) throw error;
+      }
+  }
+}
+
+type Operation = 'service.run' | 'service.wait' | 'service.logs';
