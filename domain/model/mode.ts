@@ -1,4 +1,5 @@
 import type { JobEnd } from './job-end.ts';
+import type { Service } from './objects.ts';
 import type { ServiceSpec } from './spec.ts';
 
 interface Moded {
