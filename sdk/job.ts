@@ -39,9 +39,9 @@ interface JobClient {
   withLeader<T>(attempt: () => Promise<T>, signal: AbortSignal): Promise<T>;
 }
 
-/** A client may have 64 open requests. Jobs use half of them, however many there are: long polls, and lanes for all other requests. */
-const longPollsMax = 24;
-const laneCount = 8;
+/** A connection has at most 32 open requests. However many jobs there are, they leave some to the rest of the program. */
+const longPollsMax = 20;
+const otherRequestsMax = 8;
 const pollMs = 250;
 /** Many jobs poll less often, so that together they poll at most 200 times a second. */
 const pollMsPerJob = 5;
@@ -51,7 +51,7 @@ const logPollMs = 500;
 export class Jobs {
   readonly #swarm: JobClient;
   readonly #warn: (message: string) => void;
-  readonly #lanes = Array.from({ length: laneCount }, () => ({ queue: new Queue(), open: 0 }));
+  readonly #turns = new Queue(otherRequestsMax);
   #longPolls = 0;
   #count = 0;
 
@@ -71,7 +71,7 @@ export class Jobs {
   async #run(name: string, options: JobOptions, signal: AbortSignal): Promise<JobResult> {
     const { onLog } = options;
     const id = await this.#create(name, options, signal);
-    const log = new JobLog((from) => this.#inLane('service.logs', { id, ...from }, signal), onLog);
+    const log = new JobLog((from) => this.#inTurn('service.logs', { id, ...from }, signal), onLog);
     for (;;) {
       const nextAt = systemClock.now() + Math.max(pollMs, pollMsPerJob * this.#count);
       // by name, because a client with narrow permissions is not told that an ID is gone
@@ -97,7 +97,7 @@ export class Jobs {
     const idempotencyKey = crypto.randomUUID();
     const request = { spec: { ...spec, Name: name }, timeoutMs, retainMs, idempotencyKey };
     try {
-      const { ID, Warnings = [] } = await this.#inLane('service.run', request, signal);
+      const { ID, Warnings = [] } = await this.#inTurn('service.run', request, signal);
       for (const warning of Warnings) this.#warn(`job ${name}: ${warning}`);
       return ID;
     } catch (error) {
@@ -109,26 +109,24 @@ export class Jobs {
   }
 
   #knowsJobs(signal: AbortSignal): Promise<boolean> {
-    return this.#inLane('service.wait', {}, signal).then(
+    return this.#inTurn('service.wait', {}, signal).then(
       () => true,
       (error: unknown) => !hasCode(error, 'Unimplemented'),
     );
   }
 
   #wait(id: string, waitMs: number, signal: AbortSignal): Promise<ResponseOf<'service.wait'>> {
-    if (this.#longPolls >= longPollsMax) return this.#inLane('service.wait', { id }, signal);
+    if (this.#longPolls >= longPollsMax) return this.#inTurn('service.wait', { id }, signal);
     this.#longPolls += 1;
     return this.#send('service.wait', { id, waitMs }, signal).finally(() => (this.#longPolls -= 1));
   }
 
-  #inLane<Name extends Operation>(
+  #inTurn<Name extends Operation>(
     name: Name,
     body: object,
     signal: AbortSignal,
   ): Promise<ResponseOf<Name>> {
-    const lane = this.#lanes.reduce((best, one) => (one.open < best.open ? one : best));
-    lane.open += 1;
-    return lane.queue.run(() => this.#send(name, body, signal)).finally(() => (lane.open -= 1));
+    return this.#turns.run(() => this.#send(name, body, signal), signal);
   }
 
   /** Every request of a job can be repeated, so it outlasts outages. */

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { daemonFault } from '../../domain/errors.ts';
+import { daemonFault, Fault } from '../../domain/errors.ts';
 import { compareText } from '../../domain/ids.ts';
 import { decode } from '../../domain/model/decode.ts';
 import { jobEndOf, jobResultView, jobRunOf } from '../../domain/model/mode.ts';
@@ -92,7 +92,7 @@ async function readAtEnd({ swarm, closing }: Deps, id: string, waitMs: number): 
     const view = await swarm.read();
     const job = required('service', id, view.service(id));
     if (!hasJobLabels(job.spec))
-      throw daemonFault(
+      throw new Fault(
         'FailedPrecondition',
         `service ${job.spec.Name} is not a job with the label ${jobLabels.timeout} or ${jobLabels.retain}`,
       );
