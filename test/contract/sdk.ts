@@ -2,9 +2,10 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/gl
 import { createMachine } from 'xstate';
 import { type ChangeEvent, type Swarm, SwarmError } from '../../sdk/mod.ts';
 import { until } from '../support/engine.ts';
+import { type JobHarness, jobContract } from './sdk-jobs.ts';
 
 /** A swarm of a manager and a worker. */
-export interface SwarmHarness {
+export interface SwarmHarness extends JobHarness {
   /** Of containers that run until they are stopped, or `failTask` ends them. */
   readonly container: { readonly Image: string; readonly Command?: readonly string[] };
   /** Containers of this image do not start. */
@@ -314,9 +315,17 @@ export function sdkContract(title: string, start: () => Promise<SwarmHarness>): 
       expect([started, await actor.view()]).toMatchObject([[0, 1], { shown: 1 }]);
     });
 
-    test('a lost node is down, and its task is replaced on another node', async () => {
+    jobContract(() => harness, connect);
+
+    test('a lost node is down, its task is replaced on another node, and its job is lost', async () => {
       const index = await create('spread', 2);
       const before = await running('spread', 2);
+      const Placement = { Constraints: ['node.role==worker'] };
+      const spec = { TaskTemplate: { ContainerSpec: harness.container, Placement } };
+      const { ID: id } = await admin.call('service.run', { spec: { ...spec, Name: 'doomed' } });
+      const isRunning = async (): Promise<boolean> =>
+        (await admin.call('service.status', { id })).Reason === 'in-progress';
+      await until(isRunning, waitMs, 'the job to run');
       await harness.loseWorker();
       const isDown = (event: ChangeEvent): boolean =>
         event.type.startsWith('natswarm.node.') && fieldsOf(event)['state'] === 'down';
@@ -326,6 +335,11 @@ export function sdkContract(title: string, start: () => Promise<SwarmHarness>): 
       const hasMoved = async (): Promise<boolean> =>
         (await running('spread', 2)).every(({ NodeID }) => NodeID !== node);
       await until(hasMoved, 4 * waitMs, 'the task to move');
+      expect(await admin.runJob('doomed', { spec })).toMatchObject({
+        outcome: 'lost',
+        exitCode: undefined,
+        logsComplete: false,
+      });
     });
   });
 }

@@ -254,6 +254,12 @@ test('the other responses match their schemas', async () => {
   await http('service.rollback', { id });
   await http('service.patch', { id, patch: { Labels: { a: 'c' } } });
   expect(await http('service.status', { id })).toMatchObject({ Name: 'web' });
+  const job = await bus('service.run', {
+    spec: { Name: 'once', TaskTemplate: { ContainerSpec: { Image: SLEEP } } },
+    timeoutMs: 1,
+  });
+  expect(await bus('service.wait', { id: job.ID, waitMs: 5_000 })).toHaveProperty('Result');
+  await bus('service.remove', { id: job.ID });
   const { Spec, Version } = await bus('service.get', { id });
   await bus('service.update', {
     id,

@@ -4,6 +4,7 @@ import { replicasOf } from '../../domain/orchestrate/sleep.ts';
 import { range, sample, seedsToRun } from '../support/tier.ts';
 import { replicas, show } from '../unit/domain/orchestrate/world.ts';
 import { Guarantees } from './combination/guarantees.ts';
+import { OneOffJobs } from './combination/one-off-jobs.ts';
 import { imageOf, Scenario } from './combination/scenario.ts';
 import { shopSteps } from './combination/shop-steps.ts';
 import { steps } from './combination/steps.ts';
@@ -19,7 +20,7 @@ async function attempt(step: () => unknown): Promise<void> {
   }
 }
 
-async function disturb(scenario: Scenario, history: string[]): Promise<void> {
+async function disturb(scenario: Scenario, history: string[], jobs?: OneOffJobs): Promise<void> {
   const { random, world, features } = scenario;
   // a subset for each seed, so that no operation hides what another would show
   const ofShop = features.hasShop ? Object.entries(shopSteps) : [];
@@ -31,6 +32,7 @@ async function disturb(scenario: Scenario, history: string[]): Promise<void> {
   const chosen =
     onVolumes.length > 0 ? [...general, ...onVolumes, ...onVolumes, ...repair, ...repair] : general;
   for (const _ of range(0, 40)) {
+    jobs?.step();
     const [name, step] = random.pick(chosen);
     history.push(`${world.now / 1_000} ${name}`);
     await attempt(() => step(scenario));
@@ -79,14 +81,18 @@ test.each(seedsToRun([16, 1_066, 1_986, ...sample(range(1, 101), 4)]))(
     const { world, features } = scenario;
     await scenario.run(10_000);
     const guarantees = new Guarantees(scenario);
+    // even seeds keep the histories in which they have found bugs
+    const jobs = seed % 2 === 1 ? new OneOffJobs(world, seed) : undefined;
     world.onApplied = (applied) => {
+      jobs?.observe(applied);
       scenario.observe(applied);
       guarantees.check(applied);
     };
     const history: string[] = [];
     try {
-      await disturb(scenario, history);
+      await disturb(scenario, history, jobs);
       await recover(scenario);
+      jobs?.conclude();
     } catch (error) {
       const { updateStatus, updateProgress, spec } = world.service('web');
       const state = JSON.stringify({

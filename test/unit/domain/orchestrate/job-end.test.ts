@@ -1,0 +1,132 @@
+import { expect, test } from '@jest/globals';
+import { schedules } from '../../../../actors/manager/leader/reconcile/schedules.ts';
+import { endStatus } from '../../../../actors/agent/task-status.ts';
+import { jobResultsLevel } from '../../../../domain/format/levels.ts';
+import { jobEndOf } from '../../../../domain/model/mode.ts';
+import { hasFinalLogs } from '../../../../domain/orchestrate/job-end.ts';
+import { problems } from '../../../../domain/problems/problems.ts';
+import { type Restored, restoredState } from '../../../../domain/recovery/restored-state.ts';
+import { clusterDefaults } from '../../../../domain/spec/cluster.ts';
+import { storedStatusOf } from '../../../../domain/stacks/stored-status.ts';
+import { patchOf } from '../../../../domain/store/changes.ts';
+import { clusterOf, type World } from './world.ts';
+
+const timeout = 'natswarm.job.timeout';
+const retain = 'natswarm.job.retain';
+const stack = { 'com.docker.stack.namespace': 'shop' };
+
+function start(Labels = {}, task = {}, jobDigest = 'digest', world = clusterOf(3)): World {
+  const TaskTemplate = { ContainerSpec: { Image: 'app:1' }, ...task };
+  const spec = { Name: 'job', Labels, Mode: { ReplicatedJob: {} }, TaskTemplate };
+  world.send('service.create', { spec, jobDigest }, { newId: () => 'job' });
+  return world;
+}
+const endOf = (world: World) => jobEndOf(world.service('job'));
+const taskOf = (world: World) => world.tasks('job')[0]!;
+
+test('the outcome stays when a lost node returns with a complete task, under a new leader and without history', () => {
+  const world = start();
+  const spec = { ...clusterDefaults, Orchestration: { TaskHistoryRetentionLimit: 0 } };
+  world.apply([patchOf('cluster', 'c', { spec })]);
+  world.run(1_000);
+  const { nodeId } = taskOf(world);
+  world.lose(nodeId);
+  world.run(600_000);
+  const end = endOf(world);
+  expect(end).toMatchObject({ outcome: 'lost', cause: `node ${nodeId} is down` });
+  expect(hasFinalLogs(world.store, world.service('job'))).toBe(false);
+  world.changeLeader();
+  world.back(nodeId);
+  world.report(taskOf(world), 'complete');
+  world.run(60_000);
+  expect([endOf(world), world.tasks('job').length]).toEqual([end, 1]);
+});
+
+test('a preempted job does not run again', () => {
+  const world = start();
+  world.run(1_000);
+  world.apply([patchOf('task', taskOf(world).id, { displaced: true })]);
+  world.run(60_000);
+  expect([endOf(world)?.outcome, world.tasks('job').length]).toEqual(['lost', 1]);
+});
+
+test('a restored swarm does not repeat a job that was running', () => {
+  const world = start();
+  world.run(1_000);
+  const restored = { restore: { asOf: world.now, volumes: [] } } as unknown as Restored;
+  expect(restoredState(world.store, restored).service[0]?.jobEnd?.outcome).toBe('lost');
+});
+
+test.each([
+  ['failed', 3, { exit: { container: { id: 'c', pid: 0, exitCode: 3 } }, failure: undefined }],
+  ['not-started', undefined, { exit: undefined, failure: '\u001b[2J\n'.repeat(5_000) }],
+])('a task that was never reported as running is %s', (outcome, exitCode, how) => {
+  const world = start();
+  world.plan('job');
+  const last = endStatus({ state: 'starting', message: 'starting' }, { ...how, stopped: false })!;
+  world.apply([patchOf('task', taskOf(world).id, { nodeId: 'n1', status: { ...last, at: 0 } })]);
+  world.plan('job');
+  expect([endOf(world)?.outcome, endOf(world)?.exitCode]).toEqual([outcome, exitCode]);
+  expect(endOf(world)?.cause).toMatch(/^\P{Cc}{1,1000}$/u);
+});
+
+test('a job fails after the retries that its spec asks for, without a problem, and is removed an hour later', () => {
+  const world = start({}, { RestartPolicy: { MaxAttempts: 2 } });
+  world.fate = () => ({ runsMs: 100, ends: 'failed' });
+  world.run(3_600_000);
+  expect([endOf(world)?.outcome, world.tasks('job').length]).toEqual(['failed', 3]);
+  expect(JSON.stringify(problems({ view: world.store }, world.now))).not.toContain('job-failed');
+  world.run(60_000);
+  expect([world.store.service('job'), world.tasks('job')]).toEqual([undefined, []]);
+});
+
+test('a job that no node can run has not started at its deadline', () => {
+  const world = start({ [timeout]: '1m' }, { Placement: { Constraints: ['node.id==none'] } });
+  world.run(60_000);
+  expect(endOf(world)?.outcome).toBe('not-started');
+  expect(endOf(world)?.cause).toContain('no suitable node');
+});
+
+test("a stack's job fails at its deadline despite its restart policy, stays, and runs again after an update", () => {
+  const world = start({ [timeout]: '1m', ...stack }, {}, '');
+  world.cut = () => 1;
+  world.run(59_999);
+  expect(endOf(world)).toBeUndefined();
+  world.run(7_200_000);
+  expect(world.tasks('job').map(({ status }) => status.state)).toEqual(['shutdown']);
+  expect(storedStatusOf(world.store, world.service('job'), world.now)).toMatchObject({
+    Reason: 'failed',
+  });
+  expect(JSON.stringify(problems({ view: world.store }, world.now))).toContain('within 60 s');
+  world.fate = () => ({ runsMs: 50_000, ends: 'complete' });
+  world.request('job', { image: 'app:2' });
+  world.run(60_000);
+  expect(endOf(world)?.outcome).toBe('succeeded');
+});
+
+test('each scheduled run has its own deadline', () => {
+  const world = start({ [timeout]: '10s', 'natswarm.schedule': '* * * * *' }, {}, '');
+  for (const run of [2, 3]) {
+    world.apply(schedules.plan(world.store, 'job', world.ctx()).changes);
+    const at = world.service('job').nextRunAt! + 10_000;
+    world.run(at - world.now);
+    expect(endOf(world)).toMatchObject({ outcome: 'timed-out', run, at });
+  }
+});
+
+test.each([
+  [{ [timeout]: '0' }, 'must be a duration'],
+  [{ [timeout]: `${'9'.repeat(400)}d` }, 'must be a duration'],
+  [{ [retain]: '-1h' }, 'must be a duration'],
+  [{ [retain]: '1h', ...stack }, 'belongs to a stack'],
+  [{ [retain]: '1h', 'natswarm.schedule': '@daily' }, 'end its schedule'],
+])('invalid labels are refused: %#', (labels, text) => {
+  expect(() => start(labels, {}, '')).toThrow(text);
+});
+
+test('the labels are refused while a manager could not enforce them', () => {
+  const world = clusterOf(1);
+  const object = { ...world.store.cluster()!, featureLevel: jobResultsLevel - 1 };
+  world.store.apply({ index: 3, at: 0, changes: [{ op: 'put', kind: 'cluster', object }] });
+  expect(() => start({ [timeout]: '1m' }, {}, '', world)).toThrow('upgrade natswarm on all');
+});
