@@ -1,6 +1,5 @@
-import { systemClock } from '../lib/clock.ts';
+import { pause, systemClock } from '../lib/clock.ts';
 import { hasCode } from './errors.ts';
-import { sleep } from './requester.ts';
 import type { LogLine } from './service-logs.ts';
 import type { ResponseOf } from './types.ts';
 
@@ -54,7 +53,7 @@ export class JobLog {
       const isInterrupted = omitted.some(({ reason }) => reason === 'no-answer');
       if (!isMore && !isInterrupted) return omitted.length === 0;
       if (lines.length > 0) heardAt = systemClock.now();
-      else await sleep(retryMs, signal);
+      else await pause(systemClock, retryMs, signal);
     }
     return false;
   }

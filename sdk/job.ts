@@ -2,11 +2,10 @@ import { hasReason } from '../domain/fault-reasons.ts';
 import type { JobOutcome } from '../domain/model/job-end.ts';
 import { jobWaitMsMax } from '../domain/operations/job.ts';
 import { Queue, within } from '../lib/async.ts';
-import { systemClock } from '../lib/clock.ts';
+import { pause, systemClock } from '../lib/clock.ts';
 import { inScope } from '../lib/scopes.ts';
 import { hasCode, SwarmError } from './errors.ts';
 import { JobLog } from './job-log.ts';
-import { sleep } from './requester.ts';
 import type { LogLine } from './service-logs.ts';
 import type { CallOptions, ResponseOf, ServiceSpec } from './types.ts';
 
@@ -84,7 +83,7 @@ export class Jobs {
         return { outcome, cause, exitCode, ...(await log.finish(status.HasFinalLogs, signal)) };
       }
       const isBehind = onLog !== undefined && (await log.readSome());
-      if (!isBehind) await sleep(Math.max(0, nextAt - systemClock.now()), signal);
+      if (!isBehind) await pause(systemClock, Math.max(0, nextAt - systemClock.now()), signal);
     }
   }
 
@@ -136,7 +135,7 @@ export class Jobs {
     signal: AbortSignal,
   ): Promise<ResponseOf<Name>> {
     const attempt = () => this.#swarm.askUntil(name, body, signal);
-    for (; ; await sleep(pollMs, signal))
+    for (; ; await pause(systemClock, pollMs, signal))
       try {
         return (await this.#swarm.withLeader(attempt, signal)).result as ResponseOf<Name>;
       } catch (error) {

@@ -43,8 +43,8 @@ export function restoreSnapshot<Snapshot>(snapshot: Snapshot, swarm: Marker): Sn
 }
 
 /** An actor calls this when it starts, so that a forgotten `restore` is an error that names its remedy. */
-export function requireConnection(swarm: object | undefined): void {
-  if (swarm !== undefined && 'askUntil' in swarm) return;
+export function requireConnection(swarm: object | undefined, method = 'askUntil'): void {
+  if (swarm !== undefined && method in swarm) return;
   throw new SwarmError(
     'FailedPrecondition',
     'the actor has no connection. Give it the input "swarm", or pass its persisted snapshot through swarm.restore(snapshot)',
