@@ -7,7 +7,7 @@ import {
   toPromise,
   waitFor,
 } from 'xstate';
-import { type Swarm, SwarmError, serviceActor, succeeded } from '../../../sdk/mod.ts';
+import { jobActor, type Swarm, SwarmError, serviceActor, succeeded } from '../../../sdk/mod.ts';
 import { TestSwarm } from '../../../sdk/testing.ts';
 
 let cluster: TestSwarm;
@@ -98,4 +98,17 @@ test('the connections of several clients are not mixed up', async () => {
   const [first, second] = other.restore(swarm.restore(structuredClone([swarm, other])));
   expect(first).toBe(swarm);
   expect(second).toBe(other);
+});
+
+test('a restored job actor attaches to its job', async () => {
+  const spec = { TaskTemplate: { ContainerSpec: { Image: 'render:1' } } };
+  const input = { swarm, name: 'render', spec };
+  const first = createActor(jobActor, { input }).start();
+  const snapshot = JSON.parse(JSON.stringify(first.getPersistedSnapshot())) as Snapshot<unknown>;
+  await cluster.failJob('render', { exitCode: 3 });
+  first.stop();
+  const resultOf = (from: Snapshot<unknown>) =>
+    toPromise(createActor(jobActor, { input, snapshot: from }).start());
+  await expect(resultOf(snapshot)).rejects.toThrow('swarm.restore(snapshot)');
+  expect(await resultOf(swarm.restore(snapshot))).toMatchObject({ outcome: 'failed', exitCode: 3 });
 });
