@@ -4,6 +4,7 @@ import type { ServiceSpec } from '../domain/model/spec.ts';
 import type { DaemonHost } from '../client/host.ts';
 import { rawLines } from '../dashboard/server/logs.ts';
 import { compareText } from '../domain/ids.ts';
+import { jobLabels } from '../domain/spec/job-labels.ts';
 import { stackLabel } from '../domain/spec/stack-label.ts';
 import { timeoutSignal } from '../lib/clock.ts';
 
@@ -18,9 +19,12 @@ export class StackApi extends Client {
     this.stack = stack;
   }
 
-  list<T>(noun: string): Promise<readonly T[]> {
+  async list<T>(noun: string): Promise<readonly T[]> {
     const label = [`${stackLabel}=${this.stack}`];
-    return this.get(`${filtered(`/${noun}`, { label })}&status=true`);
+    const path = `${filtered(`/${noun}`, { label })}&status=true`;
+    const all = await this.get<readonly (T & { Spec?: Partial<ServiceSpec> })[]>(path);
+    // in a stack, only the one-off jobs of its programs have this label
+    return all.filter(({ Spec }) => Spec?.Labels?.[jobLabels.retain] === undefined);
   }
 
   /** The newest log lines across these tasks of a service. */

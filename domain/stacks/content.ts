@@ -13,10 +13,10 @@ import { scaleRuleOf } from '../spec/scale-labels.ts';
 import { stackOf } from '../spec/stack-label.ts';
 import type { View } from '../store/view.ts';
 
-/** By name. */
+/** By name. A one-off job belongs to its caller: a release that removed it would make it run twice. */
 export const servicesOf = (view: View, stack: string): readonly Service[] =>
   [...view.list('service')]
-    .filter(({ spec }) => stackOf(spec.Labels) === stack)
+    .filter(({ spec, jobDigest }) => stackOf(spec.Labels) === stack && jobDigest === undefined)
     .sort((a, b) => compareText(a.spec.Name, b.spec.Name));
 
 export const newestOf = (view: View, kind: DependencyKind, name: string): Dependency | undefined =>

@@ -42,7 +42,8 @@ export const pinsFollowing = (
   (isDirectory(name) ? slotsMounting(view, name) : []).flatMap(({ serviceId }) => {
     const service = view.service(serviceId) as Service;
     const next = repinned(view, service, nodeId);
-    return next === service ? [] : withSpec(service, next.spec, now);
+    // a new spec would run a one-off job again
+    return next === service || service.jobDigest ? [] : withSpec(service, next.spec, now);
   });
 
 /** Why a service with bind mounts cannot follow its volumes, with the remedy. */
