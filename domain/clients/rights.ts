@@ -121,7 +121,7 @@ function rightsFor(
   const stack = stackOf(service?.Labels);
   const ofService = service && [
     `service:${service.Name}`,
-    `${operation}:${service.Name}`,
+    ...[operation, ...partOf].map((one) => `${one}:${service.Name}`),
     stack && `stack:${stack}`,
   ];
   return [...sufficient, 'admin', operation, ...partOf, ...(ofService ?? [])];

@@ -120,3 +120,10 @@ test.each([
   }));
   expect(await log.finish(true, new AbortController().signal)).toMatchObject({ logsComplete });
 });
+
+test('the permission to run one job includes the wait for it', async () => {
+  const narrow = await cluster.connect({ name: 'one-job', allow: ['service.run:only'] });
+  const result = narrow.runJob('only', { spec });
+  await cluster.completeJob('only');
+  expect(await result).toMatchObject({ outcome: 'succeeded' });
+});
