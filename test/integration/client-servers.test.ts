@@ -37,7 +37,7 @@ test('the file of a task, or of another client, is left alone', () => {
 test('the manager that was lost is dialed last, although the pool is shuffled', async () => {
   const listeners = [1, 2, 3].map(() =>
     createServer((socket) => {
-      socket.on('error', () => undefined).write('INFO {"max_payload":1024}\r\n');
+      socket.on('error', () => undefined).write('INFO {"version":"2.10.0","max_payload":1024}\r\n');
       socket.on('data', (data) => data.includes('PING') && socket.write('PONG\r\n'));
     }).listen(0, '127.0.0.1'),
   );
