@@ -52,13 +52,9 @@ function verdictOfTasks({ service, slots, view }: ServicePlanBuilder): Verdict |
   return hasOtherRun ? { ...first, outcome: 'failed' } : first;
 }
 
-/**
- * Nodes of all versions send no code for this, only Swarm's fixed words: a failure keeps the message of the last state, and the error
- * of a container that has exited begins with `task: `.
- */
-const isStartFailure = ({ state, message, err = '' }: Task['status']): boolean =>
-  (state === 'rejected' || (state === 'failed' && message === 'starting')) &&
-  !err.startsWith('task: ');
+/** Nodes of all versions send no code for the engine's refusal, only Swarm's fixed words. Any other failure may follow a start. */
+const isStartFailure = ({ state, err = '' }: Task['status']): boolean =>
+  state === 'rejected' || (state === 'failed' && err.startsWith('starting container failed'));
 
 /** A short task may never be reported as running, so only its failure can show that it did not start. */
 const mayHaveRun = ({ nodeId, runningAt, status }: Task): boolean =>

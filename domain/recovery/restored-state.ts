@@ -22,6 +22,7 @@ export interface Restored {
   readonly restore: SwarmRestore;
   readonly images: readonly SavedImage[];
   /** The content of recovery's secret from now on, as text and in base64. */
+  readonly now: number;
   readonly settings: { readonly text: string; readonly data: string };
 }
 
@@ -37,7 +38,7 @@ export function restoredState(view: View, restored: Restored): Objects {
   return {
     ...all,
     node: [],
-    service: services.map((service) => restoredService(view, service, restore)),
+    service: services.map((service) => restoredService(view, service, restored)),
     task: services.flatMap((service) => keptTasks(view, service)),
     home: lostVolumes(view).map((home) => lostHome(view, home, restore)),
     // a rollback in a drill would bring back what the drill leaves out
@@ -79,10 +80,10 @@ function keptTasks(view: View, service: Service): readonly Task[] {
   });
 }
 
-function restoredService(view: View, service: Service, { isDrill, asOf }: SwarmRestore): Service {
+function restoredService(view: View, service: Service, { restore, now }: Restored): Service {
   const { spec } = service;
   // the engine would send a drill's logs to the real collector
-  const TaskTemplate = isDrill
+  const TaskTemplate = restore.isDrill
     ? compact({ ...spec.TaskTemplate, LogDriver: undefined })
     : spec.TaskTemplate;
   return compact({
@@ -91,15 +92,15 @@ function restoredService(view: View, service: Service, { isDrill, asOf }: SwarmR
     nextRunAt: undefined,
     moving: undefined,
     ...(dropsRun(view, service) && { runVersion: 0 }),
-    ...interruptedJob(service, asOf),
+    ...interruptedJob(service, now),
   });
 }
 
-/** A one-off job may have finished after the backup, so it is not repeated. */
+/** A one-off job may have finished after the backup, so it is not repeated. Its retention begins again, because its caller was away too. */
 function interruptedJob(job: Service, at: number): Pick<Service, 'jobEnd'> {
-  if (job.jobDigest === undefined || jobEndOf(job) !== undefined) return {};
+  if (job.jobDigest === undefined) return {};
   const cause = 'the swarm was restored from a backup';
-  return { jobEnd: { run: jobRunOf(job), at, outcome: 'lost', cause } };
+  return { jobEnd: { run: jobRunOf(job), outcome: 'lost', cause, ...jobEndOf(job), at } };
 }
 
 function lostHome(view: View, home: VolumeHome, { volumes }: SwarmRestore): VolumeHome {

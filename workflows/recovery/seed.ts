@@ -44,7 +44,7 @@ export async function seed(
   server.say("restoring the swarm's state");
   const { backup, store, images, settings: text } = saved;
   const settings = { text, data: Buffer.from(text).toString('base64') };
-  const objects = restoredState(store, { restore, images, settings });
+  const objects = restoredState(store, { restore, images, settings, now: Date.now() });
   const data = encodeCheckpoint({ ...decodeCheckpoint(backup.data), objects });
   const key = newKey();
   const sealed = sealBackup(packBackup({ ...backup, data }), key);

@@ -7,6 +7,7 @@ import { hasFinalLogs } from '../../../../domain/orchestrate/job-end.ts';
 import { problems } from '../../../../domain/problems/problems.ts';
 import { type Restored, restoredState } from '../../../../domain/recovery/restored-state.ts';
 import { clusterDefaults } from '../../../../domain/spec/cluster.ts';
+import { servicesOf } from '../../../../domain/stacks/content.ts';
 import { storedStatusOf } from '../../../../domain/stacks/stored-status.ts';
 import { patchOf } from '../../../../domain/store/changes.ts';
 import { clusterOf, type World } from './world.ts';
@@ -53,13 +54,27 @@ test('a preempted job does not run again', () => {
 test('a restored swarm does not repeat a job that was running', () => {
   const world = start();
   world.run(1_000);
-  const restored = { restore: { asOf: world.now, volumes: [] } } as unknown as Restored;
-  expect(restoredState(world.store, restored).service[0]?.jobEnd?.outcome).toBe('lost');
+  const now = world.now + 86_400_000;
+  const restored = { now, restore: { asOf: world.now, volumes: [] } } as unknown as Restored;
+  expect(restoredState(world.store, restored).service[0]?.jobEnd).toMatchObject({
+    outcome: 'lost',
+    at: now,
+  });
+});
+
+test('a one-off job is no part of its stack’s releases', () => {
+  expect(servicesOf(start(stack).store, 'shop')).toEqual([]);
+  expect(servicesOf(start(stack, {}, '').store, 'shop')).toHaveLength(1);
 });
 
 test.each([
   ['failed', 3, { exit: { container: { id: 'c', pid: 0, exitCode: 3 } }, failure: undefined }],
-  ['not-started', undefined, { exit: undefined, failure: '\u001b[2J\n'.repeat(5_000) }],
+  [
+    'not-started',
+    undefined,
+    { exit: undefined, failure: `starting container failed: ${'\u001b[2J\n'.repeat(5_000)}` },
+  ],
+  ['failed', undefined, { exit: undefined, failure: 'its container was removed' }],
 ])('a task that was never reported as running is %s', (outcome, exitCode, how) => {
   const world = start();
   world.plan('job');

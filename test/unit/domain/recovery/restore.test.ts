@@ -48,6 +48,7 @@ function planOf(
 /** The restored swarm, whose nodes `n11`, `n12` … have joined. */
 function restored(old: RecoveryWorld, restore: SwarmRestore): RecoveryWorld {
   const objects = restoredState(old.store, {
+    now: 0,
     restore,
     images: [],
     settings: { text: restic, data: btoa(restic) },
