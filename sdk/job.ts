@@ -5,6 +5,7 @@ import { Queue, within } from '../lib/async.ts';
 import { pause, systemClock } from '../lib/clock.ts';
 import { inScope } from '../lib/scopes.ts';
 import { hasCode, SwarmError } from './errors.ts';
+import { ifFound } from './follow-object.ts';
 import { JobLog } from './job-log.ts';
 import type { LogLine } from './service-logs.ts';
 import type { CallOptions, ResponseOf, ServiceSpec } from './types.ts';
@@ -74,8 +75,8 @@ export class Jobs {
     for (;;) {
       const nextAt = systemClock.now() + Math.max(pollMs, pollMsPerJob * this.#count);
       // by name, because a client with narrow permissions is not told that an ID is gone
-      const status = await this.#wait(name, onLog ? logPollMs : jobWaitMsMax, signal);
-      if (status.ID !== id) throw new SwarmError('NotFound', `job ${name} was removed`);
+      const status = await ifFound(this.#wait(name, onLog ? logPollMs : jobWaitMsMax, signal));
+      if (status?.ID !== id) throw new SwarmError('NotFound', `job ${name} was removed`);
       if (status.Run !== 1)
         throw new SwarmError('Aborted', `job ${name} was updated, which has started another run`);
       if (status.Result !== undefined) {
@@ -88,7 +89,10 @@ export class Jobs {
   }
 
   async #create(name: string, options: JobOptions, signal: AbortSignal): Promise<string> {
-    const { spec, timeoutMs, retainMs } = options;
+    const { spec } = options;
+    const [timeoutMs, retainMs] = [options.timeoutMs, options.retainMs].map(
+      (ms) => ms && Math.ceil(ms),
+    );
     // JSON would turn these into null, which means the default
     if (![timeoutMs, retainMs].every((ms) => Number.isFinite(ms ?? 0)))
       throw new SwarmError('InvalidArgument', 'timeoutMs and retainMs must be finite numbers');

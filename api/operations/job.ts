@@ -7,6 +7,7 @@ import { jobWaitMsMax } from '../../domain/operations/job.ts';
 import { hasFinalLogs } from '../../domain/orchestrate/job-end.ts';
 import { isRecord } from '../../domain/same-data.ts';
 import { hasJobLabels, jobLabels } from '../../domain/spec/job-labels.ts';
+import { ignoredFields } from '../../domain/spec/ignored-fields.ts';
 import { serviceType } from '../../domain/spec/service.ts';
 import type { View } from '../../domain/store/view.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
@@ -39,7 +40,12 @@ export const jobHandlers: Handlers = {
     try {
       const { body } = await serviceActions.create(deps, caller, given);
       const { ID, Warnings } = body as { ID: string; Warnings: readonly string[] | null };
-      return { ID, ...(Warnings && { Warnings }) };
+      const ignored = ignoredFields(serviceType, written).join(', ');
+      const all = [
+        Warnings ?? [],
+        ignored ? `ignored unknown fields of the spec: ${ignored}` : [],
+      ].flat();
+      return { ID, ...(all.length > 0 && { Warnings: all }) };
     } catch (error) {
       if (clientFault(error).code !== 'AlreadyExists') throw error;
       const winner = sameJob(await deps.swarm.read(), Name, jobDigest);

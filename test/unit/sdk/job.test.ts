@@ -127,3 +127,19 @@ test('the permission to run one job includes the wait for it', async () => {
   await cluster.completeJob('only');
   expect(await result).toMatchObject({ outcome: 'succeeded' });
 });
+
+test('a misspelled field gets a warning', async () => {
+  const TaskTemplate = { ContainerSpec: { ...ContainerSpec, Envs: ['A=1'] } };
+  expect(
+    await swarm.request('service.run', { spec: { Name: 'typo', TaskTemplate } }),
+  ).toMatchObject({
+    Warnings: [expect.stringContaining('ContainerSpec.Envs')],
+  });
+});
+
+test('a job with a computed timeout runs, and its removal is reported by name', async () => {
+  const result = swarm.runJob('gone', { spec, timeoutMs: 60_000.5 }).catch(String);
+  await running('gone');
+  await swarm.service('gone').remove();
+  expect(await result).toContain('job gone was removed');
+});
