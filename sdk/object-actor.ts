@@ -1,6 +1,7 @@
 // The mechanism that the actors for services, nodes, tasks and releases share.
 
 import {
+  type CallbackActorLogic,
   type ActorRef,
   assign,
   type EventObject,
@@ -278,16 +279,13 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, A
   }
 }
 
-/** An actor that starts in `unknown` and ends in `gone`. It fails with a `SwarmError` if the managers reject the client. */
-export function objectActor<
-  Input extends WithSwarm,
-  View,
-  State extends string,
-  Command extends EventObject,
-  Asked = unknown,
->(kind: ObjectKind<Input, View, State, Command, Asked>): ObjectActor<Input, View, State, Command> {
-  type DriverInput = WithSwarm & { readonly state: DriverState<Command, Asked> };
-  const driver = fromCallback<EventObject, DriverInput>(({ input, sendBack, receive }) => {
+type DriverInput<Command, Asked> = WithSwarm & { readonly state: DriverState<Command, Asked> };
+
+function driverOf<Input extends WithSwarm, View, Command extends EventObject, Asked>(
+  kind: ObjectKind<Input, View, string, Command, Asked>,
+): CallbackActorLogic<EventObject, DriverInput<Command, Asked>> {
+  type Given = DriverInput<Command, Asked>;
+  const driver = fromCallback<EventObject, Given>(({ input, sendBack, receive }) => {
     const { state, ...given } = input;
     requireConnection(given.swarm);
     const own = new ObjectDriver<Input, View, Command, Asked>(
@@ -308,6 +306,17 @@ export function objectActor<
     const { input, ...rest } = snapshot as ReturnType<typeof driver.getInitialSnapshot>;
     return { ...rest, input: { ...input, state: { ...input.state } } };
   };
+  return driver;
+}
+
+/** An actor that starts in `unknown` and ends in `gone`. It fails with a `SwarmError` if the managers reject the client. */
+export function objectActor<
+  Input extends WithSwarm,
+  View,
+  State extends string,
+  Command extends EventObject,
+  Asked = unknown,
+>(kind: ObjectKind<Input, View, State, Command, Asked>): ObjectActor<Input, View, State, Command> {
   const commands = Object.entries<State | undefined>(kind.commands).map(([type, state]) => [
     type,
     { ...(state && { target: `.${state}` }), actions: ['begin', forwardTo(kind.id)] },
@@ -318,7 +327,7 @@ export function objectActor<
       events: {} as Report,
       input: {} as WithSwarm,
     },
-    actors: { driver },
+    actors: { driver: driverOf(kind) },
     actions: {
       begin: assign({ error: undefined, outcome: 'pending' }),
       note: assign(({ event }) => ({
