@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
 import { reporting } from '../reporting.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
-import { dockerSocket, movedSocket } from './engine-place.ts';
-import { thisMachine } from './service-manager.ts';
-import { returnSocket, takeSocket } from './take-socket.ts';
+import { dockerSocket, movedSocket } from '../../workflows/socket/engine-place.ts';
+import { thisMachine } from '../../workflows/socket/service-manager.ts';
+import { returnSocket, takeSocket } from '../../workflows/socket/take-socket.ts';
 
 interface Options {
   readonly takeSocket?: boolean;

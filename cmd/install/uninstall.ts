@@ -7,8 +7,8 @@ import { filtered } from '../../domain/model/docker-api.ts';
 import { askHost, askJson, engineHost } from '../../client/ask-daemon.ts';
 import { reporting } from '../reporting.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
-import { systemctl } from './service-manager.ts';
-import { unitFile } from './take-socket.ts';
+import { systemctl } from '../../workflows/socket/service-manager.ts';
+import { unitFile } from '../../workflows/socket/take-socket.ts';
 
 interface Options {
   readonly containers?: boolean;

@@ -4,7 +4,7 @@ import {
   engineConfigPath,
   moveEngine,
   restoredConfig,
-} from '../../../../cmd/install/engine-place.ts';
+} from '../../../../workflows/socket/engine-place.ts';
 
 const place = '/run/docker-engine.sock';
 const socketFile = '/etc/systemd/system/docker.socket.d/zz-natswarm.conf';

@@ -3,7 +3,7 @@ import {
   returnSocket,
   type ServiceMachine,
   takeSocket,
-} from '../../../../cmd/install/take-socket.ts';
+} from '../../../../workflows/socket/take-socket.ts';
 
 const unitFile = '/etc/systemd/system/natswarm-docker.socket';
 
