@@ -41,6 +41,7 @@ export const nodeDescription: v.GenericSchema<unknown, NodeDescription> = v.pipe
     csi: v.exactOptional(cutList(csiInfo, limits.descriptionListMax)),
     ranges: v.exactOptional(cutList(short, limits.descriptionListMax)),
     sparedPorts: v.exactOptional(cutList(portKeyText, limits.descriptionListMax)),
+    engineHasDockerSocket: v.exactOptional(v.boolean()),
     featureLevel: v.exactOptional(count),
     allows: v.exactOptional(cutList(short, limits.descriptionListMax)),
     platform: v.object({ architecture: short, os: short }),

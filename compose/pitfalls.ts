@@ -1,15 +1,14 @@
 /** Fields that are deployed as they are, but have another effect in a swarm. */
+import { isDockerSocket } from '../domain/spec/docker-socket.ts';
 import { httpRoutesOf } from '../domain/spec/http-labels.ts';
 import type { Note } from './kept-fields.ts';
 import type { ComposeService, ComposeServices } from './service.ts';
-
-const dockerSocket = /^(?:\/var)?\/run\/docker\.sock$/;
 
 export function noteDockerSocket({ volumes = [], deploy }: ComposeService, note: Note): void {
   // a global service is meant to look at its own node
   const kind = deploy?.mode?.startsWith('global') ? 'remark' : undefined;
   for (const { type, source = '' } of volumes)
-    if (type === 'bind' && dockerSocket.test(source))
+    if (type === 'bind' && isDockerSocket(source))
       note(
         `volumes ${source}`,
         'the service sees only the containers of its own node, and they lack Compose’s names and labels; to show it the swarm’s services, run it on a manager after "natswarm install --take-socket"',

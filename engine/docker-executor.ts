@@ -15,6 +15,7 @@ import {
   type ControllerHooks,
   noHooks,
 } from '../actors/agent/ports/hooks.ts';
+import { isDockerSocket } from '../domain/spec/docker-socket.ts';
 import { limits } from '../domain/limits.ts';
 import type { NodeDescription, Task } from '../domain/model/objects.ts';
 import { runsPlugin } from '../domain/model/plugin.ts';
@@ -83,6 +84,7 @@ export const createDockerExecutor = (options: DockerExecutorOptions): Executor =
 class DockerExecutor implements Executor {
   readonly localNetworks: DockerLocalNetworks;
   readonly #client: EngineClient;
+  readonly #hasDockerSocket: boolean;
   readonly #shared: Shared;
   readonly #plugins: InstalledPlugins;
   readonly #storageController: DockerExecutorOptions['storageController'];
@@ -91,6 +93,7 @@ class DockerExecutor implements Executor {
 
   constructor(options: DockerExecutorOptions) {
     this.#client = new EngineClient(options.socketPath, undefined, limits.engineConnectionsMax);
+    this.#hasDockerSocket = isDockerSocket(options.socketPath);
     options.scope.addEventListener('abort', () => this.#client.close(), { once: true });
     const { docker } = this.#client;
     this.#storageController = options.storageController;
@@ -133,7 +136,11 @@ class DockerExecutor implements Executor {
     const Platform = { Architecture: architecture, OS: os };
     this.#host = { node: { Hostname: description.hostname, Platform }, ...traitsOf(info) };
     const { allowed: allows } = this.#shared;
-    return allows.length === 0 ? description : { ...description, allows };
+    return {
+      ...description,
+      ...(allows.length > 0 && { allows }),
+      ...(this.#hasDockerSocket && { engineHasDockerSocket: true }),
+    };
   }
 
   controller(task: Task, hooks: ControllerHooks = noHooks, traceparent?: string): Controller {

@@ -44,6 +44,7 @@ import { checkVolumeLabels } from '../spec/volume-labels.ts';
 import { checkUpdateWindows } from '../spec/window-labels.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
+import { dockerSocketWarnings } from '../problems/docker-socket.ts';
 import { serviceRemovalWarnings } from '../tracking/consequences.ts';
 import { checkDirectories } from '../volumes/directories.ts';
 import { startFirstWarnings } from '../tracking/warnings.ts';
@@ -115,6 +116,7 @@ function warningsOf(view: View, spec: ServiceSpec, before?: ServiceSpec): readon
     ...startFirstWarnings(view, { spec }),
     ...routeWarnings(view, spec),
     ...clientWarnings(view, spec),
+    ...dockerSocketWarnings(view, spec),
     ...uncheckedPortWarnings(view, spec, before),
   ];
   return warnings.length > 0 ? warnings : null;

@@ -108,6 +108,8 @@ export interface NodeDescription {
   readonly ranges?: readonly string[];
   /** Ports of the routing mesh that it does not publish, because a program of the host listens on them: `tcp/22`. */
   readonly sparedPorts?: readonly string[];
+  /** A mount of /run/docker.sock reaches the engine there, not natswarm. Earlier versions do not report it. */
+  readonly engineHasDockerSocket?: boolean;
   /** The highest feature level that its agent supports; absent for versions without levels. */
   readonly featureLevel?: number;
   /** Devices and privileges that its owner allows (`--allow` of the daemon). */

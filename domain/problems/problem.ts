@@ -42,6 +42,7 @@ const kinds = {
   'volume-notice': { severity: 'warning', next: 'natswarm volume ls' },
   'alert-warning': { severity: 'notice', next: 'natswarm alert ls' },
   'volume-warning': { severity: 'notice', next: 'natswarm volume ls' },
+  'engine-socket': { severity: 'notice', next: 'natswarm doctor' },
 } as const satisfies Readonly<Record<string, Kind>>;
 
 export type ProblemKind = keyof typeof kinds;

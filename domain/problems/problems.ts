@@ -11,6 +11,7 @@ import { alertProblems } from './alerts.ts';
 import { clusterProblems } from './cluster.ts';
 import { consumerProblems } from './consumers.ts';
 import { diskProblems } from './disks.ts';
+import { dockerSocketNotices } from './docker-socket.ts';
 import { jobProblems, retriedJobProblems } from './jobs.ts';
 import { nodeProblems } from './nodes.ts';
 import { proxyNotices, recoveryNotices, volumeNotices } from './notices.ts';
@@ -109,6 +110,7 @@ function ofServices(view: View, now: number): readonly Found[] {
   const found: Found[] = [];
   for (const service of view.list('service'))
     try {
+      found.push(...dockerSocketNotices(view, service));
       if (backupPlanOf(service.spec.TaskTemplate))
         found.push(...backupProblems(view, service, now));
       else if (isJob(service)) found.push(...ofJob(view, service, now));

@@ -1,0 +1,15 @@
+/** Mounts of Docker's socket, through which tools such as Traefik expect to see the swarm. */
+
+export const takeSocketCommand = 'natswarm install --take-socket';
+
+/** @param address a path, or a unix:// URL */
+export const isDockerSocket = (address: string): boolean =>
+  /^(?:unix:\/\/)?(?:\/+var)?\/+run\/+docker\.sock\/?$/.test(address);
+
+interface WithMounts {
+  readonly Mounts?: readonly { readonly Source?: string | undefined }[] | null | undefined;
+}
+
+/** @param container a container, or the spec of one */
+export const mountsDockerSocket = (container: WithMounts | undefined): boolean =>
+  container?.Mounts?.some(({ Source = '' }) => isDockerSocket(Source)) === true;
