@@ -7,8 +7,14 @@ import { filtered } from '../../domain/model/docker-api.ts';
 import { askHost, askJson, engineHost } from '../../client/ask-daemon.ts';
 import { reporting } from '../reporting.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
-import { systemctl } from '../../workflows/socket/service-manager.ts';
-import { unitFile } from '../../workflows/socket/take-socket.ts';
+import { keepingContainers } from '../../workflows/socket/live-restore.ts';
+import {
+  answers,
+  holdingSignals,
+  systemctl,
+  thisMachine,
+} from '../../workflows/socket/service-manager.ts';
+import { isTaken, returnSocket } from '../../workflows/socket/take-socket.ts';
 
 interface Options {
   readonly containers?: boolean;
@@ -42,10 +48,9 @@ export function addUninstallCommand(program: Command): void {
 
 async function uninstall({ containers, state, engine }: Options): Promise<string> {
   if (process.getuid?.() !== 0) throw new Error('run this as root');
-  if (existsSync(unitFile))
-    throw new Error(
-      'natswarm is serving the Docker socket; run `natswarm install --return-socket` first',
-    );
+  const machine = thisMachine(false);
+  if (isTaken(machine))
+    await holdingSignals(() => keepingContainers(machine, () => returnSocket(machine)));
   const socket = engine.replace(/^unix:\/\//, '');
   await removeService();
   if ((containers === true || state === true) && (await answers(ownSocket)))
@@ -85,12 +90,6 @@ async function removeService(): Promise<void> {
   for (const file of [...files, ownSocket]) remove(file);
   if (hasSystemd()) await systemctl('daemon-reload');
 }
-
-const answers = (socketPath: string): Promise<boolean> =>
-  askHost(engineHost(socketPath), { method: 'GET', path: '/_ping' }).then(
-    () => true,
-    () => false,
-  );
 
 const get = <T>(socketPath: string, path: string): Promise<T> =>
   askJson(engineHost(socketPath), { method: 'GET', path });

@@ -1,3 +1,4 @@
+import { isDockerSocket } from '../../domain/spec/docker-socket.ts';
 import { parseJson } from '../../lib/parse-json.ts';
 
 /** Where Docker's clients, and most stack files, expect the API. */
@@ -29,8 +30,7 @@ export const engineDropIns = [dropIn('docker.socket'), dropIn('docker.service')]
 const hostFlag = /(?<=\s)(?:-H|--host)(?:=|\s+|(?=[a-z]+:))(\S+)/g;
 const hostsIn = (command: string): readonly string[] =>
   [...command.matchAll(hostFlag)].map(([, host = '']) => host);
-const isDockerSocket = (host: string): boolean =>
-  /^(?:unix:\/\/)?(?:\/var)?\/run\/docker\.sock$|^unix:\/\/$/.test(host);
+const isDefaultHost = (host: string): boolean => isDockerSocket(host) || host === 'unix://';
 
 /** The last command counts: an empty `ExecStart=` cancels the previous ones. */
 function commandOf(service: string): string {
@@ -49,7 +49,7 @@ export function moveEngine(engine: EngineUnits): readonly FileChange[] {
   const command = commandOf(service);
   const flags = hostsIn(command);
   const hosts = flags.length > 0 ? flags : hostsInFile(engineConfigPath(service), config);
-  if (hostsIn(running).some(isDockerSocket) && !hosts.some(isDockerSocket))
+  if (hostsIn(running).some(isDefaultHost) && !hosts.some(isDefaultHost))
     throw new Error(
       `the engine’s command line gets "-H unix://${dockerSocket}" from a variable, probably in /etc/default/docker: ` +
         'remove it there, run `systemctl restart docker`, then this command again',
@@ -60,14 +60,14 @@ export function moveEngine(engine: EngineUnits): readonly FileChange[] {
       ? []
       : [{ path: dropIn('docker.socket'), text: listensElsewhere(listens) }];
   if (hosts.length === 0) return [...socket, startedBy(`${command} --host=unix://${movedSocket}`)];
-  if (flags.some(isDockerSocket))
+  if (flags.some(isDefaultHost))
     return [...socket, startedBy(command.replaceAll(hostFlag, movedFlag))];
-  if (hosts.some(isDockerSocket))
+  if (hosts.some(isDefaultHost))
     return [
       ...socket,
       { path: engineConfigPath(service), text: swapped(config, 'docker', 'docker-engine') },
     ];
-  if (hosts.some((host) => host.startsWith('fd:')) && listens.some(isDockerSocket)) return socket;
+  if (hosts.some((host) => host.startsWith('fd:')) && listens.some(isDefaultHost)) return socket;
   throw new Error(
     `the engine listens on ${hosts.join(', ')} and not on ${dockerSocket}: start natswarm with ` +
       `--host unix://${dockerSocket} and the engine’s socket as --engine`,
@@ -79,7 +79,7 @@ export const restoredConfig = (config: string): string =>
   swapped(config, 'docker-engine', 'docker');
 
 const movedFlag = (flag: string, host: string): string =>
-  isDockerSocket(host) ? `--host=unix://${movedSocket}` : flag;
+  isDefaultHost(host) ? `--host=unix://${movedSocket}` : flag;
 
 const startedBy = (command: string): FileChange => ({
   path: dropIn('docker.service'),
@@ -87,7 +87,7 @@ const startedBy = (command: string): FileChange => ({
 });
 
 function listensElsewhere(listens: readonly string[]): string {
-  const lines = listens.map((one) => `ListenStream=${isDockerSocket(one) ? movedSocket : one}\n`);
+  const lines = listens.map((one) => `ListenStream=${isDefaultHost(one) ? movedSocket : one}\n`);
   return `# Written by natswarm install --take-socket\n[Socket]\nListenStream=\n${lines.join('')}`;
 }
 

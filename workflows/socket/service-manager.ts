@@ -5,7 +5,7 @@ import { sync as writeFile } from 'write-file-atomic';
 import { Client } from '../../client/client.ts';
 import { anyError, retry } from '../../client/wait.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
-import { engineHost } from '../../client/ask-daemon.ts';
+import { askHost, engineHost } from '../../client/ask-daemon.ts';
 import { runProcess } from '../../lib/process.ts';
 import type { ServiceMachine } from './take-socket.ts';
 
@@ -30,6 +30,26 @@ export async function systemctl(...args: readonly string[]): Promise<string> {
   return stdout;
 }
 
+export const answers = (socketPath: string): Promise<boolean> =>
+  askHost(engineHost(socketPath), { method: 'GET', path: '/_ping' }).then(
+    () => true,
+    () => false,
+  );
+
+/** A signal only aborts the scope, so that `work` undoes or completes its changes before the command ends. */
+export async function holdingSignals(work: (scope: AbortSignal) => Promise<void>): Promise<void> {
+  const scope = new AbortController();
+  const abort = (): void => scope.abort(new Error('interrupted'));
+  const names = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+  for (const name of names) process.on(name, abort);
+  try {
+    await work(scope.signal);
+  } finally {
+    for (const name of names) process.off(name, abort);
+  }
+  scope.signal.throwIfAborted();
+}
+
 /** @param isAgreed answers every question with yes */
 export const thisMachine = (isAgreed: boolean): ServiceMachine => ({
   read: (path) => (existsSync(path) ? readFileSync(path, 'utf8') : ''),
@@ -39,6 +59,7 @@ export const thisMachine = (isAgreed: boolean): ServiceMachine => ({
     writeFile(path, text);
   },
   systemctl,
+  answers,
   commandOf: (pid) => {
     const file = `/proc/${pid}/cmdline`;
     return existsSync(file) ? readFileSync(file, 'utf8').replaceAll('\0', ' ') : '';

@@ -1,6 +1,7 @@
 import type { ApiInfo } from '../../api/view/info.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { ApiContainer } from '../../domain/model/docker-api.ts';
+import { mountsDockerSocket } from '../../domain/spec/docker-socket.ts';
 import {
   dockerSocket,
   engineConfigPath,
@@ -9,7 +10,7 @@ import {
   moveEngine,
   restoredConfig,
 } from './engine-place.ts';
-import { parseJson } from '../../lib/parse-json.ts';
+import { settingsIn, withSetting } from './settings-file.ts';
 
 /** What moving the engine needs of a machine with systemd. */
 export interface ServiceMachine {
@@ -23,13 +24,15 @@ export interface ServiceMachine {
   commandOf(pid: string): string;
   /** JSON body of a GET request to the API on a socket. Rejects if there is none within a minute. */
   get(socket: string, path: string): Promise<unknown>;
+  /** Whether something listens on the socket now. */
+  answers(socket: string): Promise<boolean>;
   confirm(warning: string): Promise<boolean>;
   say(line: string): void;
 }
 
 const ownUnit = 'natswarm-docker.socket';
 /** Exists while natswarm has Docker's socket. */
-export const unitFile = `/etc/systemd/system/${ownUnit}`;
+const unitFile = `/etc/systemd/system/${ownUnit}`;
 const settingsFile = '/etc/natswarm/daemon.json';
 /** How often the daemon is stopped for its new socket: a client may start it again in between. */
 const stopsMax = 5;
@@ -49,10 +52,12 @@ TriggerLimitIntervalSec=0
 WantedBy=sockets.target
 `;
 
+export const isTaken = (machine: ServiceMachine): boolean => machine.read(unitFile) !== '';
+
 /** Serves Docker's socket, and moves the engine to another one; back if a step fails or `scope` aborts. */
 export async function takeSocket(machine: ServiceMachine, scope: AbortSignal): Promise<void> {
   const isRunning = await runs(machine, 'natswarm.service');
-  if (machine.read(unitFile) !== '') {
+  if (isTaken(machine)) {
     if (await runs(machine, ownUnit))
       return machine.say(`natswarm already serves ${dockerSocket}.`);
     machine.say('An earlier attempt was interrupted: the engine is moved back first.');
@@ -71,6 +76,7 @@ export async function takeSocket(machine: ServiceMachine, scope: AbortSignal): P
     for (const { path, text } of changes) machine.write(path, text);
   } catch (error) {
     await restoreFiles(machine);
+    machine.write(unitFile, '');
     throw new Error(`${errorText(error)}. Nothing has changed.`, { cause: error });
   }
   try {
@@ -89,15 +95,22 @@ export async function takeSocket(machine: ServiceMachine, scope: AbortSignal): P
 
 /** Gives Docker's socket back to the engine. Does nothing if natswarm does not have it. */
 export async function returnSocket(machine: ServiceMachine): Promise<void> {
-  if (machine.read(unitFile) === '')
+  if (!isTaken(machine))
     return machine.say(`The engine already serves ${dockerSocket}; nothing to return.`);
-  // a stopped engine has no containers to warn about
-  const holders = (await runs(machine, 'docker.service'))
-    ? await prepareRestart(machine, movedSocket)
-    : new Set<string>();
+  const socket = await engineSocket(machine);
+  const holders = socket === undefined ? new Set<string>() : await prepareRestart(machine, socket);
   await moveBack(machine, await runs(machine, 'natswarm.service'));
   machine.say(`The engine is at ${dockerSocket} again. natswarm serves /run/natswarm.sock.`);
   sayHolders(machine, holders);
+}
+
+/** Undefined if the engine is stopped. After an interruption, it can be at either place. */
+export async function engineSocket(machine: ServiceMachine): Promise<string | undefined> {
+  if (!(await runs(machine, 'docker.service'))) return undefined;
+  if (!isTaken(machine)) return dockerSocket;
+  return (await runs(machine, ownUnit)) || (await machine.answers(movedSocket))
+    ? movedSocket
+    : dockerSocket;
 }
 
 async function findEngine(machine: ServiceMachine): Promise<Parameters<typeof moveEngine>[0]> {
@@ -121,30 +134,28 @@ async function prepareRestart(
   machine: ServiceMachine,
   socket: string,
 ): Promise<ReadonlySet<string>> {
-  const {
-    LiveRestoreEnabled,
-    ContainersRunning = 0,
-    Swarm,
-  } = (await machine.get(socket, '/info')) as ApiInfo;
-  const swarm = Swarm?.LocalNodeState ?? 'inactive';
-  if (socket === dockerSocket && swarm !== 'inactive')
-    throw new Error(
-      `the engine runs its own swarm mode (${swarm}), which natswarm replaces: leave that swarm first, with \`docker swarm leave --force\``,
-    );
+  const info = (await machine.get(socket, '/info')) as ApiInfo;
+  const { LiveRestoreEnabled, ContainersRunning = 0 } = info;
+  if (socket === dockerSocket) requireNoSwarm(info);
   if (LiveRestoreEnabled !== true && ContainersRunning > 0) {
     const isAgreed = await machine.confirm(
       `The engine has to restart, and its live restore is off: ${ContainersRunning} running containers would stop, and only those with a restart policy start again. ` +
-        'To keep them running, put "live-restore": true into /etc/docker/daemon.json and run `systemctl reload docker` first.',
+        'To keep them running, add --live-restore.',
     );
     if (!isAgreed) throw new Error('stopped; nothing has changed');
   }
   if (LiveRestoreEnabled !== true) return new Set();
   const containers = (await machine.get(socket, '/containers/json')) as readonly ApiContainer[];
-  return new Set(containers.filter(hasSocket).map(restartOf));
+  return new Set(containers.filter(mountsDockerSocket).map(restartOf));
 }
 
-const hasSocket = ({ Mounts = [] }: ApiContainer): boolean =>
-  Mounts.some(({ Source = '' }) => /^(?:\/var)?\/run\/docker\.sock$/.test(Source));
+export function requireNoSwarm({ Swarm }: ApiInfo): void {
+  const swarm = Swarm?.LocalNodeState ?? 'inactive';
+  if (swarm !== 'inactive')
+    throw new Error(
+      `the engine runs its own swarm mode (${swarm}), which natswarm replaces: use \`natswarm migrate\`, or drop its services with \`docker swarm leave --force\``,
+    );
+}
 
 function restartOf({ Names, Labels = {} }: ApiContainer): string {
   const service = Labels['com.docker.swarm.service.name'];
@@ -192,10 +203,12 @@ async function moveBack(machine: ServiceMachine, isRunning: boolean): Promise<vo
   const engine = await engineUnits(machine);
   await machine.systemctl('disable', '--now', ownUnit);
   await restoreFiles(machine);
-  machine.write(movedSocket, '');
   await machine.systemctl('daemon-reload');
   await restartEngine(machine, engine, 'restart', dockerSocket);
+  machine.write(movedSocket, '');
   await machine.systemctl(isRunning ? 'restart' : 'stop', 'natswarm.service');
+  machine.write(unitFile, '');
+  await machine.systemctl('daemon-reload');
 }
 
 async function engineUnits(machine: ServiceMachine): Promise<readonly string[]> {
@@ -223,7 +236,6 @@ async function restoreFiles(machine: ServiceMachine): Promise<void> {
     [engineDropIns[1]]: '',
     [config]: restoredConfig(machine.read(config)),
     [settingsFile]: withoutEngine(machine.read(settingsFile)),
-    [unitFile]: '',
   };
   for (const [path, text] of Object.entries(texts))
     if (machine.read(path) !== text) machine.write(path, text);
@@ -233,17 +245,11 @@ const property = async (machine: ServiceMachine, unit: string, name: string): Pr
   (await machine.systemctl('show', '--value', `--property=${name}`, unit)).trim();
 /** systemd restarts a service that has just failed. */
 const runs = async (machine: ServiceMachine, unit: string): Promise<boolean> =>
-  (await property(machine, unit, 'ActiveState')) !== 'inactive';
+  !['inactive', 'failed'].includes(await property(machine, unit, 'ActiveState'));
 
-type Settings = Readonly<Record<string, unknown>>;
-const settingsIn = (text: string): Settings =>
-  text.trim() === '' ? {} : (parseJson(text) as Settings);
-const asText = (settings: Settings): string =>
-  Object.keys(settings).length === 0 ? '' : `${JSON.stringify(settings, undefined, 2)}\n`;
-
-const withEngine = (text: string): string =>
-  asText({ ...settingsIn(text), engine: `unix://${movedSocket}` });
+const withEngine = (text: string): string => withSetting(text, 'engine', `unix://${movedSocket}`);
 function withoutEngine(text: string): string {
   const { engine, ...others } = settingsIn(text);
-  return engine === `unix://${movedSocket}` ? asText(others) : text;
+  if (engine !== `unix://${movedSocket}`) return text;
+  return Object.keys(others).length === 0 ? '' : withSetting(text, 'engine', undefined);
 }

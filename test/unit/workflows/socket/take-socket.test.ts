@@ -48,6 +48,7 @@ class FakeMachine implements ServiceMachine {
       { Names: ['/other'] },
     ];
   }
+  answers = async (socket: string): Promise<boolean> => socket === this.engine;
   confirm = async (): Promise<boolean> => this.isAgreed;
   say(line: string): void {
     this.said.push(line);

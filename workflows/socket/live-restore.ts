@@ -1,0 +1,67 @@
+/** The engine's `live-restore`, with which containers survive the restart that moves its socket. */
+import type { ApiInfo } from '../../api/view/info.ts';
+import { waitFor } from '../../client/wait.ts';
+import { errorText } from '../../domain/errors.ts';
+import { dockerSocket, engineConfigPath } from './engine-place.ts';
+import { settingsIn, withSetting } from './settings-file.ts';
+import { engineSocket, requireNoSwarm, type ServiceMachine } from './take-socket.ts';
+
+const setting = 'live-restore';
+const reloadLimitS = 20;
+
+const engineInfo = async (machine: ServiceMachine): Promise<ApiInfo> =>
+  (await machine.get((await engineSocket(machine)) ?? dockerSocket, '/info')) as ApiInfo;
+
+const configPath = async (machine: ServiceMachine): Promise<string> =>
+  engineConfigPath(await machine.systemctl('cat', 'docker.service'));
+
+/** Reloads the engine, which stops no container. Returns whether that was necessary. */
+export async function setLiveRestore(machine: ServiceMachine, isOn: boolean): Promise<boolean> {
+  const info = await engineInfo(machine);
+  if ((info.LiveRestoreEnabled === true) === isOn) return false;
+  // an engine with both would not start again
+  requireNoSwarm(info);
+  const path = await configPath(machine);
+  const before = machine.read(path);
+  const look = async (): Promise<true | undefined> =>
+    (await engineInfo(machine)).LiveRestoreEnabled === isOn || undefined;
+  try {
+    machine.write(path, withSetting(before, setting, isOn));
+    await machine.systemctl('reload', 'docker.service');
+    await waitFor('Docker Engine to reload', look, reloadLimitS);
+    return true;
+  } catch (error) {
+    // the engine rejects a setting that is also on its command line, and would do so at its next start
+    machine.write(path, before);
+    throw new Error(`cannot set "${setting}": ${isOn} in ${path}: ${errorText(error)}`, {
+      cause: error,
+    });
+  }
+}
+
+/** An administrator's `false` stays. */
+export async function enableLiveRestore(machine: ServiceMachine): Promise<void> {
+  const path = await configPath(machine);
+  if (settingsIn(machine.read(path))[setting] === false) return;
+  if (await setLiveRestore(machine, true)) machine.say(`Enabled ${setting} in ${path}.`);
+}
+
+/** Enables `live-restore` for the duration of `restart`, if containers need it. */
+export async function keepingContainers(
+  machine: ServiceMachine,
+  restart: () => Promise<void>,
+): Promise<void> {
+  if ((await engineSocket(machine)) === undefined) return restart();
+  const { LiveRestoreEnabled, ContainersRunning } = await engineInfo(machine);
+  if (LiveRestoreEnabled === true || ContainersRunning === 0) return restart();
+  const path = await configPath(machine);
+  const before = settingsIn(machine.read(path))[setting];
+  await setLiveRestore(machine, true);
+  try {
+    await restart();
+    // a reload ignores a missing setting
+    await setLiveRestore(machine, false);
+  } finally {
+    machine.write(path, withSetting(machine.read(path), setting, before));
+  }
+}
