@@ -2,6 +2,7 @@ import { type Command, Option } from 'commander';
 import { daemonCommand, hostFlag } from '../../client/host.ts';
 import { repeatable } from '../../daemon/option-values.ts';
 import { formatOption } from '../docker-compat.ts';
+import { noTakeSocketFlag, ofNewEngines } from '../install/socket-flags.ts';
 import { reporting } from '../reporting.ts';
 import { limitIn } from '../time-flag.ts';
 import type { AddOptions } from '../../workflows/node/add.ts';
@@ -77,6 +78,8 @@ export function addNodeCommands(program: Command): void {
     )
     .option('--manager', 'join as managers instead of workers')
     .option('--advertise-addr <ADDR|IFACE>', 'address or interface for traffic between nodes')
+    .option(...ofNewEngines)
+    .option(...noTakeSocketFlag)
     .option(...verboseFlag)
     .option(...hostFlag)
     .action((destinations: string[], options: AddOptions) =>

@@ -3,6 +3,7 @@ import { daemonCommand } from '../../client/host.ts';
 import { replaceFlag } from '../../client/new-file.ts';
 import { repeatable } from '../../daemon/option-values.ts';
 import { formatOption } from '../docker-compat.ts';
+import { noTakeSocketFlag, ofNewEngines } from '../install/socket-flags.ts';
 import { reporting } from '../reporting.ts';
 import { timeFlag } from '../time-flag.ts';
 import type { RecoveryOptions } from './manage.ts';
@@ -62,6 +63,8 @@ export function addRecoveryCommands(program: Command): void {
     .option('--overwrite', 'replace volumes that the servers already have')
     .option('--advertise-addr <IFACE>', 'interface for traffic between nodes')
     .option('-f, --force', 'do not prompt for confirmation')
+    .option(...ofNewEngines)
+    .option(...noTakeSocketFlag)
     .option('--verbose', "print the installer's full output")
     .action((file: string, destinations: string[], options: RestoreOptions) =>
       reporting(async () =>

@@ -119,12 +119,16 @@ test('both survive the loss of all servers with every row and file', async () =>
   await enableRecovery(hosts, bucket);
   await onLaptop('natswarm recovery status --strict');
   await Promise.all([s(1).stop(), s(2).stop()]);
+  await s(3).removeEngine();
   // as a deploy or a provisioning script would
   await mustRunLong(s(3), `mkdir -p ${onServer}/postgres ${onServer}/init.sh`);
   await onLaptop(
     'natswarm recovery restore recovery.json root@s3 root@s4 --map s1=root@s3 --map s2=root@s4 --force',
   );
   for (const stack of stacks) expect(await contents([s(3), s(4)], stack)).toBe(whole);
+  // only the engine that the restore has installed gives up its socket
+  expect(await s(3).must('docker', 'service', 'ls')).toContain('remote_app');
+  expect(await s(4).must('docker', 'info', '--format={{.Swarm.LocalNodeState}}')).toBe('inactive');
   await onLaptop('natswarm recovery backup');
 }, 900_000);
 

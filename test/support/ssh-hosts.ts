@@ -5,7 +5,7 @@ import { randomBytes, randomInt } from 'node:crypto';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { BASH, Engine, imageArchive } from './engine.ts';
+import { BASH, Engine, imageArchive, until } from './engine.ts';
 import { Fabric } from './hosts/fabric.ts';
 import { firewall } from './hosts/host.ts';
 import { Laptop } from './hosts/laptop.ts';
@@ -34,6 +34,19 @@ echo "$1" >/etc/ssh/test_authorized
 ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/test_key
 systemctl start ssh docker
 cat /etc/ssh/test_key.pub`;
+
+/** Packs the installed engine into a local apt repository, and removes it. */
+const removeEngine = `set -e
+systemctl stop docker.socket docker.service
+mkdir -p /srv/apt/tree/DEBIAN && cd /srv/apt
+dpkg --listfiles docker.io | grep ^/usr/ | tar -c --no-recursion --ignore-failed-read -T - | tar -xC tree
+dpkg --status docker.io | grep -E '^(Package|Version|Architecture|Maintainer|Description):' | tee Packages >tree/DEBIAN/control
+dpkg-deb -Znone --build tree engine.deb && rm -r tree
+printf 'Filename: ./engine.deb\\nSize: %s\\nSHA256: %s\\n' $(stat -c %s engine.deb) $(sha256sum engine.deb | cut -c -64) >>Packages
+echo 'deb [trusted=yes] file:/srv/apt ./' >/etc/apt/sources.list
+dpkg --remove --force-depends docker.io
+rm -f /run/docker.sock /etc/systemd/system/docker.*
+! command -v dockerd`;
 
 /** Accepts `root`, and `ops`, who has sudo access. `stop` cuts its power for good. */
 export class SshHost extends SystemdMachine {
@@ -65,6 +78,20 @@ export class SshHost extends SystemdMachine {
   /** Opens a TCP port. Initially only SSH and the cluster ports are open. */
   async allow(port: number): Promise<void> {
     await this.must(...`iptables --wait -A INPUT -p tcp --dport ${port} -j ACCEPT`.split(' '));
+  }
+
+  /** Makes it a bare server, on which apt can install Docker Engine. */
+  async removeEngine(): Promise<void> {
+    await this.must(...BASH, removeEngine);
+  }
+
+  /** Needs `mayReboot`. Afterwards, the units that are enabled run. */
+  async reboot(): Promise<void> {
+    await this.must('systemctl', 'add-wants', 'machine.target', 'multi-user.target', 'ssh.service');
+    await this.must('touch', '/run/before-reboot');
+    await this.run('systemctl', 'reboot');
+    const check = '[ ! -e /run/before-reboot ] && systemctl is-active multi-user.target';
+    await until(async () => (await this.run(...BASH, check)).code === 0, 60_000, 'the boot');
   }
 
   /** Runs a command with a file of this machine as its input. */

@@ -20,10 +20,12 @@ import {
   runsVersion,
   serverAddress,
 } from './members.ts';
+import { beforeRestart, unlock } from './reach.ts';
 import { recordAdded, recordHost, warnOfUnrecordedManagers } from './record.ts';
 import { Server } from './server.ts';
+import { provideSocket, type SocketOptions, takesSocket } from './socket.ts';
 
-export interface AddOptions extends JoinOptions {
+export interface AddOptions extends JoinOptions, SocketOptions {
   readonly host?: string;
   readonly init?: boolean;
   readonly verbose?: boolean;
@@ -62,7 +64,7 @@ export async function addNodes(
 
   for (const server of servers)
     try {
-      await server.provide(options.verbose);
+      await provide(server, { manager, members }, options);
       if (await server.isOutside())
         await (server === founder ? create(server, advertiseAddr) : join(server, manager, options));
       const node = await register(server, manager);
@@ -88,6 +90,23 @@ export async function addNodes(
 interface Target {
   readonly manager: Ask;
   readonly members: readonly Member[];
+}
+
+/** Taking the socket restarts the daemon, so a member gets the precautions of an upgrade. */
+async function provide(
+  server: Server,
+  { manager, members }: Target,
+  options: AddOptions,
+): Promise<void> {
+  await server.provide(options.verbose);
+  const member = members.find(({ ID }) => ID === server.facts.nodeId);
+  if (member === undefined || !takesSocket(server.facts, options))
+    return provideSocket(server, options);
+  if (!runsVersion(member, version))
+    throw new Error(`--take-socket needs natswarm ${version} there; run "natswarm node upgrade"`);
+  const key = await beforeRestart(server, member, manager);
+  await provideSocket(server, options);
+  await unlock(server, key);
 }
 
 async function currentSwarm(flag: string | undefined): Promise<Target> {

@@ -4,7 +4,10 @@ import { isOlder } from '../../domain/requirements.ts';
 export const factsScript = `
 engine_flag() { systemctl show docker --property ExecStart | sed -n "s/.* --$1[= ]\\([^ ]*\\).*/\\1/p"; }
 config=$(engine_flag config-file)
-root=$(pidof -q dockerd && timeout 10 docker --host unix:///run/docker.sock info --format '{{.DockerRootDir}}')
+engine=/run/docker.sock
+if [ -e /etc/systemd/system/natswarm-docker.socket ]; then echo dockerSocket=natswarm; engine=/run/docker-engine.sock
+elif PATH=$PATH:/usr/local/sbin:/usr/sbin command -v dockerd >/dev/null || pidof -q dockerd; then echo dockerSocket=engine; fi
+root=$(pidof -q dockerd && timeout 10 docker --host unix://$engine info --format '{{.DockerRootDir}}')
 [ -n "$root" ] || root=$(engine_flag data-root)
 [ -n "$root" ] || root=$(tr -d '\\n' <"\${config:-/etc/docker/daemon.json}" | sed -n 's/.*"data-root"\\s*:\\s*"\\([^"]*\\)".*/\\1/p')
 [ ! -e "\${root:-/var/lib/docker}/swarm/docker-state.json" ] || echo dockerSwarm=active
@@ -40,6 +43,8 @@ export interface Facts {
   readonly init?: string;
   /** The version of natswarm's Debian package. */
   readonly package?: string;
+  /** Who serves Docker's socket: `engine` or `natswarm`. Absent without an engine. */
+  readonly dockerSocket?: string;
   readonly dockerSwarm?: string;
   /** Why the installer cannot provide a recent Docker Engine; empty if it can. */
   readonly engineObstacle?: string;

@@ -13,6 +13,7 @@ import { join, register } from '../node/join.ts';
 import { type Member, nameOfMember, serverAddress } from '../node/members.ts';
 import { record } from '../node/record.ts';
 import { Server } from '../node/server.ts';
+import { provideSocket, type SocketOptions } from '../node/socket.ts';
 import { untilResult } from '../volume/follow.ts';
 import { restoreImages } from './images.ts';
 import { type PlanOptions, prepare, type Prepared } from './prepare.ts';
@@ -21,7 +22,7 @@ import { restoreData } from './restore-data.ts';
 import { seed, untilUnlocked } from './seed.ts';
 import { untilRunning } from './services.ts';
 
-export interface RestoreOptions extends PlanOptions {
+export interface RestoreOptions extends PlanOptions, SocketOptions {
   readonly dryRun?: boolean;
   readonly overwrite?: boolean;
   readonly force?: boolean;
@@ -90,18 +91,16 @@ async function formSwarm(
 ): Promise<ReadonlyMap<Server, Member>> {
   const { advertiseAddr = '', verbose } = options;
   const [founder] = servers as [Server];
-  const found = async (): Promise<void> => {
-    if (founder.facts.nodeId === undefined) await seed(founder, saved, plan, advertiseAddr);
+  const provide = async (server: Server): Promise<void> => {
+    const isNew = server.facts.nodeId === undefined;
+    await server.provide(verbose);
+    // an earlier run may still be restoring volumes on a member, which a restart would interrupt
+    await provideSocket(server, isNew ? options : { takeSocket: false });
+    if (server !== founder) return;
+    if (isNew) await seed(founder, saved, plan, advertiseAddr);
     await untilUnlocked(founder, saved);
   };
-  await Promise.all(
-    servers.map((server) =>
-      step(
-        server,
-        server.provide(verbose).then(() => (server === founder ? found() : undefined)),
-      ),
-    ),
-  );
+  await Promise.all(servers.map((server) => step(server, provide(server))));
   const nodes = new Map<Server, Member>();
   for (const [i, server] of servers.entries()) {
     const enter = async (): Promise<Member> => {

@@ -24,8 +24,8 @@ cat >"$dir/backup"
 [ "$(stat -c %s "$dir/backup")" = "$1" ]
 exec 9>${installLock}; flock 9
 [ ! -e /var/lib/natswarm/node.json ] || exit 0
-trap 'rm -rf "$dir"; systemctl start natswarm' EXIT
-systemctl stop natswarm.socket natswarm.service
+trap 'rm -rf "$dir"; systemctl start sockets.target natswarm' EXIT
+systemctl stop 'natswarm*.socket' natswarm.service
 restore() {
   systemd-run --quiet --wait --pipe --collect --property EnvironmentFile=-/etc/default/natswarm \\
     "$(command -v natswarm)" restore "$dir/backup" --key-file "$dir/key" "$@" </dev/null >"$dir/output" 2>&1

@@ -1,0 +1,29 @@
+import { outcomeOf } from '../../client/ssh.ts';
+import { takeSocketCommand } from '../../domain/spec/docker-socket.ts';
+import type { Facts } from './facts.ts';
+import { installLock, outputOf, type Server } from './server.ts';
+
+export interface SocketOptions {
+  readonly takeSocket?: boolean;
+}
+
+const command = `${takeSocketCommand} --live-restore`;
+/** `tee -p` lets the command finish if the connection is lost. */
+const script = `set -o pipefail; flock -o ${installLock} ${command} 2>&1 | tee -p /dev/null`;
+
+/** By default, only an engine that this run installs is moved, because nothing can depend on it yet. */
+export const takesSocket = ({ dockerSocket }: Facts, { takeSocket }: SocketOptions): boolean =>
+  dockerSocket !== 'natswarm' && (takeSocket ?? dockerSocket === undefined);
+
+/** Has natswarm serve the server's Docker socket, which restarts its engine and its daemon, or prints how to do that. */
+export async function provideSocket(server: Server, options: SocketOptions): Promise<void> {
+  if (takesSocket(server.facts, options)) {
+    server.say('taking the Docker socket');
+    const outcome = await outcomeOf(server.start(['bash', '--norc', '-c', script]));
+    for (const line of outcome.stdout.trimEnd().split('\n')) server.say(`  ${line}`);
+    outputOf(outcome, command);
+  } else if (server.facts.dockerSocket !== 'natswarm')
+    server.say(
+      `the Docker socket does not reach the swarm. For the docker CLI and tools such as Traefik, run there: sudo ${command}`,
+    );
+}
