@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { daemonCommand, hostFlag } from '../../client/host.ts';
 import { replaceFlag } from '../../client/new-file.ts';
 import { repeatable } from '../../daemon/option-values.ts';
+import { noTakeSocketFlag, takeSocketFlag } from '../install/socket-flags.ts';
 import { reporting } from '../reporting.ts';
 import { fromFlag, newHostFlag } from './flags.ts';
 import type { ExportOptions, FromOptions, SwitchOptions } from '../../workflows/migrate/run.ts';
@@ -54,6 +55,8 @@ export function addMigrateCommand(program: Command): void {
     .option('--token-file <FILE>', 'file containing the join token; - reads standard input', '-')
     .option('--advertise-addr <ADDRESS>', 'address advertised to other nodes (default: unchanged)')
     .option('--data-path-addr <ADDRESS>', 'address for overlay traffic (default: unchanged)')
+    .option(...takeSocketFlag('if a service in DIR mounts it'))
+    .option(...noTakeSocketFlag)
     .option('--force', 'switch even if this leaves the old swarm without a manager')
     .action((dir: string | undefined, options: SwitchOptions) =>
       reporting(async () => (await load()).switchHere(dir, options)),

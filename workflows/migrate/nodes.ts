@@ -2,11 +2,13 @@ import type { ApiInfo } from '../../api/view/info.ts';
 import { progress } from '../../client/progress.ts';
 import { waitFor } from '../../client/wait.ts';
 import { sameData } from '../../domain/same-data.ts';
-import type { DaemonHost } from '../../client/host.ts';
+import { type DaemonHost, defaultHost } from '../../client/host.ts';
 import { type Ask, Client } from '../../client/client.ts';
 import { readExport } from './folder.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { hostnameOf } from '../../domain/model/api-node.ts';
+import { runsNatswarm } from './read.ts';
+import { needsSocket } from './socket.ts';
 import type { MovedNode } from './translate.ts';
 import { makeVolumes } from './volumes.ts';
 
@@ -35,11 +37,16 @@ export async function labelNodes(
 }
 
 /** Prints the commands for the nodes that are still in the old swarm, and labels each node as it joins. */
-export async function awaitNodes(host: DaemonHost, dir: string): Promise<void> {
-  const { Nodes, Volumes = [] } = readExport(dir);
+export async function awaitNodes(
+  host: DaemonHost,
+  dir: string,
+  takeSocket?: boolean,
+): Promise<void> {
+  const { Nodes, Services, Volumes = [] } = readExport(dir);
   const { ask } = new Client(host);
   let missing = await labelNodes(ask, Nodes);
-  if (missing.length > 0) await showNext(ask, host, dir, missing);
+  if (missing.length > 0)
+    await showNext(host, dir, missing, takeSocket ?? Services.some(needsSocket));
   while (missing.length > 0) {
     const names = missing.map(({ Hostname }) => Hostname);
     missing = await waitFor(names.join(', '), async () => {
@@ -64,11 +71,14 @@ export async function awaitNodes(host: DaemonHost, dir: string): Promise<void> {
 }
 
 async function showNext(
-  ask: Ask,
   host: DaemonHost,
   dir: string,
   missing: readonly MovedNode[],
+  takesSocket: boolean,
 ): Promise<void> {
+  const { ask } = new Client(host);
+  const forward = takesSocket ? ' --take-socket' : '';
+  const flags = (await runsNatswarm(ask)) ? forward : ` --from ${defaultHost} --host ${host.url}`;
   const { Swarm } = await ask<ApiInfo>('GET', '/info');
   const rank = ({ Role }: MovedNode): number => Number(Role === 'manager');
   progress(
@@ -76,7 +86,7 @@ async function showNext(
   );
   for (const { Hostname, Role } of missing.toSorted((a, b) => rank(a) - rank(b)))
     progress(
-      `  ${Hostname}: natswarm migrate switch --join ${Swarm.NodeAddr}:2377\n` +
+      `  ${Hostname}: natswarm migrate switch --join ${Swarm.NodeAddr}:2377${flags}\n` +
         `    with the token of: docker -H ${host.url} swarm join-token -q ${Role}`,
     );
   progress(

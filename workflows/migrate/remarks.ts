@@ -5,6 +5,7 @@ import { clusterDefaults } from '../../domain/spec/cluster.ts';
 import type { FoundSwarm } from './found.ts';
 import { isDefaultIngress } from './ingress.ts';
 import { lostFields } from './lost-fields.ts';
+import { needsSocket } from './socket.ts';
 
 const notCopied = (what: string, paths: readonly string[]): readonly string[] =>
   paths.length === 0 ? [] : [`${what}: not copied: ${paths.join(', ')}`];
@@ -40,13 +41,7 @@ const about = (names: readonly string[], remark: string): readonly string[] =>
 
 export function remarksOn(found: FoundSwarm): string[] {
   const { cluster, services, volumes } = found;
-  const withSocket = services
-    .filter(({ Spec }) =>
-      (Spec.TaskTemplate.ContainerSpec?.Mounts ?? []).some(({ Source = '' }) =>
-        Source.endsWith('/docker.sock'),
-      ),
-    )
-    .map(({ Spec }) => Spec.Name);
+  const withSocket = services.filter(({ Spec }) => needsSocket(Spec)).map(({ Spec }) => Spec.Name);
   const foreign = services
     .filter(({ Spec }) => /^[^/]*[.:][^/]*\//.test(Spec.TaskTemplate.ContainerSpec?.Image ?? ''))
     .map(({ Spec }) => Spec.Name);
@@ -56,8 +51,8 @@ export function remarksOn(found: FoundSwarm): string[] {
       'never remove these volumes in the old swarm, which would delete their data; their plugins must be on every manager of the new one',
     ),
     ...about(
-      withSocket,
-      'cannot reach the swarm API through docker.sock; mount natswarm’s socket instead',
+      found.isNatswarm ? [] : withSocket,
+      'natswarm takes /run/docker.sock on each node, so that these mounts reach the new swarm. That restarts the engine; where standalone containers would stop, switch only warns',
     ),
     ...about(
       foreign,

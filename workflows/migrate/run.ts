@@ -16,6 +16,7 @@ import { orderOf, planLines } from './plan.ts';
 import { managerInfo, readSwarm } from './read.ts';
 import { requireNoConflict } from './secret-files.ts';
 import { readSecrets } from './secrets.ts';
+import { needsSocket } from './socket.ts';
 import { switchNode } from './switch.ts';
 import { translate } from './translate.ts';
 
@@ -35,6 +36,7 @@ export interface SwitchOptions {
   readonly tokenFile: string;
   readonly advertiseAddr?: string;
   readonly dataPathAddr?: string;
+  readonly takeSocket?: boolean;
   readonly force?: boolean;
 }
 
@@ -114,6 +116,7 @@ export async function switchHere(dir: string | undefined, options: SwitchOptions
     tokenFile,
     advertiseAddr = '',
     dataPathAddr = '',
+    takeSocket,
     force: isForced = false,
   } = options;
   if ((dir === undefined) === (join === undefined))
@@ -131,11 +134,17 @@ export async function switchHere(dir: string | undefined, options: SwitchOptions
         'Join token (docker swarm join-token worker, on a manager of the new swarm), then Ctrl-D:',
       );
     const token = readText(tokenFile === '-' ? 0 : tokenFile).trim();
-    await switchNode({ ...node, aim: { manager: join ?? '', token } });
+    await switchNode({
+      ...node,
+      takesSocket: takeSocket === true,
+      aim: { manager: join ?? '', token },
+    });
     return 'On a manager, docker node ls shows it.';
   }
-  await switchNode({ ...node, aim: { begin: readExport(dir) } });
-  return imported(await importSwarm(natswarm, dir), () => awaitNodes(natswarm, dir));
+  const begin = readExport(dir);
+  const takesSocket = takeSocket ?? begin.Services.some(needsSocket);
+  await switchNode({ ...node, takesSocket, aim: { begin } });
+  return imported(await importSwarm(natswarm, dir), () => awaitNodes(natswarm, dir, takesSocket));
 }
 
 /** `natswarm migrate import`. */

@@ -11,9 +11,11 @@ import { exchange } from '../../daemon/node/join-cluster.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
 import { type Ask, Client } from '../../client/client.ts';
 import type { ApiContainer, ApiNode } from '../../domain/model/docker-api.ts';
+import { directionOf } from './direction.ts';
 import { readJson } from './folder.ts';
 import { hostnameOf } from '../../domain/model/api-node.ts';
 import { runsNatswarm, swarmNetworks } from './read.ts';
+import { isTakenSocket, prepareEngine, takeOrWarn } from './socket.ts';
 import type { Moved } from './translate.ts';
 
 /** The swarm that the node joins. */
@@ -28,35 +30,35 @@ export interface Switch {
   readonly dataPathAddr: string;
   /** Continue even if the nodes of the old swarm lose their last manager. */
   readonly isForced: boolean;
+  readonly takesSocket: boolean;
+}
+
+interface Addresses {
+  readonly AdvertiseAddr: string;
+  readonly DataPathAddr: string;
 }
 
 /** Each step first checks whether it is done, so the same command continues after an interruption. */
-export async function switchNode({ old, natswarm, aim, ...rest }: Switch): Promise<void> {
-  const { Name, Swarm } = await new Client(old).ask<ApiInfo>('GET', '/info');
-  const state = Swarm.LocalNodeState;
-  if (state !== 'inactive' && state !== 'active')
-    throw new Error(`${Name} is in an unhealthy swarm (${state}): ${Swarm.Error}`);
-  const AdvertiseAddr = rest.advertiseAddr || Swarm.NodeAddr;
-  const DataPathAddr =
-    rest.dataPathAddr || (state === 'active' ? await dataPathOf(new Client(old).ask) : '');
-  if (state === 'active') {
-    if (DataPathAddr !== '')
-      progress(
-        `If this is interrupted, repeat it with --advertise-addr ${AdvertiseAddr} --data-path-addr ${DataPathAddr}`,
-      );
-    requireExport(Swarm, aim);
-    // on the way back the new swarm is Docker's, which has no such check
-    if ('manager' in aim && !(await runsNatswarm(new Client(old).ask)))
-      await requireManager(aim.manager, aim.token);
-    await leave(old, { Name, Swarm }, rest.isForced);
-  }
+export async function switchNode(node: Switch): Promise<void> {
+  const { old, natswarm, aim } = node;
   const { ask } = new Client(natswarm);
-  await startDaemon();
-  const info = await waitFor(`natswarm daemon at ${natswarm.url} (start it now)`, () =>
-    ask<ApiInfo>('GET', '/info').catch(() => undefined),
-  );
-  if (info.Swarm.LocalNodeState === 'inactive')
-    await during('joining', enter(ask, aim, { AdvertiseAddr, DataPathAddr }));
+  const direction = await directionOf(old, natswarm);
+  const given = { AdvertiseAddr: node.advertiseAddr, DataPathAddr: node.dataPathAddr };
+  const addresses = direction === 'left' ? given : await leaveOld(node, given);
+  if (direction === 'back') {
+    await prepareEngine(natswarm);
+    // A daemon that starts after the engine's swarm exits, and a rerun could not ask it.
+    await infoAt(old);
+  } else {
+    // an interrupted move of the socket may have left the daemon without its engine
+    if (isTakenSocket(old)) await takeOrWarn(old, ask);
+    await startDaemon();
+  }
+  const { Name, Swarm } = await infoAt(natswarm);
+  if (Swarm.LocalNodeState === 'inactive') {
+    if (node.takesSocket && direction === 'forward') await takeOrWarn(old, ask);
+    await during('joining', enter(ask, aim, addresses));
+  }
   let complaint = '';
   await waitFor(`${Name} to be in the new swarm`, async () => {
     const { Swarm: now } = await ask<ApiInfo>('GET', '/info');
@@ -64,6 +66,32 @@ export async function switchNode({ old, natswarm, aim, ...rest }: Switch): Promi
     return now.LocalNodeState === 'active' ? now : undefined;
   });
   progress(`${Name} is in the new swarm`);
+}
+
+const infoAt = (host: DaemonHost): Promise<ApiInfo> =>
+  waitFor(`natswarm daemon at ${host.url}${hasSystemd() ? '' : ' (start it now)'}`, () =>
+    new Client(host).ask<ApiInfo>('GET', '/info').catch(() => undefined),
+  );
+
+/** Returns the node's addresses in the old swarm, unless others are given. */
+async function leaveOld({ old, aim, isForced }: Switch, given: Addresses): Promise<Addresses> {
+  const { ask } = new Client(old);
+  const { Name, Swarm } = await ask<ApiInfo>('GET', '/info');
+  const state = Swarm.LocalNodeState;
+  if (state === 'inactive') return given;
+  if (state !== 'active')
+    throw new Error(`${Name} is in an unhealthy swarm (${state}): ${Swarm.Error}`);
+  const AdvertiseAddr = given.AdvertiseAddr || Swarm.NodeAddr;
+  const DataPathAddr = given.DataPathAddr || (await dataPathOf(ask));
+  if (DataPathAddr !== '')
+    progress(
+      `If this is interrupted, repeat it with --advertise-addr ${AdvertiseAddr} --data-path-addr ${DataPathAddr}`,
+    );
+  requireExport(Swarm, aim);
+  // on the way back the new swarm is Docker's, which has no such check
+  if ('manager' in aim && !(await runsNatswarm(ask))) await requireManager(aim.manager, aim.token);
+  await leave(old, { Name, Swarm }, isForced);
+  return { AdvertiseAddr, DataPathAddr };
 }
 
 /** This node's separate data path address in Docker's swarm; '' if it has none. Only the engine's state file has it. */
@@ -74,7 +102,7 @@ async function dataPathOf(ask: Ask): Promise<string> {
   return (readJson(file) as { DataPathAddr?: string }).DataPathAddr ?? '';
 }
 
-async function enter(ask: Ask, aim: Aim, addresses: object): Promise<void> {
+async function enter(ask: Ask, aim: Aim, addresses: Addresses): Promise<void> {
   const own = { ListenAddr: '0.0.0.0:2377', ...addresses };
   if ('begin' in aim) {
     const { DefaultAddrPool, SubnetSize, DataPathPort } = aim.begin.Cluster;
@@ -205,9 +233,11 @@ async function stepDown(old: DaemonHost, id: string, isForced: boolean): Promise
   return true;
 }
 
-/** The daemon ends while the engine has its own swarm, and systemd stops restarting it after a few attempts. */
+/** The daemon cannot run while the engine has its own swarm, so its unit may be disabled or have failed. */
 async function startDaemon(): Promise<void> {
   if (!hasSystemd()) return;
-  for (const verb of ['reset-failed', 'start'])
-    await runProcess(['systemctl', verb, 'natswarm.service']).catch(() => undefined);
+  for (const verb of ['enable', 'reset-failed', 'start'])
+    await runProcess(['systemctl', verb, 'natswarm.socket', 'natswarm.service']).catch(
+      () => undefined,
+    );
 }
