@@ -39,6 +39,8 @@ interface JobClient {
   withLeader<T>(attempt: () => Promise<T>, signal: AbortSignal): Promise<T>;
 }
 
+const optionNames = ['spec', 'timeoutMs', 'retainMs', 'onLog', 'signal'];
+
 /** A connection has at most 32 open requests. However many jobs there are, they leave some to the rest of the program. */
 const longPollsMax = 20;
 const otherRequestsMax = 8;
@@ -90,12 +92,18 @@ export class Jobs {
 
   async #create(name: string, options: JobOptions, signal: AbortSignal): Promise<string> {
     const { spec } = options;
+    const unknown = Object.keys(options).filter((key) => !optionNames.includes(key));
+    if (unknown.length > 0)
+      this.#warn(`job ${name}: ignored unknown options: ${unknown.join(', ')}`);
     const [timeoutMs, retainMs] = [options.timeoutMs, options.retainMs].map(
       (ms) => ms && Math.ceil(ms),
     );
     // JSON would turn these into null, which means the default
-    if (![timeoutMs, retainMs].every((ms) => Number.isFinite(ms ?? 0)))
-      throw new SwarmError('InvalidArgument', 'timeoutMs and retainMs must be finite numbers');
+    if (![timeoutMs, retainMs].every((ms) => Number.isFinite(ms ?? 0) && (ms ?? 1) > 0))
+      throw new SwarmError(
+        'InvalidArgument',
+        'timeoutMs and retainMs must be positive, finite numbers',
+      );
     // with the key, a retry does not repeat a job whose retention has ended during an outage
     const idempotencyKey = crypto.randomUUID();
     const request = { spec: { ...spec, Name: name }, timeoutMs, retainMs, idempotencyKey };

@@ -143,3 +143,12 @@ test('a job with a computed timeout runs, and its removal is reported by name', 
   await swarm.service('gone').remove();
   expect(await result).toContain('job gone was removed');
 });
+
+test('a misspelled option gets a warning', async () => {
+  const warnings: string[] = [];
+  const onWarning = (line: string): unknown => warnings.push(line);
+  const own = await cluster.connect({ name: 'typing', allow: ['services'], onWarning });
+  const options = { spec, timeout: 1_000 };
+  await Promise.all([own.runJob('option', options), cluster.completeJob('option')]);
+  expect(warnings).toEqual(['job option: ignored unknown options: timeout']);
+});
