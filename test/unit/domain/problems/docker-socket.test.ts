@@ -5,12 +5,10 @@ import { dockerSocketWarnings } from '../../../../domain/problems/docker-socket.
 import { problems } from '../../../../domain/problems/problems.ts';
 import { patchNode } from '../../../../domain/store/changes.ts';
 import { clusterOf, specOf, type World } from '../orchestrate/world.ts';
-import { describeNode } from '../proxy/world.ts';
 
 /** Only the engine of n2 has Docker's socket. */
 function swarm(): World {
   const world = clusterOf(2);
-  for (const id of ['n1', 'n2']) describeNode(world, id);
   const own = world.store.node('n2')?.description as NodeDescription;
   const description = { ...own, hostname: 'two', engineHasDockerSocket: true };
   world.apply([patchNode('n2', { description })]);
