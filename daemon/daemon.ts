@@ -23,7 +23,7 @@ import { awaitEngine } from './await-engine.ts';
 import { pathWithBundledRestic } from './bundled-programs.ts';
 import { claimDirectory } from './directory.ts';
 import { type EngineFacts, engineFacts } from '../engine/engine-facts.ts';
-import { apiSockets, takeInheritedSockets } from './inherited-sockets.ts';
+import { apiSockets, takeInheritedSockets, withMovedEngine } from './inherited-sockets.ts';
 import { actorLog, createLogger, type Logger } from './log.ts';
 import { storedList } from '../storage/stored-list.ts';
 import { nodeApi, serveApi } from './serve-api.ts';
@@ -81,13 +81,15 @@ export async function runDaemon(config: Config, parts: DaemonParts = {}): Promis
 }
 
 async function serve(
-  config: Config,
+  given: Config,
   parts: DaemonParts,
   logger: Logger,
   scope: AbortSignal,
 ): Promise<void> {
+  const inherited = takeInheritedSockets();
+  const config = withMovedEngine(given, inherited);
   logSettings(config, logger);
-  const sockets = apiSockets(config, takeInheritedSockets());
+  const sockets = apiSockets(config, inherited);
   const files = new NodeFiles(config.stateDir);
   await claimDirectory('state-dir', config.stateDir);
   await claimDirectory('run-dir', config.runDir);

@@ -1,5 +1,6 @@
 import { readFileSync, readlinkSync, realpathSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { isDockerSocket, movedSocket } from '../domain/spec/docker-socket.ts';
 import { isTcp } from './api-url.ts';
 import type { Config } from './config.ts';
 
@@ -38,6 +39,12 @@ export function pathsByInode(table: string): ReadonlyMap<string, string> {
   const rows = table.matchAll(/^(?:\S+ +){6}(\d+) (\/.*)$/gm);
   return new Map([...rows].map(([, inode = '', path = '']) => [inode, path]));
 }
+
+/** A provisioning tool may replace daemon.json, and with it the `engine` that was written when natswarm took Docker's socket. */
+export const withMovedEngine = (config: Config, inherited: readonly InheritedSocket[]): Config =>
+  isDockerSocket(config.engineSocket) && inherited.some(({ path }) => isDockerSocket(path))
+    ? { ...config, engineSocket: movedSocket }
+    : config;
 
 /** Throws if the engine's own socket is among them: the daemon would forward requests to itself. */
 export function apiSockets(

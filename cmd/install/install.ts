@@ -1,7 +1,8 @@
 import type { Command } from 'commander';
 import { reporting } from '../reporting.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
-import { dockerSocket, movedSocket } from '../../workflows/socket/engine-place.ts';
+import { movedSocket } from '../../domain/spec/docker-socket.ts';
+import { dockerSocket } from '../../workflows/socket/engine-place.ts';
 import { enableLiveRestore, keepingContainers } from '../../workflows/socket/live-restore.ts';
 import { holdingSignals, thisMachine } from '../../workflows/socket/service-manager.ts';
 import { returnSocket, takeSocket } from '../../workflows/socket/take-socket.ts';
@@ -9,6 +10,7 @@ import { returnSocket, takeSocket } from '../../workflows/socket/take-socket.ts'
 interface Options {
   readonly takeSocket?: boolean;
   readonly returnSocket?: boolean;
+  readonly keepContainers?: boolean;
   readonly liveRestore?: boolean;
   readonly yes?: boolean;
 }
@@ -19,7 +21,8 @@ export function addInstallCommand(program: Command): void {
     .description('take over the default Docker socket, or return it to the Docker Engine')
     .option('--take-socket', `serve ${dockerSocket}, and move the engine to ${movedSocket}`)
     .option('--return-socket', `move the engine back to ${dockerSocket}`)
-    .option('--live-restore', "first enable the engine's live-restore, so that no container stops")
+    .option('--keep-containers', "enable the engine's live-restore for this restart")
+    .option('--live-restore', 'enable it permanently, unless daemon.json sets it to false')
     .option(
       '-y, --yes',
       'restart the Docker Engine without confirmation, even if containers will stop',
@@ -38,9 +41,8 @@ async function install(options: Options): Promise<undefined> {
   await holdingSignals(async (scope) => {
     const move = (): Promise<void> =>
       options.returnSocket === true ? returnSocket(machine) : takeSocket(machine, scope);
-    if (options.liveRestore !== true) return move();
-    await enableLiveRestore(machine);
-    await keepingContainers(machine, move);
+    if (options.liveRestore) await enableLiveRestore(machine);
+    await (options.keepContainers ? keepingContainers(machine, move) : move());
   });
   return undefined;
 }

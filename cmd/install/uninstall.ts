@@ -33,6 +33,7 @@ const programFiles = [
 ];
 
 const stateDir = '/var/lib/natswarm';
+const packageDir = '/usr/lib/natswarm';
 const ownSocket = '/run/natswarm.sock';
 const ofTasks = 'label=com.docker.swarm.task.id';
 
@@ -49,7 +50,8 @@ export function addUninstallCommand(program: Command): void {
 async function uninstall({ containers, state, engine }: Options): Promise<string> {
   if (process.getuid?.() !== 0) throw new Error('run this as root');
   const machine = thisMachine(false);
-  if (isTaken(machine))
+  // the Debian package's daemon stays, and its removal returns the socket
+  if (isTaken(machine) && !existsSync(packageDir))
     await holdingSignals(() => keepingContainers(machine, () => returnSocket(machine)));
   const socket = engine.replace(/^unix:\/\//, '');
   await removeService();
@@ -122,7 +124,7 @@ const places = [
   ['/etc/natswarm', 'settings'],
   ['/etc/default/natswarm', 'settings'],
   ['/usr/local/lib/natswarm', 'nats-server, restic and other downloaded programs'],
-  ['/usr/lib/natswarm', 'the Debian package: apt-get remove natswarm'],
+  [packageDir, 'the Debian package: apt-get remove natswarm'],
 ] as const;
 
 async function left(engine: string): Promise<readonly string[]> {

@@ -1,6 +1,8 @@
 /** Mounts of Docker's socket, through which tools such as Traefik expect to see the swarm. */
 
-export const takeSocketCommand = 'natswarm install --take-socket';
+/** The engine's socket while natswarm has Docker's. */
+export const movedSocket = '/run/docker-engine.sock';
+export const takeSocketCommand = 'natswarm install --take-socket --keep-containers';
 
 /** @param address a path, or a unix:// URL */
 export const isDockerSocket = (address: string): boolean =>

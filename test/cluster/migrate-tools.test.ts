@@ -212,6 +212,10 @@ test(
         `${env} natswarm migrate switch --join ${worker.ip}:2377 --take-socket </root/token`,
       );
     }
+    await on(
+      manager,
+      `systemctl stop 'natswarm*.socket' natswarm; natswarm migrate switch --join ${worker.ip}:2377 </root/token`,
+    );
     expect(await state()).toEqual(before);
   },
   limitMs,

@@ -43,6 +43,7 @@ test(
   async () => {
     for (const args of ['root@s2 --no-take-socket', 'root@s3', 'root@s2'])
       expect(await must(`natswarm node add ${args}`)).toContain('natswarm install --take-socket');
+    await hosts.host(1).write('/etc/natswarm/daemon.json', '{}');
     await must('natswarm node upgrade --reinstall s1 s3');
     expect(await states()).toEqual(['active true', 'inactive false', 'inactive false']);
   },
@@ -57,14 +58,18 @@ test(
     const before = await processes();
     const settings = { 'live-restore': false, labels: ['a=b'] };
     await hosts.host(3).write('/etc/docker/daemon.json', JSON.stringify(settings));
+    // a failed attempt must not leave live-restore on in the engine alone
+    await hosts.host(2).write('/etc/natswarm/daemon.json', '{');
+    await expect(must('natswarm node add root@s2 --take-socket')).rejects.toThrow('JSON');
+    await on(2, 'rm /etc/natswarm/daemon.json');
     await must('natswarm node add root@s2 root@s3 --take-socket');
-    expect(await states()).toEqual(['active true', 'active true', 'active false']);
+    expect(await states()).toEqual(['active true', 'active false', 'active false']);
 
     // the engine is within reach of the manual's command while the daemon is broken
     await on(1, 'echo NATSWARM_BUS_PORT=none >/etc/default/natswarm; systemctl restart natswarm');
     await on(1, 'docker -H unix:///run/docker-engine.sock exec alone true');
     for (const n of [1, 3]) await on(n, 'natswarm uninstall');
-    expect(await states()).toEqual(['inactive true', 'active true', 'inactive false']);
+    expect(await states()).toEqual(['inactive true', 'active false', 'inactive false']);
     expect(await processes()).toEqual(before);
     expect(JSON.parse(await on(3, 'cat /etc/docker/daemon.json'))).toEqual(settings);
   },

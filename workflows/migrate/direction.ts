@@ -1,7 +1,6 @@
 import { Client } from '../../client/client.ts';
 import type { DaemonHost } from '../../client/host.ts';
-import { isDockerSocket } from '../../domain/spec/docker-socket.ts';
-import { movedSocket } from '../socket/engine-place.ts';
+import { isDockerSocket, movedSocket } from '../../domain/spec/docker-socket.ts';
 import { runsNatswarm } from './read.ts';
 import { isTakenSocket } from './socket.ts';
 

@@ -1,5 +1,5 @@
 /** Docker's socket during a switch. It changes hands while the node is in neither swarm, when no task runs. */
-import type { Ask } from '../../client/client.ts';
+import { Client } from '../../client/client.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { progress } from '../../client/progress.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
@@ -8,6 +8,7 @@ import type { ApiContainer, Spec } from '../../domain/model/docker-api.ts';
 import {
   isDockerSocket,
   mountsDockerSocket,
+  movedSocket,
   takeSocketCommand,
 } from '../../domain/spec/docker-socket.ts';
 import { listed } from '../../domain/words.ts';
@@ -23,13 +24,22 @@ const machine: ServiceMachine = { ...thisMachine(false), say: progress };
 const isMovable = ({ url }: DaemonHost): boolean =>
   isDockerSocket(url) && hasSystemd() && process.getuid?.() === 0;
 
+export const hasSocket = (): boolean => isTaken(machine);
+
+export function warnOfSocket(cause: string): void {
+  progress(
+    `Warning: natswarm has not taken the Docker socket: ${cause}.\n` +
+      `Services that mount it on this node do not see the swarm until you run: ${takeSocketCommand}`,
+  );
+}
+
 /** Whether this is Docker's socket, and natswarm has taken it or begun to. */
-export const isTakenSocket = (host: DaemonHost): boolean => isMovable(host) && isTaken(machine);
+export const isTakenSocket = (host: DaemonHost): boolean => isMovable(host) && hasSocket();
 
 /** Neither prompts nor fails, because the node runs no task until it has joined. */
-export function takeOrWarn(engine: DaemonHost, ask: Ask): Promise<void> {
+export function takeOrWarn(engine: DaemonHost): Promise<void> {
   const refuse = async (): Promise<never> => {
-    const containers = await ask<readonly ApiContainer[]>('GET', '/containers/json');
+    const containers = await new Client(engine).get<readonly ApiContainer[]>('/containers/json');
     const names = containers.map(({ Names: [name = ''] }) => name.slice(1));
     throw new Error(`that would stop these standalone containers: ${listed(names, 10)}`);
   };
@@ -40,19 +50,16 @@ export function takeOrWarn(engine: DaemonHost, ask: Ask): Promise<void> {
       await takeSocket({ ...machine, confirm: refuse }, scope);
     } catch (error) {
       if (scope.aborted) throw error;
-      progress(
-        `Warning: natswarm has not taken the Docker socket: ${errorText(error)}.\n` +
-          `Services that mount it on this node do not see the swarm until you run: ${takeSocketCommand} --live-restore`,
-      );
+      warnOfSocket(errorText(error));
     }
   });
 }
 
 /** Docker's swarm mode needs its socket, and refuses `live-restore`. */
 export async function prepareEngine(engine: DaemonHost): Promise<void> {
-  if (!isMovable(engine)) return;
+  if (!isMovable(engine) && !(engine.url.endsWith(movedSocket) && hasSocket())) return;
   await holdingSignals(async () => {
-    if (isTaken(machine)) await keepingContainers(machine, () => returnSocket(machine));
+    if (isTakenSocket(engine)) await keepingContainers(machine, () => returnSocket(machine));
     if (await setLiveRestore(machine, false))
       progress('Disabled live-restore, which Docker Swarm does not support.');
   });

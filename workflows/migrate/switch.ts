@@ -15,7 +15,7 @@ import { directionOf } from './direction.ts';
 import { readJson } from './folder.ts';
 import { hostnameOf } from '../../domain/model/api-node.ts';
 import { runsNatswarm, swarmNetworks } from './read.ts';
-import { isTakenSocket, prepareEngine, takeOrWarn } from './socket.ts';
+import { hasSocket, isTakenSocket, prepareEngine, takeOrWarn, warnOfSocket } from './socket.ts';
 import type { Moved } from './translate.ts';
 
 /** The swarm that the node joins. */
@@ -51,14 +51,15 @@ export async function switchNode(node: Switch): Promise<void> {
     await infoAt(old);
   } else {
     // an interrupted move of the socket may have left the daemon without its engine
-    if (isTakenSocket(old)) await takeOrWarn(old, ask);
+    if (isTakenSocket(old)) await takeOrWarn(old);
     await startDaemon();
   }
   const { Name, Swarm } = await infoAt(natswarm);
+  const lacksSocket = node.takesSocket && direction !== 'back' && !hasSocket();
   if (Swarm.LocalNodeState === 'inactive') {
-    if (node.takesSocket && direction === 'forward') await takeOrWarn(old, ask);
+    if (lacksSocket) await takeOrWarn(old);
     await during('joining', enter(ask, aim, addresses));
-  }
+  } else if (lacksSocket) warnOfSocket('the node has joined already');
   let complaint = '';
   await waitFor(`${Name} to be in the new swarm`, async () => {
     const { Swarm: now } = await ask<ApiInfo>('GET', '/info');
@@ -83,10 +84,9 @@ async function leaveOld({ old, aim, isForced }: Switch, given: Addresses): Promi
     throw new Error(`${Name} is in an unhealthy swarm (${state}): ${Swarm.Error}`);
   const AdvertiseAddr = given.AdvertiseAddr || Swarm.NodeAddr;
   const DataPathAddr = given.DataPathAddr || (await dataPathOf(ask));
-  if (DataPathAddr !== '')
-    progress(
-      `If this is interrupted, repeat it with --advertise-addr ${AdvertiseAddr} --data-path-addr ${DataPathAddr}`,
-    );
+  progress(
+    `If this is interrupted, repeat it with --advertise-addr ${AdvertiseAddr}${DataPathAddr && ` --data-path-addr ${DataPathAddr}`}`,
+  );
   requireExport(Swarm, aim);
   // on the way back the new swarm is Docker's, which has no such check
   if ('manager' in aim && !(await runsNatswarm(ask))) await requireManager(aim.manager, aim.token);

@@ -5,7 +5,7 @@ export const factsScript = `
 engine_flag() { systemctl show docker --property ExecStart | sed -n "s/.* --$1[= ]\\([^ ]*\\).*/\\1/p"; }
 config=$(engine_flag config-file)
 engine=/run/docker.sock
-if [ -e /etc/systemd/system/natswarm-docker.socket ]; then echo dockerSocket=natswarm; engine=/run/docker-engine.sock
+if systemctl --quiet is-enabled natswarm-docker.socket; then echo dockerSocket=natswarm; engine=/run/docker-engine.sock
 elif PATH=$PATH:/usr/local/sbin:/usr/sbin command -v dockerd >/dev/null || pidof -q dockerd; then echo dockerSocket=engine; fi
 root=$(pidof -q dockerd && timeout 10 docker --host unix://$engine info --format '{{.DockerRootDir}}')
 [ -n "$root" ] || root=$(engine_flag data-root)

@@ -7,9 +7,8 @@ export interface SocketOptions {
   readonly takeSocket?: boolean;
 }
 
-const command = `${takeSocketCommand} --live-restore`;
 /** `tee -p` lets the command finish if the connection is lost. */
-const script = `set -o pipefail; flock -o ${installLock} ${command} 2>&1 | tee -p /dev/null`;
+const script = `set -o pipefail; flock -o ${installLock} ${takeSocketCommand} "$@" 2>&1 | tee -p /dev/null`;
 
 /** By default, only an engine that this run installs is moved, because nothing can depend on it yet. */
 export const takesSocket = ({ dockerSocket }: Facts, { takeSocket }: SocketOptions): boolean =>
@@ -19,11 +18,14 @@ export const takesSocket = ({ dockerSocket }: Facts, { takeSocket }: SocketOptio
 export async function provideSocket(server: Server, options: SocketOptions): Promise<void> {
   if (takesSocket(server.facts, options)) {
     server.say('taking the Docker socket');
-    const outcome = await outcomeOf(server.start(['bash', '--norc', '-c', script]));
+    const flags = server.facts.dockerSocket === undefined ? ['--live-restore'] : [];
+    const outcome = await outcomeOf(
+      server.start(['bash', '--norc', '-c', script, 'take', ...flags]),
+    );
     for (const line of outcome.stdout.trimEnd().split('\n')) server.say(`  ${line}`);
-    outputOf(outcome, command);
+    outputOf(outcome, takeSocketCommand);
   } else if (server.facts.dockerSocket !== 'natswarm')
     server.say(
-      `the Docker socket does not reach the swarm. For the docker CLI and tools such as Traefik, run there: sudo ${command}`,
+      `the Docker socket does not reach the swarm. For the docker CLI and tools such as Traefik, run there: sudo ${takeSocketCommand}`,
     );
 }

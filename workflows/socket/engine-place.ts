@@ -1,10 +1,8 @@
-import { isDockerSocket } from '../../domain/spec/docker-socket.ts';
+import { isDockerSocket, movedSocket } from '../../domain/spec/docker-socket.ts';
 import { parseJson } from '../../lib/parse-json.ts';
 
 /** Where Docker's clients, and most stack files, expect the API. */
 export const dockerSocket = '/run/docker.sock';
-/** The engine's socket while natswarm has Docker's. */
-export const movedSocket = '/run/docker-engine.sock';
 
 /** How the engine is started. */
 export interface EngineUnits {

@@ -59,9 +59,9 @@ export async function keepingContainers(
   await setLiveRestore(machine, true);
   try {
     await restart();
-    // a reload ignores a missing setting
-    await setLiveRestore(machine, false);
   } finally {
+    // A reload ignores a missing setting. The file must agree with the engine, or a retry would count on live-restore in vain.
+    if ((await engineSocket(machine)) !== undefined) await setLiveRestore(machine, false);
     machine.write(path, withSetting(machine.read(path), setting, before));
   }
 }

@@ -1,12 +1,11 @@
 import type { ApiInfo } from '../../api/view/info.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { ApiContainer } from '../../domain/model/docker-api.ts';
-import { mountsDockerSocket } from '../../domain/spec/docker-socket.ts';
+import { mountsDockerSocket, movedSocket } from '../../domain/spec/docker-socket.ts';
 import {
   dockerSocket,
   engineConfigPath,
   engineDropIns,
-  movedSocket,
   moveEngine,
   restoredConfig,
 } from './engine-place.ts';
@@ -58,10 +57,9 @@ export const isTaken = (machine: ServiceMachine): boolean => machine.read(unitFi
 export async function takeSocket(machine: ServiceMachine, scope: AbortSignal): Promise<void> {
   const isRunning = await runs(machine, 'natswarm.service');
   if (isTaken(machine)) {
-    if (await runs(machine, ownUnit))
-      return machine.say(`natswarm already serves ${dockerSocket}.`);
+    if (await resume(machine)) return machine.say(`natswarm already serves ${dockerSocket}.`);
     machine.say('An earlier attempt was interrupted: the engine is moved back first.');
-    await moveBack(machine, isRunning);
+    await returnSocket(machine);
   }
   if ((await property(machine, 'natswarm.service', 'LoadState')) !== 'loaded')
     throw new Error('natswarm.service is not installed; install it and try again');
@@ -91,6 +89,16 @@ export async function takeSocket(machine: ServiceMachine, scope: AbortSignal): P
       `The engine itself is at ${movedSocket}. To undo this: natswarm install --return-socket`,
   );
   sayHolders(machine, holders);
+}
+
+/** Starts a socket unit that was only stopped. Returns false if the move is incomplete. */
+async function resume(machine: ServiceMachine): Promise<boolean> {
+  if (await runs(machine, ownUnit)) return true;
+  const isEnabled = (await property(machine, ownUnit, 'UnitFileState')) === 'enabled';
+  if (!isEnabled) return false;
+  await startOwnSocket(machine);
+  await machine.systemctl('start', 'natswarm.service');
+  return true;
 }
 
 /** Gives Docker's socket back to the engine. Does nothing if natswarm does not have it. */
@@ -140,7 +148,7 @@ async function prepareRestart(
   if (LiveRestoreEnabled !== true && ContainersRunning > 0) {
     const isAgreed = await machine.confirm(
       `The engine has to restart, and its live restore is off: ${ContainersRunning} running containers would stop, and only those with a restart policy start again. ` +
-        'To keep them running, add --live-restore.',
+        'To keep them running, add --keep-containers.',
     );
     if (!isAgreed) throw new Error('stopped; nothing has changed');
   }
