@@ -7,6 +7,9 @@ import { Queue } from '../lib/async.ts';
 import { engineError, hasStatus } from './docker-errors.ts';
 import { asBody } from './engine-client.ts';
 
+/** A temporary network. Its name is fixed, so that one that a crash has left is found: it would block its subnet and parent interface. */
+const probeName = 'natswarm-config-probe';
+
 /** The port, over the engine's API. */
 export class DockerLocalNetworks implements LocalNetworks {
   readonly #docker: Docker;
@@ -36,9 +39,9 @@ export class DockerLocalNetworks implements LocalNetworks {
 
   removeUnused(isUsed: (id: string) => boolean): Promise<boolean> {
     return this.#queue.run(async () => {
-      let isAll = true;
+      let isAll = await this.#remove(probeName);
       for (const network of await this.#found())
-        if (!isUsed(idOf(network))) isAll = (await this.#remove(network)) && isAll;
+        if (!isUsed(idOf(network))) isAll = (await this.#remove(network.Id)) && isAll;
       return isAll;
     });
   }
@@ -49,26 +52,55 @@ export class DockerLocalNetworks implements LocalNetworks {
 
   async #make({ id, spec }: LocalNetwork): Promise<string> {
     const { Name, Driver, Internal, Attachable, ConfigFrom } = spec;
+    await this.#remove(probeName);
     // the engine's own way (`ConfigFrom`) allows no labels, by which this network is found again
     const { Labels, ...own } =
       ConfigFrom === undefined
         ? { ...spec, EnableIPv6: spec.EnableIPv6 === true }
         : await this.#configuration(ConfigFrom);
-    const body = {
+    const isUnreported = ConfigFrom !== undefined && (own.IPAM?.Config ?? []).length === 0;
+    const Config = isUnreported ? await this.#probeSubnets(spec) : own.IPAM?.Config;
+    await this.#create(Name, {
       Name,
       Driver,
       Internal: Internal || own.Internal,
       Attachable,
       EnableIPv6: own.EnableIPv6,
-      IPAM: { ...own.IPAM, Driver: own.IPAM?.Driver || 'default' },
+      IPAM: { ...own.IPAM, Config, Driver: own.IPAM?.Driver || 'default' },
       Options: own.Options,
       Labels: { ...Labels, [standInLabel]: id, [localLabel]: '' },
-    };
-    await this.#docker.createNetwork(asBody(body)).catch((error: unknown) => {
-      const { message, retryable } = engineError(error);
-      throw new EngineError(`this node cannot create network ${Name}: ${message}`, retryable);
     });
     return Name;
+  }
+
+  /** Engine 29 reports only allocated subnets: none for a configuration network, but all for a network that it creates from one. */
+  async #probeSubnets({
+    Name,
+    Driver,
+    Internal,
+    ConfigFrom,
+  }: LocalNetwork['spec']): Promise<readonly object[]> {
+    await this.#create(Name, {
+      Name: probeName,
+      Driver,
+      Internal,
+      ConfigFrom: { Network: ConfigFrom },
+    });
+    try {
+      const { IPAM } = await this.#docker.getNetwork(probeName).inspect();
+      // the null IPAM driver reports 0.0.0.0/0, but rejects a request for it
+      return (IPAM?.Config ?? []).filter(({ Subnet = '' }) => !Subnet.endsWith('/0'));
+    } finally {
+      await this.#remove(probeName);
+    }
+  }
+
+  /** @param name the user's name of the network, for errors */
+  async #create(name: string, body: object): Promise<void> {
+    await this.#docker.createNetwork(asBody(body)).catch((error: unknown) => {
+      const { message, retryable } = engineError(error);
+      throw new EngineError(`this node cannot create network ${name}: ${message}`, retryable);
+    });
   }
 
   async #configuration(name: string): Promise<NetworkInspectInfo> {
@@ -84,9 +116,9 @@ export class DockerLocalNetworks implements LocalNetworks {
   }
 
   /** Whether it is gone. Containers that an earlier agent has started may use it. */
-  async #remove({ Id }: NetworkInspectInfo): Promise<boolean> {
+  async #remove(idOrName: string): Promise<boolean> {
     try {
-      await this.#docker.getNetwork(Id).remove();
+      await this.#docker.getNetwork(idOrName).remove();
       return true;
     } catch (error) {
       if (hasStatus(error, 404)) return true;
