@@ -128,10 +128,11 @@ export function createApi(options: ApiOptions): Api {
   };
 }
 
-/** Those that need nothing but the state. */
+/** Routes whose reads fall back to the last known state. */
 const readsOf = (deps: Deps): Routes => ({
   ...nodeRoutes(deps),
   ...serviceRoutes(deps),
+  ...networkRoutes(deps),
   ...objectRoutes(deps, 'task', taskActions),
   ...objectRoutes(deps, 'secret', secretActions),
   ...objectRoutes(deps, 'config', configActions),
@@ -148,7 +149,6 @@ function routesOf(deps: Deps, metrics: MetricsPorts | undefined): Routes {
     ...watchRoutes(deps, metrics),
     ...systemRoutes(deps),
     ...(metrics && metricsRoutes(deps, metrics)),
-    ...networkRoutes(deps),
     ...containerRoutes(deps),
     ...forwardRoutes(deps),
     ...volumeRoutes(deps),

@@ -47,6 +47,11 @@ export class KnownNetworks {
     return found;
   }
 
+  /** Throws if this manager could not read the state. Clients such as Traefik would take the missing networks as removed. */
+  requireState(): void {
+    if (this.#missing.swarm !== undefined) throw this.#missing.swarm;
+  }
+
   get(word: string, scope?: string): KnownNetwork {
     return required('network', word, this.find(word, scope));
   }

@@ -71,13 +71,16 @@ export function networkRoutes(deps: Deps): Routes {
 export const networkActions: Omit<ObjectActions, 'update'> = {
   async list(deps, { filters }) {
     const isWanted = networkFilter(filters);
-    const { all } = await knownNetworks(deps);
-    return okList(all.flatMap(shownInList).filter(isWanted), (network) => network);
+    const known = await knownNetworks(deps);
+    if (filters.exact('scope', 'swarm')) known.requireState();
+    return okList(known.all.flatMap(shownInList).filter(isWanted), (network) => network);
   },
 
   /** @param id the whole ID */
   async show(deps, id) {
-    return ok(await inspectOfCluster(deps, (await knownNetworks(deps)).get(id), false));
+    const known = await knownNetworks(deps);
+    known.requireState();
+    return ok(await inspectOfCluster(deps, known.get(id), false));
   },
 
   async create(deps, caller, given) {
@@ -106,9 +109,11 @@ async function inspect(deps: Deps, call: RouteCall): Promise<RouteReply | undefi
   const scope = query.get('scope');
   const predefined = scope === 'swarm' ? await predefinedNetwork(deps, word) : undefined;
   if (predefined !== undefined) return ok(predefined);
-  const found = (await knownNetworks(deps)).get(word, scope);
-  if (found.isOfCluster) return ok(await inspectOfCluster(deps, found, isVerbose));
-  return passThrough(deps, call);
+  const known = await knownNetworks(deps);
+  const found = known.get(word, scope);
+  if (!found.isOfCluster) return passThrough(deps, call);
+  known.requireState();
+  return ok(await inspectOfCluster(deps, found, isVerbose));
 }
 
 /** Networks that every engine has can be used by services: these see them as networks of the cluster. */

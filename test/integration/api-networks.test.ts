@@ -1,8 +1,10 @@
 // /networks… and what names networks elsewhere: the cluster's and the engine's as one.
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import type { IncomingMessage } from 'node:http';
+import { once } from 'node:events';
+import { Agent, get, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
+import { noLeader } from '../../actors/manager/faults.ts';
 import { Fault } from '../../domain/errors.ts';
 import type { Service } from '../../domain/model/objects.ts';
 import {
@@ -140,6 +142,44 @@ test('without the engine the cluster’s part is answered', async () => {
   expect(await call('GET', '/networks/open')).toMatchObject([200, { Id: openId }]);
   expect(await call('GET', '/networks/x?scope=swarm')).toEqual(refused(404, 'network x not found'));
   expect(await call('GET', '/networks/own')).toMatchObject([503, {}]);
+});
+
+/** Includes the requests of Traefik's swarm provider and of Prometheus's dockerswarm_sd. */
+const networkReads = [
+  '/networks',
+  `/networks?filters=${filtered({ scope: { swarm: true } })}`,
+  `/networks?filters=${filtered({ driver: { overlay: true } })}`,
+  '/networks/back',
+  '/networks/open',
+];
+
+test.each(networkReads)('without a quorum, GET %s returns the last known state', async (path) => {
+  const { text } = await ask(front.socket, 'GET', path);
+  swarm.read = () => Promise.reject(noLeader());
+  expect(await ask(front.socket, 'GET', path)).toMatchObject({
+    status: 200,
+    text,
+    headers: { warning: expect.stringContaining('last known state') },
+  });
+});
+
+test('a connection that got the last known state can inspect a local network', async () => {
+  swarm.read = () => Promise.reject(noLeader());
+  const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+  const read = async (path: string): Promise<unknown> =>
+    jsonOf((await once(get({ socketPath: front.socket, agent, path }), 'response'))[0]);
+  await read('/networks');
+  expect(await read('/networks/own')).toMatchObject({ Id: own.Id });
+  agent.destroy();
+});
+
+test('a manager without a last state returns no partial list, but still shows local networks', async () => {
+  swarm.read = () => Promise.reject(noLeader());
+  swarm.lastState = swarm.read;
+  for (const path of [...networkReads, '/services', '/tasks', '/nodes', `/nodes/${aNode().id}`])
+    expect([path, ...(await call('GET', path))]).toMatchObject([path, 500, {}]);
+  expect(await names({ scope: ['local'] })).toEqual(['bridge local', 'own local']);
+  expect(await call('GET', '/networks/own')).toMatchObject([200, { Id: own.Id }]);
 });
 
 test('outside of a swarm all is the engine’s', async () => {
