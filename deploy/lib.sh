@@ -44,8 +44,9 @@ die() {
 }
 have() { command -v "$1" >/dev/null 2>&1; }
 
-# at_least 28.5.2 28 -> true
+# at_least 28.5.2 28 -> true; is_release 2.15.1-1 2.15.1 -> true
 at_least() { [ -n "$1" ] && [ "$(printf '%s\n%s\n' "$2" "$1" | sort -V | head -n 1)" = "$2" ]; }
+is_release() { [ "${1%%[-+]*}" = "$2" ]; }
 
 # The first thing that looks like a version number in the output of a command; empty when it fails.
 version_of() { "$@" 2>/dev/null | grep -oE '[0-9]+\.[0-9]+(\.[0-9]+)?' | head -n 1 || true; }
@@ -321,22 +322,32 @@ unpack_release() {
   fi && rm "$dir"/archive* "$dir/sums"
 }
 
-# install_binary NAME VERSION RELEASES ARCHIVE: from apt if its version is new enough, otherwise from the upstream release, or if
+# install_binary NAME VERSION RELEASES ARCHIVE [TEST]: from apt if its version passes TEST, otherwise from the upstream release, or if
 # that is unreachable, from the suite.
 install_binary() (
   work=$(mktemp -d)
   trap 'rm -rf "$work"' EXIT
-  if at_least "$(apt_candidate "$1")" "$2"; then
+  if "${5:-at_least}" "$(apt_candidate "$1")" "$2"; then
     unpack_binary "$1" "$1"
   elif unpack_release "$3/v$2" SHA256SUMS "$4" "$work"; then
     put_binary "$work/$1" "$1"
   else
     say "could not download $1 from $3" >&2
-    unpack_from_suite "$1" || die "found no $1 >= $2; install it yourself, then run this again"
+    unpack_from_suite "$1"
   fi
 )
 
-install_nats() { install_binary nats-server "$NATS_MIN" "$NATS_RELEASES" "nats-server-v$NATS_MIN-linux-$(dpkg --print-architecture).tar.gz"; }
+install_nats() { install_binary nats-server "$NATS_MIN" "$NATS_RELEASES" "nats-server-v$NATS_MIN-linux-$(dpkg --print-architecture).tar.gz" "$@"; }
+
+# Puts the tested nats-server before a newer one, which would disable fast elections. The suite may have any version, so it is checked.
+prefer_tested_nats() (
+  ! is_release "$(version_of "$(nats_path)" --version)" "$NATS_MIN" || exit 0
+  [ "$(id -u)" = 0 ] && have apt-get || exit
+  step "installing the tested nats-server $NATS_MIN into $NATSWARM_BIN"
+  trial=$NATSWARM_BIN/trial
+  trap 'rm -rf "$trial"' EXIT
+  NATSWARM_BIN=$trial install_nats is_release && is_release "$(version_of "$trial/nats-server" --version)" "$NATS_MIN" && mv -f "$trial"/* "$NATSWARM_BIN"
+)
 
 # Only backups need restic, and they also work with the distribution's. So a failure here does not block an installation or an upgrade.
 install_restic() {
@@ -410,7 +421,9 @@ END
 
 # Brings the machine to: Docker Engine, docker CLI, nats-server, restic and the small tools.
 install_servers() {
-  local packages=() binaries=() obstacle
+  local packages=() binaries=() obstacle earlier_files
+  earlier_files=$(ls -d ${NATSWARM_STATE_DIR:+"$NATSWARM_STATE_DIR/node.json"} /var/lib/natswarm/{node.json,state-dir} "$NATSWARM_BIN/nats-server" \
+    /etc/systemd/system/natswarm.service /usr/local/lib/natswarm/cmd /usr/lib/natswarm 2>/dev/null || true)
   # earlier versions added the suite on Ubuntu, which broke apt there
   if ! is_debian && grep -qs '^# Written by natswarm' "${SUITE_FILES[0]}"; then rm -f "${SUITE_FILES[@]}"; fi
   mapfile -t packages < <(missing_packages)
@@ -426,6 +439,9 @@ install_servers() {
   hash -r
   have_engine || die "no Docker Engine >= $DOCKER_MIN after the installation; found: $(docker_engine_version)"
   nats_path >/dev/null || die "no nats-server >= $NATS_MIN after the installation"
+  # An upgrade keeps its nats-server, because an older one may not read what that has stored.
+  [ -n "$earlier_files" ] || prefer_tested_nats ||
+    say "warning: the tested nats-server $NATS_MIN could not be installed, so natswarm uses a newer one without fast elections. See natswarm doctor"
   say "Docker Engine $(docker_engine_version) ($(command -v dockerd)), docker CLI $(docker_cli_version) ($(command -v docker))"
   say "nats-server $(version_of "$(nats_path)" --version) ($(nats_path))"
   if restic_path >/dev/null || { install_restic && restic_path >/dev/null; }; then
@@ -446,7 +462,7 @@ install_packages() (
   apt_get update || exit
   have_engine && have_docker_cli || at_least "$(apt_candidate docker.io)" "$DOCKER_MIN" ||
     add_suite || die "apt has no Docker Engine $DOCKER_MIN here; install it yourself, then run this again"
-  nats_path >/dev/null || install_nats || exit
+  nats_path >/dev/null || install_nats || die "found no nats-server >= $NATS_MIN; install it yourself, then run this again"
   static_busybox >/dev/null || unpack_binary busybox-static busybox || exit
   [ ${#packages[@]} -gt 0 ] || exit 0
   # --no-remove: a Docker from elsewhere is never thrown out for the distribution's

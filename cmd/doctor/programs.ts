@@ -1,3 +1,4 @@
+import { testedServers } from '../../bus/nats/accelerator.ts';
 import { bundledProgram } from '../../daemon/bundled-programs.ts';
 import type { Finding } from '../../domain/model/finding.ts';
 import { isOlder, type Requirement, requirements, versionIn } from '../../domain/requirements.ts';
@@ -24,7 +25,7 @@ export async function programFindings(
   const of = requirements;
   const saidBy = (...command: [string, ...string[]]): Promise<string | undefined> =>
     run(command).catch((error: unknown) => (isInconclusive(error) ? '' : undefined));
-  const server = programFinding(of.natsServer, await saidBy(natsServer, '--version'));
+  const server = natsServerFinding(await saidBy(natsServer, '--version'));
   return [
     nodeFinding(process.version),
     programFinding(of.engine, engine ?? (await saidBy('dockerd', '--version'))),
@@ -50,6 +51,19 @@ export function nodeFinding(output: string): Finding {
     verdict: 'warning',
     said: `${version} works, but gets no more security fixes from its maintainers`,
     todo: `run "natswarm node upgrade --reinstall", or install Node.js ${supportedNode} or newer and run deploy/install again`,
+  };
+}
+
+/** An untested version works, so it is only a warning. */
+export function natsServerFinding(output: string | undefined): Finding {
+  const finding = programFinding(requirements.natsServer, output);
+  const version = versionIn(output ?? '') ?? '';
+  if (finding.verdict !== 'ok' || testedServers.includes(version)) return finding;
+  return {
+    ...finding,
+    verdict: 'warning',
+    said: `${version} is not tested: while any manager runs it, fast elections are disabled, and a failover delays commands by 4 s to 9 s`,
+    todo: `install nats-server ${testedServers.join(' or ')} as /usr/local/lib/natswarm/bin/nats-server or name it with --nats-server, then restart natswarm, one manager at a time`,
   };
 }
 

@@ -142,6 +142,7 @@ beforeAll(async () => {
   await archive('current', '28.2.2');
   await addForky('current');
   await archive('outdated', '24.0.7', '18.19.0');
+  await pack('future', 'nats-server', '9.0.0');
   await archive('future', '28.2.2', '22.1.0');
   await archive('broken', '28.2.2', undefined, 'false');
   await release('releases');
@@ -232,6 +233,31 @@ test('a Debian that lacks only WireGuard gets no suite', async () => {
     added: ['usr/bin/wg'],
   });
 });
+
+const newerNats = { 'usr/bin/nats-server': printing('9.0.0') };
+
+test.each([
+  ['in apt', oldest, { packages: 'future' }],
+  ['on the PATH', oldest, { files: newerNats }],
+  ['in apt, without the release', '9.0.0', { packages: 'future', releases: 'missing' }],
+  ['on the PATH, with a damaged release', '9.0.0', { files: newerNats, releases: 'tampered' }],
+])('a first installation with a newer nats-server %s uses %s', async (_, used, sources) => {
+  const { code, stdout } = await install('ubuntu noble amd64', sources);
+  expect(code).toBe(0);
+  expect(stdout).toContain(`\nnats-server ${used} (`);
+  expect(stdout.includes('without fast elections')).toBe(used !== oldest);
+});
+
+test.each([nats, 'var/lib/natswarm/node.json', 'etc/systemd/system/natswarm.service'])(
+  'a server that has /%s keeps its newer nats-server',
+  async (path) => {
+    const files = { ...newerNats, [path]: printing('9.0.0') };
+    expect(await install('ubuntu noble amd64', { files })).toMatchObject({
+      code: 0,
+      stdout: expect.stringContaining('\nnats-server 9.0.0 ('),
+    });
+  },
+);
 
 /** Holds one of apt's locks, and releases it when the installer has started to wait. */
 const holding = (lock: string): string => `

@@ -2,6 +2,7 @@ import { expect, test } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
+  natsServerFinding,
   nodeFinding,
   restic,
   resticFinding,
@@ -46,6 +47,8 @@ test('the manual, the installer and natswarm itself want the same versions', () 
 });
 
 test.each([
+  [natsServerFinding(`v${requirements.natsServer.oldest}`), 'ok', requirements.natsServer.oldest],
+  [natsServerFinding('nats-server: v2.15.2'), 'warning', 'fast elections are disabled'],
   [nodeFinding('v22.0.0'), 'ok', '22.0.0'],
   [nodeFinding('v20.19.2'), 'warning', '20.19.2 works'],
   [resticFinding('restic 0.19.1 compiled with go1.26.4 on linux/amd64'), 'ok', '0.19.1'],
@@ -54,7 +57,7 @@ test.each([
   [rsyncFinding('rsync  version 3.2.7  protocol version 32'), 'ok', '3.2.7'],
   [rsyncFinding(undefined), 'warning', 'volume move'],
 ])(
-  'a missing or old restic or rsync, or an old Node.js, is only a warning, with a remedy: %#',
+  'a missing or old restic or rsync, an old Node.js or an untested nats-server is only a warning, with a remedy: %#',
   (finding, verdict, text) => {
     expect(finding).toMatchObject({ verdict, said: expect.stringContaining(text) });
     expect(finding.todo !== undefined).toBe(verdict === 'warning');
