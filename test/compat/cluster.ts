@@ -22,6 +22,19 @@ const join = (fields: object, circumstances: Circumstances = {}): Row => ({
   ...circumstances,
 });
 
+/** Engine 29 parses pools while it decodes the request. */
+const invalidPool = (pool: string): Row => ({
+  api: [
+    'POST',
+    '/v1.51/swarm/init',
+    { ListenAddr: '0.0.0.0:2377', AdvertiseAddr: '127.0.0.1', DefaultAddrPool: [pool] },
+  ],
+  withEngine29: {
+    theirs: /^400 .*invalid JSON: .*netip\.ParsePrefix/,
+    ours: new RegExp(`^500 .*invalid base pool ${pool}: invalid CIDR address`),
+  },
+});
+
 export const outside: readonly Row[] = [
   { cli: ['node', 'ls'] },
   { cli: ['service', 'ls'] },
@@ -36,7 +49,13 @@ export const outside: readonly Row[] = [
   { api: ['GET', '/v1.51/swarm'] },
   { api: ['GET', '/v1.51/nodes'] },
   { api: ['GET', '/v1.51/tasks?filters={"nonsense":["x"]}'] },
-  { api: ['GET', '/v1.99/services'] },
+  {
+    api: ['GET', '/v1.99/services'],
+    withEngine29: {
+      theirs: /^400 .*1\.99 is too new\. Maximum supported API version is 1\.\d+"/,
+      ours: /^400 .*1\.99 is too new\. Maximum supported API version is 1\.51"/,
+    },
+  },
   { api: ['GET', '/v1.10/services'] },
   { api: ['PUT', '/v1.51/services'] },
   { api: ['POST', '/v1.51/swarm/init', { ListenAddr: '' }] },
@@ -80,20 +99,8 @@ export const outside: readonly Row[] = [
       { ListenAddr: '0.0.0.0:2377', AdvertiseAddr: '127.0.0.1', DefaultAddrPool: ['10.0.0.0/28'] },
     ],
   },
-  {
-    api: [
-      'POST',
-      '/v1.51/swarm/init',
-      { ListenAddr: '0.0.0.0:2377', AdvertiseAddr: '127.0.0.1', DefaultAddrPool: ['nonsense'] },
-    ],
-  },
-  {
-    api: [
-      'POST',
-      '/v1.51/swarm/init',
-      { ListenAddr: '0.0.0.0:2377', AdvertiseAddr: '127.0.0.1', DefaultAddrPool: ['10.0.0.0/33'] },
-    ],
-  },
+  invalidPool('nonsense'),
+  invalidPool('10.0.0.0/33'),
   { api: ['POST', '/v1.51/swarm/init', { ListenAddr: 'a:b:c' }] },
   join({ ListenAddr: '' }),
   join({ RemoteAddrs: [] }),

@@ -16,6 +16,8 @@ export interface Circumstances {
   readonly natswarm?: RegExp;
   /** The pattern instead, if CLI 29 prints the row otherwise than CLI 28. */
   readonly withCli29?: RegExp;
+  /** Where Engine 29 responds otherwise than Engine 28, which natswarm follows: the patterns for both sides. */
+  readonly withEngine29?: { readonly theirs: RegExp; readonly ours: RegExp };
   /** Wait until every service runs what it should before this row. */
   readonly settled?: boolean;
   /** Ask until the output matches on both sides: for what comes about by itself. */

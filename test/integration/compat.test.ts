@@ -17,10 +17,13 @@ interface Side {
   readonly kept: Map<string, string>;
 }
 
+const is29 = (program: string): boolean =>
+  /^Docker version v?29\./.test(
+    execFileSync(program, ['--version'], { env: process.env, encoding: 'utf8' }),
+  );
 /** It prints inspected objects as the daemon has sent them, with the keys in the daemon's order. */
-const isCli29 = /^Docker version v?29\./.test(
-  execFileSync('docker', ['--version'], { env: process.env, encoding: 'utf8' }),
-);
+const isCli29 = is29('docker');
+const isEngine29 = is29('dockerd');
 
 let swarmEngine: Engine;
 let engine: Engine;
@@ -65,7 +68,9 @@ test.each(table.map((row, n) => [`${n} ${title(row)}`, row] as const))(
     const pattern = (isCli29 && row.withCli29) || row.natswarm;
     const their = pattern === undefined ? outcome : run;
     const [theirs, ours] = await Promise.all([their(swarm, row), outcome(natswarm, row)]);
+    if (row.withEngine29) expect(ours).toMatch(row.withEngine29.ours);
     if (pattern !== undefined) expect(ours).toMatch(pattern);
+    else if (isEngine29 && row.withEngine29) expect(theirs).toMatch(row.withEngine29.theirs);
     else expect(ours).toBe(theirs);
   },
 );
