@@ -47,9 +47,13 @@ export class KnownNetworks {
     return found;
   }
 
+  get lacksState(): boolean {
+    return this.#missing.swarm !== undefined;
+  }
+
   /** Throws if this manager could not read the state. Clients such as Traefik would take the missing networks as removed. */
   requireState(): void {
-    if (this.#missing.swarm !== undefined) throw this.#missing.swarm;
+    if (this.lacksState) throw this.#missing.swarm;
   }
 
   get(word: string, scope?: string): KnownNetwork {

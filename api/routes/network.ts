@@ -72,7 +72,10 @@ export const networkActions: Omit<ObjectActions, 'update'> = {
   async list(deps, { filters }) {
     const isWanted = networkFilter(filters);
     const known = await knownNetworks(deps);
-    if (filters.exact('scope', 'swarm')) known.requireState();
+    // Without even a last state, the lists of services and tasks fail, and Compose still needs the engine's networks.
+    const isIncomplete = known.lacksState && filters.exact('scope', 'swarm');
+    if (isIncomplete && (filters.has('scope') || (await deps.swarm.lastState().catch(() => false))))
+      known.requireState();
     return okList(known.all.flatMap(shownInList).filter(isWanted), (network) => network);
   },
 

@@ -173,11 +173,13 @@ test('a connection that got the last known state can inspect a local network', a
   agent.destroy();
 });
 
-test('a manager without a last state returns no partial list, but still shows local networks', async () => {
+test('a manager without a last state fails the reads of the swarm, but still lists local networks', async () => {
   swarm.read = () => Promise.reject(noLeader());
   swarm.lastState = swarm.read;
-  for (const path of [...networkReads, '/services', '/tasks', '/nodes', `/nodes/${aNode().id}`])
+  const ofSwarm = networkReads.filter((path) => /scope|networks\//.test(path));
+  for (const path of [...ofSwarm, '/services', '/tasks', '/nodes', `/nodes/${aNode().id}`])
     expect([path, ...(await call('GET', path))]).toMatchObject([path, 500, {}]);
+  expect(await names({})).toContain('own local');
   expect(await names({ scope: ['local'] })).toEqual(['bridge local', 'own local']);
   expect(await call('GET', '/networks/own')).toMatchObject([200, { Id: own.Id }]);
 });
