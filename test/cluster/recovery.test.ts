@@ -1,5 +1,4 @@
-// A shop loses all its servers three times, and is recovered each time with only recovery.json. Each test continues from the
-// previous one.
+// A shop loses all its servers twice, and is recovered each time with only recovery.json. Each test continues from the previous one.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -40,7 +39,7 @@ let certificate: string;
 let saved: readonly number[];
 
 beforeAll(async () => {
-  hosts = await startSshHosts(7);
+  hosts = await startSshHosts(6);
   bucket = new Bucket(hosts);
   shop = new Shop(hosts);
   await Promise.all([bucket.start(), shop.deploy()]);
@@ -124,6 +123,9 @@ async function expectRecovered(
   expect(nodes.split('\n').toSorted()).toEqual(
     targets.map(({ name }) => `${name} Ready`).toSorted(),
   );
+  expect(
+    await must("docker info --format '{{.Swarm.Cluster.Spec.EncryptionConfig.AutoLockManagers}}'"),
+  ).toBe('true');
 }
 
 test('enable backs up every volume under writes, without a failed request or a replaced task', async () => {
@@ -281,34 +283,22 @@ test('a drill has the data, and affects neither production nor anything else', a
   await wipe(spare);
 });
 
-test('after all three servers are lost, two bare ones serve every saved write with the old certificate', async () => {
+test('after autolock is enabled and all three servers are lost, the drill’s server and a bare one serve every saved write with the old certificate', async () => {
+  await must('docker swarm update --autolock=true');
   await backUp(s(1), () => must('natswarm recovery backup'));
   shop.pebble.stop();
   await Promise.all([1, 2, 3].map((n) => s(n).stop()));
   await forgetSwarm();
-  const targets = [s(4), s(5)];
-  for (const host of targets)
-    expect(await host.must('docker', 'images', '--format={{.Repository}}:{{.Tag}}')).toBe(TRAEFIK);
+  for (const bare of [s(4), s(5)])
+    expect(await bare.must('docker', 'images', '--format={{.Repository}}:{{.Tag}}')).toBe(TRAEFIK);
+  const targets = [s(6), s(4)];
   await expectRecovered(targets, await must(restoreCommand(targets).join(' ')));
 });
 
-test('the recovered swarm backs up again', async () => {
-  await backUp(s(4), () => must('natswarm recovery backup'));
+test('the recovered swarm rotates its unlock key and its CA, and backs up again', async () => {
+  await must('docker swarm unlock-key --rotate && docker swarm ca --rotate --quiet');
+  await backUp(s(6), () => must('natswarm recovery backup'));
   await must('natswarm recovery status');
-});
-
-test('recovery.json still restores after autolock is enabled, and the unlock key and the CA are rotated', async () => {
-  await must(
-    'docker swarm update --autolock=true && docker swarm unlock-key --rotate && docker swarm ca --rotate --quiet',
-  );
-  await backUp(s(4), () => must('natswarm recovery backup'));
-  await Promise.all([s(4).stop(), wipe(s(5))]);
-  await forgetSwarm();
-  const targets = [s(6), s(5)];
-  await expectRecovered(targets, await must(restoreCommand(targets).join(' ')), s(5));
-  expect(
-    await must("docker info --format '{{.Swarm.Cluster.Spec.EncryptionConfig.AutoLockManagers}}'"),
-  ).toBe('true');
 });
 
 interface Phase {
@@ -363,11 +353,10 @@ async function killIn(
   expect(await exit).toEqual([null, 'SIGKILL']);
 }
 
-test('a restore that is killed in each phase continues when it is run again', async () => {
-  await backUp(s(6), () => must('natswarm recovery backup'));
-  await Promise.all([s(5).stop(), wipe(s(6))]);
+test('recovery.json still restores, and a restore that is killed in each phase continues when it is run again', async () => {
+  await Promise.all([s(4).stop(), wipe(s(6))]);
   await forgetSwarm();
-  const targets = [s(7), s(6)] as const;
+  const targets = [s(5), s(6)] as const;
   for (const phase of phases) await killIn(phase, targets);
   await expectRecovered(targets, await must(restoreCommand(targets).join(' ')), s(6));
 });
