@@ -135,6 +135,8 @@ async function left(engine: string): Promise<readonly string[]> {
     lines.unshift(
       `${ids.length} ${ids.length === 1 ? 'container' : 'containers'} of the swarm: docker rm --force $(docker ps --all --quiet --filter ${ofTasks})`,
     );
+  if (ids !== undefined && (await get<ApiInfo>(engine, '/info')).LiveRestoreEnabled === true)
+    lines.push('the engine’s live-restore setting, which Docker’s own swarm mode refuses');
   if (import.meta.url.includes('/node_modules/'))
     lines.push('the npm package: npm uninstall --global natswarm');
   return [...lines, 'Docker Engine and other packages installed by apt'];

@@ -12,6 +12,8 @@ interface WithMounts {
   readonly Mounts?: readonly { readonly Source?: string | undefined }[] | null | undefined;
 }
 
-/** @param container a container, or the spec of one */
+/** The socket itself, or its directory. */
 export const mountsDockerSocket = (container: WithMounts | undefined): boolean =>
-  container?.Mounts?.some(({ Source = '' }) => isDockerSocket(Source)) === true;
+  container?.Mounts?.some(({ Source = '' }) =>
+    [Source, `${Source}/docker.sock`].some(isDockerSocket),
+  ) === true;

@@ -238,7 +238,7 @@ test(
   'a migration in reverse returns the socket, also if it is killed or repeated',
   async () => {
     const [exporting = '', switching = ''] = guide('/root/new-swarm').split('\n');
-    await on(worker, exporting);
+    expect(await on(worker, exporting)).toContain(switching.trim());
     await killAfter('disable --now natswarm-docker.socket', worker, switching);
     await killAfter('daemon-reload', worker, switching);
     const join = await switchFirst(switching);

@@ -1,11 +1,15 @@
 import { Client } from '../../client/client.ts';
-import type { DaemonHost } from '../../client/host.ts';
+import { type DaemonHost, defaultHost } from '../../client/host.ts';
 import { isDockerSocket, movedSocket } from '../../domain/spec/docker-socket.ts';
+import { dockerSocket } from '../socket/engine-place.ts';
 import { runsNatswarm } from './read.ts';
 import { isTakenSocket } from './socket.ts';
 
 /** `left`: the node has left Docker's swarm, and the old address now leads to natswarm. `back`: to Docker's swarm. */
 export type Direction = 'forward' | 'left' | 'back';
+
+/** The flags of a switch back to Docker's swarm. */
+export const reverseFlags = ` --from ${defaultHost} --host unix://${dockerSocket}`;
 
 /** After a switch, Docker's socket or `DOCKER_HOST` may lead to the new swarm, which a rerun must not leave. */
 export async function directionOf(old: DaemonHost, target: DaemonHost): Promise<Direction> {

@@ -2,8 +2,9 @@ import type { ApiInfo } from '../../api/view/info.ts';
 import { progress } from '../../client/progress.ts';
 import { waitFor } from '../../client/wait.ts';
 import { sameData } from '../../domain/same-data.ts';
-import { type DaemonHost, defaultHost } from '../../client/host.ts';
+import type { DaemonHost } from '../../client/host.ts';
 import { type Ask, Client } from '../../client/client.ts';
+import { reverseFlags } from './direction.ts';
 import { readExport } from './folder.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { hostnameOf } from '../../domain/model/api-node.ts';
@@ -78,7 +79,8 @@ async function showNext(
 ): Promise<void> {
   const { ask } = new Client(host);
   const forward = takesSocket ? ' --take-socket' : '';
-  const flags = (await runsNatswarm(ask)) ? forward : ` --from ${defaultHost} --host ${host.url}`;
+  const isBack = !(await runsNatswarm(ask));
+  const flags = isBack ? reverseFlags : forward;
   const { Swarm } = await ask<ApiInfo>('GET', '/info');
   const rank = ({ Role }: MovedNode): number => Number(Role === 'manager');
   progress(
@@ -90,6 +92,6 @@ async function showNext(
         `    with the token of: docker -H ${host.url} swarm join-token -q ${Role}`,
     );
   progress(
-    `This command labels nodes as they join. If it is interrupted: natswarm migrate import ${dir}`,
+    `This command labels nodes as they join. If it is interrupted: natswarm migrate import ${dir}${isBack ? ` --host ${host.url}` : ''}`,
   );
 }

@@ -6,6 +6,7 @@ import { isSsh } from '../../client/ssh-address.ts';
 import { withTunnel } from '../../client/tunnel.ts';
 import { type Ask, Client } from '../../client/client.ts';
 import type { Summary } from '../summary.ts';
+import { reverseFlags } from './direction.ts';
 import { readExport, requireRoom, writeExport } from './folder.ts';
 import { holdsOf, type ServiceHold } from './hold.ts';
 import { hostnameOf } from '../../domain/model/api-node.ts';
@@ -90,7 +91,7 @@ export async function exportTo(dir: string, options: ExportOptions): Promise<str
       : [
           `Copy the folder to ${first} (scp -rp), then remove the exported secrets from ${dir}/secrets here.`,
         ]),
-    `Next, on ${first}: natswarm migrate switch ${dir}`,
+    `Next, on ${first}: natswarm migrate switch ${dir}${found.isNatswarm ? reverseFlags : ''}`,
   ].join('\n');
 }
 

@@ -141,6 +141,8 @@ function joinObstacle(
 ): string | undefined {
   if (facts.nodeId === undefined) return installObstacle(facts, version);
   const member = members.find(({ ID }) => ID === facts.nodeId);
+  if (member === undefined && facts.swarmState === undefined)
+    return 'it has the state of another swarm, and natswarm does not run there. To drop that state, remove its containers and empty /var/lib/natswarm';
   if (member === undefined)
     return `it belongs to another swarm, or was removed from this one. To move it, first run "${docker} swarm leave"`;
   if (manager === true && member.Spec.Role === 'worker')

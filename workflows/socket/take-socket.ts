@@ -1,7 +1,7 @@
 import type { ApiInfo } from '../../api/view/info.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { ApiContainer } from '../../domain/model/docker-api.ts';
-import { mountsDockerSocket, movedSocket } from '../../domain/spec/docker-socket.ts';
+import { isDockerSocket, movedSocket } from '../../domain/spec/docker-socket.ts';
 import {
   dockerSocket,
   engineConfigPath,
@@ -82,6 +82,7 @@ export async function takeSocket(machine: ServiceMachine, scope: AbortSignal): P
   } catch (error) {
     machine.say(`This failed: ${errorText(error)}\nMoving the engine back to ${dockerSocket}.`);
     await moveBack(machine, isRunning);
+    sayHolders(machine, holders);
     throw new Error(`the engine was moved back to ${dockerSocket}`, { cause: error });
   }
   machine.say(
@@ -108,7 +109,7 @@ export async function returnSocket(machine: ServiceMachine): Promise<void> {
   const socket = await engineSocket(machine);
   const holders = socket === undefined ? new Set<string>() : await prepareRestart(machine, socket);
   await moveBack(machine, await runs(machine, 'natswarm.service'));
-  machine.say(`The engine is at ${dockerSocket} again. natswarm serves /run/natswarm.sock.`);
+  machine.say(`The engine is at ${dockerSocket} again.`);
   sayHolders(machine, holders);
 }
 
@@ -154,7 +155,7 @@ async function prepareRestart(
   }
   if (LiveRestoreEnabled !== true) return new Set();
   const containers = (await machine.get(socket, '/containers/json')) as readonly ApiContainer[];
-  return new Set(containers.filter(mountsDockerSocket).map(restartOf));
+  return new Set(containers.filter(holdsSocket).map(restartOf));
 }
 
 export function requireNoSwarm({ Swarm }: ApiInfo): void {
@@ -165,6 +166,10 @@ export function requireNoSwarm({ Swarm }: ApiInfo): void {
     );
 }
 
+/** A mount of the directory sees the new socket. */
+const holdsSocket = ({ Mounts = [] }: ApiContainer): boolean =>
+  Mounts.some(({ Source = '' }) => isDockerSocket(Source));
+
 function restartOf({ Names, Labels = {} }: ApiContainer): string {
   const service = Labels['com.docker.swarm.service.name'];
   return service === undefined
@@ -174,7 +179,9 @@ function restartOf({ Names, Labels = {} }: ApiContainer): string {
 
 function sayHolders(machine: ServiceMachine, commands: ReadonlySet<string>): void {
   if (commands.size === 0) return;
-  machine.say('Containers that had the socket mounted keep the old one until they restart:');
+  machine.say(
+    'Warning: containers that mount the socket cannot use it until they restart. Run these commands, those for services on a manager:',
+  );
   for (const command of commands) machine.say(`  ${command}`);
 }
 

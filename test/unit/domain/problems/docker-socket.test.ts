@@ -20,6 +20,8 @@ test.each([
   ['/run/docker.sock', ['node.id==n2'], 1],
   ['//var/run/docker.sock', [], 1],
   ['/var/run/docker.sock', ['node.id==n1'], 0],
+  ['/var/run', [], 1],
+  ['/', [], 0],
   ['/run/natswarm.sock', [], 0],
   ['/run/docker-engine.sock', [], 0],
   ['/run/user/1000/docker.sock', [], 0],

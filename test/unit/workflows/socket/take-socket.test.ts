@@ -116,6 +116,7 @@ test('an end in the middle is a failure, and an attempt that was cut off is clea
     'moved back',
   );
   expect(machine.engine).toBe('/run/docker.sock');
+  expect(machine.said).toContain('  docker restart proxy');
   machine.files.set(unitFile, 'half done');
   await take(machine);
   expect(machine.engine).toBe('/run/docker-engine.sock');
