@@ -63,7 +63,7 @@ export function natsServerFinding(output: string | undefined): Finding {
     ...finding,
     verdict: 'warning',
     said: `${version} is not tested: while any manager runs it, fast elections are disabled, and a failover delays commands by 4 s to 9 s`,
-    todo: `install nats-server ${testedServers.join(' or ')} as /usr/local/lib/natswarm/bin/nats-server or name it with --nats-server, then restart natswarm, one manager at a time`,
+    todo: `install nats-server ${testedServers.join(' or ')} as /usr/local/lib/natswarm/bin/nats-server or set NATSWARM_NATS_SERVER, then restart natswarm, one manager at a time`,
   };
 }
 

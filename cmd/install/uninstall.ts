@@ -4,6 +4,7 @@ import process from 'node:process';
 import type { Command } from 'commander';
 import type { ApiInfo } from '../../api/view/info.ts';
 import { filtered } from '../../domain/model/docker-api.ts';
+import { standInLabel } from '../../domain/network/stand-in.ts';
 import { askHost, askJson, engineHost } from '../../client/ask-daemon.ts';
 import { reporting } from '../reporting.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
@@ -134,6 +135,11 @@ async function left(engine: string): Promise<readonly string[]> {
   else if (ids.length > 0)
     lines.unshift(
       `${ids.length} ${ids.length === 1 ? 'container' : 'containers'} of the swarm: docker rm --force $(docker ps --all --quiet --filter ${ofTasks})`,
+    );
+  const networks = filtered('/networks', { label: [standInLabel] });
+  if (ids !== undefined && (await get<readonly unknown[]>(engine, networks)).length > 0)
+    lines.push(
+      `the swarm’s networks: docker network prune --filter label=${standInLabel}; a reboot removes their devices and firewall rules`,
     );
   if (ids !== undefined && (await get<ApiInfo>(engine, '/info')).LiveRestoreEnabled === true)
     lines.push('the engine’s live-restore setting, which Docker’s own swarm mode refuses');

@@ -58,7 +58,10 @@ const containers = (): Promise<string> => must(`${onEngine} ps --quiet --no-trun
     expect(await must(restartSettings)).toContain('natswarm');
     await must(`${onSwarm} swarm init --advertise-addr 127.0.0.1`);
     await must(`${join(projectRoot, 'deploy/test-image')} /run/docker.sock ${SLEEP}`);
-    await must(`${onSwarm} service create --no-resolve-image --detach --name web ${SLEEP}`);
+    await must(`${onSwarm} network create --driver overlay back`);
+    await must(
+      `${onSwarm} service create --no-resolve-image --detach --network back --name web ${SLEEP}`,
+    );
     await until(async () => (await containers()) !== '', 10_000, 'the container');
     const container = await containers();
 
@@ -87,6 +90,8 @@ const containers = (): Promise<string> => must(`${onEngine} ps --quiet --no-trun
     expect(await must(`${program} uninstall`)).not.toContain('removed');
     expect(await must(`${program} uninstall --containers --state`)).toContain('removed container');
     expect(await containers()).toBe('');
+
+    expect(await must(`${/docker network prune[^;]*/.exec(said)?.[0]} --force`)).toContain('back');
 
     await must('mv /tmp/package /tmp/100%');
     expect((await machine.run('/tmp/100%/deploy/install')).stderr).toContain('move the package');
