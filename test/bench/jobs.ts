@@ -26,10 +26,13 @@ const containerOf = (name: string): { Image: string; Args: string[] } => ({
 export async function bench(progress: Progress): Promise<Record<string, number>> {
   const ours = await measure('natswarm', (line) => progress(`natswarm: ${line}`));
   const theirs = await measure('swarm', (line) => progress(`swarm: ${line}`));
+  const engine = await measureEngines((line) => progress(`engines: ${line}`));
   return {
     oneMs: ours.one,
     swarmOneMs: theirs.one,
     oneRatio: ours.one / theirs.one,
+    engineOneRatio: engine.one / theirs.one,
+    engineBatchRatio: engine.batch / theirs.batch,
     batchMs: ours.batch,
     swarmBatchMs: theirs.batch,
     batchRatio: ours.batch / theirs.batch,
@@ -50,6 +53,25 @@ async function measure(system: System, progress: Progress): Promise<Times> {
     return await timeJobs(withSdk(swarm), progress);
   } finally {
     await swarm?.close();
+    await hosts.down();
+  }
+}
+
+/** The same containers without an orchestrator, which no system can beat. */
+async function measureEngines(progress: Progress): Promise<Times> {
+  const hosts = await startHosts(4);
+  let turn = 0;
+  try {
+    await hosts.loadImage();
+    return await timeJobs(async (name) => {
+      const { socket: socketPath } = hosts.host(1 + (turn++ % hosts.all.length)).engine;
+      const { Image, Args: Cmd } = containerOf(name);
+      const container = await new Docker({ socketPath, host: '' }).createContainer({ Image, Cmd });
+      await container.start();
+      await container.wait();
+      return (await container.logs({ stdout: true })).subarray(8).toString();
+    }, progress);
+  } finally {
     await hosts.down();
   }
 }
