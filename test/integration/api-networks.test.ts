@@ -175,7 +175,7 @@ test('a connection that got the last known state can inspect a local network', a
 
 test('a manager without a last state fails the reads of the swarm, but still lists local networks', async () => {
   swarm.read = () => Promise.reject(noLeader());
-  swarm.lastState = swarm.read;
+  swarm.lastState = () => Promise.reject(noLeader());
   const ofSwarm = networkReads.filter((path) => /scope|networks\//.test(path));
   for (const path of [...ofSwarm, '/services', '/tasks', '/nodes', `/nodes/${aNode().id}`])
     expect([path, ...(await call('GET', path))]).toMatchObject([path, 500, {}]);

@@ -123,7 +123,8 @@ test('the swarm’s own ports are refused, unless a service has them already', (
 test('a port that a node leaves to its host is a problem of the service', () => {
   const world = swarm();
   create(world, publishing(22));
-  const { wireguardKey: _, ...own } = world.store.node('n2')?.description as NodeDescription;
+  const stored = world.store.node('n2')?.description as NodeDescription;
+  const { wireguardKey: _, ...own } = stored;
   expect(descriptionFrom({ ...own, sparedPorts: ['tcp/22'] })).toBeDefined();
   expect(descriptionFrom({ ...own, sparedPorts: ['<b>'] })).toBeUndefined();
   world.apply([patchNode('n2', { description: { ...own, sparedPorts: ['tcp/22', 'tcp/9'] } })]);
