@@ -1,9 +1,9 @@
 // The mechanism that the actors for services, nodes, tasks and releases share.
 
 import {
-  type CallbackActorLogic,
   type ActorRef,
   assign,
+  type CallbackActorLogic,
   type EventObject,
   forwardTo,
   fromCallback,
@@ -279,21 +279,15 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, A
   }
 }
 
-type DriverInput<Command, Asked> = WithSwarm & { readonly state: DriverState<Command, Asked> };
+type Driver<C, A> = CallbackActorLogic<EventObject, WithSwarm & { state: DriverState<C, A> }>;
 
 function driverOf<Input extends WithSwarm, View, Command extends EventObject, Asked>(
   kind: ObjectKind<Input, View, string, Command, Asked>,
-): CallbackActorLogic<EventObject, DriverInput<Command, Asked>> {
-  type Given = DriverInput<Command, Asked>;
-  const driver = fromCallback<EventObject, Given>(({ input, sendBack, receive }) => {
+): Driver<Command, Asked> {
+  const driver: Driver<Command, Asked> = fromCallback(({ input, sendBack, receive }) => {
     const { state, ...given } = input;
     requireConnection(given.swarm);
-    const own = new ObjectDriver<Input, View, Command, Asked>(
-      kind,
-      given as Input,
-      state,
-      sendBack,
-    );
+    const own = new ObjectDriver(kind, given as Input, state, sendBack);
     const fail = (error: unknown): void => own.fail(error, 'unknown');
     own.follow().catch(fail);
     receive((command) => {
