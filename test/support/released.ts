@@ -106,8 +106,10 @@ export class ReleasedSwarm {
 
   async #untilRuns(...wanted: readonly string[]): Promise<void> {
     const list = 'service ls --format {{.Name}}={{.Replicas}}'.split(' ');
+    // the load creates services all the time, and a list of all is too expensive to poll
+    const filters = wanted.map((line) => `--filter=name=${line.split('=')[0]}`);
     const runs = async (): Promise<boolean> => {
-      const { stdout } = await this.#manager.docker(...list);
+      const { stdout } = await this.#manager.docker(...list, ...filters);
       return wanted.every((line) => stdout.split('\n').includes(line));
     };
     await until(runs, 60_000, wanted.join(', '));
