@@ -10,7 +10,7 @@ import { Random } from '../../simulation/random.ts';
 import { type Captured, DirectoryCapture } from '../../storage/volumes/captures.ts';
 import { Repository } from '../../storage/volumes/restic.ts';
 import { BusyTree, describeTree } from '../support/busy-tree.ts';
-import { range, sample } from '../support/tier.ts';
+import { isFull, range, seedsToRun } from '../support/tier.ts';
 import { shellIn } from '../support/volumes.ts';
 
 /** Only a file that is a second old is taken from an earlier step. */
@@ -49,8 +49,9 @@ async function backUpBusyVolume(home: string, seed: number): Promise<Captured> {
   return amidChanges(() => capture.finish(scope));
 }
 
-test.concurrent.each(sample(range(0, 300), 10))(
-  'the snapshot has the files of the freeze, without a fallback (seed %i)',
+// nine of the default tier's ten seeds fail on 6a5cef79
+test.concurrent.each(seedsToRun(isFull ? range(5, 300, 10) : range(15, 300, 30)))(
+  'the snapshot has the files of the freeze, without a fallback, seed %i',
   async (seed) => {
     const home = mkdtempSync(join(tmpdir(), 'natswarm-property-'));
     try {
