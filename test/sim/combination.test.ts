@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { errorText, Fault } from '../../domain/errors.ts';
 import { replicasOf } from '../../domain/orchestrate/sleep.ts';
-import { range, sample, seedsToRun } from '../support/tier.ts';
+import { isFull, range, seedsToRun } from '../support/tier.ts';
 import { replicas, show } from '../unit/domain/orchestrate/world.ts';
 import { Guarantees } from './combination/guarantees.ts';
 import { OneOffJobs } from './combination/one-off-jobs.ts';
@@ -74,7 +74,7 @@ async function recover(scenario: Scenario): Promise<void> {
 }
 
 // 16, 1066 and 1986 have each found a bug
-test.each(seedsToRun([16, 1_066, 1_986, ...sample(range(1, 101), 4)]))(
+test.each(seedsToRun([16, 1_066, 1_986, 13, 38, 63, 88, ...(isFull ? range(1, 26) : [])]))(
   'features and faults in combination, seed %i',
   async (seed) => {
     const scenario = new Scenario(seed);

@@ -1,12 +1,12 @@
 import { expect, test } from '@jest/globals';
 import { ClientLink } from '../../sdk/link.ts';
 import { fullTest } from '../support/full-test.ts';
-import { range, sample } from '../support/tier.ts';
+import { isFull, seedsToRun } from '../support/tier.ts';
 import { ConsumerScenario } from './consumers/scenario.ts';
 import { replaceMethods } from './planted.ts';
 
-test.each(sample(range(1, 21), 2))(
-  'a consumer handles every failure in order while its copies and the leaders fail (seed %i)',
+test.each(seedsToRun(isFull ? [1, 6, 11, 16] : [6, 16]))(
+  'a consumer handles every failure in order while its copies and the leaders fail, seed %i',
   async (seed) => {
     const scenario = new ConsumerScenario(seed);
     await scenario.run();

@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { Argument, InvalidArgumentError, program } from 'commander';
 
-const simulations = ['combination', 'cluster'];
+const folders = { combination: 'sim', cluster: 'sim', consumers: 'sim', 'backup-property': 'integration' };
 /** Enough to make the start of jest negligible, and few enough to end soon after the budget. */
 const batchSize = 10;
 
@@ -16,14 +16,14 @@ const number = (pattern, expected) => (text) => {
 
 program
   .name('npm run search --')
-  .addArgument(new Argument('[simulation...]').choices(simulations).default(['combination']))
+  .addArgument(new Argument('[simulation...]').choices(Object.keys(folders)).default(['combination']))
   .option('--minutes <minutes>', 'start no further batch of seeds after this time', number(/^\d+(?:\.\d+)?$/, 'a number'), 10)
   .option('--from <seed>', 'the first seed (default: random)', number(/^\d{1,10}$/, 'a whole number'))
   .option('--seeds <count>', 'the maximum number of seeds', number(/^[1-9]\d*$/, 'a positive whole number'))
   .parse();
 const { minutes, from = randomInt(2 ** 30), seeds = Infinity } = program.opts();
 const [names] = program.processedArgs;
-const files = names.map((name) => `test/sim/${name}.test.ts`);
+const files = names.map((name) => `test/${folders[name]}/${name}.test.ts`);
 const command = `npm run search -- ${names.join(' ')} --from`;
 
 let next = from;
