@@ -1,0 +1,73 @@
+// deploy/release in a copy of the project, and a service from each of its packages on a server with systemd.
+
+import { cpSync, existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, test as always, expect } from '@jest/globals';
+import { version } from '../../daemon/version.ts';
+import { BASH, type CommandResult, run, until } from '../support/engine.ts';
+import { projectFiles, projectRoot } from '../support/project-files.ts';
+import { mustRunLong } from '../support/recovery-site.ts';
+import { type SshHosts, startSshHosts } from '../support/ssh-hosts.ts';
+import { canRunSystemd } from '../support/systemd-machine.ts';
+
+const test = canRunSystemd ? always : always.skip;
+const timeoutMs = 900_000;
+const commit = 'git -c user.name=test -c user.email=test@localhost commit -qam change';
+let hosts: SshHosts;
+
+const inCopy = (script: string): Promise<CommandResult> =>
+  run([...BASH, `set -e; cd "$0"; ${script}`, join(hosts.dir, 'copy'), projectRoot], { timeoutMs });
+const release = (change = 'true'): Promise<CommandResult> =>
+  inCopy(`git reset -q --hard start; ${change}; deploy/release ../out`);
+
+beforeAll(async () => {
+  hosts = await startSshHosts(2);
+  await hosts.loadImage();
+  for (const file of projectFiles)
+    cpSync(join(projectRoot, file), join(hosts.dir, 'copy', file), { verbatimSymlinks: true });
+  const setup = `cp -a "$1/node_modules" .; git init -q; git add -A; ${commit}; git tag start`;
+  expect(await inCopy(setup)).toMatchObject({ code: 0 });
+}, timeoutMs);
+afterAll(() => hosts?.down());
+
+test.each([
+  ['README.md', 'echo >>README.md'],
+  ['released already', `npm pkg set version=0.2.0; ${commit}`],
+  ['has no notes', `echo '## ${version}' >CHANGELOG.md; ${commit}`],
+  ['OWN_VERSION', `sed -i s/^OWN_VERSION=/\\&9/ deploy/lib.sh; ${commit}`],
+  ['--leave-out', `sed -i /--leave-out/d cmd/migrate/command.ts; ${commit}`],
+])(
+  'a refusal says "%s", and leaves no package',
+  async (text, change) => {
+    expect(await release(change)).toMatchObject({ code: 1, stderr: expect.stringContaining(text) });
+    expect(existsSync(join(hosts.dir, 'out'))).toBe(false);
+  },
+  timeoutMs,
+);
+
+test(
+  'each package matches its checksum, and runs a service',
+  async () => {
+    expect(await release()).toMatchObject({ code: 0 });
+    expect(await inCopy('git status --porcelain')).toMatchObject({ stdout: '' });
+    const { stdout: sums } = await inCopy('cd ../out; sha256sum --check SHA256SUMS');
+    const installers = {
+      tgz: 'tar -xzC /opt && /opt/package/deploy/install',
+      deb: 'cat >/tmp/n.deb && dpkg -i /tmp/n.deb && systemctl enable --now natswarm',
+    };
+    for (const [i, [type, install]] of Object.entries(installers).entries()) {
+      const host = hosts.host(i + 1);
+      const file = new RegExp(`^(.*\\.${type}): OK$`, 'm').exec(sums)?.[1] ?? '';
+      await host.feed(join(hosts.dir, 'out', file), ...BASH, install);
+      expect(await host.must('natswarm', '--version')).toContain(`${version}+`);
+      await mustRunLong(
+        host,
+        `export DOCKER_HOST=unix:///run/natswarm.sock
+      docker swarm init && docker service create -d --no-resolve-image -p 8080:80 natswarm-web:1`,
+      );
+      const page = () => hosts.laptop.run('curl', '-sm2', `http://${host.ip}:8080/`);
+      await until(async () => (await page()).stdout.includes('version 1'), 30_000, 'the page');
+    }
+  },
+  timeoutMs,
+);
