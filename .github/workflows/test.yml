@@ -1,0 +1,41 @@
+name: Test
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        # A push or a pull request runs the default tier, and other events the shards of the full tier.
+        part: ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request') && '["default"]' || '["1/4", "2/4", "3/4", "4/4"]') }}
+    # The tests install Debian's packages, and start engines, whose data cannot be on the container's overlay file system.
+    container:
+      image: node:20-bookworm
+      options: --privileged --init --cgroupns=host
+      volumes: [/tmp]
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - if: matrix.part == 'default'
+        run: .ci/run
+      - if: matrix.part != 'default'
+        run: deploy/test --shard "$SHARD"
+        env:
+          SHARD: ${{ matrix.part }}
