@@ -53,7 +53,8 @@ test(
     const { stdout: sums } = await inCopy('cd ../out; sha256sum --check SHA256SUMS');
     const installers = {
       tgz: 'tar -xzC /opt && /opt/package/deploy/install',
-      deb: 'cat >/tmp/n.deb && dpkg -i /tmp/n.deb && systemctl enable --now natswarm',
+      // these servers have no apt sources for kmod; package.test.ts checks the dependencies
+      deb: 'cat >/tmp/n.deb && dpkg -i --force-depends /tmp/n.deb && systemctl enable --now natswarm',
     };
     for (const [i, [type, install]] of Object.entries(installers).entries()) {
       const host = hosts.host(i + 1);
