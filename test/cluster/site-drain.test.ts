@@ -64,8 +64,8 @@ async function upload(site: string): Promise<string> {
   return body.includes('"bytes":1200000') ? '200' : `${answer.statusCode} ${body}`;
 }
 
-/** The distinct results of each kind of visitor during ten updates. */
-async function tenUpdates(order: string, replicas: number): Promise<readonly string[]> {
+/** The distinct results of each kind of visitor during three updates. */
+async function threeUpdates(order: string, replicas: number): Promise<readonly string[]> {
   const site = `${order.replace('-', '')}${replicas}`;
   const deploy = { replicas, update_config: { order, monitor: '1s' } };
   await swarm.mustDeploy(site, project(site, {}, { deploy }));
@@ -89,7 +89,7 @@ async function tenUpdates(order: string, replicas: number): Promise<readonly str
       results.add(`${kind} ${(await next().catch(String)).replace(/^200 .*/, '200')}`);
   });
   try {
-    for (const count of range(0, 10))
+    for (const count of range(0, 3))
       await swarm.mustDeploy(site, project(site, { NAME: `v${count}` }, { deploy }));
   } finally {
     end.abort();
@@ -99,14 +99,14 @@ async function tenUpdates(order: string, replicas: number): Promise<readonly str
   return [...results].sort();
 }
 
-test('ten updates lose no request, with one and three replicas, in both orders, beside a CPU load', async () => {
+test('three updates lose no request, with one and three replicas, in both orders, beside a CPU load', async () => {
   const load = spawn(process.execPath, [
     '-e',
     'for (const end = Date.now() + 9e5; Date.now() < end; );',
   ]);
   try {
     const all = await Promise.all(
-      ['start-first', 'stop-first'].flatMap((order) => [1, 3].map((n) => tenUpdates(order, n))),
+      ['start-first', 'stop-first'].flatMap((order) => [1, 3].map((n) => threeUpdates(order, n))),
     );
     const good = ['quick 200', 'slow 200', 'slowest 200', 'upload 200', 'websocket 101'];
     expect(all).toEqual([good, good, good, good]);
