@@ -1,7 +1,6 @@
 /** `natswarm/sdk/testing`: a swarm in the test's process, with natswarm's own manager and agents and simulated containers. */
 import type { Manager } from '../actors/manager/manager.ts';
-import { engineHeard } from '../domain/assign/engine-status.ts';
-import { nodeGivenUp } from '../domain/assign/node-status.ts';
+import { nodeGivenUp, nodesSilent } from '../domain/assign/node-status.ts';
 import { Fault } from '../domain/errors.ts';
 import type { Client } from '../domain/model/client.ts';
 import type { Task } from '../domain/model/objects.ts';
@@ -146,13 +145,11 @@ export class TestSwarm {
     this.#requireOpen();
     found.process.kill();
     found.engine.powerOff();
-    // a leader never declares its own node silent, and an agent takes 7 s to report the loss of its engine
-    if (found === this.#swarm.nodes[0])
-      await this.#manager.propose((view, { now }) => ({
-        changes: engineHeard(view, found.id, { error: 'the node is lost', graceMs: 0 }, now),
-        result: undefined,
-      }));
-    await this.#until(`node ${node} is down`, () => this.#stateOf(found) !== 'ready');
+    // a leader never declares its own node silent, and gives a node that falls silent right after its start time to reconnect
+    await this.#manager.propose((view, { now }) => ({
+      changes: nodesSilent(view, [found.id], now, () => false),
+      result: undefined,
+    }));
     // a test should not have to wait for grace periods
     await this.#manager.propose((view) => {
       const lost = view.node(found.id);

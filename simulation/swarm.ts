@@ -32,7 +32,7 @@ export interface SimulatedNode {
   readonly process: SimProcess;
 }
 
-/** A lost node is down after about 0.4 s. */
+/** Short, because a new leader's waits are multiples of it. */
 const heartbeatPeriodNs = 500e6;
 const callMs = [1, 3] as const;
 

@@ -55,3 +55,9 @@ test('a job whose lost task is replaced continues', async () => {
   expect(context.outcome).toBe('pending');
   service.stop();
 });
+
+test.each(['node-1', 'node-2'])('%s can be lost before its first heartbeat', async (name) => {
+  await cluster.loseNode(name);
+  const down = (await swarm.list('node')).items.filter(({ Status }) => Status.State === 'down');
+  expect(down).toMatchObject([{ Description: { Hostname: name } }]);
+});
