@@ -377,14 +377,16 @@ export async function until(
   what: string,
 ): Promise<void> {
   const limitMs = patient(usualMs);
-  const end = performance.now() + limitMs;
+  const began = performance.now();
   for (;;) {
     const asked = performance.now();
     if (await condition()) return;
     const now = performance.now();
-    if (now > end) throw new Error(`waited ${limitMs} ms for ${what}`);
-    // Asking by a command costs the processor time that what is waited for may need.
-    await sleep(Math.min(Math.max(20, 3 * (now - asked)), 300));
+    if (now > began + limitMs) throw new Error(`waited ${limitMs} ms for ${what}`);
+    // Polling takes CPU time from the awaited work, so expensive conditions and long waits are polled less often.
+    const costMs = now - asked;
+    const backoffMs = Math.min((now - began) / 10, 20 * costMs, 1_500);
+    await sleep(Math.max(20, Math.min(3 * costMs, 300), backoffMs));
   }
 }
 

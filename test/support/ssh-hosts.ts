@@ -13,11 +13,13 @@ import { must, OWNER_FILE, sweep, thisOwner } from './hosts/processes.ts';
 import { settled } from './hosts.ts';
 import { SystemdMachine } from './systemd-machine.ts';
 
+/** The default key exchange would take most of each connection's CPU time. */
 const sshdConfig = `HostKey /etc/ssh/test_key
 AuthorizedKeysFile /etc/ssh/test_authorized
 PasswordAuthentication no
 KbdInteractiveAuthentication no
 StrictModes no
+KexAlgorithms curve25519-sha256
 `;
 
 /** Removes what the server has inherited from this machine. Arguments: the laptop's public key, and Node.js. */
