@@ -25,14 +25,14 @@ const names = ['a', 'b', 'c', 'd', 'e', 'f'];
 
 beforeAll(async () => {
   const copied = ['deploy/test', 'deploy/lib.sh', 'deploy/test-tools.sh', '.gitignore'];
-  const support = ['summary', 'jest-reporter', 'test-files', 'test-times'];
+  const support = ['summary', 'jest-reporter', 'jest-pacer', 'test-files', 'test-times'];
   for (const path of [...copied, ...support.map((name) => `test/support/${name}.mjs`)])
     cpSync(join(projectRoot, path), join(dir, path));
   const scripts = { check: 'true', build: 'true', lint: 'true' };
   put('package.json', JSON.stringify({ scripts, jest: { transform: {} } }));
   put('package-lock.json', '{"packages":{}}');
   put('deploy/matrix', '#!/bin/sh');
-  put('test/suites.txt', 'all default - sim a\nall default calm integration last\n');
+  put('test/suites.txt', 'all default - sim a\nall default - integration last\n');
   for (const name of names)
     put(`test/${name === 'a' ? 'sim' : 'unit'}/${name}.test.ts`, noting(name));
   put('test/integration/last.test.ts', noting('last'));

@@ -8,7 +8,7 @@ const sources = readdirSync('test', { recursive: true }).filter((name) => /\.(?:
 const tests = sources.filter((file) => /^test\/(?:unit|sim|integration|cluster)\/.*\.test\.ts$/.test(file));
 
 /**
- * Each kind is divided evenly, because it has its own workers. The result depends only on checked-in files, so that all machines agree.
+ * Each kind is divided evenly, because their seconds cost different amounts of CPU time. The result depends only on checked-in files, so that all machines agree.
  * @type {(index: number, count: number) => string[]}
  */
 function shard(index, count) {

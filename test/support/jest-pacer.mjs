@@ -1,0 +1,40 @@
+// A reporter that delays the next test file until the machine has CPU time to spare. Some files mostly wait and others keep a core
+// busy, so any fixed number of workers either wastes time or overloads the machine until the product's leases expire.
+
+import { availableParallelism, cpus } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
+
+const sampleMs = 250;
+/** Long enough to include the start of the previous file's hosts. */
+const windowMs = 5_000;
+const spareCoresMin = 0.4;
+
+/**
+ * Work at a low priority gives way, so its time counts as spare.
+ * @type {() => number}
+ */
+const spareMs = () => cpus().reduce((sum, { times }) => sum + times.idle + times.nice, 0);
+
+export default class Pacer {
+  #running = 0;
+  #queue = Promise.resolve();
+
+  /** Jest awaits this before it gives the file to a worker. */
+  onTestFileStart() {
+    this.#queue = this.#queue.then(() => this.#admit());
+    return this.#queue;
+  }
+
+  onTestFileResult() {
+    this.#running -= 1;
+  }
+
+  async #admit() {
+    const samples = [];
+    for (; this.#running >= availableParallelism(); await sleep(sampleMs)) {
+      samples.push(spareMs());
+      if (samples.length > windowMs / sampleMs && samples.at(-1) - samples.shift() >= spareCoresMin * windowMs) break;
+    }
+    this.#running += 1;
+  }
+}
