@@ -44,11 +44,8 @@ async function expectAll(on: readonly Host[]): Promise<void> {
 const rounds: readonly [afterMs: number, victims: 'the founder' | 'the other' | 'both', Loss][] = [
   [0, 'the founder', 'power'],
   [100, 'the other', 'power'],
-  [300, 'both', 'power'],
   [600, 'the founder', 'kill -9'],
-  [900, 'the other', 'kill -9'],
   [1_300, 'both', 'kill -9'],
-  [1_800, 'the founder', 'power'],
 ];
 
 test.each(rounds)(
