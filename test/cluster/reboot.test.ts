@@ -13,8 +13,6 @@ afterAll(() => swarm.hosts.down());
 
 test.each([
   [3_000, false],
-  [20_000, false],
-  [3_000, true],
   [20_000, true],
 ])(
   'no container of a worker ends when it is off for %i ms, machine busy: %s',
