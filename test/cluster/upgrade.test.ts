@@ -48,7 +48,7 @@ async function untilReady(host: Host): Promise<void> {
 }
 
 beforeAll(async () => {
-  hosts = await startHosts(5);
+  hosts = await startHosts(4);
   const [one, two, three, ...others] = hosts.all as [Host, Host, Host, ...Host[]];
   managers = [one, two, three];
   workers = others;
