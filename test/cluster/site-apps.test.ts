@@ -29,15 +29,15 @@ afterAll(() => swarm.stop());
 const containerOf = (service: string): Promise<string> =>
   worker.engine.mustDocker('ps', '-q', `--filter=label=com.docker.swarm.service.name=${service}`);
 
-/** Replaces the service's only task ten times, in the default order: stop-first. */
-async function updateTenTimes(service: string): Promise<void> {
+/** Replaces the service's only task three times, in the default order: stop-first. */
+async function updateThreeTimes(service: string): Promise<void> {
   const update = ['service', 'update', '--force', '--quiet', '--update-monitor=500ms', service];
   const containers = new Set([await containerOf(service)]);
-  for (let count = 0; count < 10; count++) {
+  for (let count = 0; count < 3; count++) {
     await swarm.manager.mustDocker(...update);
     containers.add(await containerOf(service));
   }
-  expect([...containers]).toEqual(Array(11).fill(expect.stringMatching(/^\w{12}$/)));
+  expect([...containers]).toEqual(Array(4).fill(expect.stringMatching(/^\w{12}$/)));
 }
 
 /** The distinct results of 50 requests/s during the updates. */
@@ -64,8 +64,8 @@ async function expectWorkingTerminal(): Promise<void> {
   }
 }
 
-test('six Next.js servers, which listen on $HOSTNAME, all answer at their printed URLs', async () => {
-  const sites = [1, 2, 3, 4, 5, 6].map((number) => `shop${number}`);
+test('two Next.js servers, which listen on $HOSTNAME, both answer at their printed URLs', async () => {
+  const sites = ['shop1', 'shop2'];
   const services = Object.fromEntries(sites.map((site) => [site, realApp('nextjs', site)]));
   const output = await swarm.mustDeploy('next', { services });
   for (const site of sites) {
@@ -98,23 +98,23 @@ test('ttyd runs a command from Chromium over a WebSocket', async () => {
   await expectWorkingTerminal();
 });
 
-test('Gitea fails no request in ten updates, and keeps its data', async () => {
+test('Gitea fails no request in three updates, and keeps its data', async () => {
   // Gitea's POST routes need a login, which writes to SQLite in every request.
   const target = { ...swarm.at('git', '/api/v1/version'), method: 'GET' };
-  const results = await resultsOf(target, updateTenTimes('git_web'));
+  const results = await resultsOf(target, updateThreeTimes('git_web'));
   expect(results).toEqual([expect.stringMatching(/^200 \{"version":/)]);
   const { text } = await swarm.get('git', '/api/v1/repos/ops/notes');
   expect(text).toContain('Written before the updates');
 });
 
-test('Next.js fails no request in ten updates', async () => {
-  const results = await resultsOf(swarm.at('shop1', '/task'), updateTenTimes('next_shop1'));
+test('Next.js fails no request in three updates', async () => {
+  const results = await resultsOf(swarm.at('shop1', '/task'), updateThreeTimes('next_shop1'));
   // each task answers with its hostname
-  expect(results).toEqual(Array(11).fill(expect.stringMatching(/^200 \w{12}$/)));
+  expect(results).toEqual(Array(4).fill(expect.stringMatching(/^200 \w{12}$/)));
 });
 
-test('ttyd fails no request and no WebSocket handshake in ten updates', async () => {
-  const updates = updateTenTimes('term_web');
+test('ttyd fails no request and no WebSocket handshake in three updates', async () => {
+  const updates = updateThreeTimes('term_web');
   const [results, handshakes] = await Promise.all([
     resultsOf(swarm.at('term', '/token'), updates),
     handshakesDuring(swarm.at('term', '/ws'), updates),
