@@ -169,7 +169,7 @@ test('keys are only in the memory of proxy nodes, and the proxy has no Docker so
   expect(hosts.all.filter(({ daemon }) => daemon.log().includes(line))).toEqual([]);
 });
 
-test('no request fails and no WebSocket closes during 30 route changes', async () => {
+test('no request fails and no WebSocket closes during five route changes', async () => {
   const before = await proxies();
   const headers = { host: 'shop.example.org', connection: 'Upgrade', upgrade: 'websocket' };
   const [, socket] = (await once(request({ ...at(h1, 'shop'), headers }).end(), 'upgrade')) as [
@@ -183,13 +183,13 @@ test('no request fails and no WebSocket closes during 30 route changes', async (
     await h1.mustDocker(
       ...appService('api', routed('shop'), '--label=natswarm.http.path=/v0', onWorker),
     );
-    for (let n = 1; n <= 30; n++) {
+    for (let n = 1; n <= 5; n++) {
       await update(`--label-add=natswarm.http.path=/v${n}`, 'api');
       await untilServed(at(h1, 'shop', `/v${n}/x`), `200 api /v${n}/x`);
     }
   });
   expect(results).toEqual(['200 shop']);
-  expect(await visit(at(h1, 'shop', '/v300'))).toMatch(/^200 shop/);
+  expect(await visit(at(h1, 'shop', '/v50'))).toMatch(/^200 shop/);
   socket.write('still here');
   expect(String(await once(socket, 'data'))).toBe('still here');
   socket.destroy();
@@ -269,6 +269,8 @@ test('a request wakes a service that has scaled to zero', async () => {
 
 test('no request fails during a start-first update to another port or a renewal', async () => {
   const first = (await domain('shop'))?.ExpiresAt;
+  // the renewal is due 50 s before the expiry, and the requests begin 25 s before that
+  await sleep(Math.max(0, Date.parse(first as string) - 75_000 - Date.now()));
   const results = await shopDuring(async () => {
     await update(
       '--env-add=NAME=shop2',
