@@ -2,8 +2,9 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { SLEEP, until } from '../support/engine.ts';
+import { SLEEP } from '../support/engine.ts';
 import type { Host } from '../support/hosts.ts';
 import { createOn } from '../support/images.ts';
 import { SiteSwarm } from '../support/sites.ts';
@@ -35,9 +36,9 @@ async function received(): Promise<readonly string[]> {
 async function expectAlerts(act: () => Promise<unknown>, ...texts: RegExp[]): Promise<void> {
   await act();
   const end = Date.now() + 120_000;
-  const isOver = async (): Promise<boolean> =>
-    (await received()).length >= seen + texts.length || Date.now() > end;
-  await until(isOver, 130_000, 'the alerts');
+  // each poll starts a process
+  while ((await received()).length < seen + texts.length && Date.now() < end)
+    await sleep(Math.min(2_000, end - Date.now()));
   const news = (await received()).slice(seen);
   seen += news.length;
   expect(news.toSorted()).toEqual(texts.map((text) => expect.stringMatching(text)));
