@@ -34,7 +34,7 @@ afterAll(async () => {
 
 /** Writes through all hosts but `away` while `during` lasts; nobody sees a failure. */
 async function underLoad(away: Host, during: (load: Load) => Promise<unknown>): Promise<void> {
-  const load = new Load(() => hosts.all.filter((host) => host !== away));
+  const load = new Load(() => hosts.all.filter((host) => host !== away), 20);
   try {
     await during(load);
   } finally {

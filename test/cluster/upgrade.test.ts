@@ -80,7 +80,7 @@ test.each([
     const before = await containers();
     expect(before.flat()).toHaveLength(6);
     let through: readonly Host[] = managers;
-    const load = new Load(() => through);
+    const load = new Load(() => through, 50);
     const left = new Set<Host>(managers);
     for (const host of order()) {
       expect(await levelSeenBy(managers[0])).toBe(left.size === 0 ? to : to - 1);

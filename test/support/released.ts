@@ -157,7 +157,7 @@ export class ReleasedSwarm {
     const [worker, later] = this.#workers;
     const urls = [one, two, three, worker].map(({ ip }) => `http://${ip}:8080/`);
     const stopAsking = askSteadily(urls, 20);
-    const load = new Load(() => this.#through);
+    const load = new Load(() => this.#through, 50);
     this.#load = load;
     for (const host of [worker, one]) await this.#restart(host, host.daemon);
     await this.#restart(two, this.#oldOf(two));

@@ -1,6 +1,7 @@
 // A swarm on test hosts, as its clients see it.
 
 import { randomBytes } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { noLeaderText } from '../../domain/errors.ts';
 import type { Daemon } from './daemon.ts';
 import type { CommandResult } from './engine.ts';
@@ -132,9 +133,10 @@ export class Load {
   readonly #running: Promise<void>;
   #stopped = false;
 
-  constructor(through: () => readonly Host[]) {
+  /** @param pauseMs after each write; without a pause, the load takes a whole core */
+  constructor(through: () => readonly Host[], pauseMs = 0) {
     this.#through = through;
-    this.#running = this.#run();
+    this.#running = this.#run(pauseMs);
   }
 
   async stop(): Promise<void> {
@@ -142,12 +144,13 @@ export class Load {
     await this.#running;
   }
 
-  async #run(): Promise<void> {
+  async #run(pauseMs: number): Promise<void> {
     for (let n = 0; !this.#stopped; n++) {
       const name = `${this.#prefix}${n}`;
       const began = performance.now();
       while (!(await this.#write(name, n)) && !this.#stopped);
       this.slowestMs = Math.max(this.slowestMs, performance.now() - began);
+      if (pauseMs > 0) await sleep(pauseMs);
     }
   }
 
