@@ -39,6 +39,12 @@ export const siteApp = (
   ...fields,
 });
 
+/** A project whose only service is `site` below example.org. */
+export const siteProject = (site: string, environment = {}, fields = {}, labels = {}): object => ({
+  services: { web: siteApp({ host: `${site}.example.org`, ...labels }, environment, fields) },
+});
+export const startFirst = { deploy: { update_config: { order: 'start-first' } } };
+
 export interface Visit {
   readonly status: number | undefined;
   readonly headers: IncomingMessage['headers'];
@@ -120,6 +126,11 @@ export class SiteSwarm {
   async domain(site: string): Promise<ApiDomain | undefined> {
     const { body } = await this.manager.daemon.api('GET', '/natswarm/proxy/domains');
     return (body as readonly ApiDomain[]).find(({ ID }) => ID === `${site}.example.org`);
+  }
+
+  untilLogged(site: string, line: string): Promise<void> {
+    const logs = (): Promise<string> => this.manager.mustDocker('service', 'logs', `${site}_web`);
+    return until(async () => (await logs()).includes(line), 10_000, line);
   }
 
   async untilStatus(site: string, status: string, limitMs = 60_000): Promise<ApiDomain> {
