@@ -131,8 +131,10 @@ test('after each change of a route, the status says what a request gets', async 
       90_000,
       change,
     );
-    await until(async () => !(await swarm.domain('mix'))?.Pending, 60_000, change);
-    const { Status } = (await swarm.domain('mix')) ?? {};
+    // a second reading could be pending again, when another replica starts
+    let domain = await swarm.domain('mix');
+    await until(async () => !(domain = await swarm.domain('mix'))?.Pending, 60_000, change);
+    const { Status } = domain ?? {};
     const isServed = (await visit(swarm.at('mix'))).startsWith('200');
     expect([change, Status === 'ok']).toEqual([change, isServed]);
     seen.add(Status);
