@@ -82,11 +82,14 @@ async function lose(joiner: Host, how: keyof typeof losses, atMs: number): Promi
   const token = await one.mustDocker('swarm', 'join-token', '--quiet', 'manager');
   const writing = new Writing();
   const joining = joiner.docker('swarm', 'join', '--token', token, `${one.ip}:2377`);
-  await (managers === 1 ? duringHandover(atMs) : pause(atMs));
-  await losses[how].lose(joiner);
-  const acked = writing.acked.length;
-  await until(async () => writing.acked.length > acked + 20, 60_000, 'writes to go on');
-  await writing.stop();
+  try {
+    await (managers === 1 ? duringHandover(atMs) : pause(atMs));
+    await losses[how].lose(joiner);
+    const acked = writing.acked.length;
+    await until(async () => writing.acked.length > acked + 20, 60_000, 'writes to go on');
+  } finally {
+    await writing.stop();
+  }
   expect(writing.longestMs).toBeLessThan(5_000);
   await losses[how].restore(joiner);
   await joining;
