@@ -217,6 +217,8 @@ export const steps: Readonly<
       Name: 'bulk',
       TaskTemplate: {
         ContainerSpec: { Image: SLEEP, Command: ['sh', '-c', script] },
+        // without a driver, natswarm would rotate the log
+        LogDriver: { Name: 'json-file' },
         Placement: { Constraints: ['node.role==worker'] },
       },
     });
