@@ -106,6 +106,27 @@ test('a run that has passed counts the earlier files, and leaves nothing to resu
   expect(await full()).toMatchObject({ ran: all, code: 0 });
 });
 
+test('a file waits for its start while all cores are busy', async () => {
+  put(
+    'pace.mjs',
+    `import { availableParallelism } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
+import Pacer from './test/support/jest-pacer.mjs';
+for (const spareMs of [() => 0, () => performance.now()]) {
+  const pacer = new Pacer(undefined, { spareMs });
+  for (let n = 0; n < availableParallelism(); n++) await pacer.onTestFileStart();
+  const next = pacer.onTestFileStart().then(() => 'started');
+  console.log(await Promise.race([next, sleep(15_000, 'waits', { ref: false })]));
+  pacer.onTestFileResult();
+  await next;
+}`,
+  );
+  expect(await inside(`${process.execPath} pace.mjs`)).toMatchObject({
+    code: 0,
+    stdout: 'waits\nstarted\n',
+  });
+});
+
 test('a file that does not load is a failure', async () => {
   put('test/unit/b.test.ts', 'syntax error');
   expect(await full()).toMatchObject({ code: 1, stdout: ending(6, 1) });

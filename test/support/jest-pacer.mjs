@@ -13,11 +13,16 @@ const spareCoresMin = 0.4;
  * Work at a low priority gives way, so its time counts as spare.
  * @type {() => number}
  */
-const spareMs = () => cpus().reduce((sum, { times }) => sum + times.idle + times.nice, 0);
+const machineSpareMs = () => cpus().reduce((sum, { times }) => sum + times.idle + times.nice, 0);
 
 export default class Pacer {
   #running = 0;
   #queue = Promise.resolve();
+  #spareMs;
+
+  constructor(_config, { spareMs = machineSpareMs }) {
+    this.#spareMs = spareMs;
+  }
 
   /** Jest awaits this before it gives the file to a worker. */
   onTestFileStart() {
@@ -32,7 +37,7 @@ export default class Pacer {
   async #admit() {
     const samples = [];
     for (; this.#running >= availableParallelism(); await sleep(sampleMs)) {
-      samples.push(spareMs());
+      samples.push(this.#spareMs());
       if (samples.length > windowMs / sampleMs && samples.at(-1) - samples.shift() >= spareCoresMin * windowMs) break;
     }
     this.#running += 1;
