@@ -1,6 +1,7 @@
 // Three managers are rebooted, and one is retired, from a laptop. The tests build on each other.
 
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, test as always, expect } from '@jest/globals';
 import { buildDatabase, postgres, postgresBin } from '../support/databases.ts';
 import {
@@ -43,9 +44,19 @@ const journal = async (): Promise<string> =>
 
 /** Requests the site through one host. Resolves with the times at which failed requests were sent, ms. */
 async function visit(ip: string, isOver: () => boolean): Promise<readonly number[]> {
-  const script = `for i in 1 2 3 4 5; do at=$(date +%s%3N); curl -sf -o /dev/null -m 2 http://${ip}:8080/ || echo $at; sleep 0.1; done`;
+  const script = `import { get } from 'node:http';
+    import { setTimeout as sleep } from 'node:timers/promises';
+    for (const end = Date.now() + 10000; Date.now() < end; await sleep(100)) {
+      const at = Date.now();
+      const isServed = await new Promise((resolve) =>
+        get('http://${ip}:8080/', { agent: false, signal: AbortSignal.timeout(2000) }, (response) =>
+          response.on('close', () => resolve(response.complete && response.statusCode === 200)).resume(),
+        ).on('error', () => resolve(false)));
+      if (!isServed) console.log(String(at));
+    }`;
   let times = '';
-  while (!isOver()) times += (await run(script)).stdout;
+  while (!isOver())
+    times += `${await hosts.laptop.must('node', '--input-type=module', '-e', script)}\n`;
   return times.split('\n').filter(Boolean).map(Number);
 }
 
@@ -185,7 +196,7 @@ test('retire refuses to abandon a bind mount; it moves PostgreSQL and a local im
   const retired = killAt(retire, '^pg: ')
     .then(() => must(retire))
     .finally(() => (isOver = true));
-  for (let n = 1; !isOver; n++)
+  for (let n = 1; !isOver; n++, await sleep(100))
     if ((await sql(`insert into t values (${n})`)).code === 0) acknowledged.push(n);
   expect(await retired).toContain(`Retired ${home}`);
   expect(acknowledged.length).toBeGreaterThan(10);

@@ -38,7 +38,7 @@ const sql = (query: string): Promise<CommandResult> =>
   hosts.outside(['timeout', '3', `${bin}/psql`, '-h', via.ip, '-U', 'postgres', '-Atc', query]);
 
 async function write(): Promise<void> {
-  for (let n = 1; !writing.signal.aborted; n++, await sleep(30))
+  for (let n = 1; !writing.signal.aborted; n++, await sleep(100))
     if ((await sql(`create table if not exists t (n int); insert into t values (${n})`)).code === 0)
       acknowledged.push(n);
 }

@@ -23,7 +23,8 @@ const project = {
       volumes: ['./postgres:/var/lib/postgresql/data', './init.sh:/init.sh'],
       healthcheck: {
         test: 'pg_isready -h 127.0.0.1 -U postgres',
-        interval: '1s',
+        interval: '5s',
+        start_interval: '1s',
         start_period: '1m',
       },
     },

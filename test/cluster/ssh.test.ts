@@ -207,7 +207,10 @@ test('node upgrade stops at the first failure', async () => {
 test('node upgrade unlocks managers, while writes succeed and containers keep running', async () => {
   await must('docker swarm update --autolock');
   const containers = await onAll('docker ps --quiet');
-  const writes = on(3, 'until [ -e /tmp/done ]; do natswarm swarm label n=$((++n)) || exit; done');
+  const writes = on(
+    3,
+    'until [ -e /tmp/done ]; do natswarm swarm label n=$((++n)) || exit; sleep 0.5; done',
+  );
   const upgrade = async (): Promise<CommandResult> => {
     const result = await run('natswarm node upgrade');
     await on(3, 'touch /tmp/done');
