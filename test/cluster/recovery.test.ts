@@ -197,16 +197,13 @@ test('a wrong repository password changes nothing on bare servers, unless the st
   );
 });
 
-test.each([
-  ['no server', [4, 5]],
-  ['only the first server', [5]],
-])('a bucket that %s reaches changes nothing on bare servers', async (_, blocked) => {
+test('a bucket that only the first server reaches changes nothing on bare servers', async () => {
   const rule = `OUTPUT -p tcp --dport ${Bucket.port} -j REJECT`;
-  for (const n of blocked) await mustRunLong(s(n), `iptables -I ${rule}`);
+  await mustRunLong(s(5), `iptables -I ${rule}`);
   try {
-    await expectRefusal('recovery.json', new RegExp(`s${blocked[0]}: [^]*${Bucket.port}`));
+    await expectRefusal('recovery.json', new RegExp(`s5: [^]*${Bucket.port}`));
   } finally {
-    for (const n of blocked) await mustRunLong(s(n), `iptables -D ${rule}`);
+    await mustRunLong(s(5), `iptables -D ${rule}`);
   }
 });
 

@@ -67,7 +67,7 @@ test('node upgrade asks for the sudo password only for a recorded or confirmed d
   const upgrade = 'natswarm node upgrade --reinstall';
   const forget = (): Promise<string> =>
     hosts.laptop.must(...BASH, 'rm ~/.config/natswarm/servers.json');
-  expect(await withPassword(upgrade, password)).toContain('Upgraded 1 node');
+  expect(await withPassword(upgrade, 'wrong')).toContain('[sudo]');
   await forget();
   const declined = await withPassword(upgrade, password);
   expect(declined).toContain('--trust ops@s1');

@@ -17,6 +17,8 @@ describe.each(['manager', 'worker'] as const)('the %s is upgraded first', (first
   let manager: Host;
   let worker: Host;
   const released = new Map<Host, Daemon>();
+  // it is restored after both upgrades, so their order does not matter
+  const hasDump = first === 'manager';
 
   const volume = (...args: string[]): Promise<string> => mustRun(manager, 'volume', ...args);
   const on = (host: Host, name: string, script: string): Promise<string> =>
@@ -60,7 +62,7 @@ describe.each(['manager', 'worker'] as const)('the %s is upgraded first', (first
     const file = pathTo(manager.dir, 'restic');
     await writeFile(file, `RESTIC_REPOSITORY=${hosts.dir}/backups\nRESTIC_PASSWORD="pw" # note\n`);
     await manager.mustDocker('secret', 'create', 'restic', file);
-    for (const name of ['files', 'dumped']) {
+    for (const name of hasDump ? ['files', 'dumped'] : ['files']) {
       await worker.engine.mustDocker('volume', 'create', name);
       await on(worker, name, 'mkdir -p 18/docker; echo old >18/docker/table');
       const flags = `--name=${name} --label=natswarm.volumes=pinned --mount=src=${name},dst=/data`;
@@ -72,7 +74,8 @@ describe.each(['manager', 'worker'] as const)('the %s is upgraded first', (first
       await runsOn(worker, name);
     }
     await volume('backup', 'files', '--secret=restic', '--stop', '--keep=last=3');
-    await volume('backup', 'dumped', '--secret=restic', '--dump-tar=tar cz -C /data/18/docker .');
+    if (hasDump)
+      await volume('backup', 'dumped', '--secret=restic', '--dump-tar=tar cz -C /data/18/docker .');
   });
   afterAll(() => hosts?.down());
 
@@ -106,11 +109,12 @@ describe.each(['manager', 'worker'] as const)('the %s is upgraded first', (first
     ]);
   });
 
-  test('an old gzip archive of a subdirectory is restored to its place', async () => {
-    await on(worker, 'dumped', 'echo damaged >18/docker/table');
-    await volume('restore', 'dumped', '--overwrite');
-    expect(await on(worker, 'dumped', 'find . -type f; cat 18/docker/table')).toBe(
-      './18/docker/table\nold',
-    );
-  });
+  if (hasDump)
+    test('an old gzip archive of a subdirectory is restored to its place', async () => {
+      await on(worker, 'dumped', 'echo damaged >18/docker/table');
+      await volume('restore', 'dumped', '--overwrite');
+      expect(await on(worker, 'dumped', 'find . -type f; cat 18/docker/table')).toBe(
+        './18/docker/table\nold',
+      );
+    });
 });

@@ -230,15 +230,16 @@ describe('verification', () => {
   test('retention keeps the last snapshot that passed, until a later one passes', async () => {
     const ids = async (): Promise<readonly string[]> =>
       (await snapshots('shop_data')).map(({ ID }) => ID);
-    await volume('verify', 'shop_data', '--check=grep first /data/table');
+    // the previous tests have verified the only snapshot
     const [passed] = await ids();
     for (const _ of [1, 2]) await volume('backup', 'shop_data');
     expect(await ids()).toEqual([passed, expect.any(String)]);
     await volume('verify', 'shop_data', '--check=test -s /data/table');
     await fill('data', 'first data');
     await volume('backup', 'shop_data');
-    expect(await ids()).toHaveLength(2);
-    expect(await ids()).not.toContain(passed);
+    const kept = await ids();
+    expect(kept).toHaveLength(2);
+    expect(kept).not.toContain(passed);
   });
 
   test('a damaged pack file fails it, raises an alert and fails the status', async () => {
@@ -270,7 +271,10 @@ describe('verification', () => {
       'natswarm.backup.check': 'grep first /later/table',
     };
     await deploy();
-    await until(async () => (await row()).includes('check'), 40_000, 'the verification');
+    const isChecked = async (): Promise<boolean> =>
+      (await volumeOn(h1, 'shop_later')).LastVerification !== undefined &&
+      (await row()).includes('check');
+    await until(isChecked, 40_000, 'the verification');
     labels['later'] = {};
     await deploy();
     await Promise.all([h1, h2].map(untilClean));
