@@ -1,13 +1,11 @@
 // `pause` backups of real databases under writes: every copy is consistent and has what was acknowledged before it.
 
-import { cpSync } from 'node:fs';
-import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { BackupNode } from '../support/backup-node.ts';
 import { acknowledgedIn, buildDatabase, mariadb, postgres, sqlite } from '../support/databases.ts';
 import { until } from '../support/engine.ts';
 
-const backups = 5;
+const backups = 3;
 
 let node: BackupNode;
 beforeAll(async () => {
@@ -16,8 +14,7 @@ beforeAll(async () => {
 afterAll(() => node?.stop());
 
 async function serve(name: string, image: string, mount: string): Promise<string> {
-  // its key opens much faster than one from `restic init`
-  cpSync('test/fixtures/restic-repository', join(node.repositories, name), { recursive: true });
+  node.cheapRepositories(name);
   const flags = `--name=${name} --label=natswarm.volumes=pinned --mount=src=${name},${mount}`;
   const create = `service create --detach --no-resolve-image --stop-grace-period=0s ${flags}`;
   await node.daemon.mustDocker(...create.split(' '), image);

@@ -18,6 +18,7 @@ describe('dumps', () => {
   const listing = `find . -path ./17 -prune -o -printf '%p %U %m\\n' | sort; cat 18/docker/base/1`;
   let expected: string;
   beforeAll(async () => {
+    node.cheapRepositories('pg');
     await node.serve(
       'pg',
       `mkdir -p 18/docker/base; echo rows >18/docker/base/1; echo 18 >18/docker/PG_VERSION
@@ -98,6 +99,7 @@ describe('dumps', () => {
 });
 
 test('an empty volume is backed up, and does not expire the backups of its former contents', async () => {
+  node.cheapRepositories('emptied');
   await node.serve('emptied', 'echo rows >table');
   await backUp('emptied', '--stop', '--keep=last=1');
   await node.shell('emptied', 'rm table');
@@ -136,6 +138,7 @@ for n in range(6000):
 });
 
 test('a failed restore of a deleted volume leaves its task waiting; a good one needs no --overwrite', async () => {
+  node.cheapRepositories('lost');
   await node.serve('lost', 'echo rows >table');
   await backUp('lost', '--stop');
   await node.daemon.mustDocker('service', 'scale', '--detach', 'lost=0');
@@ -165,6 +168,7 @@ test('a failed restore of a deleted volume leaves its task waiting; a good one n
 });
 
 test('a new history leaves the old one alone, and the replaced files can be adopted', async () => {
+  node.cheapRepositories('reborn');
   await node.serve('reborn', 'echo first >table');
   await backUp('reborn', '--stop', '--keep=last=1');
   await node.shell('reborn', 'echo second >table; rm ../natswarm-id');
@@ -183,6 +187,7 @@ test('a new history leaves the old one alone, and the replaced files can be adop
 });
 
 test('a backup keeps the attributes that only privileged containers can set', async () => {
+  node.cheapRepositories('protected');
   await node.serve('protected', richFiles(true));
   const before = await node.shell('protected', richListing);
   await node.volume('backup', 'protected', '--secret=restic', '--stop');

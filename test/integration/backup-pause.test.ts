@@ -123,6 +123,7 @@ const frozenSeconds = async (container: string): Promise<number> =>
 
 describe('what is stored', () => {
   test('writes through a mapping are in the backup, up to the freeze', async () => {
+    node.cheapRepositories('mapped');
     const container = await serve(['mapped']);
     const { result, release } = await holdBackup('mapped', container);
     const frozen = countIn('mapped');
@@ -145,6 +146,7 @@ describe('what is stored', () => {
   });
 
   test('the volumes of a service share one freeze', async () => {
+    node.cheapRepositories('left', 'right');
     await serve(['left', 'right']);
     await backUp('left');
     const left = await storedCount('left');
@@ -198,6 +200,7 @@ describe('health checks', () => {
     until(async () => (await inspect(container, 'Health.Status')) === 'healthy', 10_000, 'health');
 
   test('a task is not replaced for its freeze', async () => {
+    node.cheapRepositories('healthy');
     const container = await serve(['healthy'], ...health);
     const tasks = await tasksOf('healthy');
     const { result, release } = await holdBackup('healthy', container);
@@ -240,6 +243,7 @@ describe('health checks', () => {
 
 describe('the end of a freeze', () => {
   test('a container that the user has paused stays paused', async () => {
+    node.cheapRepositories('own');
     const [own = '', other = ''] = (await serve(['own'], '--replicas=2')).split('\n');
     await node.engine.mustDocker('pause', own);
     await backUp('own');

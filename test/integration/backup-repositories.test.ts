@@ -73,6 +73,7 @@ test.each(['data', 'config'])(
 );
 
 test('a backup counts beside another reader’s lock, and a later one tidies up', async () => {
+  node.cheapRepositories('locked');
   await node.serve('locked', 'echo one >table');
   await node.volume('backup', 'locked', '--secret=restic', '--stop', '--keep=last=1');
   const env = { RESTIC_REPOSITORY: `${node.repositories}/locked`, RESTIC_PASSWORD: 'x' };
@@ -103,6 +104,7 @@ test('a backup counts beside another reader’s lock, and a later one tidies up'
 });
 
 test('a stale lock is cleared, and the process that has its number now gets no signal', async () => {
+  node.cheapRepositories('stale');
   await node.serve('stale', 'echo one >table');
   await node.volume('backup', 'stale', '--secret=restic', '--stop', '--keep=last=1');
   const repository = `${node.repositories}/stale`;
@@ -138,6 +140,7 @@ test('a server at its quota fails the backup at once, with its error', async () 
 });
 
 test('consent to a new history covers all volumes of the run', async () => {
+  node.cheapRepositories('left', 'right');
   const mounts = ['left', 'right'].map((name) => `--mount=src=${name},dst=/${name}`);
   await node.daemon.mustDocker(
     ...'service create --no-resolve-image --stop-grace-period=0s --name=pair'.split(' '),
@@ -169,6 +172,7 @@ test('a repository whose creation was interrupted is named, and the advice leads
 });
 
 test('a repository that is gone is not created again without consent', async () => {
+  node.cheapRepositories('gone');
   await node.serve('gone', 'echo one >table');
   await node.volume('backup', 'gone', '--secret=restic', '--stop');
   await shellIn(node.repositories, 'mv gone unmounted');
@@ -179,6 +183,7 @@ test('a repository that is gone is not created again without consent', async () 
 });
 
 test('a backup that relies on a lost file fails, and its advice leads out', async () => {
+  node.cheapRepositories('holed');
   await node.serve('holed', 'head -c 99999 /dev/urandom >table');
   await node.volume('backup', 'holed', '--secret=restic', '--stop');
   await shellIn(node.repositories, 'rm $(find holed/data -size +90k)');
@@ -240,6 +245,7 @@ async function hangingBackup(
   hasRoom: boolean,
   ...args: string[]
 ): Promise<{ result: Promise<string>; server: ChildProcess }> {
+  node.cheapRepositories(name);
   const server = await plainServer(name);
   const script = `trap 'touch stopping; until [ -e frozen ]; do sleep 0.1; done; exit' TERM; cd /data; touch table; sleep 1000 & wait`;
   await node.daemon.mustDocker(

@@ -31,6 +31,7 @@ const onNode = async (script: string): Promise<void> =>
 const stored = (name: string): Promise<string> => node.stored(name, listing);
 
 test('the snapshot has the files of the freeze, whatever changes before and after it', async () => {
+  node.cheapRepositories('busy');
   await node.serve(
     'busy',
     `${richFiles(true)}; mkdir -p a/deep b gone to-file empty
@@ -85,6 +86,7 @@ test('the next backup reads no unchanged file', async () => {
 });
 
 test('an unchanged file that the first pass lacks is copied', async () => {
+  node.cheapRepositories('hidden');
   await node.serve('hidden', `mkdir dir; ${random('dir/file')}; ${settled}`);
   const listed = node.hold('case "$*" in *first-pass*) ;; *) false ;; esac');
   const result = backUp('hidden');
@@ -113,6 +115,7 @@ async function heldAfterFreeze(name: string, step: string): Promise<{ result: Pr
 test('only changed files take scratch space, and no file inherits a default ACL', async () => {
   const acl =
     '0200000001000700ffffffff02000500e803000004000500ffffffff10000500ffffffff20000500ffffffff';
+  node.cheapRepositories('lean');
   await node.serve(
     'lean',
     `mkdir -p dir/sub; mkfifo dir/pipe; for f in dir/ü "$(printf 'dir/\\351\\240')"; do ${random('"$f"', 3e6)}; done
@@ -131,6 +134,7 @@ test.each([
   ['base', steps.readingStage],
   ['last', lastPass],
 ])('if the %s pass reads a placeholder, its snapshot is discarded', async (name, step) => {
+  node.cheapRepositories(name);
   await node.serve(name, settled);
   const { result } = await heldAfterFreeze(name, step);
   await node.shell(name, 'touch -c ../natswarm-scratch/*/stage/tree/large');
@@ -159,6 +163,7 @@ test.each([
 });
 
 test('a node needs neither rsync nor a recent cp', async () => {
+  node.cheapRepositories('old');
   await node.serve('old', `${random('file')}; ln file link; ${settled}`);
   const layer = join(node.engine.dir, 'usr');
   // conda-forge's cp 8.31 is built without extended attributes. The device hides rsync
@@ -178,6 +183,7 @@ test('a node needs neither rsync nor a recent cp', async () => {
 });
 
 test('without room, the backup reads the volume itself, and says so', async () => {
+  node.cheapRepositories('full');
   await node.serve('full', settled);
   await node.denyScratch('full');
   expect(await backUp('full')).toMatch(/Warning: .*wait for the repository.*disk is nearly full/);
@@ -215,6 +221,7 @@ test('a freeze that cannot fit is neither begun nor retried, and its first pass 
 });
 
 test('the method live freezes nothing', async () => {
+  node.cheapRepositories('uploads');
   await node.serve('uploads', random('photo'));
   await backUp('uploads', '--live');
   expect(await node.frozenSeconds(await node.container('uploads'))).toEqual([]);
@@ -239,6 +246,7 @@ test('with reflinks, a busy file needs no room for a copy', async () => {
 });
 
 test('files with a device number of their own are stored, and mounts are omitted with a warning', async () => {
+  node.cheapRepositories('layers');
   await node.serve('layers');
   const data = join(node.engine.dataRoot, 'volumes/layers/_data');
   const dir = join(node.engine.dir, 'layers');

@@ -96,6 +96,7 @@ function project(stack: string, volumes: readonly string[] = ['./data:/data']) {
 test('a deploy warns of what a new clone at the same path has replaced, if the service writes to it', async () => {
   const ci = project('ci', ['./data:/data', './db.json:/db.json', './conf:/conf:ro']);
   const clone = 'rm -rf 1; mkdir -p 1/data 1/conf; touch 1/data/README 1/conf/ini 1/db.json';
+  node.cheapRepositories(...['data', 'db.json', 'conf'].map((name) => `${ci.root}/1/${name}`));
   await ci.shell(clone);
   await ci.deploy('1');
   await ci.inApp('echo rows >/data/table');
@@ -138,6 +139,7 @@ test('a deploy after one by 0.1, and a rollback, name both paths of a writable m
 
 test('a task is not stopped for one that lacks its directory, and each advice leads out', async () => {
   const shop = project('wiped', ['./cache:/cache']);
+  node.cheapRepositories(`${shop.root}/1/cache`);
   await shop.shell('mkdir -p 1/cache; echo page >1/cache/index');
   await shop.deploy('1');
   await shop.deploy('1', { version: 2 });
@@ -200,6 +202,7 @@ const linkedCheckouts =
 
 test('checkouts that link to the same directory share one record, which outlasts the first of them', async () => {
   const shop = project('linked');
+  node.cheapRepositories(`${shop.root}/2/data`);
   await shop.shell(linkedCheckouts);
   await shop.deploy('1', { entry: version01 });
   expect(await shop.deploy('2')).not.toContain('Warning');
@@ -227,6 +230,7 @@ test('checkouts that link to the same directory share one record, which outlasts
 test('of several records for one directory, only that in use is backed up, and the others keep their snapshots', async () => {
   const shop = project('twice');
   const [first, second] = [`${shop.root}/1/data`, `${shop.root}/2/data`];
+  node.cheapRepositories(first);
   await shop.shell(linkedCheckouts);
   await shop.deploy('1');
   await node.volume('backup', first);
@@ -252,6 +256,7 @@ test('of several records for one directory, only that in use is backed up, and t
 
 test('a directory stays tracked after a rollback to a release of 0.1', async () => {
   const shop = project('old');
+  node.cheapRepositories(`${shop.root}/1/data`);
   await shop.shell('mkdir -p 1/data 2; echo rows >1/data/table');
   await shop.deploy('1', { entry: version01 });
   for (const checkout of ['1', '2']) {

@@ -16,6 +16,8 @@ beforeAll(async () => {
   node = await BackupNode.start();
   [project, outside] = [join(node.engine.dir, 'my_shop.v2'), join(node.engine.dir, 'srv')];
   for (const dir of [project, outside]) mkdirSync(dir);
+  // the node creates the repository of settings.ini itself
+  node.cheapRepositories(`${project}/data`, `${project}/export`, outside, 'shared');
   await shellIn(
     project,
     `echo v1 >settings.ini; mkdir data; echo rows >data/table; ln -s ${outside} data/out; chown 999:70 data`,
@@ -200,6 +202,7 @@ test('a directory on another disk is restored there', async () => {
     `--label=natswarm.directories=${disk}/media`,
     SLEEP,
   );
+  node.cheapRepositories(`${disk}/media`);
   await node.untilRunning('media');
   await node.volume('backup', `${disk}/media`, '--secret=restic');
   await onNode(`echo damaged >${disk}/media/a`);

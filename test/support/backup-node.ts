@@ -1,8 +1,9 @@
 // One manager with a service for each volume, for tests of backups with the real restic.
 
-import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { LocalVolume, VolumeSnapshot } from '../../domain/operations/local-volume.ts';
+import { directoryName } from '../../domain/volumes/directories.ts';
 import { builtEntry, type Daemon, startDaemon } from './daemon.ts';
 import { type Engine, loadImages, run, SLEEP, startEngine, until } from './engine.ts';
 import { said } from './swarm-hosts.ts';
@@ -59,6 +60,16 @@ export class BackupNode {
   async secret(name: string, input: string): Promise<void> {
     const result = await this.daemon.dockerWith({ input }, 'secret', 'create', name, '-');
     if (result.code !== 0) throw new Error(said(result));
+  }
+
+  /** Creates empty repositories for volumes or paths. Their key opens much faster than one from `restic init`. */
+  cheapRepositories(...volumes: readonly string[]): void {
+    for (const volume of volumes) {
+      const dir = join(this.repositories, volume.startsWith('/') ? directoryName(volume) : volume);
+      cpSync('test/fixtures/restic-repository', dir, { recursive: true });
+      for (const part of ['data', 'index', 'locks', 'snapshots'])
+        mkdirSync(join(dir, part), { recursive: true });
+    }
   }
 
   /** A pinned service with the volume of its name at /data, which the script fills. */
