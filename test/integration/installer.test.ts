@@ -21,7 +21,8 @@ import { basename, dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { restic as resticRequirement } from '../../cmd/doctor/programs.ts';
 import { requirements } from '../../domain/requirements.ts';
-import { copyDebian, must } from '../support/debian-host.ts';
+import { bareRoot } from '../support/bare-root.ts';
+import { must } from '../support/debian-host.ts';
 import { run } from '../support/engine.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'natswarm-installer-'));
@@ -170,8 +171,8 @@ async function install(
   const root = join(dir, 'root');
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const mirror = `${url}/${releases}`;
-  rmSync(root, { recursive: true, force: true });
-  await copyDebian(root);
+  // undoing the last test's changes is much cheaper than a new copy
+  await must(['rsync', '-aH', '--numeric-ids', '--delete', `${await bareRoot()}/`, root]);
   const all = {
     'usr/lib/os-release': `ID=${id}\nVERSION_CODENAME=${codename}\n`,
     'etc/apt/sources.list': `deb [trusted=yes arch=all] ${url}/${packages} ${codename} main\n`,
