@@ -25,13 +25,12 @@ export type OptionsOf<Name extends BusOperation, Given extends string = 'id'> = 
 /** Yields a result of `read` now and after each interval, until the caller leaves. An abort only ends the pause: `read` has to report it. */
 export async function* poll<T>(
   read: () => Promise<T>,
-  intervalMs: number | ((last: T) => number),
+  intervalMs: number | (() => number),
   signal: AbortSignal = new AbortController().signal,
 ): AsyncGenerator<T, never> {
   for (;;) {
-    const last = await read();
-    yield last;
-    const ms = typeof intervalMs === 'number' ? intervalMs : intervalMs(last);
+    yield await read();
+    const ms = typeof intervalMs === 'number' ? intervalMs : intervalMs();
     if (ms > 0) await pause(systemClock, ms, signal);
   }
 }
