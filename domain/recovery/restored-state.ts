@@ -21,8 +21,8 @@ import { verifyPlanOf } from './verify-plan.ts';
 export interface Restored {
   readonly restore: SwarmRestore;
   readonly images: readonly SavedImage[];
-  /** The content of recovery's secret from now on, as text and in base64. */
   readonly now: number;
+  /** The content of recovery's secret from now on, as text and in base64. */
   readonly settings: { readonly text: string; readonly data: string };
 }
 
