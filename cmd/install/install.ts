@@ -1,8 +1,7 @@
 import type { Command } from 'commander';
 import { reporting } from '../reporting.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
-import { movedSocket } from '../../domain/spec/docker-socket.ts';
-import { dockerSocket } from '../../workflows/socket/engine-place.ts';
+import { dockerSocket, movedSocket } from '../../domain/spec/docker-socket.ts';
 import { enableLiveRestore, keepingContainers } from '../../workflows/socket/live-restore.ts';
 import { holdingSignals, thisMachine } from '../../workflows/socket/service-manager.ts';
 import { returnSocket, takeSocket } from '../../workflows/socket/take-socket.ts';

@@ -1,5 +1,7 @@
 /** Mounts of Docker's socket, through which tools such as Traefik expect to see the swarm. */
 
+/** Where Docker's clients, and most stack files, expect the API. */
+export const dockerSocket = '/run/docker.sock';
 /** The engine's socket while natswarm has Docker's. */
 export const movedSocket = '/run/docker-engine.sock';
 export const takeSocketCommand = 'natswarm install --take-socket --keep-containers';

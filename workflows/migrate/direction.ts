@@ -1,7 +1,6 @@
 import { Client } from '../../client/client.ts';
 import { type DaemonHost, defaultHost } from '../../client/host.ts';
-import { isDockerSocket, movedSocket } from '../../domain/spec/docker-socket.ts';
-import { dockerSocket } from '../socket/engine-place.ts';
+import { dockerSocket, isDockerSocket, movedSocket } from '../../domain/spec/docker-socket.ts';
 import { runsNatswarm } from './read.ts';
 import { isTakenSocket } from './socket.ts';
 

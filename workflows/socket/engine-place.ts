@@ -1,8 +1,5 @@
-import { isDockerSocket, movedSocket } from '../../domain/spec/docker-socket.ts';
+import { dockerSocket, isDockerSocket, movedSocket } from '../../domain/spec/docker-socket.ts';
 import { parseJson } from '../../lib/parse-json.ts';
-
-/** Where Docker's clients, and most stack files, expect the API. */
-export const dockerSocket = '/run/docker.sock';
 
 /** How the engine is started. */
 export interface EngineUnits {

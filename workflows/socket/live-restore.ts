@@ -2,7 +2,8 @@
 import type { ApiInfo } from '../../api/view/info.ts';
 import { waitFor } from '../../client/wait.ts';
 import { errorText } from '../../domain/errors.ts';
-import { dockerSocket, engineConfigPath } from './engine-place.ts';
+import { dockerSocket } from '../../domain/spec/docker-socket.ts';
+import { engineConfigPath } from './engine-place.ts';
 import { settingsIn, withSetting } from './settings-file.ts';
 import { engineSocket, requireNoSwarm, type ServiceMachine } from './take-socket.ts';
 

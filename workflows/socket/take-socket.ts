@@ -1,14 +1,8 @@
 import type { ApiInfo } from '../../api/view/info.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { ApiContainer } from '../../domain/model/docker-api.ts';
-import { isDockerSocket, movedSocket } from '../../domain/spec/docker-socket.ts';
-import {
-  dockerSocket,
-  engineConfigPath,
-  engineDropIns,
-  moveEngine,
-  restoredConfig,
-} from './engine-place.ts';
+import { dockerSocket, isDockerSocket, movedSocket } from '../../domain/spec/docker-socket.ts';
+import { engineConfigPath, engineDropIns, moveEngine, restoredConfig } from './engine-place.ts';
 import { settingsIn, withSetting } from './settings-file.ts';
 
 /** What moving the engine needs of a machine with systemd. */
