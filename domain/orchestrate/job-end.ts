@@ -48,7 +48,7 @@ function verdictOfTasks({ service, slots, view }: ServicePlanBuilder): Verdict |
   const [first] = verdicts;
   if (first?.outcome !== 'not-started') return first;
   // callers take `not-started` to mean that nothing was done
-  const hasOtherRun = [...slots.values()].some(({ tasks }) => tasks.some(mayHaveRun));
+  const hasOtherRun = mayAnyHaveRun([...slots.values()].flatMap(({ tasks }) => tasks));
   return hasOtherRun ? { ...first, outcome: 'failed' } : first;
 }
 
@@ -59,6 +59,9 @@ const isStartFailure = ({ state, err = '' }: Task['status']): boolean =>
 /** A short task may never be reported as running, so only its failure can show that it did not start. */
 const mayHaveRun = ({ nodeId, runningAt, status }: Task): boolean =>
   nodeId !== '' && (runningAt !== undefined || !isStartFailure(status));
+
+const mayAnyHaveRun = (tasks: readonly Task[]): boolean =>
+  tasks.some(mayHaveRun) || isPruned(tasks);
 
 function failureOf(view: View, task: Task): Verdict {
   const { state, err, message, container } = task.status;
@@ -90,7 +93,7 @@ function verdictOfDeadline(builder: ServicePlanBuilder): Verdict | undefined {
   const tasks = [...builder.slots.values()].flatMap((slot) => slot.tasks);
   const error = tasks.findLast(({ status }) => status.err !== undefined)?.status.err;
   const detail = `within ${timeoutMs / 1_000} s${error === undefined ? '' : `: ${error}`}`;
-  return tasks.some(mayHaveRun) || isPruned(tasks)
+  return mayAnyHaveRun(tasks)
     ? { outcome: 'timed-out', cause: `did not finish ${detail}` }
     : { outcome: 'not-started', cause: `did not start ${detail}` };
 }

@@ -10,6 +10,7 @@ import { backupPlanOf } from '../spec/backup-labels.ts';
 import { compact } from '../spec/compact.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
 import { homesOf } from '../store/homes.ts';
+import { hasJobLabels } from '../spec/job-labels.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
 import { hostOfCopy } from '../volumes/copies.ts';
@@ -96,9 +97,14 @@ function restoredService(view: View, service: Service, { restore, now }: Restore
   });
 }
 
-/** A one-off job may have finished after the backup, so it is not repeated. Its retention begins again, because its caller was away too. */
+/**
+ * A job with an outcome may have finished after the backup, so it is not repeated. Its retention begins again, because its caller was
+ * away too.
+ */
 function interruptedJob(job: Service, at: number): Pick<Service, 'jobEnd'> {
-  if (job.jobDigest === undefined) return {};
+  const awaitsOutcome =
+    hasJobLabels(job.spec) && scheduleOf(job.spec) === undefined && jobEndOf(job) === undefined;
+  if (job.jobDigest === undefined && !awaitsOutcome) return {};
   const cause = 'the swarm was restored from a backup';
   return { jobEnd: { run: jobRunOf(job), outcome: 'lost', cause, ...jobEndOf(job), at } };
 }

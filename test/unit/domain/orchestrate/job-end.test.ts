@@ -51,16 +51,42 @@ test('a preempted job does not run again', () => {
   expect([endOf(world)?.outcome, world.tasks('job').length]).toEqual(['lost', 1]);
 });
 
-test('a restored swarm does not repeat a job that was running', () => {
-  const world = start();
+test('a job whose pruned first attempt has run does not count as not started', () => {
+  const world = start({}, { RestartPolicy: { MaxAttempts: 1 } });
   world.run(1_000);
-  const now = world.now + 86_400_000;
-  const restored = { now, restore: { asOf: world.now, volumes: [] } } as unknown as Restored;
-  expect(restoredState(world.store, restored).service[0]?.jobEnd).toMatchObject({
-    outcome: 'lost',
-    at: now,
-  });
+  const first = taskOf(world);
+  const spec = { ...world.store.node(first.nodeId)!.spec, Availability: 'drain' as const };
+  world.apply([patchOf('node', first.nodeId, { spec })]);
+  world.plan('job');
+  world.report(world.store.task(first.id)!, 'shutdown');
+  const status = { state: 'rejected', message: '', err: 'No such image', at: world.now } as const;
+  for (let round = 0; round < 8; round++) {
+    world.plan('job');
+    for (const {
+      id,
+      status: { state },
+    } of world.tasks('job'))
+      if (id !== first.id && state !== 'rejected')
+        world.apply([patchOf('task', id, { nodeId: 'n3', status })]);
+    world.plan('job');
+  }
+  world.run(60_000);
+  expect([world.store.task(first.id), endOf(world)?.outcome]).toEqual([undefined, 'failed']);
 });
+
+test.each(['digest', ''])(
+  'a restored swarm does not repeat a job that was running, with the digest "%s"',
+  (digest) => {
+    const world = start({ [timeout]: '10m' }, {}, digest);
+    world.run(1_000);
+    const now = world.now + 86_400_000;
+    const restored = { now, restore: { asOf: world.now, volumes: [] } } as unknown as Restored;
+    expect(restoredState(world.store, restored).service[0]?.jobEnd).toMatchObject({
+      outcome: 'lost',
+      at: now,
+    });
+  },
+);
 
 test('a one-off job is no part of its stack’s releases', () => {
   expect(servicesOf(start(stack).store, 'shop')).toEqual([]);
