@@ -102,8 +102,15 @@ export function translate(found: FoundSwarm): Translation {
 }
 
 /** A new job runs. */
-function isDone({ Spec: { Name, Mode }, ServiceStatus }: ApiService, remarks: string[]): boolean {
+function isDone(
+  { Spec: { Name, Mode }, ServiceStatus, JobStatus }: ApiService,
+  remarks: string[],
+): boolean {
   if (Mode.ReplicatedJob === undefined && Mode.GlobalJob === undefined) return false;
+  if (JobStatus?.Result !== undefined) {
+    remarks.push(`job ${Name} has ended and is left out, as it would run again`);
+    return true;
+  }
   const { RunningTasks = 0, CompletedTasks = 0 } = ServiceStatus ?? {};
   const isComplete =
     RunningTasks === 0 && CompletedTasks >= Math.max(1, Mode.ReplicatedJob?.TotalCompletions ?? 1);

@@ -164,6 +164,15 @@ test.each([
   expect(remarks).toEqual([expect.stringContaining(remark), ...generalRemarks]);
 });
 
+test('a job that has failed for good does not run again', () => {
+  const job = service('import', {}, { Mode: { ReplicatedJob: {} } });
+  const { spec, remarks } = only({
+    ...job,
+    JobStatus: { Result: { Outcome: 'failed' } },
+  } as typeof job);
+  expect([spec, remarks[0]]).toEqual([undefined, expect.stringContaining('has ended')]);
+});
+
 test('what natswarm does not do is refused before anything is done', () => {
   const found = swarm({
     services: [service('web')],
