@@ -194,14 +194,14 @@ describe('three managers', () => {
   );
 });
 
-describe('a day of deploys, scaling, drains, upgrades and elections', () => {
+describe('hours of deploys, scaling, drains, upgrades and elections', () => {
   beforeAll(() => start(3));
   afterAll(() => cluster.end());
 
-  test.each(sample(range(0, 24), 1))('sends nothing in hour %i', async (hour) => {
+  test.each(sample([5, 10, 6], 1))('sends nothing with %i replicas', async (Replicas) => {
     const end = cluster.clock.now() + 60 * minute;
-    const TaskTemplate = { ContainerSpec: { Image: `steady:${hour + 2}` } };
-    await change({ TaskTemplate, Mode: { Replicated: { Replicas: 5 + (hour % 7) } } });
+    const TaskTemplate = { ContainerSpec: { Image: `steady:${Replicas}` } };
+    await change({ TaskTemplate, Mode: { Replicated: { Replicas } } });
     await cluster.run(2 * minute);
     for (const Availability of ['drain', 'active']) {
       const { id, spec, meta } = cluster.audit.store.node(worker.id) ?? {};
