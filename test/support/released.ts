@@ -30,6 +30,7 @@ export class ReleasedSwarm {
   /** The managers that clients use: those that are not away. */
   #through: readonly Host[];
   #load: Load | undefined;
+  #stopAsking: (() => Promise<unknown>) | undefined;
   #checks = 0;
 
   private constructor(hosts: Hosts, version: string) {
@@ -158,7 +159,7 @@ export class ReleasedSwarm {
     const urls = [one, two, three, worker].map(({ ip }) => `http://${ip}:8080/`);
     const stopAsking = askSteadily(urls, 20);
     const load = new Load(() => this.#through, 50);
-    this.#load = load;
+    [this.#load, this.#stopAsking] = [load, stopAsking];
     for (const host of [worker, one]) await this.#restart(host, host.daemon);
     await this.#restart(two, this.#oldOf(two));
     expect((await untilManagers(this.#managers)).name).not.toBe(two.name);
@@ -188,7 +189,9 @@ export class ReleasedSwarm {
     return (await logOf(this.#managers[0].daemon)).FeatureLevel;
   }
 
-  down(): Promise<void> {
-    return this.#hosts.down();
+  /** After a failure, the loads still run. */
+  async down(): Promise<void> {
+    await Promise.all([this.#load?.stop(), this.#stopAsking?.()]);
+    await this.#hosts.down();
   }
 }
