@@ -9,7 +9,7 @@ import { jobRunOf } from '../../domain/model/mode.ts';
 import type { Service } from '../../domain/model/objects.ts';
 import { problems } from '../../domain/problems/problems.ts';
 import { fullTest } from '../support/full-test.ts';
-import { range, sample } from '../support/tier.ts';
+import { sample } from '../support/tier.ts';
 import { Scenario } from './combination/scenario.ts';
 import { drawOptions } from './options.ts';
 import { boot } from './world/boot.ts';
