@@ -55,10 +55,14 @@ beforeAll(async () => {
   await manager.mustDocker('swarm', 'init', '--advertise-addr', manager.ip);
   await join(worker, manager, 'worker');
   await manager.mustDocker('network', 'create', '--driver', 'overlay', 'back');
-  await create('client', manager);
   const web = `service create --quiet --no-resolve-image --mode global --network back --name web ${WEB_1}`;
-  await manager.mustDocker(...web.split(' '));
-  await create('db', worker, '--publish=8080:80', '--replicas=2', '--hostname=db-{{.Task.Slot}}');
+  const both = `service create --quiet --no-resolve-image --mode global -p 8082:80 --name both ${WEB_1}`;
+  await Promise.all([
+    create('client', manager),
+    manager.mustDocker(...web.split(' ')),
+    manager.mustDocker(...both.split(' ')),
+    create('db', worker, '--publish=8080:80', '--replicas=2', '--hostname=db-{{.Task.Slot}}'),
+  ]);
   await untilPage(hosts, manager, 8080, /natswarm-web/);
 });
 afterAll(() => hosts?.down());
@@ -77,8 +81,6 @@ test('the hostname of a task resolves on another node, also after the task is re
 });
 
 test('no request fails while a worker’s daemon is stopped for 12 s', async () => {
-  const spread = `service create --quiet --no-resolve-image --mode global -p 8082:80 --name both ${WEB_1}`;
-  await manager.mustDocker(...spread.split(' '));
   const stop = askSteadily(
     [manager, worker].flatMap(({ ip }) => [`http://${ip}:8080/`, `http://${ip}:8082/`]),
     20,

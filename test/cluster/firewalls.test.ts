@@ -64,7 +64,12 @@ test('published ports answer, and names are found', async () => {
   }
   // those of a container's own are the engine's proxy's, which runs on the host
   const own = ['--network', 'back', '--publish', 'mode=host,published=8081,target=80'];
-  await one.mustDocker(...create.replace('web', 'own').split(' '), ...own, WEB_1);
+  await one.mustDocker(
+    ...create.replace('web', 'own').split(' '),
+    '--update-monitor=1s',
+    ...own,
+    WEB_1,
+  );
   for (const host of hosts.all) {
     await host.exec(['nft', 'insert', 'rule', 'inet filter input tcp dport 8081 accept']);
     await untilPage(hosts, host, 8081, /natswarm-web/);

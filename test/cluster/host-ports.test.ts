@@ -12,7 +12,7 @@ let worker: Host;
 let late: Host;
 
 const create = async (name: string, ...more: readonly string[]): Promise<string> => {
-  const args = `service create --quiet --no-resolve-image --constraint node.role==manager --name ${name}`;
+  const args = `service create --quiet --no-resolve-image --update-monitor=1s --constraint node.role==manager --name ${name}`;
   const result = await manager.docker(...args.split(' '), ...more, WEB_1);
   return result.code === 0 ? 'created' : said(result);
 };

@@ -51,9 +51,11 @@ beforeAll(async () => {
   await docker('network create -d overlay blog');
   const create = 'service create --quiet --no-resolve-image --name';
   const ports = '--publish 8080:80 --publish mode=host,published=8082,target=82';
-  await docker(`${create} victim --network shop ${ports} --constraint node.role==manager ${WEB_1}`);
-  await docker(`${create} stranger --network blog --publish 8081:80 --mode global ${WEB_1}`);
-  await docker(`${create} friend --network shop --publish 8083:80 --mode global ${WEB_1}`);
+  await Promise.all([
+    docker(`${create} victim --network shop ${ports} --constraint node.role==manager ${WEB_1}`),
+    docker(`${create} stranger --network blog --publish 8081:80 --mode global ${WEB_1}`),
+    docker(`${create} friend --network shop --publish 8083:80 --mode global ${WEB_1}`),
+  ]);
   await inside(
     one,
     'victim',
@@ -73,9 +75,14 @@ test.each([0, 1])(
     const ofIngress = (await addressesOf(one, 'victim')).filter(onIngress).sort();
     expect(ofIngress).toHaveLength(2);
     await until(async () => (await reached(host, 'stranger', 80)).length === 2, 10_000, 'port 80');
-    expect(await reached(host, 'stranger', 80)).toEqual(ofIngress);
-    expect(await reached(host, 'stranger', 5432)).toEqual([]);
-    expect(await reached(host, 'friend', 5432)).toEqual([expect.stringMatching(/^10\.8\.1\./)]);
+    const [published, database, asFriend] = await Promise.all([
+      reached(host, 'stranger', 80),
+      reached(host, 'stranger', 5432),
+      reached(host, 'friend', 5432),
+    ]);
+    expect(published).toEqual(ofIngress);
+    expect(database).toEqual([]);
+    expect(asFriend).toEqual([expect.stringMatching(/^10\.8\.1\./)]);
   },
 );
 

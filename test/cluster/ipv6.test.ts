@@ -81,7 +81,7 @@ test('packets of a network are taken from its nodes only', async () => {
 
 test('a port of the task’s own node answers there', async () => {
   const [one] = hosts.all as [Host];
-  const create = 'service create --quiet --no-resolve-image --mode global --name own';
+  const create = 'service create --detach --no-resolve-image --mode global --name own';
   await one.mustDocker(
     ...create.split(' '),
     '--publish',

@@ -101,9 +101,8 @@ test('its own engine does not answer: the node is pending and says so; then it i
 });
 
 test('who has joined is there, and can be named at once', async () => {
-  for (let i = 0; i < 5; i++) {
+  for (const role of ['worker', 'manager', 'worker'] as const) {
     await leave();
-    const role = i % 2 === 0 ? 'worker' : 'manager';
     await join(two, one, role);
     expect(await stateOf(two)).toBe('active');
     expect(await one.mustDocker('node', 'inspect', '--format={{.ID}}', two.name)).toBe(

@@ -62,8 +62,10 @@ test('hosts and containers of other networks reach servers that have addresses o
   expect(
     await docker('network', 'inspect', '--format', '{{json .IPAM.Config}}', 'first'),
   ).toContain('10.0.1.0/24');
-  await create('web', '--network', 'first', '--mode', 'global', '--publish', '8080:80', WEB_1);
-  await create('app', '--network', 'second', '--mode', 'global', WEB_1);
+  await Promise.all([
+    create('web', '--network', 'first', '--mode', 'global', '--publish', '8080:80', WEB_1),
+    create('app', '--network', 'second', '--mode', 'global', WEB_1),
+  ]);
   for (const host of hosts.all) {
     await untilAnswered(host, 'web', 'http://web/', 2);
     expect(await reached(host)).toEqual(others);

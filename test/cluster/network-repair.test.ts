@@ -1,6 +1,6 @@
 // A node starts no programs while nothing changes, and still repairs what other programs remove.
 
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
@@ -42,8 +42,13 @@ async function startedDuring(ms: number): Promise<readonly string[]> {
   await sleep(ms);
   return started().slice(before, -1);
 }
-const untilIdle = (): Promise<void> =>
-  until(async () => (await startedDuring(4_500)).length === 0, 20_000, 'the checks to end');
+
+/** Waits for 4.5 s without a start. Earlier silence does not count, because a check may have just become due. */
+function untilIdle(): Promise<void> {
+  const began = Date.now();
+  const isIdle = (): boolean => Date.now() - Math.max(began, statSync(calls).mtimeMs) >= 4_500;
+  return until(isIdle, 20_000, 'the checks to end');
+}
 
 /** Whether a process runs, and is a monitor. */
 function isMonitor(pid: number): boolean {

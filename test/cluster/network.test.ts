@@ -38,7 +38,13 @@ beforeAll(async () => {
   await swarmOfManagers([first]);
   for (const host of others) await join(host, first, 'worker');
   await docker('network', 'create', '--driver', 'overlay', '--attachable', 'back');
-  await create('web', '--network', 'back', '--mode', 'global', WEB_1);
+  await docker('network', 'create', '--driver', 'overlay', 'other');
+  await Promise.all([
+    create('web', '--network', 'back', '--mode', 'global', WEB_1),
+    create('shop', '--publish', '8080:80', WEB_1),
+    create('echo', '--publish', '5353:53/udp', SLEEP),
+    create('stranger', '--network', 'other', WEB_1),
+  ]);
 });
 afterAll(async () => {
   await hosts?.down();
@@ -55,7 +61,6 @@ test('tasks on three hosts find each other by name and virtual address, and them
 });
 
 test('a published port answers on every host, and the task sees the client', async () => {
-  await create('shop', '--publish', '8080:80', WEB_1);
   for (const host of hosts.all)
     expect(await fetchFrom(hosts, host, 8080)).toContain(`asked by ${hosts.gateway}`);
   for (const host of hosts.all) {
@@ -107,7 +112,6 @@ test('an update asks an address from the network of its new task', async () => {
 });
 
 test('so does one of UDP', async () => {
-  await create('echo', '--publish', '5353:53/udp', SLEEP);
   const enter = await enterNetworkOf(await hostOf('echo'), 'echo');
   // busybox has no server for UDP, so this one runs in the container's network only
   const answer = 's.send(`${m} ${r.address}`, r.port, r.address)';
@@ -128,8 +132,6 @@ test('so does one of UDP', async () => {
 });
 
 test('tasks of two networks do not reach each other, by name, address or virtual address', async () => {
-  await docker('network', 'create', '--driver', 'overlay', 'other');
-  await create('stranger', '--network', 'other', WEB_1);
   const own = (await inside(manager, 'web', 'hostname', '-i')).trim();
   const list = await inside(manager, 'web', 'nslookup', 'web');
   const virtual = /^Address.*?(10\.0\.1\.\d+)$/m.exec(list)?.[1] ?? '';

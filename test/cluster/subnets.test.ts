@@ -127,7 +127,7 @@ test('ports are published through an ingress network with several subnets', asyn
   // room for the nodes and one task in the first one
   const subnets = '--subnet 10.65.0.0/29 --subnet 10.66.0.0/24';
   await docker(`network create --driver overlay --ingress --ipv6 ${subnets} door`);
-  await create(`--name wide --replicas 6 --publish 8081:80 ${WEB_1}`);
+  await create(`--name wide --update-monitor 1s --replicas 6 --publish 8081:80 ${WEB_1}`);
   const tasks = (await docker('service ps --quiet wide')).split('\n');
   const format = '{{range .NetworksAttachments}}{{.Addresses}}{{end}}';
   const addresses = await one.mustDocker('inspect', '--format', format, ...tasks);
@@ -160,7 +160,7 @@ test('with an ingress network that has IPv6, published ports answer at the hosts
   // the CLI asks a question
   expect(await one.daemon.api('DELETE', '/networks/ingress')).toMatchObject({ status: 204 });
   await docker('network create --driver overlay --ingress --ipv6 ingress');
-  await create(`--name shop --publish 8080:80 ${WEB_1}`);
+  await create(`--name shop --detach --publish 8080:80 ${WEB_1}`);
   for (const i of hosts.all.keys()) {
     const ask = ['curl', '-sS', '--max-time', '5', `http://[fd00:77::${i + 1}]:8080/`];
     const answers = async (): Promise<boolean> =>
