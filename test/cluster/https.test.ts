@@ -217,6 +217,7 @@ test('the hop to an encrypted network is encrypted, and an internal network stay
     '/proc/net/route',
   );
   expect(routes).not.toMatch(/^eth\d\t00000000/m);
+  await h1.mustDocker('service', 'rm', 'bank');
 });
 
 test('routed services reach each other only through the proxy', async () => {
@@ -257,17 +258,11 @@ test('routed services reach each other only through the proxy', async () => {
   ).toContain('NET_RAW');
 });
 
-test('a request wakes a service that has scaled to zero', async () => {
+test('no request fails during a start-first update to another port or a renewal, and one wakes a service that has scaled to zero meanwhile', async () => {
   await update(
     ...['min=0', 'max=2', 'idle=30s'].map((label) => `--label-add=natswarm.scale.${label}`),
     'blog',
   );
-  await untilShown('blog', '{{.Spec.Mode.Replicated.Replicas}}', '0');
-  expect(await visit(at(h1, 'blog'))).toMatch(/^200 blog/);
-  await h1.mustDocker('service', 'rm', 'blog', 'bank');
-});
-
-test('no request fails during a start-first update to another port or a renewal', async () => {
   const first = (await domain('shop'))?.ExpiresAt;
   // the renewal is due 50 s before the expiry, and the requests begin 25 s before that
   await sleep(Math.max(0, Date.parse(first as string) - 75_000 - Date.now()));
@@ -282,6 +277,9 @@ test('no request fails during a start-first update to another port or a renewal'
     await until(async () => (await domain('shop'))?.ExpiresAt !== first, 110_000, 'the renewal');
   });
   expect(results).toEqual(['200 shop', '200 shop2']);
+  await untilShown('blog', '{{.Spec.Mode.Replicated.Replicas}}', '0');
+  expect(await visit(at(h1, 'blog'))).toMatch(/^200 blog/);
+  await h1.mustDocker('service', 'rm', 'blog');
 }, 300_000);
 
 test('no new connection fails while the proxy itself is replaced', async () => {

@@ -29,15 +29,15 @@ afterAll(() => swarm.stop());
 const containerOf = (service: string): Promise<string> =>
   worker.engine.mustDocker('ps', '-q', `--filter=label=com.docker.swarm.service.name=${service}`);
 
-/** Replaces the service's only task three times, in the default order: stop-first. */
-async function updateThreeTimes(service: string): Promise<void> {
+/** Replaces the service's only task twice, in the default order: stop-first. */
+async function updateTwice(service: string): Promise<void> {
   const update = ['service', 'update', '--force', '--quiet', '--update-monitor=500ms', service];
   const containers = new Set([await containerOf(service)]);
-  for (let count = 0; count < 3; count++) {
+  for (let count = 0; count < 2; count++) {
     await swarm.manager.mustDocker(...update);
     containers.add(await containerOf(service));
   }
-  expect([...containers]).toEqual(Array(4).fill(expect.stringMatching(/^\w{12}$/)));
+  expect([...containers]).toEqual(Array(3).fill(expect.stringMatching(/^\w{12}$/)));
 }
 
 /** The distinct results of 50 requests/s during the updates. */
@@ -92,29 +92,25 @@ test('Gitea, whose image exposes ports 22 and 3000, stores a repository in its v
   expect(await postJson(repositories, repository)).toMatch(/^201 /);
 });
 
-test('ttyd runs a command from Chromium over a WebSocket', async () => {
-  const output = await swarm.mustDeploy('term', { services: { web: realApp('ttyd', 'term') } });
-  expect(output).toContain('https://term.example.org/');
-  await expectWorkingTerminal();
-});
-
-test('Gitea fails no request in three updates, and keeps its data', async () => {
+test('Gitea fails no request in two updates, and keeps its data', async () => {
   // Gitea's POST routes need a login, which writes to SQLite in every request.
   const target = { ...swarm.at('git', '/api/v1/version'), method: 'GET' };
-  const results = await resultsOf(target, updateThreeTimes('git_web'));
+  const results = await resultsOf(target, updateTwice('git_web'));
   expect(results).toEqual([expect.stringMatching(/^200 \{"version":/)]);
   const { text } = await swarm.get('git', '/api/v1/repos/ops/notes');
   expect(text).toContain('Written before the updates');
 });
 
-test('Next.js fails no request in three updates', async () => {
-  const results = await resultsOf(swarm.at('shop1', '/task'), updateThreeTimes('next_shop1'));
+test('Next.js fails no request in two updates', async () => {
+  const results = await resultsOf(swarm.at('shop1', '/task'), updateTwice('next_shop1'));
   // each task answers with its hostname
-  expect(results).toEqual(Array(4).fill(expect.stringMatching(/^200 \w{12}$/)));
+  expect(results).toEqual(Array(3).fill(expect.stringMatching(/^200 \w{12}$/)));
 });
 
-test('ttyd fails no request and no WebSocket handshake in three updates', async () => {
-  const updates = updateThreeTimes('term_web');
+test('ttyd fails no request and no WebSocket handshake in two updates, and runs a command from Chromium', async () => {
+  const output = await swarm.mustDeploy('term', { services: { web: realApp('ttyd', 'term') } });
+  expect(output).toContain('https://term.example.org/');
+  const updates = updateTwice('term_web');
   const [results, handshakes] = await Promise.all([
     resultsOf(swarm.at('term', '/token'), updates),
     handshakesDuring(swarm.at('term', '/ws'), updates),

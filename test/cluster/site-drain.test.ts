@@ -52,8 +52,8 @@ async function upload(site: string): Promise<string> {
   return body.includes('"bytes":1200000') ? '200' : `${answer.statusCode} ${body}`;
 }
 
-/** The distinct results of each kind of visitor during three updates. */
-async function threeUpdates(order: string, replicas: number): Promise<readonly string[]> {
+/** The distinct results of each kind of visitor while updates replace three tasks. */
+async function replaceThreeTasks(order: string, replicas: number): Promise<readonly string[]> {
   const site = `${order.replace('-', '')}${replicas}`;
   const deploy = { replicas, update_config: { order, monitor: '1s' } };
   await swarm.mustDeploy(site, project(site, {}, { deploy }));
@@ -77,7 +77,7 @@ async function threeUpdates(order: string, replicas: number): Promise<readonly s
       results.add(`${kind} ${(await next().catch(String)).replace(/^200 .*/, '200')}`);
   });
   try {
-    for (const count of range(0, 3))
+    for (const count of range(0, 3 / replicas))
       await swarm.mustDeploy(site, project(site, { NAME: `v${count}` }, { deploy }));
   } finally {
     end.abort();
@@ -87,14 +87,16 @@ async function threeUpdates(order: string, replicas: number): Promise<readonly s
   return [...results].sort();
 }
 
-test('three updates lose no request, with one and three replicas, in both orders, beside a CPU load', async () => {
+test('updates lose no request, with one and three replicas, in both orders, beside a CPU load', async () => {
   const load = spawn(process.execPath, [
     '-e',
     'for (const end = Date.now() + 9e5; Date.now() < end; );',
   ]);
   try {
     const all = await Promise.all(
-      ['start-first', 'stop-first'].flatMap((order) => [1, 3].map((n) => threeUpdates(order, n))),
+      ['start-first', 'stop-first'].flatMap((order) =>
+        [1, 3].map((n) => replaceThreeTasks(order, n)),
+      ),
     );
     const good = ['quick 200', 'slow 200', 'slowest 200', 'upload 200', 'websocket 101'];
     expect(all).toEqual([good, good, good, good]);

@@ -50,7 +50,20 @@ test('six services that listen on $HOSTNAME work, for the proxy and for each oth
   await manager.mustDocker('stack', 'rm', 'six');
 }, 180_000);
 
-test('dead routes fail their deploys, a rollout keeps the old task, and an upload of 75 s arrives', async () => {
+test('dead routes fail their deploys, a rollout keeps the old task, an upload of 75 s arrives, and only a request wakes a service', async () => {
+  const labels = {
+    'natswarm.scale.min': '0',
+    'natswarm.scale.max': '1',
+    'natswarm.scale.idle': '35s',
+  };
+  const nap = siteApp(hostOf('nap'), { DELAY: '48000' }, { deploy: { labels } });
+  const sleepThroughChecks = async (): Promise<void> => {
+    await swarm.mustDeploy('nap', { services: { web: nap } });
+    await swarm.untilStatus('nap', 'sleeping', 120_000);
+    // longer than the time between two checks
+    await sleep(35_000);
+    expect((await swarm.domain('nap'))?.Status).toBe('sleeping');
+  };
   const deploy = { update_config: { order: 'start-first' } };
   const live = (environment = {}) => ({
     services: { web: siteApp(hostOf('live'), environment, { deploy }) },
@@ -78,6 +91,7 @@ test('dead routes fail their deploys, a rollout keeps the old task, and an uploa
       { services: { db: siteApp(hostOf('db'), { SERVER: 'tcp' }) } },
       '--rollback-on-failure',
     ),
+    sleepThroughChecks(),
   ]);
   expect([first.code, next.code, local.code, other.code]).toEqual([1, 1, 1, 1]);
   expect(local.output).toContain('the route needs 0.0.0.0:3000; make it listen on 0.0.0.0');
@@ -100,7 +114,9 @@ test('dead routes fail their deploys, a rollout keeps the old task, and an uploa
     30_000,
     'the new task',
   );
-  await manager.mustDocker('stack', 'rm', 'dead', 'local');
+  // the request waits for a start that outlasts the idle time
+  expect(await visit(swarm.at('nap'), 90_000)).toMatch(/^200 web/);
+  await manager.mustDocker('stack', 'rm', 'dead', 'local', 'live', 'nap');
 }, 300_000);
 
 test('after each change of a route, the status says what a request gets', async () => {
@@ -235,22 +251,6 @@ test.each(['a', '*'])(
   },
   120_000,
 );
-
-test('checks neither keep a service awake nor wake it, and a request waits for a start that outlasts the idle time', async () => {
-  const labels = {
-    'natswarm.scale.min': '0',
-    'natswarm.scale.max': '1',
-    'natswarm.scale.idle': '35s',
-  };
-  const web = siteApp(hostOf('nap'), { DELAY: '48000' }, { deploy: { labels } });
-  await swarm.mustDeploy('nap', { services: { web } });
-  await swarm.untilStatus('nap', 'sleeping', 120_000);
-  // longer than the time between two checks
-  await sleep(35_000);
-  expect((await swarm.domain('nap'))?.Status).toBe('sleeping');
-  expect(await visit(swarm.at('nap'), 90_000)).toMatch(/^200 web/);
-  await manager.mustDocker('stack', 'rm', 'nap');
-}, 300_000);
 
 test('at most 1,000 requests are held, for a minute', async () => {
   await swarm.mustDeploy('slow', { services: { web: siteApp(hostOf('slow')) } });
