@@ -19,6 +19,8 @@ let leader: Host;
 let follower: Host;
 let worker: Host;
 const ids = new Map<Host, string>();
+/** The CLI watches a new service for its monitor period, which a test that waits for the lines does not need. */
+const briefly = '--update-monitor=500ms';
 
 beforeAll(async () => {
   hosts = await startHosts(3);
@@ -36,6 +38,7 @@ beforeAll(async () => {
     'talks',
     'global',
     'for i in 1 2 3; do echo $NODE out $i; done; echo $NODE err >&2',
+    briefly,
   );
 });
 
@@ -158,7 +161,7 @@ const sum = (lists: readonly (readonly number[])[]): number => lists.flat().leng
 
 test('many tasks are followed without a warning in the log of the daemon', async () => {
   const replicas = 12;
-  await service('many', 'replicated', 'echo here', `--replicas=${replicas}`);
+  await service('many', 'replicated', 'echo here', `--replicas=${replicas}`, briefly);
   const following = new Following(leader, '--raw', 'many');
   await until(() => following.lines.length === replicas, 20_000, 'a line of each task');
   await following.stop();
@@ -177,6 +180,7 @@ test.each([
       'counts',
       'global',
       `h=$(hostname); ${count}`,
+      briefly,
       `--constraint=node.id==${ids.get(worker)}`,
     );
     const followed = [new Following(leader, '--raw', 'counts'), new Following(follower, 'counts')];
@@ -230,7 +234,7 @@ async function readByProgram(
 }
 
 test('a program that asks for more lines than it can get is warned', async () => {
-  await service('long', 'replicated', 'seq 10001');
+  await service('long', 'replicated', 'seq 10001', briefly);
   await until(
     async () => (await logs(leader, '--raw', '--tail=1', 'long')).includes('10001'),
     20_000,

@@ -48,7 +48,7 @@ export const jobs: readonly Row[] = [
   docker('service inspect each'),
   docker('service scale each=2'),
   docker('service update --detach --max-concurrent 2 each'),
-  job('stays', '--detach --mode replicated-job', 'sleep 1000'),
+  job('stays', '--detach --mode replicated-job --stop-grace-period 1s', 'sleep 1000'),
   ps('stays', { until: /Running/ }),
   docker(`${list} --filter name=stays`),
   job(

@@ -14,7 +14,8 @@ const found = (name: string, until: RegExp): Row => ({
   until,
 });
 
-const shared = '--network front --network back --network a-inner';
+// the CLI watches a new service for its monitor period
+const shared = '--update-monitor 500ms --network front --network back --network a-inner';
 
 export const names: readonly Row[] = [
   docker('network create --driver overlay --subnet 10.71.0.0/24 front'),

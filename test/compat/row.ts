@@ -26,6 +26,8 @@ export interface Circumstances {
   readonly unordered?: boolean;
   /** The command does not end by itself: kill it after so long, ms. */
   readonly killAfterMs?: number;
+  /** newest-cli.test.ts does not repeat the row. */
+  readonly isForOneCli?: boolean;
 }
 export type Row = (CliRow | ApiRow) & Circumstances;
 
@@ -34,6 +36,10 @@ export const docker = (line: string, more: Circumstances & { keep?: string } = {
   cli: (line.match(/(?:'[^']*'|[^\s'])+/g) ?? []).map((word) => word.replaceAll("'", '')),
   ...more,
 });
+
+/** For rows that test the daemon, with commands that other rows also give to each CLI. They must leave nothing that later rows need. */
+export const forOneCli = (rows: readonly Row[]): readonly Row[] =>
+  rows.map((row) => ({ ...row, isForOneCli: true }));
 
 export const get = (path: string, circumstances: Circumstances = {}): Row => ({
   api: ['GET', `/v1.51/${path}`],

@@ -12,7 +12,7 @@ import { lists } from './lists.ts';
 import { names } from './names.ts';
 import { networks, networksOutside } from './networks.ts';
 import { nodes } from './nodes.ts';
-import type { Row } from './row.ts';
+import { forOneCli, type Row } from './row.ts';
 import { services } from './services.ts';
 import { flags } from './flags.ts';
 import { tasks } from './tasks.ts';
@@ -29,7 +29,7 @@ const objects: readonly Row[] = [
   ...names,
   ...dependencies,
   ...volumes,
-  ...templates,
+  ...forOneCli(templates),
   ...updates,
   ...tasks,
   ...jobs,

@@ -1,6 +1,6 @@
 // How tasks end or cannot run at all, and what they wrote.
 
-import { docker, type Row } from './row.ts';
+import { docker, forOneCli, type Row } from './row.ts';
 
 const shell = (name: string, flagged: string, script: string): Row =>
   docker(
@@ -123,4 +123,4 @@ const logs: readonly Row[] = [
   docker('service rm talks screen mute'),
 ];
 
-export const tasks: readonly Row[] = [...ends, ...logs];
+export const tasks: readonly Row[] = [...forOneCli(ends), ...logs];

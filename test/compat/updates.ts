@@ -1,6 +1,6 @@
 // `service update`, flag by flag; updates that fail; scaling.
 
-import { docker, type Row } from './row.ts';
+import { docker, forOneCli, type Row } from './row.ts';
 
 // Without replicas an update is nothing but a new spec.
 const edit = (flagged: string): Row => docker(`service update --detach ${flagged} edit`);
@@ -180,4 +180,9 @@ const halfway: readonly Row[] = [
   docker('service rm halfway'),
 ];
 
-export const updates: readonly Row[] = [...flagByFlag, ...failing, ...halfway, ...scaling];
+export const updates: readonly Row[] = [
+  ...flagByFlag,
+  ...failing,
+  ...forOneCli(halfway),
+  ...forOneCli(scaling),
+];

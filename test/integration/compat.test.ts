@@ -60,20 +60,22 @@ const title = (row: Row): string =>
     ? `docker ${row.cli.join(' ')}`
     : `${row.api[0]} ${row.api[1]} ${JSON.stringify(row.api[2] ?? null).slice(0, 300)}`;
 
-test.each(table.map((row, n) => [`${n} ${title(row)}`, row] as const))(
-  '%s',
-  async (_title, row) => {
-    if (row.settled === true) await Promise.all([settle(swarm), settle(natswarm)]);
-    // what is not compared is not waited for
-    const pattern = (isCli29 && row.withCli29) || row.natswarm;
-    const their = pattern === undefined ? outcome : run;
-    const [theirs, ours] = await Promise.all([their(swarm, row), outcome(natswarm, row)]);
-    if (row.withEngine29) expect(ours).toMatch(row.withEngine29.ours);
-    if (pattern !== undefined) expect(ours).toMatch(pattern);
-    else if (isEngine29 && row.withEngine29) expect(theirs).toMatch(row.withEngine29.theirs);
-    else expect(ours).toBe(theirs);
-  },
-);
+const isSecondCli = expect.getState().testPath?.endsWith('newest-cli.test.ts') === true;
+const rows = table
+  .map((row, n) => [`${n} ${title(row)}`, row] as const)
+  .filter(([, row]) => !(isSecondCli && row.isForOneCli === true));
+
+test.each(rows)('%s', async (_title, row) => {
+  if (row.settled === true) await Promise.all([settle(swarm), settle(natswarm)]);
+  // what is not compared is not waited for
+  const pattern = (isCli29 && row.withCli29) || row.natswarm;
+  const their = pattern === undefined ? outcome : run;
+  const [theirs, ours] = await Promise.all([their(swarm, row), outcome(natswarm, row)]);
+  if (row.withEngine29) expect(ours).toMatch(row.withEngine29.ours);
+  if (pattern !== undefined) expect(ours).toMatch(pattern);
+  else if (isEngine29 && row.withEngine29) expect(theirs).toMatch(row.withEngine29.theirs);
+  else expect(ours).toBe(theirs);
+});
 
 /** What the row comes to on one side; asked again where it has to come about first. */
 async function outcome(side: Side, row: Row): Promise<string> {

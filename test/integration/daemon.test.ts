@@ -41,13 +41,21 @@ async function withDaemon(
   }
 }
 
+/** Creates the service `a` and waits for its tasks, without the 5 s for which the CLI would watch them. */
+async function runService(daemon: Daemon, replicas: number, ...flags: string[]): Promise<void> {
+  const create = ['service', 'create', '--detach', '--name=a', `--replicas=${replicas}`];
+  await daemon.mustDocker(...create, ...flags, SLEEP);
+  const shown = (): Promise<string> => daemon.mustDocker('service', 'ls', '--format={{.Replicas}}');
+  await until(async () => (await shown()) === `${replicas}/${replicas}`, 30_000, 'the tasks');
+}
+
 const containers = async (): Promise<readonly string[]> =>
   (await engine.mustDocker('ps', '-aq', '--filter', 'label=com.docker.swarm.task.id'))
     .split('\n')
     .filter((line) => line !== '');
 
 describe('outside a swarm', () => {
-  test('no server, no certificate, no open port; the socket is 0660', async () => {
+  test('no server, no certificate, no open port; the socket is 0660; a second daemon is refused', async () => {
     await withDaemon(async (daemon) => {
       expect(daemon.serverPid()).toBe(0);
       expect(readdirSync(daemon.stateDir)).toEqual([]);
@@ -57,6 +65,14 @@ describe('outside a swarm', () => {
       expect(await daemon.mustDocker('info', '--format', '{{.Swarm.LocalNodeState}}')).toBe(
         'inactive',
       );
+
+      const second = new Daemon(join(engine.dir, 'second'), engine, {
+        args: ['--state-dir', daemon.stateDir],
+      });
+      await second.launch();
+      await second.exited();
+      expect(second.log()).toMatch(/--state-dir .* is in use by another natswarm daemon/);
+      await second.stop();
     });
   });
 
@@ -111,7 +127,7 @@ describe('init and leave', () => {
         expect(statSync(join(daemon.stateDir, 'certificates/swarm-node.key')).mode & 0o777).toBe(
           0o600,
         );
-        await daemon.mustDocker('service', 'create', '-q', '--replicas', '2', '--name', 'a', SLEEP);
+        await runService(daemon, 2);
         expect(await containers()).toHaveLength(2);
         const left = await daemon.docker('swarm', 'leave');
         expect(left.stderr).toMatch(/Removing the last manager erases all current state/);
@@ -167,18 +183,6 @@ describe('init and leave', () => {
       },
       { args: ['--nats-server', old] },
     );
-  });
-
-  test('a second daemon on the same state directory is refused', async () => {
-    await withDaemon(async (daemon) => {
-      const second = new Daemon(join(engine.dir, 'second'), engine, {
-        args: ['--state-dir', daemon.stateDir],
-      });
-      await second.launch();
-      await second.exited();
-      expect(second.log()).toMatch(/--state-dir .* is in use by another natswarm daemon/);
-      await second.stop();
-    });
   });
 
   test('on a host with several addresses init asks for one', async () => {
@@ -239,7 +243,7 @@ describe('ends and crashes', () => {
   test('SIGTERM ends it within 10 s and leaves containers running; the next start adopts them', async () => {
     await withDaemon(async (daemon) => {
       await daemon.mustDocker('swarm', 'init');
-      await daemon.mustDocker('service', 'create', '-q', '--replicas', '3', '--name', 'a', SLEEP);
+      await runService(daemon, 3);
       const before = await running();
       const server = daemon.serverPid();
       const began = performance.now();
@@ -296,7 +300,7 @@ describe('ends and crashes', () => {
   test('kill -9 of the daemon and of nats-server under 20 tasks restarts no container', async () => {
     await withDaemon(async (daemon) => {
       await daemon.mustDocker('swarm', 'init');
-      await daemon.mustDocker('service', 'create', '-q', '--replicas', '20', '--name', 'a', SLEEP);
+      await runService(daemon, 20);
       const before = await running();
       const tasks = await taskLines(daemon);
       expect(before).toHaveLength(20);
@@ -325,21 +329,10 @@ describe('ends and crashes', () => {
     });
   });
 
-  test('while the engine is away the control plane answers; everything heals when it is back', async () => {
+  test('while the engine is away the control plane answers; services heal when it is back, and after a reboot, with no duplicate', async () => {
     await withDaemon(async (daemon) => {
       await daemon.mustDocker('swarm', 'init');
-      await daemon.mustDocker(
-        'service',
-        'create',
-        '-q',
-        '--replicas',
-        '2',
-        '--restart-delay',
-        '0s',
-        '--name',
-        'a',
-        SLEEP,
-      );
+      await runService(daemon, 2, '--restart-delay=0s');
       await engine.terminate();
       try {
         expect(await daemon.mustDocker('service', 'ls', '--format', '{{.Name}}')).toBe('a');
@@ -361,24 +354,7 @@ describe('ends and crashes', () => {
         'three replicas',
       );
       expect(await running()).toHaveLength(3);
-    });
-  });
 
-  test('after a reboot of the host services come back with no duplicate', async () => {
-    await withDaemon(async (daemon) => {
-      await daemon.mustDocker('swarm', 'init');
-      await daemon.mustDocker(
-        'service',
-        'create',
-        '-q',
-        '--replicas',
-        '3',
-        '--restart-delay',
-        '0s',
-        '--name',
-        'a',
-        SLEEP,
-      );
       await daemon.kill();
       await engine.reboot();
       await daemon.start();
@@ -407,7 +383,7 @@ describe('ends and crashes', () => {
       await daemon.mustDocker('swarm', 'init');
       const talk = 'i=0; while sleep 0.2; do i=$((i+1)); echo line $i; done';
       const create = ['service', 'create', '-q', '--stop-grace-period', '1s', '--name', 'talker'];
-      await daemon.mustDocker(...create, SLEEP, 'sh', '-c', talk);
+      await daemon.mustDocker(...create, '--update-monitor=500ms', SLEEP, 'sh', '-c', talk);
       const path = '/v1.51/services/talker/logs?follow=1&stdout=1&tail=0';
       const stream = request({ socketPath: daemon.socket, path }).end();
       const [response] = (await once(stream, 'response')) as [IncomingMessage];
@@ -433,22 +409,17 @@ describe('ends and crashes', () => {
   });
 });
 
-test('a 10 MB body and garbage are refused and change nothing', async () => {
-  await withDaemon(async (daemon) => {
-    await daemon.mustDocker('swarm', 'init');
-    const big = JSON.stringify({ Name: 'big', Labels: { a: 'x'.repeat(10 * 2 ** 20) } });
-    const refused = await daemon.api('POST', '/v1.51/services/create', big);
-    expect(refused.status).toBeGreaterThanOrEqual(400);
-    expect(refused.text).toMatch(/^\{"message":".*(large|bytes).*"\}/);
-    expect((await daemon.api('POST', '/v1.51/services/create', '{"Name":')).status).toBe(400);
-    expect((await daemon.api('GET', '/v1.51/services')).body).toEqual([]);
-  });
-});
-
-test('keys and tokens never reach the log', async () => {
+test('a 10 MB body and garbage are refused and change nothing; keys and tokens never reach the log', async () => {
   await withDaemon(
     async (daemon) => {
       await daemon.mustDocker('swarm', 'init');
+      const big = JSON.stringify({ Name: 'big', Labels: { a: 'x'.repeat(10 * 2 ** 20) } });
+      const refused = await daemon.api('POST', '/v1.51/services/create', big);
+      expect(refused.status).toBeGreaterThanOrEqual(400);
+      expect(refused.text).toMatch(/^\{"message":".*(large|bytes).*"\}/);
+      expect((await daemon.api('POST', '/v1.51/services/create', '{"Name":')).status).toBe(400);
+      expect((await daemon.api('GET', '/v1.51/services')).body).toEqual([]);
+
       await daemon.mustDocker('service', 'create', '-q', '--name', 'a', SLEEP);
       const token = await daemon.mustDocker('swarm', 'join-token', '-q', 'manager');
       const keys = JSON.parse(readFileSync(join(daemon.stateDir, 'keys.json'), 'utf8')) as object;

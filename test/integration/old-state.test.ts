@@ -63,6 +63,10 @@ async function withManager(
   const isUp = async (): Promise<boolean> => (await manager?.docker('node', 'ls'))?.code === 0;
   await until(isUp, 30_000, 'the swarm');
   await check(manager);
+  // the containers of web ignore SIGTERM, so leaving would wait for their grace period
+  const web = await engine.mustDocker('ps', '-qf', 'label=com.docker.swarm.service.name=web');
+  await manager.mustDocker('service', 'rm', 'web');
+  await engine.docker('kill', ...web.split('\n'));
   await manager.docker('swarm', 'leave', '--force');
   await manager.stop();
   manager = undefined;
@@ -79,8 +83,8 @@ async function works(daemon: Daemon): Promise<void> {
   await until(runs, 60_000, 'the tasks');
   expect((await logOf(daemon)).FeatureLevel).toBe(newestLevel);
   await daemon.mustDocker('service', 'scale', '--detach', 'web=3');
-  await until(async () => (await list()).includes('web=3/3'), 60_000, 'a third task');
   await daemon.mustDocker('service', 'create', '--quiet', '--detach', '--name', 'new', SLEEP);
+  await until(async () => (await list()).includes('web=3/3'), 60_000, 'a third task');
   await until(async () => (await list()).includes('new=1/1'), 60_000, 'a new service');
 }
 
