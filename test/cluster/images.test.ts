@@ -59,6 +59,7 @@ describe.each([
     await hosts.cut(two, one);
     await sleep(1_000);
     await hosts.heal();
+    await hosts.throttle(two, 0);
     expect(await runningMark(one, two, 'big')).toBe(first);
     expect(await markOf(two, 'big:1')).toBe(second);
     const [, received] =
@@ -92,6 +93,7 @@ describe.each([
     );
     await three.stopDaemon();
     await three.startDaemon();
+    await hosts.throttle(two, 0);
     expect(await pushed).toMatchObject({ code: 0 });
     expect(await markOf(two, 'next:1')).toBe(mark);
     const { text } = await one.daemon.api('GET', '/natswarm/images');

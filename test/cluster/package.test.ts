@@ -54,7 +54,15 @@ test('the package starts nothing by itself, and gives a swarm', async () => {
   expect(stdout).toMatch(/^ok +restic /m);
   await packaged.docker('swarm', 'init', '--advertise-addr', packaged.host.ip);
   const service = ['service', 'create', '--detach=false', '--quiet', '--no-resolve-image'];
-  await packaged.docker(...service, '--name', 'sleep', '--replicas', '2', SLEEP);
+  await packaged.docker(
+    ...service,
+    '--update-monitor=1s',
+    '--name',
+    'sleep',
+    '--replicas',
+    '2',
+    SLEEP,
+  );
 });
 
 test("the daemon's programs find the package's restic before the system's", async () => {

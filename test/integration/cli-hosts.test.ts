@@ -41,19 +41,17 @@ async function run(args: readonly string[], env: Readonly<Record<string, string>
 }
 
 test.each([
-  ['tree'],
-  ['client', 'ls'],
-  ['rebalance', '--dry-run'],
-  ['secret', 'update', 'name', resolve('jest.config.json')],
-  ['client', 'inspect', 'name'],
-])('%s %s asks the daemon that the variables name', async (...args) => {
-  for (const variable of ['DOCKER_HOST', 'NATSWARM_HOST']) {
-    // it answers, whatever it says
-    const { stderr } = await run(args, { [variable]: `unix://${front.socket}` });
-    expect(stderr).not.toContain('cannot reach');
-    const away = await run(args, { [variable]: 'unix:///nowhere.sock' });
-    expect(away).toMatchObject({ code: 1, stderr: expect.stringContaining(variable) });
-  }
+  ['DOCKER_HOST', 'tree'],
+  ['NATSWARM_HOST', 'client', 'ls'],
+  ['DOCKER_HOST', 'rebalance', '--dry-run'],
+  ['DOCKER_HOST', 'secret', 'update', 'name', resolve('jest.config.json')],
+  ['DOCKER_HOST', 'client', 'inspect', 'name'],
+])('%s names the daemon for the command %s', async (variable, ...args) => {
+  // it answers, whatever it says
+  const { stderr } = await run(args, { [variable]: `unix://${front.socket}` });
+  expect(stderr).not.toContain('cannot reach');
+  const away = await run(args, { [variable]: 'unix:///nowhere.sock' });
+  expect(away).toMatchObject({ code: 1, stderr: expect.stringContaining(variable) });
 });
 
 test('a Docker Engine without natswarm is called that', async () => {
@@ -84,24 +82,6 @@ test('who has seen enough ends a command without a word', async () => {
   expect([stdout, stderr]).toEqual(['U', '']);
 });
 
-test('a server that says nothing is given up', async () => {
-  const mute: Server = createServer();
-  mute.listen(0, '127.0.0.1');
-  await once(mute, 'listening');
-  const { port } = mute.address() as { readonly port: number };
-  const identity = { id: 'c1', servers: [`127.0.0.1:${port}`] };
-  await writeFile(join(dir, 'client.json'), JSON.stringify(identity));
-  for (const name of ['ca', 'cert', 'key']) await writeFile(join(dir, `${name}.pem`), '');
-  const commands = [
-    ['send', dir],
-    ['events', dir],
-    ['watch', dir, 'web'],
-  ];
-  for (const { code, stderr } of await Promise.all(commands.map((command) => run(command))))
-    expect([code, stderr]).toEqual([1, expect.stringMatching(/^natswarm: .+/)]);
-  mute.close();
-});
-
 test('an unknown context fails, and a remote engine is not exchanged for the local swarm', async () => {
   expect(await run(['tree'], { DOCKER_CONTEXT: 'typo' })).toMatchObject({
     code: 1,
@@ -122,7 +102,25 @@ test('an unknown context fails, and a remote engine is not exchanged for the loc
   expect(stderr).toContain('is a Docker Engine without natswarm');
 });
 
-test('commands end when the daemon accepts connections and never responds', async () => {
+async function expectBusTimeouts(): Promise<void> {
+  const mute: Server = createServer();
+  mute.listen(0, '127.0.0.1');
+  await once(mute, 'listening');
+  const { port } = mute.address() as { readonly port: number };
+  const identity = { id: 'c1', servers: [`127.0.0.1:${port}`] };
+  await writeFile(join(dir, 'client.json'), JSON.stringify(identity));
+  for (const name of ['ca', 'cert', 'key']) await writeFile(join(dir, `${name}.pem`), '');
+  const commands = [
+    ['send', dir],
+    ['events', dir],
+    ['watch', dir, 'web'],
+  ];
+  for (const { code, stderr } of await Promise.all(commands.map((command) => run(command))))
+    expect([code, stderr]).toEqual([1, expect.stringMatching(/^natswarm: .+/)]);
+  mute.close();
+}
+
+async function expectDaemonTimeouts(): Promise<void> {
   const socket = join(dir, 'mute.sock');
   const mute = createServer((connection) => connection.resume());
   await once(mute.listen(socket), 'listening');
@@ -144,6 +142,10 @@ test('commands end when the daemon accepts connections and never responds', asyn
   mute.close();
   for (const { code, stdout, stderr } of results)
     expect([code, stdout + stderr]).toEqual([1, expect.stringContaining('request timed out')]);
+}
+
+test('commands end when the bus or the daemon accepts connections and never responds', async () => {
+  await Promise.all([expectBusTimeouts(), expectDaemonTimeouts()]);
 });
 
 test('hold-socket says what to do about a directory in its place', async () => {

@@ -206,6 +206,7 @@ async function install(
 }
 
 const docker = { 'usr/bin/dockerd': printing('28.0.0'), 'usr/bin/docker': printing('28.0.0') };
+const currentRestic = { 'usr/bin/restic': printing(resticRequirement.oldest) };
 
 test.each([
   ['ubuntu jammy amd64', {}],
@@ -224,23 +225,23 @@ test.each([
 });
 
 test('a Debian that lacks only WireGuard gets no suite', async () => {
-  const files = {
-    ...docker,
-    'usr/bin/nats-server': printing(oldest),
-    'usr/bin/restic': printing(resticRequirement.oldest),
-  };
+  const files = { ...docker, ...currentRestic, 'usr/bin/nats-server': printing(oldest) };
   expect(await install('debian bookworm amd64', { files })).toMatchObject({
     code: 0,
     added: ['usr/bin/wg'],
   });
 });
 
-const newerNats = { 'usr/bin/nats-server': printing('9.0.0') };
+const newerNats = { ...docker, ...currentRestic, 'usr/bin/nats-server': printing('9.0.0') };
 
 test.each([
-  ['in apt', oldest, { packages: 'future' }],
+  ['in apt', oldest, { packages: 'future', files: currentRestic }],
   ['on the PATH', oldest, { files: newerNats }],
-  ['in apt, without the release', '9.0.0', { packages: 'future', releases: 'missing' }],
+  [
+    'in apt, without the release',
+    '9.0.0',
+    { packages: 'future', releases: 'missing', files: currentRestic },
+  ],
   ['on the PATH, with a damaged release', '9.0.0', { files: newerNats, releases: 'tampered' }],
 ])('a first installation with a newer nats-server %s uses %s', async (_, used, sources) => {
   const { code, stdout } = await install('ubuntu noble amd64', sources);
@@ -390,11 +391,8 @@ test('the installation fails if no source has a Node.js that works', async () =>
 });
 
 test('a mirror in /etc/environment is used although sudo has not passed it on', async () => {
-  const files = {
-    ...docker,
-    'etc/environment': 'LANG=C\n  NODE_RELEASES="http://own.test/node"\n',
-  };
-  const { inside } = await install('debian trixie amd64', { files });
+  const files = { 'etc/environment': 'LANG=C\n  NODE_RELEASES="http://own.test/node"\n' };
+  const { inside } = await install('debian trixie amd64', { files, command: ':' });
   const show = '. /root/lib.sh; echo "$NODE_RELEASES"';
   expect((await inside(`unset NODE_RELEASES; ${show}`)).stdout).toBe('http://own.test/node\n');
   expect((await inside(show)).stdout).not.toContain('own.test');

@@ -237,9 +237,12 @@ test('the SDK’s programs compile under `strict`, and run; so does that of a pl
   expect(names).toHaveLength(printed.length);
   const started: ChildProcess[] = [await runs([process.execPath, 'hello.mjs'], '')];
   try {
-    for (const [n, text] of printed.entries())
-      started.push(await runs([process.execPath, `${names[n]}.js`], text));
     started.push(await runs([process.execPath, 'readme.mjs'], failure));
+    for (const [n, text] of printed.entries()) {
+      started.push(await runs([process.execPath, `${names[n]}.js`], text));
+      // its restarts are expensive, and no later program needs them
+      if (text === 'started: flaky') await typed('docker service rm flaky');
+    }
   } finally {
     for (const child of started) child.kill('SIGKILL');
   }

@@ -29,6 +29,8 @@ rm -rf /root/.{bashrc,docker} /etc/apt/sources.list /etc/apt/sources.list.d/* /v
 [ -e /usr/local/bin/node ] || ln -s "$2" /usr/local/bin/node
 echo 'nameserver 127.0.0.1' >/etc/resolv.conf
 echo "127.0.0.1 localhost $HOSTNAME" >/etc/hosts
+# the installer's downloads always fail here, so a pause before their retry is wasted
+echo 'Acquire::Retries::Delay "false";' >/etc/apt/apt.conf.d/99-no-delay
 usermod -p '*' root
 useradd -m -p '*' ops
 echo 'ops ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ops
