@@ -9,6 +9,7 @@ import { builtEntry } from '../support/daemon.ts';
 import { SLEEP, until } from '../support/engine.ts';
 import type { Host, Hosts } from '../support/hosts.ts';
 import { stateOf } from '../support/images.ts';
+import { cheapenKeys } from '../support/restic-keys.ts';
 import { containerOf, untilManagers } from '../support/swarm-hosts.ts';
 import {
   copiesOf,
@@ -107,6 +108,7 @@ test('export and import; a cut or foreign archive changes nothing', async () => 
   );
   await expect(cli('gzip <data.tar | volume import clone --overwrite')).rejects.toThrow('gunzip');
   expect(await cli('volume export clone | tar -xO ./origin')).toBe('h3');
+  await h1.mustDocker('service', 'rm', 'first');
 });
 
 test('bus clients list volumes, and move them only with the permission', async () => {
@@ -146,6 +148,7 @@ test('a backup stops the service meanwhile; a failed one raises an alert and is 
   const home = await homeHost(hosts, h1, 'twice');
   const container = await containerOf(home, 'twice');
   await volume('backup', 'twice', '--secret=restic', '--stop');
+  cheapenKeys(join(hosts.dir, 'backups'), 'x');
   await runsOn(home, 'twice');
   expect(await containerOf(home, 'twice')).not.toBe(container);
   expect(await volume('ls', 'twice')).toContain(' ago');
@@ -268,7 +271,7 @@ test('a pinned task does not start on a volume that was removed, until it is rel
   await expect(volume('release', 'twice')).rejects.toThrow('--force');
   await volume('release', 'twice', '--force');
   await shows('twice', 'Running');
-  await h1.mustDocker('service', 'rm', 'twice', 'first');
+  await h1.mustDocker('service', 'rm', 'twice');
 });
 
 test.each(['source', 'target', 'leader'] as const)(

@@ -120,6 +120,7 @@ test('both survive the loss of all servers with every row and file', async () =>
   await enableRecovery(hosts, bucket);
   await onLaptop('natswarm recovery status --strict');
   await Promise.all([s(1).stop(), s(2).stop()]);
+  await bucket.cheapenKeys();
   await s(3).removeEngine();
   // as a deploy or a provisioning script would
   await mustRunLong(s(3), `mkdir -p ${onServer}/postgres ${onServer}/init.sh`);

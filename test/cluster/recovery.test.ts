@@ -133,6 +133,7 @@ test('enable backs up every volume under writes, without a failed request or a r
   expect(await must('stat -c %a recovery.json')).toBe('600');
   const status = await must('natswarm recovery status');
   for (const volume of volumes) expect(status).toContain(volume);
+  await bucket.cheapenKeys();
 });
 
 /** The files that a restore could leave on a server, and its engine's objects. */
@@ -278,6 +279,10 @@ test('a drill has the data, and affects neither production nor anything else', a
   ).toBe('open');
   expect(await toOldNodes()).toBeGreaterThan(0);
   await wipe(spare);
+  // only the drill needs frequent runs
+  await must(
+    "docker service update --detach --label-add 'natswarm.schedule=* * * * *' shop_report",
+  );
 });
 
 test('after autolock is enabled and all three servers are lost, the drill’s server and a bare one serve every saved write with the old certificate', async () => {

@@ -8,6 +8,7 @@ import type { Labels } from '../../domain/model/spec.ts';
 import { type CommandResult, SLEEP, until } from '../support/engine.ts';
 import type { Host, Hosts } from '../support/hosts.ts';
 import { build, markOf } from '../support/images.ts';
+import { cheapenKeys } from '../support/restic-keys.ts';
 import { containerOf, said, untilManagers } from '../support/swarm-hosts.ts';
 import {
   dataDirOf,
@@ -57,6 +58,9 @@ async function startRepository(): Promise<void> {
   await h1.daemon.dockerWith({ input }, 'secret', 'create', 'restic', '-');
 }
 
+const cheapenNewKeys = (): void =>
+  cheapenKeys(join(h1.dir, 'backups'), password, join(hosts.dir, 'recovery.json'));
+
 async function onlyOnH3(work: () => Promise<unknown>): Promise<void> {
   const set = async (availability: string): Promise<void> => {
     for (const { name } of [h1, h2])
@@ -83,6 +87,7 @@ beforeAll(async () => {
   for (const name of Object.keys(labels)) await fill(name, `first ${name}`);
   const output = `--output=${join(hosts.dir, 'recovery.json')}`;
   await mustRun(h1, 'recovery', 'enable', '--secret=restic', output);
+  cheapenNewKeys();
 });
 afterAll(() => hosts?.down());
 
@@ -162,6 +167,7 @@ describe('coverage', () => {
     await until(async () => (await jobOf('shop_later')) !== undefined, 10_000, 'the job');
     await fill('later', 'first later');
     await volume('backup', 'shop_later');
+    cheapenNewKeys();
     expect(await snapshots('shop_later')).toMatchObject([{ Method: 'pause' }]);
   });
 });

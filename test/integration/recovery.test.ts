@@ -10,6 +10,7 @@ import { launch } from '../../storage/volumes/programs.ts';
 import { fullTest } from '../support/full-test.ts';
 import { BackupNode } from '../support/backup-node.ts';
 import { type CommandResult, run, SLEEP } from '../support/engine.ts';
+import { cheapenKeys } from '../support/restic-keys.ts';
 import { said } from '../support/swarm-hosts.ts';
 
 let node: BackupNode;
@@ -65,6 +66,7 @@ test('the password that workers receive does not open the state', async () => {
 });
 
 fullTest('verify runs the check on a copy, and removes that', async () => {
+  cheapenKeys(node.repositories, 'x', file);
   await node.shell('db', 'echo newer >table');
   expect(await node.volume('verify', 'db', '--check=grep -q rows /data/table')).toContain(
     'check command passed',

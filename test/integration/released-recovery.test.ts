@@ -13,6 +13,7 @@ import { builtEntry } from '../support/daemon.ts';
 import { run, until } from '../support/engine.ts';
 import { releasedProgram } from '../support/released-program.ts';
 import { recordedReleases } from '../support/releases.ts';
+import { cheapenKeys } from '../support/restic-keys.ts';
 import { said } from '../support/swarm-hosts.ts';
 
 /** From 8 MB on, 0.2.0 copies only the changed files, and takes the others from its first pass. */
@@ -67,6 +68,7 @@ describe.each(recordedReleases.filter(({ level }) => level >= homesLevel))(
       }
 
       await node.daemon.signal('SIGTERM');
+      cheapenKeys(node.repositories, 'x', file);
       rmSync(entry);
       symlinkSync(builtEntry, entry);
       await node.daemon.start();

@@ -7,14 +7,17 @@ import { readdirSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { recoveryFileIn } from '../../domain/recovery/file.ts';
 import { BASH, imageArchive, SLEEP, until } from './engine.ts';
 import type { Laptop } from './hosts/laptop.ts';
 import { must } from './hosts/processes.ts';
 import { importTraefik, through, TRAEFIK, visit } from './https.ts';
 import { Pebble } from './pebble.ts';
+import { cheapKey } from './restic-keys.ts';
 import type { SshHost, SshHosts } from './ssh-hosts.ts';
 
 const tools = dirname(process.env['NATSWARM_BIN'] ?? '/usr/local/lib/natswarm/bin');
+const password = 'repository-key';
 
 /** SeaweedFS's S3 server. */
 export class Bucket {
@@ -32,7 +35,7 @@ export class Bucket {
       AWS_ACCESS_KEY_ID: 'backup',
       AWS_SECRET_ACCESS_KEY: 'storage-key',
       RESTIC_REPOSITORY: `s3:${this.#url}/backups`,
-      RESTIC_PASSWORD: 'repository-key',
+      RESTIC_PASSWORD: password,
     };
   }
 
@@ -71,16 +74,15 @@ export class Bucket {
 
   /** Of all repositories but the state's, which has a key of its own. */
   async changePassword(from: string, to: string): Promise<void> {
-    const names = (await this.listing()).flatMap(
-      (one) => /<Key>(?!_state)([^/]+)\/config</.exec(one)?.[1] ?? [],
-    );
-    const script =
-      'echo "$0" | restic --no-cache --repo "$RESTIC_REPOSITORY/$1" key passwd --new-password-file /dev/stdin';
-    const env = Object.entries({ ...this.settings, RESTIC_PASSWORD: from }).map((entry) =>
-      entry.join('='),
-    );
-    for (const name of names)
-      await must([...this.#hosts.fabric.enter, 'env', ...env, 'sh', '-c', script, to, name]);
+    for (const path of await this.#keyFiles())
+      if (!path.startsWith('_state')) await this.#replaceKey(path, from, to);
+  }
+
+  /** Makes the repositories of the laptop's recovery.json open at once. Their passwords and contents stay. */
+  async cheapenKeys(): Promise<void> {
+    const { stateKey } = recoveryFileIn(await this.#hosts.laptop.must('cat', 'recovery.json'));
+    for (const path of await this.#keyFiles())
+      await this.#replaceKey(path, path.startsWith('_state') ? stateKey : password);
   }
 
   /** Puts the bucket over its quota. */
@@ -99,9 +101,7 @@ export class Bucket {
 
   /** Each object's name, time and checksum. */
   async listing(): Promise<readonly string[]> {
-    const { AWS_ACCESS_KEY_ID: user, AWS_SECRET_ACCESS_KEY: key } = this.settings;
-    const signed = ['--aws-sigv4', 'aws:amz:us-east-1:s3', '--user', `${user}:${key}`];
-    const xml = await this.#curl(...signed, `${this.#url}/backups?list-type=2`);
+    const xml = await this.#s3('?list-type=2');
     return xml.match(/<Contents>.*?<\/Contents>/gs) ?? [];
   }
 
@@ -109,6 +109,24 @@ export class Bucket {
   async writeCounters(): Promise<readonly string[]> {
     const metrics = await this.#curl(`http://${this.#hosts.fabric.gateway}:9324/metrics`);
     return metrics.match(/^SeaweedFS_s3_request_total.*type="(?:PUT|POST|DELETE)".*/gm) ?? [];
+  }
+
+  async #keyFiles(): Promise<readonly string[]> {
+    return (await this.listing()).flatMap((one) => /<Key>([^/]+\/keys\/\w+)</.exec(one)?.[1] ?? []);
+  }
+
+  async #replaceKey(path: string, from: string, to = from): Promise<void> {
+    const { id, text } = cheapKey(await this.#s3(`/${path}`), from, to);
+    if (path.endsWith(id)) return;
+    const headers = ['-H', 'Content-Type: application/json', '-H', `x-amz-content-sha256: ${id}`];
+    await this.#s3(`/${dirname(path)}/${id}`, '-XPUT', ...headers, '--data-binary', text);
+    await this.#s3(`/${path}`, '-XDELETE');
+  }
+
+  #s3(path: string, ...args: string[]): Promise<string> {
+    const { AWS_ACCESS_KEY_ID: user, AWS_SECRET_ACCESS_KEY: key } = this.settings;
+    const signed = ['--aws-sigv4', 'aws:amz:us-east-1:s3', '--user', `${user}:${key}`];
+    return this.#curl(...signed, ...args, `${this.#url}/backups${path}`);
   }
 
   #curl(...args: string[]): Promise<string> {
