@@ -1,4 +1,4 @@
-// Five deploys from a laptop, and a rollback to the first from another workstation.
+// Three deploys from a laptop, and a rollback to the first from another workstation.
 
 import { join } from 'node:path';
 import { afterAll, beforeAll, test as always, expect } from '@jest/globals';
@@ -68,7 +68,9 @@ test('the first version answers through HTTPS with today’s data', async () => 
     'Dockerfile',
     `FROM ${SLEEP}\nARG BUILD\nRUN mkdir /w && echo v$BUILD >/w/image`,
   );
-  for (const version of [1, 2, 3, 4, 5]) {
+  // so that neither a task nor the previous spec holds the first image, but only its release
+  await onLaptop('docker swarm update --task-history-limit=2');
+  for (const version of [1, 2, 3]) {
     await laptop.write('compose.yaml', JSON.stringify(project(version)));
     await onLaptop('natswarm deploy');
   }
@@ -83,6 +85,6 @@ test('the first version answers through HTTPS with today’s data', async () => 
   const output = await onLaptop(`mkdir ${other} && cd ${other} &&
     XDG_CONFIG_HOME=${other} DOCKER_CONFIG=${other} natswarm release rollback shop 1 --host ssh://ops@s1`);
   expect(output).toMatch(new RegExp(`config shop_page: another version[^]*https://${domain}/`));
-  expect(await pages()).toEqual(['200 v1', '200 page1', '200 v1v2v3v4v5v5v1']);
+  expect(await pages()).toEqual(['200 v1', '200 page1', '200 v1v2v3v3v1']);
   expect(await node()).toBe(target);
 }, 600_000);

@@ -321,5 +321,7 @@ test.each(table)(
       todo: expect.stringMatching(/\.$/),
     });
     expect(await (service === undefined ? doctor(stateDir) : errorsOf(service))).toMatch(says);
+    // restart loops cost CPU time; a refusal during an election does no harm
+    if (service !== undefined) await one.docker('service', 'rm', service);
   },
 );

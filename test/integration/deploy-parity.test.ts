@@ -59,6 +59,7 @@ test('a first start that outlasts the retries of its health check becomes health
   expect(await deploy('slow', { services: { app } })).toMatchObject({ code: 0, stderr: '' });
   expect(await deploy('slow', { services: { app } })).toMatchObject({ code: 0 });
   expect(await tasksOf('slow')).toHaveLength(1);
+  await daemon.mustDocker('stack', 'rm', 'slow');
 
   const hasty = { ...app, healthcheck: { ...healthcheck, start_period: '1ms' }, restart: 'no' };
   expect(await deploy('hasty', { services: { hasty } })).toMatchObject({

@@ -121,37 +121,59 @@ test('a service that 60a07b41 deployed stays stopped, is named, and runs again w
   await daemon.mustDocker('stack', 'rm', 'app');
 });
 
-test.each(['dd4c27b6', '60a07b41'])(
-  'volumes_from shares the data of an anonymous volume that %s deployed',
-  async (version) => {
-    const stack = `v${version}`;
-    const services = { db: { volumes: ['/data'] }, backup: { volumes_from: ['db'] } };
-    const flags = version === '60a07b41' ? ['--allow-unsafe'] : [];
-    expect(await deploy(version, stack, services, ...flags)).toMatchObject({ code: 0 });
-    await inside(`${stack}_db`, 'echo before >/data/file');
-    expect(await deploy('current', stack, services)).toMatchObject({ code: 0 });
-    await inside(`${stack}_backup`, 'echo after >>/data/file');
-    expect(await inside(`${stack}_db`, 'cat /data/file')).toBe('before\nafter');
-    await daemon.mustDocker('stack', 'rm', stack);
-  },
-);
+interface Legacy {
+  readonly services: Readonly<Record<string, object>>;
+  /** Runs between the two deploys, and returns the check of the second. */
+  prepare(stack: string): Promise<(stderr: string) => Promise<void>>;
+}
 
-test.each(['dd4c27b6', '4b02f0cd'])(
-  'a health check and tmpfs options that %s deployed keep their task',
-  async (version) => {
-    const healthcheck = { test: 'true', interval: '1s' };
-    const services = { app: { healthcheck, tmpfs: ['/run:exec'], restart: 'always' } };
-    const stack = `kept${version}`;
-    expect(await deploy(version, stack, services)).toMatchObject({ code: 0 });
-    const tasks = await tasksOf(`${stack}_app`);
-    expect(await deploy('current', stack, services)).toMatchObject({
-      code: 0,
-      stderr: expect.stringContaining('natswarm.tmpfs: /run:exec'),
-    });
-    expect(await tasksOf(`${stack}_app`)).toEqual(tasks);
-    await daemon.mustDocker('stack', 'rm', stack);
+const sharedVolume: Legacy = {
+  services: { db: { volumes: ['/data'] }, backup: { volumes_from: ['db'] } },
+  async prepare(stack) {
+    await inside(`${stack}_db`, 'echo before >/data/file');
+    return async () => {
+      await inside(`${stack}_backup`, 'echo after >>/data/file');
+      expect(await inside(`${stack}_db`, 'cat /data/file')).toBe('before\nafter');
+    };
   },
-);
+};
+
+const keptTask: Legacy = {
+  services: {
+    app: { healthcheck: { test: 'true', interval: '1s' }, tmpfs: ['/run:exec'], restart: 'always' },
+  },
+  async prepare(stack) {
+    const tasks = await tasksOf(`${stack}_app`);
+    return async (stderr) => {
+      expect(stderr).toContain('natswarm.tmpfs: /run:exec');
+      expect(await tasksOf(`${stack}_app`)).toEqual(tasks);
+    };
+  },
+};
+
+async function redeploy(
+  version: string,
+  parts: readonly Legacy[],
+  ...flags: string[]
+): Promise<void> {
+  const stack = `v${version}`;
+  const services = Object.fromEntries(parts.flatMap((part) => Object.entries(part.services)));
+  expect(await deploy(version, stack, services, ...flags)).toMatchObject({ code: 0 });
+  const checks = await Promise.all(parts.map((part) => part.prepare(stack)));
+  const result = await deploy('current', stack, services);
+  expect(result).toMatchObject({ code: 0 });
+  for (const check of checks) await check(result.stderr);
+  await daemon.mustDocker('stack', 'rm', stack);
+}
+
+test('volumes_from shares the data of an anonymous volume that 60a07b41 deployed', () =>
+  redeploy('60a07b41', [sharedVolume], '--allow-unsafe'));
+
+test('a health check and tmpfs options that 4b02f0cd deployed keep their task', () =>
+  redeploy('4b02f0cd', [keptTask]));
+
+test('a stack that dd4c27b6 deployed shares such a volume, and keeps such a task', () =>
+  redeploy('dd4c27b6', [sharedVolume, keptTask]));
 
 test('with a daemon of 60a07b41, the fields deploy unless a protection would be lost', async () => {
   await daemon.stop();

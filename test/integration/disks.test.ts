@@ -69,19 +69,12 @@ test('a low disk is reported with its largest consumers, until it has room again
   );
   await onNode('rm', filler);
   await until(async () => !(await doctor()).includes('Largest'), 60_000, 'the end of the report');
+  await node.daemon.mustDocker('service', 'rm', 'neighbour', 'loud');
 }, 200_000);
 
 test('new containers get a log limit, unless their service or a label says otherwise', async () => {
   const logOf = async (name: string, ...flags: string[]): Promise<unknown> => {
-    await node.daemon.mustDocker(
-      'service',
-      'create',
-      '--detach',
-      '--no-resolve-image',
-      `--name=${name}`,
-      ...flags,
-      SLEEP,
-    );
+    await create(name, ...flags, SLEEP);
     await node.untilRunning(name);
     return JSON.parse(
       await node.engine.mustDocker(
@@ -99,6 +92,7 @@ test('new containers get a log limit, unless their service or a label says other
   expect(await logOf('single')).toEqual({ 'max-size': '1m', 'max-file': '1' });
   await labelCluster(node.daemon, { 'natswarm.logs.size': '0' });
   expect(await logOf('unlimited')).toEqual({});
+  await node.daemon.mustDocker('service', 'rm', 'plain', 'own', 'small', 'single', 'unlimited');
 });
 
 test('service logs follows across rotations', async () => {

@@ -34,10 +34,10 @@ afterAll(async () => {
 });
 
 const natswarm = (...args: string[]) => manager.daemon.natswarm({}, ...args);
-const history = async (): Promise<StackHistory> =>
-  (
-    JSON.parse((await natswarm('release', 'ls', 'shop', '--format=json')).stdout) as [StackHistory]
-  )[0];
+async function history(): Promise<StackHistory> {
+  const { body } = await manager.daemon.api('GET', '/natswarm/releases?stack=shop');
+  return (body as [StackHistory])[0];
+}
 const outcomes = async (): Promise<string> =>
   (await history()).Releases.map(({ Number, Outcome }) => `${Number} ${Outcome}`).join();
 
@@ -75,7 +75,11 @@ test('a stack of 60a07b41 is recorded by the next deploy, and can be restored', 
   expect(shown).toEqual(
     Array(3).fill(expect.stringMatching(/~ service shop_web\n.*Env.VALUE changes/)),
   );
-  expect(shown.join() + JSON.stringify(await history())).not.toContain('hunter');
+  const listed = (await natswarm('release', 'ls', 'shop', '--format=json')).stdout;
+  expect(JSON.parse(listed)).toMatchObject([
+    { Drift: [], Releases: [3, 2, 1].map((number) => ({ Number: number })) },
+  ]);
+  expect(shown.join() + listed).not.toContain('hunter');
   expect([await value(), await outcomes()]).toEqual([
     'hunter1',
     '3 succeeded,2 succeeded,1 recorded',
@@ -136,7 +140,7 @@ test('a canceled deploy that cannot succeed blocks its fix for a minute, and the
   await until(
     async () => {
       await manager.daemon.natswarm({}, 'release', 'ls', 'shop');
-      await setTimeout(3_000);
+      await Promise.race([deploying, setTimeout(8_000)]);
       return !isDeploying;
     },
     120_000,
