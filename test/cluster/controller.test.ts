@@ -13,6 +13,8 @@ import { projectRoot } from '../support/project-files.ts';
 import * as swarm from '../support/swarm-hosts.ts';
 
 const burstSize = 40;
+/** Without a fault to outlast, a few failures show that events still arrive. */
+const lastBurstSize = 4;
 const program = `
 import { appendFile } from 'node:fs/promises';
 import { Swarm } from 'natswarm/sdk';
@@ -106,17 +108,21 @@ async function failedTasks(services: readonly string[], on = manager()): Promise
 }
 
 /** Causes the fault when the first tasks of a burst have failed, and waits for the others. None of them runs on `victim`. */
-async function duringBurst(victim: Host | undefined, fault: () => Promise<unknown>): Promise<void> {
+async function duringBurst(
+  victim: Host | undefined,
+  fault: () => Promise<unknown>,
+  size = burstSize,
+): Promise<void> {
   const name = `burst${bursts.length}`;
   bursts.push(name);
   const on = manager(victim);
-  const flags = `--detach --no-resolve-image --name ${name} --replicas ${burstSize} --restart-condition none`;
+  const flags = `--detach --no-resolve-image --name ${name} --replicas ${size} --restart-condition none`;
   const away = `--constraint=node.hostname!=${victim?.name ?? 'none'}`;
   await on.mustDocker('service', 'create', ...flags.split(' '), away, SLEEP, 'false');
   const haveFailed = (count: number) => async () => (await failedTasks([name], on)).length >= count;
   await until(haveFailed(1), 60_000, `the first failure of ${name}`);
   await fault();
-  await until(haveFailed(burstSize), 120_000, `the last failure of ${name}`);
+  await until(haveFailed(size), 120_000, `the last failure of ${name}`);
 }
 
 async function tickets(): Promise<readonly { id: string; task: string; code: number }[]> {
@@ -178,13 +184,13 @@ test('the CA is rotated', async () => {
   await duringBurst(undefined, () =>
     until(async () => !(await isRotating()), 180_000, 'the new root'),
   );
-  await duringBurst(undefined, async () => undefined);
+  await duringBurst(undefined, async () => undefined, lastBurstSize);
   await untilReported();
 });
 
 test('the controller has every failure in order, and the relay’s stream has each exactly once', async () => {
   const failed = (await failedTasks(bursts)).toSorted();
-  expect(failed).toHaveLength(6 * burstSize);
+  expect(failed).toHaveLength(5 * burstSize + lastBurstSize);
   const firsts = [...new Map((await tickets()).map((one) => [one.id, one])).values()];
   expect(firsts.map(({ task }) => task).toSorted()).toEqual(failed);
   expect(new Set(firsts.map(({ code }) => code))).toEqual(new Set([1]));

@@ -17,6 +17,17 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
 });
 
+async function startProgram(identity: string) {
+  const warnings: string[] = [];
+  const swarm = await Swarm.connect(identity, { onWarning: (text) => warnings.push(text) });
+  cleanups.push(() => swarm.close());
+  return {
+    swarm,
+    untilWarned: (cause = /no leader/) =>
+      until(() => warnings.some((text) => cause.test(text)), 30_000, 'a warning'),
+  };
+}
+
 async function start(release?: string) {
   const hosts = await startHosts(2);
   cleanups.push(() => hosts.down());
@@ -26,16 +37,11 @@ async function start(release?: string) {
   await Promise.all([first.start(), second.start()]);
   await swarmOfManagers(hosts.all);
   const host = hosts.host(1);
-  const warnings: string[] = [];
-  const identity = await letIn(first.socket, hosts.dir, 'program', 'services');
-  const swarm = await Swarm.connect(identity, { onWarning: (text) => warnings.push(text) });
-  cleanups.push(() => swarm.close());
   return {
-    swarm,
     survivor: first,
+    connect: async (name: string) =>
+      startProgram(await letIn(first.socket, hosts.dir, name, 'services')),
     create: (name: string) => write(host, name),
-    untilWarned: (cause = /no leader/) =>
-      until(() => warnings.some((text) => cause.test(text)), 30_000, 'a warning'),
     loseQuorum: async (): Promise<void> => {
       await hosts.host(2).powerOff();
       // the program reconnects, whichever server it had, and its streams ask for what they have missed
@@ -53,69 +59,89 @@ async function start(release?: string) {
 
 const refusal = { code: 'Unknown', message: noLeaderText };
 
-test.each([
-  ['this version', undefined],
-  // its refusals have no reason code
-  ['4b02f0cd', '4b02f0cd'],
-])(
-  'with managers of %s, event streams and actors wait; calls, watches and new streams reject',
-  async (_, release) => {
-    const { swarm, create, untilWarned, loseQuorum, regainQuorum } = await start(release);
-    await create('before');
-    const events = swarm.events({ after: 0, types: ['natswarm.service.created'] });
-    expect((await events.next()).value?.data.name).toBe('before');
-    const next = events.next();
-    const views = swarm.service('before').follow();
-    await views.next();
-    const watched = views.next().catch((error: unknown) => error);
-
-    await loseQuorum();
-    await untilWarned();
-    const actor = createActor(serviceActor, { input: { swarm, name: 'before' } }).start();
-    cleanups.push(() => actor.stop());
-    await expect(swarm.list('service')).rejects.toMatchObject(refusal);
-    expect(await watched).toMatchObject(refusal);
-    await expect(swarm.events().next()).rejects.toMatchObject(refusal);
-
-    await regainQuorum();
-    await create('after');
-    expect((await next).value?.data.name).toBe('after');
-    expect(await succeeded(actor)).toMatchObject({ running: 0, desired: 0 });
-  },
-);
-
 type Scene = Awaited<ReturnType<typeof start>>;
 
-async function crowd({ swarm, untilWarned }: Scene): Promise<void> {
-  await untilWarned();
-  const streams = Array.from({ length: 30 }, () => swarm.events().next());
-  await Promise.all(streams.map((stream) => expect(stream).rejects.toMatchObject(refusal)));
+/** Takes a program through a lost quorum, between the creation of the services `before` and `after`. */
+async function expectStreamsToWait(
+  { connect, create, loseQuorum, regainQuorum }: Scene,
+  others?: { ready(): Promise<void>; meanwhile(): Promise<void> },
+): Promise<void> {
+  const { swarm, untilWarned } = await connect('program');
+  await create('before');
+  const events = swarm.events({ after: 0, types: ['natswarm.service.created'] });
+  expect((await events.next()).value?.data.name).toBe('before');
+  const next = events.next();
+  const views = swarm.service('before').follow();
+  await views.next();
+  const watched = views.next().catch((error: unknown) => error);
+  await others?.ready();
+
+  await loseQuorum();
+  await Promise.all([untilWarned(), others?.meanwhile()]);
+  const actor = createActor(serviceActor, { input: { swarm, name: 'before' } }).start();
+  cleanups.push(() => actor.stop());
+  await expect(swarm.list('service')).rejects.toMatchObject(refusal);
+  expect(await watched).toMatchObject(refusal);
+  await expect(swarm.events().next()).rejects.toMatchObject(refusal);
+
+  await regainQuorum();
+  await create('after');
+  expect((await next).value?.data.name).toBe('after');
+  expect(await succeeded(actor)).toMatchObject({ running: 0, desired: 0 });
 }
 
-/** Until it can read the log again, the manager may not know a client that is only seconds old. That is no removal. */
-async function crash({ swarm, survivor, untilWarned }: Scene): Promise<void> {
-  await survivor.kill();
-  await survivor.start();
-  await untilWarned(/no leader|no manager accepts/);
-  expect(swarm.connection.state.status).not.toBe('refused');
-}
-
-test.each([
-  ['30 new streams are rejected without piling up', crowd],
-  ['the other manager crashes too', crash],
-])('a consumer waits while %s', async (_, meanwhile) => {
-  const scene = await start();
-  const { swarm, create, loseQuorum, regainQuorum } = scene;
+async function startConsumer({ connect }: Scene) {
+  const { swarm, untilWarned } = await connect('consumer');
   const handled = new Set<string>();
   const options = { after: 0, types: ['natswarm.service.created'] } as const;
   const consuming = swarm.consume('names', options, ({ data }) => handled.add(data.name));
+  return {
+    swarm,
+    untilWarned,
+    untilFirstEvent: () => until(() => handled.has('before'), 5_000, 'the first event'),
+    expectBothEvents: async (): Promise<void> => {
+      await Promise.race([
+        consuming,
+        until(() => handled.has('after'), 10_000, 'the second event'),
+      ]);
+      expect([...handled]).toEqual(['before', 'after']);
+    },
+  };
+}
+
+test('event streams, actors and consumers wait; calls, watches and 30 new streams reject without piling up', async () => {
+  const scene = await start();
+  const { swarm, untilWarned, untilFirstEvent, expectBothEvents } = await startConsumer(scene);
+  await expectStreamsToWait(scene, {
+    ready: untilFirstEvent,
+    meanwhile: async () => {
+      await untilWarned();
+      const streams = Array.from({ length: 30 }, () => swarm.events().next());
+      await Promise.all(streams.map((stream) => expect(stream).rejects.toMatchObject(refusal)));
+    },
+  });
+  await expectBothEvents();
+});
+
+test('event streams and actors also wait for managers of 4b02f0cd, whose refusals have no reason code', async () => {
+  await expectStreamsToWait(await start('4b02f0cd'));
+});
+
+test('a consumer waits while the other manager crashes too', async () => {
+  const scene = await start();
+  const { survivor, create, loseQuorum, regainQuorum } = scene;
+  const { swarm, untilWarned, untilFirstEvent, expectBothEvents } = await startConsumer(scene);
   await create('before');
-  await until(() => handled.has('before'), 5_000, 'the first event');
+  await untilFirstEvent();
 
   await loseQuorum();
-  await meanwhile(scene);
+  await survivor.kill();
+  await survivor.start();
+  // Until it can read the log again, the manager may not know a client that is only seconds old. That is no removal.
+  await untilWarned(/no leader|no manager accepts/);
+  expect(swarm.connection.state.status).not.toBe('refused');
+
   await regainQuorum();
   await create('after');
-  await Promise.race([consuming, until(() => handled.has('after'), 10_000, 'the second event')]);
-  expect([...handled]).toEqual(['before', 'after']);
+  await expectBothEvents();
 });

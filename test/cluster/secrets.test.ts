@@ -66,7 +66,8 @@ test('a config that is a template is filled in for each task', async () => {
   const text = 'key {{ secret "token" }} for {{ .Service.Name }} on {{ .Node.Hostname }}';
   await make('secrets', 'token', 'abc');
   await make('configs', 'ini', text, { Templating: { Name: 'golang' } });
-  const options = '--quiet --no-resolve-image --name tpl --mode global --secret token --config ini';
+  const options =
+    '--quiet --update-monitor 1s --no-resolve-image --name tpl --mode global --secret token --config ini';
   await manager.mustDocker('service', 'create', ...options.split(' '), SLEEP);
   for (const host of hosts.all)
     expect(await inside(host, 'tpl', 'cat', '/ini')).toBe(`key abc for tpl on ${host.name}`);
@@ -76,7 +77,7 @@ test('a task reads its secret and its config as files, with owner and mode, and 
   const Data = await make('secrets', 'secrets', secret);
   await make('configs', 'configs', secret);
   await manager.mustDocker(
-    ...'service create --quiet --no-resolve-image --name app --constraint node.role==worker'.split(
+    ...'service create --quiet --update-monitor 1s --no-resolve-image --name app --constraint node.role==worker'.split(
       ' ',
     ),
     '--secret',
@@ -106,7 +107,8 @@ test('a task reads its secret and its config as files, with owner and mode, and 
 
 test('a secret gets new content under its name: its services are updated to it, and go back with a rollback', async () => {
   await make('secrets', 'password', 'old');
-  const options = '--quiet --no-resolve-image --name db --constraint node.role==worker';
+  const options =
+    '--quiet --update-monitor 1s --no-resolve-image --name db --constraint node.role==worker';
   await manager.mustDocker('service', 'create', ...options.split(' '), '--secret=password', SLEEP);
   const read = (): Promise<string> => inside(worker, 'db', 'cat', '/run/secrets/password');
   expect(await read()).toBe('old');

@@ -82,7 +82,8 @@ async function untilAccepted(host: Host, service: string, allow: string): Promis
 
 test('tasks reach the bus as a non-root user, with and without an overlay network', async () => {
   await manager.daemon.dockerWith({ input: stack }, 'stack', 'deploy', '-c', '-', 'shop');
-  const create = 'service create --quiet --no-resolve-image --mode global --name bare --user 7';
+  const create =
+    'service create --quiet --update-monitor 1s --no-resolve-image --mode global --name bare --user 7';
   await manager.mustDocker(...create.split(' '), '--label=natswarm.client.allow=logs', SLEEP);
   for (const host of hosts.all) {
     await untilAccepted(host, 'shop_tickets', 'read');

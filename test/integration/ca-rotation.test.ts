@@ -20,7 +20,7 @@ beforeAll(async () => {
   // a grace period would hide a node that is wrongly declared down
   const service =
     'service create --detach --no-resolve-image --name two --replicas 2 --label natswarm.outage.grace=0s';
-  await pair.manager.mustDocker(...service.split(' '), SLEEP, 'sleep', '1000');
+  await pair.manager.mustDocker(...service.split(' '), SLEEP);
   await until(async () => !(await containers()).includes(''), 20_000, 'two tasks to run');
 });
 

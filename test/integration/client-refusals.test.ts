@@ -1,10 +1,13 @@
-// A program that has lost its access learns why. One whose managers are only away waits for them.
+// A program that has lost its access learns why. One whose managers are only away waits for them, and one that runs
+// during a CA rotation renews its certificate.
 
-import { cp, rm } from 'node:fs/promises';
-import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { cp, readFile, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { createMachine } from 'xstate';
 import { Swarm } from '../../sdk/mod.ts';
-import { letIn } from '../support/bus-clients.ts';
+import { connectPlain, letIn } from '../support/bus-clients.ts';
+import { builtEntry } from '../support/daemon.ts';
 import { run, until } from '../support/engine.ts';
 import { type OneManager, startManager } from '../support/one-manager.ts';
 
@@ -77,21 +80,65 @@ test('a removed client', async () => {
   await expectRefusal(dir, program, 'client-removed', 'natswarm client create');
 });
 
-test('read-only credentials during a CA rotation, and their remedy', async () => {
-  const source = await newClient('frozen');
-  const dir = `${source}-mounted`;
-  await cp(source, dir, { recursive: true });
-  // file modes do not stop root
-  expect((await run(['mount', '--bind', '--read-only', source, dir])).code).toBe(0);
-  try {
-    const program = await startProgram(dir);
+describe('after a CA rotation', () => {
+  let own: string;
+  let idle: string;
+  let source: string;
+  let mounted: string;
+  let swarm: Swarm;
+  let frozen: Awaited<ReturnType<typeof startProgram>>;
+  let before: { cert: string; key: string };
+  const file = (name: string): Promise<string> => readFile(join(own, name), 'utf8');
+
+  beforeAll(async () => {
+    source = await newClient('frozen');
+    mounted = `${source}-mounted`;
+    await cp(source, mounted, { recursive: true });
+    // file modes do not stop root
+    expect((await run(['mount', '--bind', '--read-only', source, mounted])).code).toBe(0);
+    idle = await newClient('idle');
+    own = await newClient('program');
+    before = { cert: await file('cert.pem'), key: await file('key.pem') };
+    swarm = await Swarm.connect(own);
+    open.push(swarm);
+    frozen = await startProgram(mounted);
     await manager.daemon.mustDocker('swarm', 'ca', '--rotate', '--quiet');
-    await expectRefusal(dir, program, 'certificate-rejected', `natswarm client renew ${dir}`);
-    expect(program.warnings.join('\n')).toContain('EROFS');
+  });
+  afterAll(async () => {
+    await run(['umount', mounted]);
+    await rm(mounted, { recursive: true });
+  });
+
+  test('a program goes on, and finds its way with what is in its folder', async () => {
+    const root = await manager.daemon.mustDocker('swarm', 'ca');
+    await swarm.request('client.self');
+    await until(async () => (await file('ca.pem')).trim() === root.trim(), 30_000, 'the one root');
+    expect(await file('cert.pem')).not.toBe(before.cert);
+    expect(await file('key.pem')).toBe(before.key);
+    for (const name of ['cert.pem', 'ca.pem', 'client.json'])
+      expect((await stat(join(own, name))).mode & 0o777).toBe(0o600);
+    const again = await Swarm.connect(own);
+    expect(await again.request('client.self')).toMatchObject({ Name: 'program' });
+    await again.close();
+  });
+
+  test('a client that has slept through it has to be renewed', async () => {
+    await expect(connectPlain(idle, { reconnect: false })).rejects.toThrow();
+    const checked = await run([process.execPath, builtEntry, 'client', 'check', idle]);
+    expect(checked).toMatchObject({ code: 1, stdout: expect.stringContaining('client renew') });
+    expect((await manager.daemon.natswarm({}, 'client', 'renew', idle)).code).toBe(0);
+    await (await connectPlain(idle)).bus.close();
+  });
+
+  test('read-only credentials are refused, with their remedy', async () => {
+    await expectRefusal(
+      mounted,
+      frozen,
+      'certificate-rejected',
+      `natswarm client renew ${mounted}`,
+    );
+    expect(frozen.warnings.join('\n')).toContain('EROFS');
     await manager.daemon.natswarm({}, 'client', 'renew', source);
-    await until(() => program.swarm.connection.state.status === 'connected', 60_000, 'its return');
-  } finally {
-    await run(['umount', dir]);
-    await rm(dir, { recursive: true });
-  }
-}, 240_000);
+    await until(() => frozen.swarm.connection.state.status === 'connected', 60_000, 'its return');
+  });
+});

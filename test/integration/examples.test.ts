@@ -158,7 +158,15 @@ test('the deployer brings the swarm to what the files say, and back', async () =
 });
 
 test('from Python', async () => {
-  await daemon.mustDocker('service', 'create', '--quiet', '--name', 'snake', SLEEP);
+  await daemon.mustDocker(
+    'service',
+    'create',
+    '--quiet',
+    '--update-monitor=1s',
+    '--name',
+    'snake',
+    SLEEP,
+  );
   const identity = await letIn('python', 'service.get:snake', 'service.scale:snake', 'events:task');
   const program = join(examples, 'python/swarm.py');
   const done = await run(['python3', program, identity, 'snake', '3']);

@@ -17,7 +17,7 @@ beforeAll(async () => {
   await manager.mustDocker('swarm', 'init');
   await pair.join();
   const create =
-    'service create --quiet --no-resolve-image --mode global --name everywhere natswarm-sleep:1 sleep 1000';
+    'service create --quiet --update-monitor 1s --no-resolve-image --mode global --name everywhere natswarm-sleep:1';
   await manager.mustDocker(...create.split(' '));
   tasks = await running();
   expect(tasks.split('\n')).toHaveLength(2);

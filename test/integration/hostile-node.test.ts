@@ -49,7 +49,7 @@ async function goesOn(name: string): Promise<void> {
   await manager.mustDocker('info');
   const create =
     `service create --quiet --no-resolve-image --name ${name} --log-driver json-file ` +
-    '--constraint engine.labels.a!=b --constraint node.hostname!=mallory natswarm-sleep:1 sleep 1000';
+    '--constraint engine.labels.a!=b --constraint node.hostname!=mallory natswarm-sleep:1';
   await manager.mustDocker(...create.split(' '));
   expect(await manager.mustDocker('service', 'ps', '--format', '{{.CurrentState}}', name)).toMatch(
     /^Running/,
@@ -156,7 +156,7 @@ test('statuses that nobody could read are refused; a time of another world is no
   expect(await ask('hello', describeAs({}))).toMatchObject({ ok: true });
   await manager.mustDocker('node', 'update', '--availability', 'active', mallory.nodeId);
   const create =
-    'service create --quiet --detach --no-resolve-image --mode global --name everywhere natswarm-sleep:1 sleep 1000';
+    'service create --quiet --detach --no-resolve-image --mode global --name everywhere natswarm-sleep:1';
   await manager.mustDocker(...create.split(' '));
   let taskId = '';
   const isAssigned = async (): Promise<boolean> => {

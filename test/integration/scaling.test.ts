@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import process from 'node:process';
-import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { type Daemon, processesWith, startDaemon } from '../support/daemon.ts';
 import {
   childrenOf,
@@ -35,25 +35,6 @@ const create = (name: string, labels: readonly string[], ...command: readonly st
     SLEEP,
     ...command,
   );
-
-test('a busy service gets more tasks, up to its bound, and says why; an idle one stays as it is', async () => {
-  await create('idle', ['max=3', 'cpu=50%']);
-  const made = await create('busy', ['max=3', 'cpu=50%'], 'sh', '-c', 'while :; do :; done');
-  expect(made).toMatchObject({ code: 0, stderr: '' });
-  const answers = 'mkdir /tmp/w; echo 300 >/tmp/w/load; exec httpd -f -p 80 -h /tmp/w';
-  await create('own', ['max=2', 'url=http://:80/load', 'target=100'], 'sh', '-c', answers);
-  const replicas = (): Promise<string> =>
-    daemon.mustDocker('service', 'ls', '--format', '{{.Name}} {{.Replicas}}');
-  await until(async () => (await replicas()).includes('busy 3/3'), 120_000, 'three tasks');
-  await until(async () => (await replicas()).includes('own 2/2'), 60_000, 'two tasks');
-  expect(await replicas()).toContain('idle 1/1');
-  const { body } = await daemon.api('GET', '/v1.51/services/busy');
-  expect(body).toMatchObject({
-    Reasons: [
-      expect.stringMatching(/^scaled from 1 to 3 at .* of the reserved cpu, the target is 50%$/),
-    ],
-  });
-});
 
 test('labels that do not fit are refused with what to do', async () => {
   expect(await create('web', ['cpu=50%'])).toMatchObject({
@@ -107,34 +88,59 @@ test('a service sleeps without connections; a client that connects waits for its
   expect(await answer()).toMatchObject({ code: 0, stdout: 'awake\n' });
 });
 
-test('open connections at a published port give a service more tasks, and keep it awake', async () => {
-  const labels = ['min=0', 'max=3', 'idle=30s', 'connections=2'];
-  const made = await daemon.docker(
-    ...'service create --detach --quiet --no-resolve-image --name=chat'.split(' '),
-    '--publish=8096:80',
-    ...labels.flatMap((label) => ['--label', `natswarm.scale.${label}`]),
-    SLEEP,
-    ...'httpd -f -p 80'.split(' '),
-  );
-  expect(made).toMatchObject({ code: 0, stderr: '' });
-  // the server closes connections without a request after a minute
-  const client = `const open = () => require('net').connect(8096, '127.0.0.1').on('error', () => {}).on('close', () => setTimeout(open, 100));
+describe('under load', () => {
+  // A service grows after half a minute of load, so these wait during the first case.
+  beforeAll(async () => {
+    await create('idle', ['max=3', 'cpu=50%']);
+    const made = await create('busy', ['max=3', 'cpu=50%'], 'sh', '-c', 'while :; do :; done');
+    expect(made).toMatchObject({ code: 0, stderr: '' });
+    const answers = 'mkdir /tmp/w; echo 300 >/tmp/w/load; exec httpd -f -p 80 -h /tmp/w';
+    await create('own', ['max=2', 'url=http://:80/load', 'target=100'], 'sh', '-c', answers);
+  });
+
+  test('open connections at a published port give a service more tasks, and keep it awake', async () => {
+    const labels = ['min=0', 'max=3', 'idle=30s', 'connections=2'];
+    const made = await daemon.docker(
+      ...'service create --detach --quiet --no-resolve-image --name=chat'.split(' '),
+      '--publish=8096:80',
+      ...labels.flatMap((label) => ['--label', `natswarm.scale.${label}`]),
+      SLEEP,
+      ...'httpd -f -p 80'.split(' '),
+    );
+    expect(made).toMatchObject({ code: 0, stderr: '' });
+    // the server closes connections without a request after a minute
+    const client = `const open = () => require('net').connect(8096, '127.0.0.1').on('error', () => {}).on('close', () => setTimeout(open, 100));
     for (let n = 0; n < 6; n++) open();`;
-  const [program, ...args] = [...engine.enterNetwork, process.execPath, '-e', client];
-  const clients = spawn(program, args, { stdio: 'ignore' });
-  try {
-    const count = () =>
-      daemon.mustDocker('service', 'ls', '--filter=name=chat', '--format={{.Replicas}}');
-    await until(async () => (await count()) === '3/3', 90_000, 'three tasks');
-    const { body } = await daemon.api('GET', '/v1.51/services/chat');
+    const [program, ...args] = [...engine.enterNetwork, process.execPath, '-e', client];
+    const clients = spawn(program, args, { stdio: 'ignore' });
+    try {
+      const count = () =>
+        daemon.mustDocker('service', 'ls', '--filter=name=chat', '--format={{.Replicas}}');
+      await until(async () => (await count()) === '3/3', 90_000, 'three tasks');
+      const { body } = await daemon.api('GET', '/v1.51/services/chat');
+      expect(body).toMatchObject({
+        Reasons: [
+          expect.stringMatching(
+            /^scaled from 1 to 3 at .*: its connections were 300% of the target$/,
+          ),
+        ],
+      });
+    } finally {
+      clients.kill();
+    }
+  });
+
+  test('a busy service gets more tasks, up to its bound, and says why; an idle one stays as it is', async () => {
+    const replicas = (): Promise<string> =>
+      daemon.mustDocker('service', 'ls', '--format', '{{.Name}} {{.Replicas}}');
+    await until(async () => (await replicas()).includes('busy 3/3'), 120_000, 'three tasks');
+    await until(async () => (await replicas()).includes('own 2/2'), 60_000, 'two tasks');
+    expect(await replicas()).toContain('idle 1/1');
+    const { body } = await daemon.api('GET', '/v1.51/services/busy');
     expect(body).toMatchObject({
       Reasons: [
-        expect.stringMatching(
-          /^scaled from 1 to 3 at .*: its connections were 300% of the target$/,
-        ),
+        expect.stringMatching(/^scaled from 1 to 3 at .* of the reserved cpu, the target is 50%$/),
       ],
     });
-  } finally {
-    clients.kill();
-  }
+  });
 });
