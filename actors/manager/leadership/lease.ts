@@ -126,7 +126,7 @@ export class Lease {
   }
 
   async #heartbeat(manager: string): Promise<HeartbeatReply | undefined> {
-    const { bus, nodeId, term, replica, emit } = this.#ports;
+    const { bus, nodeId, term, replica, managers, emit } = this.#ports;
     const kept = { ...Object.fromEntries(this.#answers.kept), [nodeId]: replica.kept };
     emit({ type: 'kept', kept });
     const body: LeaderHeartbeat = { ...term, nodeId, index: replica.store.index, kept };
@@ -140,8 +140,9 @@ export class Lease {
     if (reply === undefined) this.#support.delete(manager);
     else this.#support.set(manager, reply.ok);
     this.#answered.notify();
-    // one that joins is there before it acknowledges anything
-    if (reply?.ok === true || (reply && this.acknowledgedAt(manager) === undefined))
+    // one that joins misses heartbeats until it has the state, and is there before it acknowledges any
+    const isJoining = !managers().includes(manager);
+    if (isJoining || reply?.ok === true || (reply && this.acknowledgedAt(manager) === undefined))
       this.#undelivered.delete(manager);
     if (reply !== undefined) this.#silent.delete(manager);
     else if (!this.#silent.has(manager)) {

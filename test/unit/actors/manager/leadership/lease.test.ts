@@ -23,6 +23,7 @@ function build() {
   const hub = new MemoryHub(clock);
   const { store } = new World(manager('a'), manager('b'), manager('c'));
   const changes: LeaseChange[] = [];
+  const voters = new Set(['a', 'b', 'c']);
   const lease = new Lease({
     clock,
     report: () => undefined,
@@ -31,7 +32,7 @@ function build() {
     bus: hub.connect(),
     registry: new Registry(),
     replica: { store, kept: 7 },
-    managers: () => ['a', 'b', 'c'],
+    managers: () => [...voters],
     ownFrom: 0,
     emit: (change) => void changes.push(change),
   });
@@ -41,7 +42,7 @@ function build() {
       reply?.({ ok: true, epoch: 2, kept: 5, room: 'low' }),
     );
   const seen = (type: LeaseChange['type']) => changes.filter((change) => change.type === type);
-  return { clock, lease, off, seen };
+  return { clock, hub, voters, lease, off, seen };
 }
 
 test('the replies to heartbeats give the lease, and tell where the other managers are', async () => {
@@ -68,4 +69,22 @@ test('a lease that is stopped does not hold, whatever was acknowledged', async (
   const before = seen('heartbeat').length;
   await runUntil(clock, 5_000);
   expect(seen('heartbeat')).toHaveLength(before);
+});
+
+test('the heartbeats that a former manager misses while it joins again do not make it absent', async () => {
+  const { clock, hub, voters, lease, off } = build();
+  hub
+    .connect()
+    .subscribe(subjects.manager('c', 'beat'), ({ reply }) =>
+      reply?.({ ok: true, epoch: 2, kept: 5 }),
+    );
+  lease.start();
+  await runUntil(clock, 1_000);
+  voters.delete('b');
+  off();
+  await runUntil(clock, 3_000);
+  voters.add('b');
+  expect(lease.isAbsent('b')).toBe(false);
+  await runUntil(clock, 5_000);
+  expect(lease.isAbsent('b')).toBe(true);
 });
