@@ -1,8 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import { drawOptions, operationKinds, type SimOptions } from './options.ts';
+import { drawOptions, operationKinds, type SimBounds, type SimOptions } from './options.ts';
 import { plantedBugs } from './planted.ts';
 import { simulate } from './run.ts';
 import { runSeed } from './seed.ts';
+import { fullTest } from '../support/full-test.ts';
 import { isFull, sample, seedsToRun } from '../support/tier.ts';
 
 const bounds = { safetyMs: 90_000 };
@@ -28,7 +29,7 @@ for (const seed of seedsToRun(isFull ? [546, 400_551, 910_242, 2_000_735, 2_000_
     expect(failure).toBeUndefined();
   });
 
-test('each operation is done, and its requests and answers are lost and late', async () => {
+fullTest('each operation is done, and its requests and answers are lost and late', async () => {
   const kinds = ['cluster.update', 'node.pin', 'node.update', 'renewal'].flatMap((operation) =>
     ['request', 'answer'].flatMap((way) => [
       `${operation} ${way} lost`,
@@ -73,7 +74,7 @@ test('a seed runs the same way every time', async () => {
 
 describe('a planted bug is found', () => {
   // Each by one of its seeds: a change elsewhere moves the course of a run, and with it the one chance that some bugs have.
-  test.each([
+  const bugs: [string, string, { seeds: number[] } & SimBounds][] = [
     ['acknowledge-before-commit', 'acknowledged', { seeds: [12, 13, 14] }],
     ['no-cas', 'log', { seeds: [12, 13, 14], managers: 3 }],
     // see stale-leader.test.ts for what it takes
@@ -90,7 +91,8 @@ describe('a planted bug is found', () => {
       'engine',
       { seeds: [13, 11, 10], safetyMs: 150_000, faults: ['engineLost'] },
     ],
-  ])('%s', async (bug, rule, { seeds, ...drawn }) => {
+  ];
+  test.each(sample(bugs, 2))('%s', async (bug, rule, { seeds, ...drawn }) => {
     for (const seed of seeds) {
       const drawnOptions = drawOptions(seed, { ...bounds, ...drawn });
       const { failure } = await simulate(drawnOptions, plantedBugs[bug]);
