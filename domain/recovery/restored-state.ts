@@ -98,8 +98,8 @@ function restoredService(view: View, service: Service, { restore, now }: Restore
 }
 
 /**
- * A job with an outcome may have finished after the backup, so it is not repeated. Its retention begins again, because its caller was
- * away too.
+ * A job that awaits an outcome may have finished after the backup, so it is not repeated. Its retention begins again, because its caller
+ * was away too.
  */
 function interruptedJob(job: Service, at: number): Pick<Service, 'jobEnd'> {
   const awaitsOutcome =
