@@ -11,8 +11,9 @@ import { releasedProgram } from '../support/released-program.ts';
 const dir = mkdtempSync(join(tmpdir(), 'natswarm-zeros-'));
 let node: BackupNode;
 
+/** Only files that are two seconds old are sure to get placeholders. */
 const linkedFiles = `mkdir downloads library; for n in $(seq 200); do
-  mkdir library/$n; head -c 50000 /dev/urandom >downloads/$n; ln downloads/$n library/$n/file; done; sleep 1.5`;
+  mkdir library/$n; head -c 50000 /dev/urandom >downloads/$n; ln downloads/$n library/$n/file; done; sleep 2.5`;
 const contents = 'find . -type f -exec cksum {} + | sort';
 
 async function backUpAmidRenames(name: string): Promise<string> {
@@ -29,6 +30,7 @@ beforeAll(async () => {
   symlinkSync(releasedProgram('6a5cef79', dir), entry);
   node = await BackupNode.start(entry);
   for (const name of ['kept', 'forgotten']) {
+    node.cheapRepositories(name);
     await node.serve(name, linkedFiles);
     await backUpAmidRenames(name);
   }
@@ -58,6 +60,7 @@ test.each(['kept', 'forgotten'])(
 );
 
 test('the same renames no longer damage a backup', async () => {
+  node.cheapRepositories('today');
   await node.serve('today', linkedFiles);
   expect(await backUpAmidRenames('today')).not.toContain('Warning');
   const expected = await node.shell('today', contents);

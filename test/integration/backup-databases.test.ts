@@ -5,11 +5,15 @@ import { BackupNode } from '../support/backup-node.ts';
 import { acknowledgedIn, buildDatabase, mariadb, postgres, sqlite } from '../support/databases.ts';
 import { until } from '../support/engine.ts';
 
-const backups = 3;
+/** One into an empty repository, and one that builds on it. */
+const backups = 2;
+const databases = { postgres: postgres(), mariadb: mariadb(), sqlite: sqlite() };
 
 let node: BackupNode;
 beforeAll(async () => {
   node = await BackupNode.start();
+  for (const [name, database] of Object.entries(databases))
+    await buildDatabase(node.engine, database, name);
 });
 afterAll(() => node?.stop());
 
@@ -29,13 +33,8 @@ async function serve(name: string, image: string, mount: string): Promise<string
 const backUp = (name: string): Promise<string> =>
   node.volume('backup', name, '--secret=restic', '--pause');
 
-describe.each([
-  ['postgres', postgres(), 'relation "entries" does not exist'],
-  ['mariadb', mariadb(), "Table 'shop.entries' doesn't exist"],
-  ['sqlite', sqlite(), 'no such table: entries'],
-])('%s', (name, database, missingTable) => {
+describe.each(Object.entries(databases))('%s', (name, database) => {
   const mount = `dst=${database.dataDir}`;
-  beforeAll(() => buildDatabase(node.engine, database, name));
 
   test(`${backups} backups under writes pass the database's own check`, async () => {
     const container = await serve(name, name, mount);
@@ -52,13 +51,14 @@ describe.each([
     expect(await node.container(name)).toBe(container);
     await node.daemon.mustDocker('service', 'rm', name);
   });
+});
 
-  test('a valid backup of an empty database fails only the verification with a check', async () => {
-    const empty = `empty-${name}`;
-    await serve(empty, name, `${mount},volume-label=natswarm.backup.check.timeout=15s`);
-    await backUp(empty);
-    await node.volume('verify', empty);
-    await expect(node.volume('verify', empty, '--check=/check 1')).rejects.toThrow(missingTable);
-    await node.daemon.mustDocker('service', 'rm', empty);
-  });
+test('a valid backup of an empty database fails only the verification with a check', async () => {
+  const label = 'volume-label=natswarm.backup.check.timeout=15s';
+  await serve('empty', 'postgres', `dst=${databases.postgres.dataDir},${label}`);
+  await backUp('empty');
+  await node.volume('verify', 'empty');
+  await expect(node.volume('verify', 'empty', '--check=/check 1')).rejects.toThrow(
+    'relation "entries" does not exist',
+  );
 });

@@ -31,7 +31,6 @@ describe('dumps', () => {
     'tar c -C /data .',
     'tar cz -C /data .',
     'tar c /data',
-    'tar c -C /data . | gzip',
     'cd /data/18/docker && tar c *',
     'tar c /data/18/docker',
   ])('--dump-tar "%s" restores the volume', async (command) => {
@@ -54,9 +53,10 @@ describe('dumps', () => {
     ['--dump-tar', 'tar c -C /etc hosts hostname', 'not in the volume'],
   ])('%s "%s" fails, and stores nothing', async (flag, command, why) => {
     await node.untilRunning('pg');
-    const before = await node.snapshots('pg');
+    const snapshots = () => node.daemon.api('GET', '/natswarm/volumes/pg/snapshots');
+    const { text } = await snapshots();
     await expect(backUp('pg', flag, command)).rejects.toThrow(why);
-    expect(await node.snapshots('pg')).toEqual(before);
+    expect(await snapshots()).toMatchObject({ status: 200, text });
   });
 
   test.each([

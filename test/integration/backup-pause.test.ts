@@ -122,15 +122,16 @@ const frozenSeconds = async (container: string): Promise<number> =>
   (await node.frozenSeconds(container))[0] ?? Number.NaN;
 
 describe('what is stored', () => {
-  test('writes through a mapping are in the backup, up to the freeze', async () => {
-    node.cheapRepositories('mapped');
-    const container = await serve(['mapped']);
+  test('writes through a mapping are in the backup, up to the one freeze that the volumes of a service share', async () => {
+    node.cheapRepositories('mapped', 'second');
+    const container = await serve(['mapped', 'second']);
     const { result, release } = await holdBackup('mapped', container);
-    const frozen = countIn('mapped');
+    const frozen = [countIn('mapped'), countIn('second')];
+    expect(frozen).not.toContain(0);
     release();
     expect(await result).toContain('Backed up');
     expect(await node.snapshots('mapped')).toMatchObject([{ Method: 'pause' }]);
-    expect(await storedCount('mapped')).toBe(frozen);
+    expect([await storedCount('mapped'), await storedCount('second')]).toEqual(frozen);
     await untilCounting('mapped');
   });
 
@@ -145,17 +146,8 @@ describe('what is stored', () => {
     expect(await storedCount('dirty')).toBe(countIn('dirty'));
   });
 
-  test('the volumes of a service share one freeze', async () => {
-    node.cheapRepositories('left', 'right');
-    await serve(['left', 'right']);
-    await backUp('left');
-    const left = await storedCount('left');
-    expect(left).toBeGreaterThan(0);
-    // the freeze may fall between the two writes
-    expect([0, 1]).toContain(left - (await storedCount('right')));
-  });
-
   test('the first pass of a cancelled backup is no backup, and the freeze ends', async () => {
+    node.cheapRepositories('cancelled');
     const container = await serve(['cancelled']);
     const { result } = await holdBackup('cancelled', container);
     const stored = await node.restic('cancelled', 'restic --no-cache --no-lock list snapshots');
@@ -172,6 +164,7 @@ describe('what is stored', () => {
   test.each(['start-first', 'stop-first'])(
     'a %s update during the freeze never yields a backup of another moment',
     async (name) => {
+      node.cheapRepositories(name);
       const container = await serve([name], `--update-order=${name}`);
       const { result, release } = await holdBackup(name, container, '20s');
       const frozen = countIn(name);
@@ -212,6 +205,7 @@ describe('health checks', () => {
   });
 
   test('nor if the daemon restarts before the first probe after the thaw', async () => {
+    node.cheapRepositories('restarted');
     const container = await serve(['restarted'], ...health);
     const tasks = await tasksOf('restarted');
     await exec(container, 'touch /tmp/slow');
@@ -227,6 +221,7 @@ describe('health checks', () => {
   });
 
   test('a task that never passes a probe after its freeze is replaced', async () => {
+    node.cheapRepositories('sick');
     const container = await serve(['sick'], ...health);
     await exec(container, 'touch /tmp/slow');
     await backUp('sick');
@@ -253,6 +248,7 @@ describe('the end of a freeze', () => {
   });
 
   test('at the maximum downtime, the backup fails and recommends a dump', async () => {
+    node.cheapRepositories('slow');
     const container = await serve(['slow']);
     const { result } = await holdBackup('slow', container, `${downtimeS}s`);
     expect(await result).toMatch(new RegExp(`failed.* ${downtimeS} s.*dump`));
@@ -262,6 +258,7 @@ describe('the end of a freeze', () => {
   });
 
   test('it ends while the daemon is dead', async () => {
+    node.cheapRepositories('killed');
     const container = await serve(['killed']);
     const { result } = await holdBackup('killed', container, `${downtimeS}s`);
     await node.daemon.kill();
@@ -276,6 +273,7 @@ describe('the end of a freeze', () => {
   });
 
   test('it ends while the daemon hangs, and the pass that ends afterwards does not count', async () => {
+    node.cheapRepositories('hung');
     const container = await serve(['hung']);
     const { result, release } = await holdBackup('hung', container, `${downtimeS}s`);
     const { pid } = node.daemon;
@@ -293,6 +291,7 @@ describe('the end of a freeze', () => {
   });
 
   test('if the watchdog dies with the daemon, the next daemon ends it', async () => {
+    node.cheapRepositories('orphan');
     const container = await serve(['orphan']);
     const { result } = await holdBackup('orphan', container);
     const [watchdog] = processesLike(/^\S*node -e .*unpause/s);

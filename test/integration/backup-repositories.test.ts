@@ -49,6 +49,7 @@ async function plainServer(name: string, ...flags: string[]): Promise<ChildProce
 }
 
 test('a backup to an append-only server counts, and the failed retention is a warning', async () => {
+  node.cheapRepositories('append');
   await plainServer('append', '--append-only');
   await node.serve('append', 'echo one >table');
   await node.volume('backup', 'append', '--secret=append', '--stop', '--keep=last=1');
@@ -64,6 +65,8 @@ test('a backup to an append-only server counts, and the failed retention is a wa
 test.each(['data', 'config'])(
   'the volume %s, whose name a REST server reserves, is backed up and restored',
   async (name) => {
+    // the node creates the repository of the other one
+    if (name === 'config') node.cheapRepositories('_config');
     await plainServer(name);
     await node.serve(name, 'echo rows >table');
     await node.volume('backup', name, `--secret=${name}`);
@@ -130,26 +133,36 @@ test('a stale lock is cleared, and the process that has its number now gets no s
   }
 });
 
-test('a server at its quota fails the backup at once, with its error', async () => {
+test('an append-only server accepts a new repository, and at its quota fails the backup at once, with its error', async () => {
   await shellIn(node.engine.dir, `mkdir ${node.repositories}.quota`);
-  await plainServer('quota', '--max-size=200000', `--path=${node.repositories}.quota`);
+  await plainServer(
+    'quota',
+    '--append-only',
+    '--max-size=200000',
+    `--path=${node.repositories}.quota`,
+  );
   await node.serve('quota', 'head -c 1000000 /dev/urandom >table');
   await expect(node.volume('backup', 'quota', '--secret=quota')).rejects.toThrow(
     'Insufficient Storage',
   );
 });
 
-test('consent to a new history covers all volumes of the run', async () => {
+test('repositories that are gone are created again only with consent, which covers all volumes of the run', async () => {
   node.cheapRepositories('left', 'right');
   const mounts = ['left', 'right'].map((name) => `--mount=src=${name},dst=/${name}`);
   await node.daemon.mustDocker(
-    ...'service create --no-resolve-image --stop-grace-period=0s --name=pair'.split(' '),
+    ...'service create --no-resolve-image --stop-grace-period=0s --update-monitor=1s --name=pair'.split(
+      ' ',
+    ),
     ...mounts,
     SLEEP,
   );
   expect(await node.volume('backup', 'left', '--secret=restic')).toContain('Backed up left, right');
   await shellIn(node.repositories, 'rm -r left right');
+  await expect(node.volume('backup', 'left')).rejects.toThrow('cannot open the repository');
+  expect(await shellIn(node.repositories, 'ls')).not.toMatch(/left|right/);
   expect(await node.volume('backup', 'left', '--new-history')).toContain('Backed up left, right');
+  expect(await node.snapshots('left')).toHaveLength(1);
   await expect(node.volume('restore', 'q', '--source=left', '--to=one')).rejects.toThrow(
     'at least two characters',
   );
@@ -157,7 +170,7 @@ test('consent to a new history covers all volumes of the run', async () => {
 
 test('a repository whose creation was interrupted is named, and the advice leads out', async () => {
   await node.serve('half', 'echo one >table');
-  await node.restic('half', 'restic --no-cache init');
+  node.cheapRepositories('half');
   await shellIn(node.repositories, 'rm half/config');
   await expect(node.volume('backup', 'half', '--secret=restic')).rejects.toThrow(
     '/half has a key, but no config file',
@@ -169,17 +182,6 @@ test('a repository whose creation was interrupted is named, and the advice leads
   await shellIn(node.repositories, 'rm -r half');
   await node.volume('backup', 'half');
   expect(await node.snapshots('half')).toHaveLength(1);
-});
-
-test('a repository that is gone is not created again without consent', async () => {
-  node.cheapRepositories('gone');
-  await node.serve('gone', 'echo one >table');
-  await node.volume('backup', 'gone', '--secret=restic', '--stop');
-  await shellIn(node.repositories, 'mv gone unmounted');
-  await expect(node.volume('backup', 'gone')).rejects.toThrow('cannot open the repository');
-  expect(await shellIn(node.repositories, 'ls')).not.toContain('gone');
-  await node.volume('backup', 'gone', '--new-history');
-  expect(await node.snapshots('gone')).toHaveLength(1);
 });
 
 test('a backup that relies on a lost file fails, and its advice leads out', async () => {

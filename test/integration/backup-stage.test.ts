@@ -73,7 +73,9 @@ line' "$(printf 'caf\\351')"; do head -c 5000 /dev/urandom >"$f"; done; touch -r
 });
 
 test('the next backup reads no unchanged file', async () => {
-  await node.serve('quiet', settled);
+  node.cheapRepositories('quiet');
+  // a first pass touches the files of the last two seconds
+  await node.serve('quiet', `${settled}; sleep 1`);
   for (const _ of [1, 2]) {
     await node.shell('quiet', random('log'));
     await backUp('quiet');
@@ -191,6 +193,7 @@ test('without room, the backup reads the volume itself, and says so', async () =
 });
 
 test('a freeze that cannot fit is neither begun nor retried, and its first pass is kept', async () => {
+  node.cheapRepositories('slow');
   await node.serve('slow', `echo good >table; ${settled}`);
   const container = await node.container('slow');
   await backUp('slow', '--keep=last=1');

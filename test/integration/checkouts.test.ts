@@ -59,6 +59,7 @@ function project(stack: string, volumes: readonly string[] = ['./data:/data']) {
     const deploy = {
       labels: { 'natswarm.directories': directories },
       restart_policy: { delay: '1s' },
+      update_config: { monitor: '1s' },
     };
     const app = {
       image: SLEEP,
@@ -185,8 +186,8 @@ test('a rollback stops no task for one whose mount is gone, even if that never h
   const container = await shop.container();
   await shop.shell('rm -r 1');
   const absent = (name: string): string => `${shop.root}/1/${name}, which no longer exists`;
-  for (const name of ['cache', 'conf'])
-    await expect(shop.rollback(1)).rejects.toThrow(absent(name));
+  const refused = shop.rollback(1);
+  for (const name of ['cache', 'conf']) await expect(refused).rejects.toThrow(absent(name));
   expect(await shop.container()).toBe(container);
   await shop.shell('mkdir -p 1/cache');
   // the node creates a tracked directory, so this rollback succeeds, as it did in 0.2

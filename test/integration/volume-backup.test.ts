@@ -15,6 +15,7 @@ const backUp = (...args: string[]): Promise<string> =>
   node.volume('backup', 'db', '--secret=restic', '--stop', '--keep=last=1', ...args);
 
 test('a backup stores the files, and the service resumes', async () => {
+  node.cheapRepositories('db');
   await node.serve(
     'db',
     'echo rows >table; truncate -s 64M sparse; chown 999:70 . table; chmod 700 .',
