@@ -8,7 +8,7 @@ import { SLEEP } from '../support/engine.ts';
 import type { Host } from '../support/hosts.ts';
 import { createOn } from '../support/images.ts';
 import { SiteSwarm } from '../support/sites.ts';
-import { containerOf } from '../support/swarm-hosts.ts';
+import { containerOf, untilManagers } from '../support/swarm-hosts.ts';
 import { mustRun, powerOn } from '../support/volumes.ts';
 
 const serve = 'busybox httpd -f -h /w >/dev/null 2>&1 & echo $! >/pid';
@@ -122,14 +122,19 @@ test('a crash loop, a failed backup, a dead site and a full disk give one alert 
   expect((await swarm.get('shop')).text).toBe('ok\n');
 }, 400_000);
 
-test('a lost node is one alert with its tasks, and the surviving manager reports a lost quorum', async () => {
+test('a lost node is one alert with its tasks', async () => {
   await expectAlerts(() => h3.powerOff(), /h3 .*\n.*As a result, local has 0\/3/);
-  // the next leader would repeat an alert whose delivery is not recorded yet
-  await sleep(6_000);
-  await expectAlerts(() => h2.killDaemon(), /^The swarm has no leader[^]*Reported by h1/);
+  await expectAlerts(() => powerOn(swarm.hosts, h3), /^Resolved: .*h3/);
+}, 400_000);
+
+test('the surviving manager reports a lost quorum', async () => {
+  const lost = [h2, h3];
   await expectAlerts(
-    () => Promise.all([h2.startDaemon(), powerOn(swarm.hosts, h3)]),
-    /^Resolved: The swarm has no leader/,
-    /^Resolved: .*h3/,
+    () => Promise.all(lost.map((host) => host.killDaemon())),
+    /^The swarm has no leader[^]*Reported by h1/,
   );
-}, 600_000);
+  await expectAlerts(async () => {
+    await Promise.all(lost.map((host) => host.startDaemon()));
+    await untilManagers(swarm.hosts.all);
+  }, /^Resolved: The swarm has no leader/);
+}, 400_000);

@@ -1,4 +1,4 @@
-// The example deploy/examples/jobs runs 150 jobs through faults. Its results are compared with what the containers wrote to shared storage.
+// The example deploy/examples/jobs runs 200 jobs through faults. Its results are compared with what the containers wrote to shared storage.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -160,11 +160,8 @@ async function noteDisrupted(victim: Host, candidates: readonly number[]): Promi
   });
 }
 
-async function restartProgramTwice(): Promise<void> {
+async function restartProgram(): Promise<void> {
   await sendOrders();
-  await killProgram();
-  startProgram();
-  await waitFor('twenty more results', () => unfinished().length <= ordersPerFault - 30);
   await killProgram();
   startProgram();
 }
@@ -219,11 +216,12 @@ function isCorrect({ id, outcome, exitCode, logs, logsComplete }: Result): boole
   return written.length > 0 && outcome === expected && exitCode === exitCodeOf(id);
 }
 
-test('150 jobs end while the program is killed twice, the leader is killed and a worker is unplugged', async () => {
-  await restartProgramTwice();
+test('200 jobs end while the program is killed twice, the leader is killed and a worker is unplugged', async () => {
+  await restartProgram();
+  await restartProgram();
   await killLeader();
   const held = await unplugWorker();
-  expect(new Set(results.map(({ id }) => id)).size).toBe(150);
+  expect(new Set(results.map(({ id }) => id)).size).toBe(200);
   expect(results.filter(({ id, outcome }) => held.includes(id) && outcome !== 'lost')).toEqual([]);
 });
 

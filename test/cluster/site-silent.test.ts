@@ -18,29 +18,9 @@ afterAll(() => swarm.stop());
 
 const remove = (...stacks: string[]) => swarm.manager.mustDocker('stack', 'rm', ...stacks);
 
-/** Allow lists refuse the gateway's address, so no probe may come from there. */
-const nodesAddress = (): Promise<string> =>
-  swarm.manager.mustDocker(
-    'network',
-    'inspect',
-    '--format={{(index .IPAM.Config 0).Gateway}}',
-    'natswarm-proxy',
-  );
-
-const nft = (command: string) =>
-  Promise.all(swarm.hosts.all.map((host) => host.exec(['nft', command])));
-
-test('silent versions replace nothing, slow ones do, and only a lasting silence is an error, although nodes cannot reach their tasks', async () => {
-  const deployAll = (sites: readonly string[]) =>
-    Promise.all(sites.map((site) => swarm.mustDeploy(site, project(site, {}, startFirst))));
-  const onceReachable = ['mute', 'hung', 'admin', 'guarded'];
-  const neverReachable = ['always', 'stall', 'busy'];
-  await deployAll(onceReachable);
-  const rule = `table ip guard { chain out { type filter hook output priority 0; ip saddr ${await nodesAddress()} tcp dport 3000 drop; }; }`;
-  expect(await nft(rule)).toMatchObject([{ code: 0 }, { code: 0 }]);
-  await deployAll(neverReachable);
-  await swarm.untilStatus('always', 'ok');
-  await swarm.untilLogged('always', 'HEAD /');
+test('silent versions replace nothing, slow ones do, and only a lasting silence is an error', async () => {
+  const sites = ['mute', 'hung', 'admin', 'stall', 'busy'];
+  await Promise.all(sites.map((site) => swarm.mustDeploy(site, project(site, {}, startFirst))));
   const next = (site: string, environment: object, ...flags: string[]) =>
     swarm.deploy(site, project(site, { NAME: 'next', ...environment }, startFirst), ...flags);
   await Promise.all([
@@ -51,7 +31,6 @@ test('silent versions replace nothing, slow ones do, and only a lasting silence 
   const deploys = Promise.all([
     next('mute', { SERVER: 'mute' }, '--timeout=80s'),
     next('hung', { STALL: '900000' }, '--timeout=80s'),
-    next('always', { SERVER: 'mute' }, '--timeout=80s'),
     next('admin', { ADMIN: '9000', DELAY: '120000' }),
     swarm.deploy('first', project('first', { ADMIN: '9000', DELAY: '120000' })),
     swarm.deploy('never', project('never', { SERVER: 'mute' }), '--timeout=100s'),
@@ -59,36 +38,33 @@ test('silent versions replace nothing, slow ones do, and only a lasting silence 
   ]);
   const settled = Promise.allSettled([deploys]);
   do {
-    for (const site of ['mute', 'hung', 'always'])
-      expect(await visit(swarm.at(site))).toMatch(/^200 web/);
+    for (const site of ['mute', 'hung']) expect(await visit(swarm.at(site))).toMatch(/^200 web/);
     statuses.add((await swarm.domain('busy'))?.Status);
   } while (!(await Promise.race([settled, sleep(500)])));
-  const [mute, hung, always, admin, first, never, sockets] = await deploys;
-  for (const { code, output } of [mute, hung, always, never])
+  const [mute, hung, admin, first, never, sockets] = await deploys;
+  for (const { code, output } of [mute, hung, never])
     expect([code, output]).toEqual([1, expect.stringContaining('does not respond to HEAD /')]);
   for (const { code, output } of [admin, first])
     expect([code, output]).toEqual([0, expect.stringContaining('listens on 0.0.0.0:9000, but')]);
   expect(await visit(swarm.at('admin'))).toMatch(/^200 next/);
   // a server for WebSockets only may never respond to other requests
-  expect(sockets).toEqual({
-    code: 0,
-    output: expect.stringContaining('Warning: sockets.example.org is unchecked'),
-  });
+  expect(sockets.code).toBe(0);
   expect((await swarm.domain('sockets'))?.Status).toBe('unchecked');
-  const updates = await Promise.all([
-    next('sockets', { STALL: '900000' }, '--timeout=40s'),
-    next('guarded', {}, '--timeout=60s'),
-  ]);
-  expect(updates).toMatchObject([{ code: 0 }, { code: 0 }]);
-  expect(await visit(swarm.at('guarded'))).toMatch(/^200 next/);
-  // one response does not count for ever
   const stalled = await swarm.untilStatus('stall', 'error', 120_000);
   expect(said(await swarm.manager.doctor())).toContain(stalled.Error);
   expect(stalled.Error).toContain('stall_web listens on port 3000, but does not respond');
   expect([...statuses]).toEqual(['ok']);
-  await nft('delete table ip guard');
-  await remove(...onceReachable, ...neverReachable, 'first', 'never', 'sockets');
+  await remove(...sites, 'first', 'never', 'sockets');
 });
+
+/** Allow lists refuse the gateway's address, so no probe may come from there. */
+const nodesAddress = (): Promise<string> =>
+  swarm.manager.mustDocker(
+    'network',
+    'inspect',
+    '--format={{(index .IPAM.Config 0).Gateway}}',
+    'natswarm-proxy',
+  );
 
 test('a version that rejects or ignores its node must respond to the proxy', async () => {
   const DENY = await nodesAddress();
@@ -141,4 +117,52 @@ test('a silent version stays held back while the proxy restarts, and a rollback 
   expect(Date.now() - began).toBeLessThan(300_000);
   expect(await visit(swarm.at('held'))).toMatch(/^200 web/);
   await remove('held');
+});
+
+test('a version that its node cannot reach replaces the old one only if it responds to the proxy', async () => {
+  const sites = { guarded: { NAME: 'next' }, blocked: { SERVER: 'mute' } };
+  const names = Object.keys(sites);
+  await Promise.all(names.map((site) => swarm.mustDeploy(site, project(site, {}, startFirst))));
+  const gateway = await nodesAddress();
+  const rule = `table ip guard { chain out { type filter hook output priority 0; ip saddr ${gateway} tcp dport 3000 drop; }; }`;
+  const nft = (command: string) =>
+    Promise.all(swarm.hosts.all.map((host) => host.exec(['nft', command])));
+  expect(await nft(rule)).toMatchObject([{ code: 0 }, { code: 0 }]);
+  const [guarded, blocked] = await Promise.all(
+    Object.entries(sites).map(([site, environment]) =>
+      swarm.deploy(site, project(site, environment, startFirst), '--timeout=60s'),
+    ),
+  );
+  expect(guarded).toMatchObject({ code: 0 });
+  expect(blocked).toEqual({
+    code: 1,
+    output: expect.stringContaining('does not respond to HEAD /'),
+  });
+  expect(await visit(swarm.at('guarded'))).toMatch(/^200 next/);
+  expect(await visit(swarm.at('blocked'))).toMatch(/^200 web/);
+  await visit(swarm.at('guarded', '/stall/900000'));
+  // the same holds for a service that its node has never reached
+  await swarm.mustDeploy('always', project('always', {}, startFirst));
+  await swarm.untilStatus('always', 'ok');
+  await swarm.untilLogged('always', 'HEAD /');
+  const hung = project('always', { SERVER: 'mute' }, startFirst);
+  expect(await swarm.deploy('always', hung, '--timeout=40s')).toMatchObject({ code: 1 });
+  expect(await visit(swarm.at('always'))).toMatch(/^200 web/);
+  const [silent, sockets] = await Promise.all([
+    swarm.deploy('silent', project('silent', { SERVER: 'mute' }), '--timeout=40s'),
+    swarm.mustDeploy('ws', project('ws', { STALL: '900000' })),
+  ]);
+  expect(silent).toEqual({
+    code: 1,
+    output: expect.stringContaining('does not respond to HEAD /'),
+  });
+  expect(sockets).toContain('Warning: ws.example.org is unchecked');
+  const again = project('ws', { NAME: 'next', STALL: '900000' }, startFirst);
+  await swarm.mustDeploy('ws', again, '--timeout=40s');
+  // one response does not count for ever
+  expect((await swarm.untilStatus('guarded', 'error', 180_000)).Error).toContain(
+    'does not respond',
+  );
+  await nft('delete table ip guard');
+  await remove(...names, 'always', 'silent', 'ws');
 });

@@ -2,7 +2,6 @@ import { randomBytes } from 'node:crypto';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { Swarm } from '../../sdk/mod.ts';
 import { letIn } from './bus-clients.ts';
 import { until } from './engine.ts';
@@ -28,13 +27,11 @@ const kept = 5;
 /**
  * A program on the bus makes and removes services, and receives every change, while leaders of three managers are killed.
  * @param changesEach acknowledged ones before each loss, and after it
- * @param restMs a writer's pause between services while a killed manager returns; losses always meet the full load
  */
 export async function loseLeaders(
   losses: number,
   changesEach: number,
   progress: (line: string) => void = () => undefined,
-  restMs = 0,
 ): Promise<LeaderLosses> {
   const dir = await mkdtemp(join(tmpdir(), 'natswarm-client-'));
   let hosts: Hosts | undefined;
@@ -46,7 +43,7 @@ export async function loseLeaders(
     await swarmOfManagers(hosts.all);
     const { socket } = hosts.host(1).daemon;
     swarm = await Swarm.connect(await letIn(socket, dir, 'program', 'services'));
-    return await drive(hosts, swarm, losses, changesEach, progress, restMs);
+    return await drive(hosts, swarm, losses, changesEach, progress);
   } finally {
     await swarm?.close();
     await hosts?.down();
@@ -60,7 +57,6 @@ async function drive(
   losses: number,
   changesEach: number,
   progress: (line: string) => void,
-  restMs: number,
 ): Promise<LeaderLosses> {
   const { index } = await swarm.list('service');
   const end = new AbortController();
@@ -77,15 +73,8 @@ async function drive(
   const acknowledged: string[] = [];
   const there = new Set<string>();
   let isOver = false;
-  let isResting = false;
-  let resting = 0;
   const write = async (writer: number): Promise<void> => {
     for (let n = 0; !isOver; n++) {
-      if (isResting) {
-        resting += 1;
-        await sleep(restMs);
-        resting -= 1;
-      }
       const Name = `w${writer}-${n}`;
       const TaskTemplate = { ContainerSpec: { Image: 'none' } };
       const spec = { Name, TaskTemplate, Mode: { Replicated: { Replicas: 0 } } };
@@ -106,12 +95,9 @@ async function drive(
   };
   for (let loss = 1; loss <= losses; loss++) {
     const leader = await untilManagers(hosts.all);
-    isResting = false;
-    await until(() => resting === 0, restMs, 'all writers');
     await more('answers');
     await leader.killDaemon();
     await more('answers without that leader');
-    isResting = restMs > 0;
     await leader.startDaemon();
     progress(`${loss} leaders lost, ${acknowledged.length} changes acknowledged`);
   }
