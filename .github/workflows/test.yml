@@ -24,15 +24,17 @@ jobs:
     container:
       image: node:20-bookworm
       options: --privileged --init --cgroupns=host
-      volumes: [/tmp]
+      volumes: [/tmp, '/lib/modules:/lib/modules:ro']
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      # Overlay networks need this module, which runners do not load.
+      - run: apt-get update && apt-get install -y kmod && modprobe br_netfilter
       - if: matrix.part == 'default'
         run: .ci/run
       - if: matrix.part != 'default'
