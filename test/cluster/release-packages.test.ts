@@ -45,10 +45,26 @@ test.each([
   timeoutMs,
 );
 
+test('Ctrl+C while npm packs leaves no process, and no change in package.json', async () => {
+  const interrupted =
+    await inCopy(`git reset -q --hard start; set -m; deploy/release ../out >/dev/null 2>&1 &
+    while grep -q '"prepare"' package.json; do kill -0 $!; sleep 0.1; done
+    kill -INT -$!; echo $!`);
+  expect(interrupted).toMatchObject({ code: 0 });
+  const hasEnded = async (): Promise<boolean> =>
+    (await inCopy(`kill -0 -${interrupted.stdout.trim()}`)).code !== 0;
+  await until(hasEnded, 10_000, 'its processes to end');
+  expect(await inCopy('git status --porcelain')).toMatchObject({ stdout: '' });
+});
+
 test(
   'each package matches its checksum, and runs a service',
   async () => {
-    expect(await release()).toMatchObject({ code: 0 });
+    const stale = 'mkdir -p dist/package; touch dist/package/stale.js';
+    expect(await release(`${stale}; umask 077`)).toMatchObject({ code: 0 });
+    const { stdout: entries } = await inCopy('tar -tvf ../out/*.tgz');
+    expect(entries).toContain('dist/package/sdk/mod.js');
+    expect(entries).not.toMatch(/stale\.js|^-rw-------/m);
     expect(await inCopy('git status --porcelain')).toMatchObject({ stdout: '' });
     const { stdout: sums } = await inCopy('cd ../out; sha256sum --check SHA256SUMS');
     const installers = {

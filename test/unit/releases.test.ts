@@ -21,9 +21,10 @@ test('from 0.2.0 on, each release has a higher version than the one before', () 
 });
 
 test('the installer, the lock file and the release notes name this version', () => {
-  expect(readProjectFile('deploy/lib.sh')).toContain(
-    `\nOWN_VERSION=${version}\nOWN_LEVEL=${newestLevel}\n`,
-  );
+  expect(readProjectFile('deploy/lib.sh').match(/^OWN_(?:VERSION|LEVEL)=.*/gm)).toEqual([
+    `OWN_VERSION=${version}`,
+    `OWN_LEVEL=${newestLevel}`,
+  ]);
   expect(JSON.parse(readProjectFile('package-lock.json'))).toHaveProperty('version', version);
   expect(/^## (.*)/m.exec(readProjectFile('CHANGELOG.md'))?.[1]).toBe(version);
 });
