@@ -12,7 +12,7 @@ const tests = sources.filter((file) => /^test\/(?:unit|sim|integration|cluster)\
  * @type {(index: number, count: number) => string[]}
  */
 function shard(index, count) {
-  const calmRows = readFileSync('test/suites.txt', 'utf8').matchAll(/^\w+ +\w+ +\S*calm\S* +(\w+) +(.+)$/gm);
+  const calmRows = readFileSync('test/suites.txt', 'utf8').matchAll(/^\w+ +\w+ +\S*(?:calm|alone)\S* +(\w+) +(.+)$/gm);
   const calm = [...calmRows].flatMap(([, folder, names]) => names.split(' ').map((name) => `test/${folder}/${name}.test.ts`));
   const shards = Array.from({ length: count }, () => ({ files: [], total: 0, unit: 0, sim: 0, integration: 0, cluster: 0, calm: 0 }));
   for (const file of tests.toSorted((a, b) => secondsOf(b) - secondsOf(a))) {
