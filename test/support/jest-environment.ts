@@ -9,12 +9,15 @@ import { runInContext } from 'node:vm';
 import { TestEnvironment } from 'jest-environment-node';
 import { troublesOf } from './daemon-logs.ts';
 import { disableAsyncStorages } from './jest-process.ts';
+import { isFull } from './tier.ts';
+
+const hasLowPriority = getPriority() === 19;
 
 /**
  * Ends tests that hang; no other test reaches it, even on a busy machine. Each wait in a test has a separate, shorter limit
- * (patience.ts), whose error names the condition.
+ * (patience.ts), whose error names the condition. In the full tier, a file with a low priority may get a twentieth of a core.
  */
-const limitMs = 900_000;
+const limitMs = isFull && hasLowPriority ? 3_600_000 : 900_000;
 
 /**
  * In jest's sandbox each use of a global calls into Node.js, a third of a simulation's time. Constants of the same names do not.
@@ -69,7 +72,7 @@ export default class PatientEnvironment extends TestEnvironment {
   /** For jest-reporter.mjs. The duration of a file with a low priority shows the load beside it, not its own cost. */
   async #recordCpuTime(): Promise<void> {
     const results = process.env['NATSWARM_TEST_RESULTS'];
-    if (results === undefined || getPriority() < 19) return;
+    if (results === undefined || !hasLowPriority) return;
     const { user, system } = process.cpuUsage(this.#cpuBefore);
     const file = join(results, `${this.#file}.cpu-ms`);
     await mkdir(dirname(file), { recursive: true });
