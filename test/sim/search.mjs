@@ -16,8 +16,8 @@ const number = (pattern, expected) => (text) => {
 
 program
   .name('npm run search --')
-  .addArgument(new Argument('[simulation...]').choices(Object.keys(folders)).default(['combination']))
-  .option('--minutes <minutes>', 'start no further batch of seeds after this time', number(/^\d+(?:\.\d+)?$/, 'a number'), 10)
+  .addArgument(new Argument('[simulation...]', 'what to run').choices(Object.keys(folders)).default(['combination']))
+  .option('--minutes <minutes>', 'start no further batch of seeds after this time', number(/^\d+(?:\.\d+)?$/, 'a number of 0 or more'), 10)
   .option('--from <seed>', 'the first seed (default: random)', number(/^\d{1,10}$/, 'a whole number'))
   .option('--seeds <count>', 'the maximum number of seeds', number(/^[1-9]\d*$/, 'a positive whole number'))
   .parse();
