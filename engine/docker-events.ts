@@ -30,6 +30,7 @@ export class EngineEvents {
   readonly #clock: Clock;
   readonly #scope: AbortSignal;
   readonly #report: Report;
+  readonly #onBreak: () => void;
   /** Counts events and connections. Callers note it before they look (`now`). */
   #count = 0;
   /** Older inspections are invalid: the stream was interrupted, or the event memory does not reach back. */
@@ -39,7 +40,15 @@ export class EngineEvents {
   readonly #waiters = new Map<string, Set<Waiter>>();
   #isOpen = false;
 
-  constructor(docker: Docker, clock: Clock, scope: AbortSignal, report: Report = () => undefined) {
+  /** @param onBreak the stream has ended, as it does at each restart of the engine */
+  constructor(
+    docker: Docker,
+    clock: Clock,
+    scope: AbortSignal,
+    report: Report = () => undefined,
+    onBreak: () => void = () => undefined,
+  ) {
+    this.#onBreak = onBreak;
     this.#report = report;
     this.#docker = docker;
     this.#clock = clock;
@@ -101,6 +110,7 @@ export class EngineEvents {
       } catch {
         // the engine is away; waiters continue
       }
+      this.#onBreak();
       await pause(this.#clock, backoffMs(reconnect, ++failures), this.#scope);
     } while (this.#waiters.size > 0 && !this.#scope.aborted);
     this.#isOpen = false;

@@ -100,9 +100,12 @@ class DockerExecutor implements Executor {
     const uses = options.pluginUses ?? { read: () => [], write: () => undefined };
     this.#plugins = new InstalledPlugins(this.#client, systemClock, uses);
     this.localNetworks = new DockerLocalNetworks(docker);
+    const logLimits = new LogLimits(docker);
     this.#shared = {
       docker,
-      events: new EngineEvents(docker, systemClock, options.scope, options.report),
+      events: new EngineEvents(docker, systemClock, options.scope, options.report, () =>
+        logLimits.forget(),
+      ),
       images: new Images(docker, {
         isOffline: options.isOffline ?? false,
         registryRetryMs: options.registryRetryMs ?? 0,
@@ -110,7 +113,7 @@ class DockerExecutor implements Executor {
         report: options.report ?? (() => undefined),
         clock: systemClock,
       }),
-      logLimits: new LogLimits(docker),
+      logLimits,
       operations: new Queue(limits.engineOperationsMax, abortedError),
       isShuttingDown: options.isShuttingDown,
       allowed: options.allowed ?? [],

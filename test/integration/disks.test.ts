@@ -108,7 +108,7 @@ test('service logs follows across rotations', async () => {
   );
 });
 
-test('the options of the engine apply after its restart', async () => {
+test('the options of the engine apply after a restart that no task has noticed', async () => {
   await writeFile(join(node.engine.dir, 'daemon.json'), '{"log-opts": {"max-size": "7m"}}');
   await node.engine.restart();
   await create('configured', SLEEP);
