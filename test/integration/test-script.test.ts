@@ -32,7 +32,7 @@ beforeAll(async () => {
   put('package.json', JSON.stringify({ scripts, jest: { transform: {} } }));
   put('package-lock.json', '{"packages":{}}');
   put('deploy/matrix', '#!/bin/sh');
-  put('test/suites.txt', 'all default - sim a\nall default - integration last\n');
+  put('test/suites.txt', 'all default - sim a\nall full alone integration last\n');
   for (const name of names)
     put(`test/${name === 'a' ? 'sim' : 'unit'}/${name}.test.ts`, noting(name));
   put('test/integration/last.test.ts', noting('last'));
