@@ -55,8 +55,7 @@ version_of() { "$@" 2>/dev/null | grep -oE '[0-9]+\.[0-9]+(\.[0-9]+)?' | head -n
 quietly() {
   local log dots code=0
   log=$(mktemp)
-  # a background job ignores Ctrl+C, so it must notice the end of the script
-  while sleep 2 >/dev/null && kill -0 $$ 2>/dev/null; do printf .; done &
+  while sleep 2 >/dev/null && kill -0 $$ 2>/dev/null; do printf .; done & # Ctrl+C does not end a background job
   dots=$!
   "$@" </dev/null >"$log" 2>&1 || code=$?
   kill "$dots"
