@@ -67,6 +67,8 @@ if (process.argv[2] === '--packed') {
 } else if (hasTools() || !/\bdev\b/.test(npm_config_omit)) {
   // `npm install --omit=dev` in a clone asks for no build
   if (!hasTools()) npm('ci', ...install);
+  // the compiler keeps the output of deleted sources
+  rmSync(join(cwd, 'dist/package'), { recursive: true, force: true });
   npm('run', '--silent', 'build');
   if (npm_command === 'pack' || npm_command === 'publish') editManifest(withoutPrepare);
 }
