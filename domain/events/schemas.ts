@@ -14,7 +14,7 @@ const lifecycle = ['created', 'updated', 'removed'] as const;
 
 const id = needs(text, 'ID of the object');
 const named = { id, name: needs(text, 'name of the object') } as const;
-const stack = takes(text, 'name of the stack, or empty; absent in events of earlier versions');
+const stack = takes(text, 'name of the stack, or empty');
 const error = takes(text, 'the error message');
 
 /** Fields of every kind, for changes that a command caused. */
