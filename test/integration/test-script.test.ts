@@ -106,7 +106,7 @@ test('a run that has passed counts the earlier files, and leaves nothing to resu
   expect(await full()).toMatchObject({ ran: all, code: 0 });
 });
 
-test('a file waits for its start while all cores are busy', async () => {
+test('a file waits for its start while all cores are busy, and no longer', async () => {
   put(
     'pace.mjs',
     `import { availableParallelism } from 'node:os';
@@ -118,12 +118,12 @@ for (const spareMs of [() => 0, () => performance.now()]) {
   const next = pacer.onTestFileStart().then(() => 'started');
   console.log(await Promise.race([next, sleep(15_000, 'waits', { ref: false })]));
   pacer.onTestFileResult();
-  await next;
+  console.log(await Promise.race([next, sleep(0, 'late')]));
 }`,
   );
   expect(await inside(`${process.execPath} pace.mjs`)).toMatchObject({
     code: 0,
-    stdout: 'waits\nstarted\n',
+    stdout: 'waits\nstarted\nstarted\nstarted\n',
   });
 });
 

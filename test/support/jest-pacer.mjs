@@ -2,7 +2,6 @@
 // busy, so any fixed number of workers either wastes time or overloads the machine until the product's leases expire.
 
 import { availableParallelism, cpus } from 'node:os';
-import { setTimeout as sleep } from 'node:timers/promises';
 
 const sampleMs = 250;
 /** Long enough to include the start of the previous file's hosts. */
@@ -18,6 +17,7 @@ const machineSpareMs = () => cpus().reduce((sum, { times }) => sum + times.idle 
 export default class Pacer {
   #running = 0;
   #queue = Promise.resolve();
+  #wake = () => {};
   #spareMs;
 
   constructor(_config, { spareMs = machineSpareMs }) {
@@ -32,11 +32,20 @@ export default class Pacer {
 
   onTestFileResult() {
     this.#running -= 1;
+    this.#wake();
+  }
+
+  /** Jest announces a worker's next file before the result of its last one, so most waits end at once. */
+  #sampleOrResult() {
+    return new Promise((resolve) => {
+      this.#wake = resolve;
+      setTimeout(resolve, sampleMs);
+    });
   }
 
   async #admit() {
     const samples = [];
-    for (; this.#running >= availableParallelism(); await sleep(sampleMs)) {
+    for (; this.#running >= availableParallelism(); await this.#sampleOrResult()) {
       samples.push(this.#spareMs());
       if (samples.length > windowMs / sampleMs && samples.at(-1) - samples.shift() >= spareCoresMin * windowMs) break;
     }
