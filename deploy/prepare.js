@@ -9,6 +9,7 @@ const cwd = resolve(import.meta.dirname, '..');
 const { INIT_CWD, npm_command, npm_config_omit = '', npm_config_global_prefix } = process.env;
 /** For a git URL npm makes a clone, installs and packs there, and removes it. */
 const isNpmsClone = /\/git-clone[^/]*$/.test(cwd);
+const isPacking = npm_command === 'pack' || npm_command === 'publish';
 const hasTools = () => existsSync(join(cwd, 'node_modules/typescript'));
 
 /** Where the package goes (`--global`, `--prefix`) is not where its build takes place. */
@@ -64,11 +65,13 @@ if (process.argv[2] === '--packed') {
     npm('run', '--silent', 'build');
     makePlace();
   }
+} else if (isPacking && process.env.npm_config_ignore_scripts === 'true') {
+  // npm 10 calls this script all the same, but not the one that restores package.json
 } else if (hasTools() || !/\bdev\b/.test(npm_config_omit)) {
   // `npm install --omit=dev` in a clone asks for no build
   if (!hasTools()) npm('ci', ...install);
   // the compiler keeps the output of deleted sources
   rmSync(join(cwd, 'dist/package'), { recursive: true, force: true });
   npm('run', '--silent', 'build');
-  if (npm_command === 'pack' || npm_command === 'publish') editManifest(withoutPrepare);
+  if (isPacking) editManifest(withoutPrepare);
 }

@@ -57,6 +57,12 @@ test('Ctrl+C while npm packs leaves no process, and no change in package.json', 
   expect(await inCopy('git status --porcelain')).toMatchObject({ stdout: '' });
 });
 
+test('the prepare script changes nothing if npm 10 calls it despite --ignore-scripts', async () => {
+  const prepare = 'npm_command=pack npm_config_ignore_scripts=true node deploy/prepare.js';
+  const result = await inCopy(`git reset -q --hard start; ${prepare}; git status --porcelain`);
+  expect(result).toMatchObject({ code: 0, stdout: '', stderr: '' });
+});
+
 test(
   'each package matches its checksum, and runs a service',
   async () => {
