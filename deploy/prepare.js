@@ -1,5 +1,6 @@
 // Builds the npm package, after installing what the build needs. npm calls it before it packs this folder, when it installs
-// from git, and at `npm install` in a clone; once more, with `--packed`, when it has packed this folder.
+// from git, and at `npm install` in a clone. `--restore` undoes its edit of package.json: after packing, and before, in case the
+// last attempt failed.
 import { spawnSync } from 'node:child_process';
 import { existsSync, lstatSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -51,7 +52,7 @@ function makePlace() {
 }
 
 const install = ['--ignore-scripts', '--no-audit', '--no-fund'];
-if (process.argv[2] === '--packed') {
+if (process.argv[2] === '--restore') {
   editManifest(({ scripts }) => {
     scripts.prepare = 'node deploy/prepare.js';
   });

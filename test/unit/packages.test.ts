@@ -104,7 +104,7 @@ test('npm builds the package when it packs it', () => {
   // deploy/prepare.js takes the first of them out for the time of packing
   expect(manifest.scripts).toMatchObject({
     prepare: 'node deploy/prepare.js',
-    postpack: 'node deploy/prepare.js --packed',
+    postpack: 'node deploy/prepare.js --restore',
   });
 });
 
