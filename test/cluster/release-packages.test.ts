@@ -35,6 +35,7 @@ test.each([
   ['released already', `npm pkg set version=0.2.0; ${commit}`],
   ['has no notes', `echo '## ${version}' >CHANGELOG.md; ${commit}`],
   ['OWN_VERSION', `sed -i s/^OWN_VERSION=/\\&9/ deploy/lib.sh; ${commit}`],
+  ['could not read', "chmod 600 README.md; trap 'chmod 644 README.md' EXIT"],
   ['--leave-out', `sed -i /--leave-out/d cmd/migrate/command.ts; ${commit}`],
 ])(
   'a refusal says "%s", and leaves no package',
@@ -55,6 +56,23 @@ test('Ctrl+C while npm packs leaves no process, and no change in package.json', 
     (await inCopy(`kill -0 -${interrupted.stdout.trim()}`)).code !== 0;
   await until(hasEnded, 10_000, 'its processes to end');
   expect(await inCopy('git status --porcelain')).toMatchObject({ stdout: '' });
+});
+
+test('SIGTERM during the build leaves no change in package.json', async () => {
+  const result =
+    await inCopy(`git reset -q --hard start; mkdir -p dist/package; touch dist/package/old
+    set -m; deploy/release ../out >/dev/null 2>&1 &
+    while [ -e dist/package/old ]; do kill -0 $!; sleep 0.1; done
+    kill $!; while kill -0 -$!; do sleep 0.1; done
+    git status --porcelain; test ! -e ../out`);
+  expect(result).toMatchObject({ code: 0, stdout: '' });
+});
+
+test('npm pack builds although a failed attempt has left package.json edited', async () => {
+  const result =
+    await inCopy(`git reset -q --hard start; npm pkg delete scripts.prepare; rm -rf dist
+    npm pack --dry-run >/dev/null; git status --porcelain; ls dist/cmd/cli.js`);
+  expect(result).toMatchObject({ code: 0, stdout: 'dist/cmd/cli.js\n' });
 });
 
 test('the prepare script changes nothing if npm 10 calls it despite --ignore-scripts', async () => {
