@@ -21,8 +21,7 @@ import { caTools } from '../../../pki/ca-tools.ts';
 import { opensslSign } from '../../support/cfssl-server.ts';
 import { opensslRoot } from '../domain/ca/helpers.ts';
 
-const nowMs = Date.now() + 60_000;
-const now = (): number => nowMs;
+const now = (): number => Date.now();
 const root = opensslRoot('P-256');
 const keys = generateKeys();
 const request = {
@@ -41,7 +40,7 @@ const made = (
   by = root,
   csr: string = request.requestPem,
 ): string => opensslSign(by, csr, as, extensions);
-const accepted = (pem: string, at = nowMs): string =>
+const accepted = (pem: string, at = now()): string =>
   acceptExternal(pem, request, root.certPem, at);
 
 test('what is asked for, in CFSSL’s words', () => {
@@ -98,7 +97,7 @@ test.each([
 });
 
 test('refused: out of date', () => {
-  expect(() => accepted(made(), nowMs + 401 * 86_400_000)).toThrow('expired');
+  expect(() => accepted(made(), now() + 401 * 86_400_000)).toThrow('expired');
 });
 
 test.each([
@@ -118,7 +117,7 @@ test('a cross-signed root must be that root, a CA’s, signed by the old one, in
     .certificate_request;
   const ca = 'basicConstraints=critical,CA:TRUE';
   const crossed = (as: string, extensions: readonly string[], by = root, from = csr) =>
-    acceptCrossSigned(opensslSign(by, from, as, extensions), root.certPem, fresh.certPem, nowMs);
+    acceptCrossSigned(opensslSign(by, from, as, extensions), root.certPem, fresh.certPem, now());
   expect(crossed('/CN=swarm-ca', [ca])).toContain('BEGIN CERTIFICATE');
   expect(() => crossed('/CN=swarm-ca', ['basicConstraints=CA:FALSE'])).toThrow('not of a CA');
   expect(() => crossed('/O=x/CN=swarm-ca', [ca])).toThrow('of another root');
@@ -126,7 +125,7 @@ test('a cross-signed root must be that root, a CA’s, signed by the old one, in
   expect(() => crossed('/CN=swarm-ca', [ca], other)).toThrow('of another issuer');
   const late = opensslSign(root, csr, '/CN=swarm-ca', [ca]);
   expect(() =>
-    acceptCrossSigned(late, root.certPem, fresh.certPem, nowMs + 401 * 86_400_000),
+    acceptCrossSigned(late, root.certPem, fresh.certPem, now() + 401 * 86_400_000),
   ).toThrow('out of date');
 });
 

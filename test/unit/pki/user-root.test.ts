@@ -16,17 +16,15 @@ import { readUserRoot } from '../../../pki/user-root.ts';
 import { type KeyKind, keyKinds, opensslKey, opensslRoot } from '../domain/ca/helpers.ts';
 import { openssl } from './support.ts';
 
-/** A little ahead, because openssl makes its roots later than this line. */
-const nowMs = Date.now() + 60_000;
-const tools = caTools(() => nowMs);
+const tools = caTools(Date.now);
 const clusterId = 'c1';
 const keys = generateKeys();
-const own = createCluster({ clusterId, nowMs });
+const own = createCluster({ clusterId, nowMs: Date.now() });
 const ownRoot = { certPem: own.rootCertPem, keyPem: own.rootKeyPem };
-const who = { nodeId: 'n1', role: 'manager', validityMs: 86_400_000, nowMs } as const;
+const who = { nodeId: 'n1', role: 'manager', validityMs: 86_400_000, nowMs: Date.now() } as const;
 const publicKey = keys.publicKey;
 const verifiesAs = (pem: string, roots: string) =>
-  verifyNodeCertificate(pem, roots, clusterId, nowMs).ok;
+  verifyNodeCertificate(pem, roots, clusterId, Date.now()).ok;
 
 /** Whether OpenSSL takes the first certificate of `chain`, with the others to help, for one of `root`. */
 const opensslVerifies = (chain: string, root: string): string =>
@@ -44,7 +42,7 @@ describe.each(Object.keys(keyKinds) as KeyKind[])('%s', (kind) => {
     expect(read).toMatchObject({ ok: true, certificates: 1 });
     if (!read.ok) throw new Error(read.text);
     expect(read.issuer).toEqual(tools.issuerOf(root.certPem));
-    expect(read.notAfter - nowMs).toBeGreaterThan(3649 * 86_400_000);
+    expect(read.notAfter - Date.now()).toBeGreaterThan(3649 * 86_400_000);
     const args = kind === 'RSA-2048' ? ['rsa', '-traditional'] : ['ec'];
     const traditional = openssl([...args, '-in', '@k.pem'], { 'k.pem': root.keyPem });
     expect(traditional).toContain(kind === 'RSA-2048' ? 'BEGIN RSA' : 'BEGIN EC');
@@ -106,7 +104,7 @@ describe.each(Object.keys(keyKinds) as KeyKind[])('%s', (kind) => {
   });
 });
 
-const refused = (certPem: string, keyPem = '', at = nowMs): string => {
+const refused = (certPem: string, keyPem = '', at = Date.now()): string => {
   const read = readUserRoot(certPem, keyPem, at);
   return read.ok ? 'accepted' : read.text;
 };
@@ -130,10 +128,10 @@ test('what is no certificate or no key', () => {
 test('out of date', () => {
   const { certPem } = opensslRoot('P-256', { days: 1 });
   const text = 'error while validating Root CA Certificate: x509: certificate has expired';
-  expect(refused(certPem, '', nowMs + 2 * 86_400_000)).toMatch(
+  expect(refused(certPem, '', Date.now() + 2 * 86_400_000)).toMatch(
     new RegExp(`^${text} or is not yet valid: current time \\S+Z is after \\S+Z$`),
   );
-  expect(refused(certPem, '', nowMs - 2 * 86_400_000)).toContain('is before');
+  expect(refused(certPem, '', Date.now() - 2 * 86_400_000)).toContain('is before');
 });
 
 test('not signed by itself', () => {
@@ -190,7 +188,7 @@ test('certificates in one form', () => {
 
 test('TLSInfo of a node whose certificate is of no root it trusts', () => {
   const pem = new Authority(own).signNode({ ...who, publicKey });
-  const other = createCluster({ clusterId, nowMs });
+  const other = createCluster({ clusterId, nowMs: Date.now() });
   expect(() => nodeTlsInfo(pem, other.rootCertPem)).toThrow('no trusted root has issued');
   expect(nodeTlsInfo(pem, other.rootCertPem + own.rootCertPem)).toEqual(
     tlsInfo(other.rootCertPem, own.rootCertPem),
