@@ -139,7 +139,7 @@ test.each([
   node.cheapRepositories(name);
   await node.serve(name, settled);
   const { result } = await heldAfterFreeze(name, step);
-  await node.shell(name, 'touch -c ../natswarm-scratch/*/stage/tree/large');
+  await node.shell(name, 'touch ../natswarm-scratch/*/stage/tree/large');
   node.release();
   await expect(result).rejects.toThrow(/other files than those that were copied.*discarded/);
   expect(await node.snapshots(name)).toEqual([]);

@@ -1,6 +1,6 @@
 // One manager with a service for each volume, for tests of backups with the real restic.
 
-import { cpSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { LocalVolume, VolumeSnapshot } from '../../domain/operations/local-volume.ts';
 import { directoryName } from '../../domain/volumes/directories.ts';
@@ -11,7 +11,9 @@ import { shellIn } from './volumes.ts';
 
 /** Each program of a backup starts in a sandbox, so this can hold a backup at any step. */
 const holdingScript = (dir: string): string => `#!/bin/sh
-while [ -e ${dir}/hold ] && . ${dir}/hold; do touch ${dir}/held; sleep 0.05; done 2>/dev/null
+while [ -e ${dir}/hold ] && condition=$(cat ${dir}/hold) && eval "$condition"; do
+  printf %s "$condition" >${dir}/held; sleep 0.05
+done 2>/dev/null
 exec /usr/bin/unshare "$@"`;
 
 /** Conditions for `hold`. */
@@ -86,7 +88,9 @@ export class BackupNode {
     const held = join(this.engine.dir, 'held');
     rmSync(held, { force: true });
     writeFileSync(join(this.engine.dir, 'hold'), condition);
-    return () => until(() => existsSync(held), 120_000, 'the step to hold');
+    // a program that the previous condition holds may write the file once more
+    const isHeld = (): boolean => existsSync(held) && readFileSync(held, 'utf8') === condition;
+    return () => until(isHeld, 120_000, 'the step to hold');
   }
 
   release(): void {
