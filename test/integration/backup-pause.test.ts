@@ -51,6 +51,8 @@ const exec = (container: string, script: string): Promise<string> =>
   node.engine.mustDocker('exec', container, 'sh', '-c', script);
 const tasksOf = (service: string): Promise<string> =>
   node.daemon.mustDocker('service', 'ps', '--format={{.ID}} {{.DesiredState}}', service);
+const statesOf = (service: string): Promise<string> =>
+  node.daemon.mustDocker('service', 'ps', '--format={{.CurrentState}}', service);
 
 /** Starts a service that counts in each volume, and is named after the first. Resolves with its container. */
 async function serve(volumes: readonly [string, ...string[]], ...flags: string[]): Promise<string> {
@@ -66,9 +68,7 @@ async function serve(volumes: readonly [string, ...string[]], ...flags: string[]
     '/counter',
     ...volumes.map((volume) => `/${volume}/n`),
   );
-  const states = (): Promise<string> =>
-    node.daemon.mustDocker('service', 'ps', '--format={{.CurrentState}}', name);
-  await until(async () => /^(Running.*\n?)+$/.test(await states()), 20_000, `${name} to run`);
+  await until(async () => /^(Running.*\n?)+$/.test(await statesOf(name)), 20_000, `${name} to run`);
   return node.container(name);
 }
 
@@ -294,6 +294,10 @@ describe('the end of a freeze', () => {
     node.cheapRepositories('orphan');
     const container = await serve(['orphan']);
     const { result } = await holdBackup('orphan', container);
+    // the next daemon would repeat a backup whose start is not stored yet, and the hold would catch that one too
+    const hasStarted = async (): Promise<boolean> =>
+      (await statesOf('orphan-backup')).startsWith('Starting');
+    await until(hasStarted, 10_000, 'the stored start');
     const [watchdog] = processesLike(/^\S*node -e .*unpause/s);
     if (watchdog === undefined) throw new Error('no watchdog runs');
     // neither may react to the death of the other
