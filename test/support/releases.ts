@@ -17,6 +17,7 @@ export const recordedReleases = [
   { commit: '60a07b41', version: '0.1.0', level: 22 },
   { commit: '4b02f0cd', version: '0.1.0', level: 23 },
   { commit: '6a5cef79', version: '0.2.0', level: 24 },
+  { commit: '9b3a56a3', version: '0.3.0', level: 25 },
 ] as const satisfies readonly Release[];
 
 export const releases: readonly string[] = recordedReleases.map(({ commit }) => commit);
