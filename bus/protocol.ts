@@ -116,6 +116,7 @@ const taskStatus = v.object({
   err: v.exactOptional(message),
   reason: lenient(v.picklist(statusReasons)),
   isFinal: v.exactOptional(v.boolean()),
+  exitedBeforeShutdown: lenient(v.boolean()),
   container: v.exactOptional(
     v.object({
       id,

@@ -11,7 +11,6 @@ import {
 import type { ContainerHost, ControllerHooks } from '../actors/agent/ports/hooks.ts';
 import type { LocatedImage } from '../actors/agent/ports/images.ts';
 import { containerName, type ContainerStatus, type Task } from '../domain/model/objects.ts';
-import { mayFinish } from '../domain/spec/compose-labels.ts';
 import { keepsAnonymous } from '../domain/spec/volume-labels.ts';
 import { taskStateRank } from '../domain/task-state.ts';
 import type { Queue } from '../lib/async.ts';
@@ -30,7 +29,7 @@ import {
 } from './docker-config.ts';
 import { describeStart, hasStatus, ifAbsent, isMissingImage } from './docker-errors.ts';
 import type { EngineEvents } from './docker-events.ts';
-import { exitedByItself } from './docker-exit.ts';
+import { type ExitEvidence, judgeExit } from './docker-exit.ts';
 import {
   containerRunOf,
   createdOf,
@@ -46,17 +45,15 @@ import { withKeptVolumes, withVolumesFrom } from './docker-volumes.ts';
 import type { LogLimits } from './log-limit.ts';
 import { checkTaskVolumes, withDirectories } from './task-volumes.ts';
 
-export interface Shared {
-  readonly docker: Docker;
-  readonly events: Pick<EngineEvents, 'now' | 'isUnchanged' | 'changed' | 'open'>;
+export interface Shared extends ExitEvidence {
+  readonly events: ExitEvidence['events'] &
+    Pick<EngineEvents, 'now' | 'isUnchanged' | 'changed' | 'open'>;
   readonly images: Pick<Images, 'refresh' | 'fetch'>;
   readonly logLimits: Pick<LogLimits, 'create' | 'forget'>;
   /** Devices and privileges that containers may have here. */
   readonly allowed: readonly string[];
   /** Bounds creates and starts: the engine's expensive calls. */
   readonly operations: Queue;
-  /** Whether the machine is shutting down, and so stops containers without the engine. */
-  readonly isShuttingDown?: (() => Promise<boolean>) | undefined;
   readonly host: (scope: AbortSignal) => Promise<ContainerHost & EngineTraits>;
 }
 
@@ -77,6 +74,8 @@ export class DockerController implements Controller {
   #isNew = false;
   /** The last inspection, and the event count at that time. */
   #seen: { readonly facts: Facts; readonly at: number } | undefined;
+  /** The event count when an inspection last found the container running. */
+  #seenRunningAt = Infinity;
   /** A create or start that may still be running in the engine although its caller has left. */
   #pending: Promise<unknown> = Promise.resolve();
   /** Whether it was unhealthy while it ran. After the end the engine reports that of every container with a health check. */
@@ -329,6 +328,7 @@ export class DockerController implements Controller {
     if (info === undefined) return undefined;
     const facts = factsOf(info, this.#task);
     this.#seen = { facts, at };
+    if (facts.isRunning) this.#seenRunningAt = this.#shared.events.now();
     this.#isNew = !facts.isStarted;
     return facts;
   }
@@ -371,13 +371,8 @@ export class DockerController implements Controller {
       : exit;
   }
 
-  /** A task that would count as done fails instead if something else has stopped it, so that it is restarted. */
-  async #judged(exit: ContainerExit, scope: AbortSignal): Promise<ContainerExit> {
-    if (!mayFinish(this.#task.serviceLabels) || exitError(exit) !== undefined) return exit;
-    const { docker, isShuttingDown } = this.#shared;
-    const isDone =
-      (await exitedByItself(docker, exit.container.id, scope)) && !(await isShuttingDown?.());
-    return isDone ? exit : { ...exit, reason: 'stopped from outside' };
+  #judged(exit: ContainerExit, scope: AbortSignal): Promise<ContainerExit> {
+    return judgeExit(this.#shared, this.#task, exit, this.#seenRunningAt, scope);
   }
 
   /** An abort ends the caller's wait but not the call: an interrupted create could leave a container forever. */

@@ -13,7 +13,7 @@ const reconnect = { firstMs: 50, maxMs: 2_000 } as const;
 const filters = JSON.stringify({
   type: ['container'],
   label: [swarmLabels.task],
-  event: ['die', 'oom', 'health_status', 'unpause', 'destroy'],
+  event: ['die', 'oom', 'health_status', 'unpause', 'destroy', 'kill', 'stop'],
 });
 
 interface Waiter {
@@ -38,6 +38,10 @@ export class EngineEvents {
   /** Container → count of its last event, oldest first; at most `engineEventsKept`. */
   readonly #last = new Map<string, number>();
   readonly #waiters = new Map<string, Set<Waiter>>();
+  /** Container → its last signal or completed stop, oldest first; at most `engineEventsKept`. A restarted engine has forgotten them. */
+  readonly #signals = new Map<string, 'kill' | 'stop'>();
+  /** The count when the stream last broke. */
+  #brokenAt = 0;
   #isOpen = false;
 
   /** @param onBreak the stream has ended, as it does at each restart of the engine */
@@ -62,6 +66,16 @@ export class EngineEvents {
   /** Whether no change is known since the inspection at `seen`. */
   isUnchanged(id: string, seen: number): boolean {
     return seen >= this.#floor && (this.#last.get(id) ?? 0) <= seen;
+  }
+
+  /** Whether the stream has broken since the inspection at `seen`, as it does when the engine exits. */
+  hasBrokenSince(seen: number): boolean {
+    return this.#brokenAt > seen;
+  }
+
+  /** Returns `stop` if the engine is known to have stopped the container, and `kill` if it has only sent a signal so far. */
+  signalOf(id: string): 'kill' | 'stop' | undefined {
+    return this.#signals.get(id);
   }
 
   /** Resolves once the container may have changed after `seen`. */
@@ -126,18 +140,33 @@ export class EngineEvents {
     this.#floor = this.#count;
     this.#last.clear();
     for (const waiter of this.#all()) waiter.wake();
-    for await (const line of linesOf(stream)) this.#take(line);
+    try {
+      for await (const line of linesOf(stream)) this.#take(line);
+    } finally {
+      this.#brokenAt = ++this.#count;
+    }
   }
 
   #take(line: string): void {
-    const { Actor } = JSON.parse(line) as { readonly Actor?: { readonly ID?: string } };
+    const { Action, Actor } = JSON.parse(line) as {
+      readonly Action?: string;
+      readonly Actor?: { readonly ID?: string };
+    };
     const id = Actor?.ID;
     if (id === undefined) return;
+    if (Action === 'kill' || Action === 'stop') return this.#noteSignal(id, Action);
     this.#count += 1;
     this.#last.delete(id);
     this.#last.set(id, this.#count);
     if (this.#last.size > limits.engineEventsKept) this.#forgetOldest();
     for (const waiter of this.#waiters.get(id) ?? []) waiter.wake();
+  }
+
+  /** This wakes no waiter, because an exit has its own event. */
+  #noteSignal(id: string, action: 'kill' | 'stop'): void {
+    this.#signals.set(id, action);
+    const [oldest = ''] = this.#signals.keys();
+    if (this.#signals.size > limits.engineEventsKept) this.#signals.delete(oldest);
   }
 
   #forgetOldest(): void {

@@ -58,7 +58,7 @@ export interface StorageTask {
   readonly containerOf: (task: Task, hooks: ControllerHooks) => Controller;
 }
 
-export interface DockerExecutorOptions extends Pick<Shared, 'isShuttingDown'> {
+export interface DockerExecutorOptions extends Pick<Shared, 'isShuttingDown' | 'recordedExits'> {
   readonly socketPath: string;
   /** Ends the event stream and all connections. */
   readonly scope: AbortSignal;
@@ -116,6 +116,7 @@ class DockerExecutor implements Executor {
       logLimits,
       operations: new Queue(limits.engineOperationsMax, abortedError),
       isShuttingDown: options.isShuttingDown,
+      recordedExits: options.recordedExits,
       allowed: options.allowed ?? [],
       host: (scope) => this.#known(scope),
     };

@@ -1,25 +1,71 @@
-import { linesOf } from '../lib/lines.ts';
-
+/** Finds out whether a container has exited by itself. Its exit code does not tell: a server that is stopped may exit with 0. */
 import type Docker from 'dockerode';
+import type { ContainerExit } from '../actors/agent/ports/executor.ts';
+import { exitError } from '../actors/agent/task-status.ts';
+import type { RecordedExit } from '../domain/assign/interruption.ts';
+import type { Task } from '../domain/model/objects.ts';
+import { mayFinish } from '../domain/spec/compose-labels.ts';
+import { linesOf } from '../lib/lines.ts';
+import type { EngineEvents } from './docker-events.ts';
+
+export interface ExitEvidence {
+  readonly docker: Docker;
+  readonly events: Pick<EngineEvents, 'hasBrokenSince' | 'signalOf'>;
+  /** Whether the machine is shutting down, and so may stop containers without the engine. */
+  readonly isShuttingDown?: (() => Promise<boolean>) | undefined;
+  /** The node's record of the last shutdown. Only machines with systemd have one. */
+  readonly recordedExits?: (() => readonly RecordedExit[]) | undefined;
+}
 
 /**
- * Whether a container is known to have exited by itself. A server also exits with 0 when the engine stops it; then the engine's recent
- * events show a signal, or were lost in its restart.
+ * Adds what is known about the cause of an exit. An interruption needs positive evidence, because finished work must not run twice.
+ * @param seenRunningAt the event count when the container was last found running
  */
-export async function exitedByItself(
+export async function judgeExit(
+  evidence: ExitEvidence,
+  task: Task,
+  exit: ContainerExit,
+  seenRunningAt: number,
+  scope: AbortSignal,
+): Promise<ContainerExit> {
+  const { docker, events, isShuttingDown, recordedExits } = evidence;
+  const { id } = exit.container;
+  const recorded = recordedExits?.().find(({ containerId }) => containerId === id)?.kind;
+  const interrupted: ContainerExit = { ...exit, kind: 'interrupted' };
+  if (recorded === 'interrupted') return interrupted;
+
+  // Without live-restore, an engine stops its containers when it exits or, after a crash, when it starts again.
+  if (events.hasBrokenSince(seenRunningAt)) {
+    if (events.signalOf(id) === 'stop') return interrupted;
+    if ((await pastEvents(docker, id, ['stop'], scope)).length > 0) return interrupted;
+  }
+  // A user's unit may stop all containers as a step of the shutdown.
+  if (events.signalOf(id) && (await isShuttingDown?.())) return interrupted;
+
+  if (exitError(exit) !== undefined) return exit;
+  if (!mayFinish(task.serviceLabels)) return recorded ? { ...exit, kind: recorded } : exit;
+
+  // Such a service is usually a server, so it is restarted unless the engine remembers an exit without a signal.
+  const actions = await pastEvents(docker, id, ['kill', 'die'], scope);
+  const isDone = actions.join() === 'die' && !(await isShuttingDown?.());
+  return isDone ? exit : { ...exit, reason: 'stopped from outside' };
+}
+
+/** Returns the actions of the container's events that the engine still has. It keeps its last 256 events, in memory. */
+async function pastEvents(
   docker: Docker,
   id: string,
+  wanted: readonly string[],
   scope: AbortSignal,
-): Promise<boolean> {
-  const filters = { container: [id], event: ['kill', 'die'] };
+): Promise<readonly string[]> {
   const events = await docker.getEvents({
     since: 1,
     until: (Date.now() + 1) / 1_000,
-    filters: JSON.stringify(filters),
+    filters: JSON.stringify({ container: [id], event: wanted }),
     abortSignal: scope,
   });
   const actions: string[] = [];
   for await (const line of linesOf(events))
     actions.push((JSON.parse(line) as { Action: string }).Action);
-  return actions.join() === 'die';
+  return actions;
 }

@@ -77,6 +77,7 @@ export function endStatus(last: Progress, end: End): Progress | undefined {
   const container = containerOf((end.exit ?? exit)?.container ?? last.container);
   const reason = reasonCodes.get(exit?.reason);
   const warning = end.exit?.warning !== undefined && { err: shorten(end.exit.warning) };
+  const evidence = end.exit?.kind === 'exited' && { exitedBeforeShutdown: true };
   const status: Progress =
     failure !== undefined
       ? {
@@ -89,7 +90,7 @@ export function endStatus(last: Progress, end: End): Progress | undefined {
         }
       : end.stopped
         ? { state: 'shutdown', message: 'shutdown', ...container }
-        : { state: 'complete', message: 'finished', ...container, ...warning };
+        : { state: 'complete', message: 'finished', ...container, ...warning, ...evidence };
   return isAdvance(last.state, status.state) ? status : undefined;
 }
 

@@ -45,7 +45,9 @@ export function taskReports(
 const findingMs = 10_000;
 
 /** A reboot ends containers with any exit code, which says nothing about their application. The end of a job is its outcome. */
-function isEndInOutage(view: View, task: Task, { state }: TaskStatus, now: number): boolean {
+function isEndInOutage(view: View, task: Task, status: TaskStatus, now: number): boolean {
+  const { state, exitedBeforeShutdown } = status;
+  if (exitedBeforeShutdown) return false;
   const backAt = view.node(task.nodeId)?.backAt ?? 0;
   const isFound = task.meta.createdAt < backAt && now < backAt + findingMs;
   return isFound && task.desired === 'running' && (state === 'failed' || state === 'complete');

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { Executor } from '../../actors/agent/ports/executor.ts';
 import { createDockerExecutor } from '../../engine/docker-executor.ts';
@@ -130,6 +130,32 @@ describe('what only a real engine shows', () => {
   afterAll(async () => {
     closed.abort();
     await engine.stop();
+  });
+
+  test.each([
+    ['a restart of the engine', () => engine.restart(), 'interrupted'],
+    ['a crash of the engine', () => engine.kill().then(() => engine.start()), 'interrupted'],
+    ['docker stop', (id: string) => engine.mustDocker('stop', id), undefined],
+  ])('without live-restore, the exit after %s is judged by evidence', async (_, stop, kind) => {
+    const controller = executor.controller(task(shell(`trap 'exit 0' TERM; echo up; ${rest}`)));
+    const { id } = await controller.prepare(scope());
+    await controller.start(scope());
+    // As in the task actor, the wait may fail while the engine is away.
+    const waiting = controller.wait(scope()).catch(() => undefined);
+    await until(async () => (await engine.mustDocker('logs', id)) === 'up', 5_000, 'the trap');
+    await stop(id);
+    await waiting;
+    expect((await controller.wait(scope())).kind).toBe(kind);
+  });
+
+  test('a container that finishes while its engine is away was not interrupted', async () => {
+    const controller = executor.controller(task(shell('sleep 2')));
+    await controller.prepare(scope());
+    const { pid } = (await controller.start(scope())).container;
+    await engine.kill();
+    await until(() => !existsSync(`/proc/${engine.init}/root/proc/${pid}`), 5_000, 'its exit');
+    await engine.start();
+    expect((await controller.wait(scope())).kind).toBeUndefined();
   });
 
   test('the engine takes every field of a spec', async () => {

@@ -7,6 +7,7 @@ import { Guarantees } from './combination/guarantees.ts';
 import { OneOffJobs } from './combination/one-off-jobs.ts';
 import { imageOf, Scenario } from './combination/scenario.ts';
 import { shopSteps } from './combination/shop-steps.ts';
+import { Shutdowns } from './combination/shutdowns.ts';
 import { steps } from './combination/steps.ts';
 import { listedCopies, volumeCommands, volumeSteps } from './combination/volume-steps.ts';
 
@@ -20,7 +21,12 @@ async function attempt(step: () => unknown): Promise<void> {
   }
 }
 
-async function disturb(scenario: Scenario, history: string[], jobs?: OneOffJobs): Promise<void> {
+async function disturb(
+  scenario: Scenario,
+  seed: number,
+  history: string[],
+  jobs?: OneOffJobs,
+): Promise<void> {
   const { random, world, features } = scenario;
   // a subset for each seed, so that no operation hides what another would show
   const ofShop = features.hasShop ? Object.entries(shopSteps) : [];
@@ -31,8 +37,10 @@ async function disturb(scenario: Scenario, history: string[], jobs?: OneOffJobs)
   const repair = [['restoreNodes', steps.restoreNodes] as const];
   const chosen =
     onVolumes.length > 0 ? [...general, ...onVolumes, ...onVolumes, ...repair, ...repair] : general;
+  const shutdowns = new Shutdowns(scenario, seed);
   for (const _ of range(0, 40)) {
     jobs?.step();
+    if (jobs) history.push(...shutdowns.step());
     const [name, step] = random.pick(chosen);
     history.push(`${world.now / 1_000} ${name}`);
     await attempt(() => step(scenario));
@@ -90,7 +98,7 @@ test.each(seedsToRun([16, 1_066, 1_986, 13, 38, 63, 88, ...(isFull ? range(1, 26
     };
     const history: string[] = [];
     try {
-      await disturb(scenario, history, jobs);
+      await disturb(scenario, seed, history, jobs);
       await recover(scenario);
       jobs?.conclude();
     } catch (error) {

@@ -1,3 +1,4 @@
+import type { ExitKind } from '../../../domain/assign/interruption.ts';
 import type { LogQuery } from '../../../domain/logs/options.ts';
 import type { ContainerStatus, NodeDescription, Task } from '../../../domain/model/objects.ts';
 import type { PortConfig } from '../../../domain/model/spec.ts';
@@ -24,6 +25,8 @@ export interface ContainerRun {
 export interface ContainerExit {
   readonly container: ContainerStatus;
   readonly reason?: string;
+  /** Absent unless the node has evidence. */
+  readonly kind?: ExitKind;
   /** What went wrong although the task is complete. */
   readonly warning?: string;
 }

@@ -167,3 +167,8 @@ test('the texts and ports of a status are cut, not refused', () => {
   expect(status({ ports })?.ports).toHaveLength(limits.statusPortsMax);
   expect(status({ ports: [port], more: 1 })).toEqual({ ...update.status, ports: [port] });
 });
+
+test('a status keeps exitedBeforeShutdown only if it is a boolean', () => {
+  expect(status({ exitedBeforeShutdown: true })?.exitedBeforeShutdown).toBe(true);
+  expect(status({ exitedBeforeShutdown: { a: 1 } })).toEqual(update.status);
+});

@@ -29,6 +29,8 @@ function harness(task: Task = taskOf(), hooks: ControllerHooks = noHooks) {
     },
     events: {
       open: () => undefined,
+      hasBrokenSince: () => false,
+      signalOf: () => undefined,
       now: () => count,
       isUnchanged: (_, seen) => seen >= count,
       changed: (_, seen) =>

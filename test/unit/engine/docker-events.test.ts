@@ -137,3 +137,15 @@ test('what the memory of events cannot hold counts as changed', async () => {
   expect(h.events.isUnchanged('never heard of', early)).toBe(false);
   expect(h.events.isUnchanged('never heard of', h.events.now())).toBe(true);
 });
+
+test('remembers a bounded number of signals', async () => {
+  const h = harness();
+  const stream = new TestStream();
+  h.client.on('GET events', stream);
+  h.events.open();
+  await settle();
+  for (let i = 0; i <= limits.engineEventsKept; i += 1)
+    stream.push({ ...die(`c${i}`), Action: 'stop' });
+  await settle();
+  expect([h.events.signalOf('c0'), h.events.signalOf('c1')]).toEqual([undefined, 'stop']);
+});

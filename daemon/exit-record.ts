@@ -1,0 +1,23 @@
+/** The task containers at the last time that this machine's engine stopped them. `workflows/shutdown/` writes it, and the daemon reads it. */
+import { mkdirSync } from 'node:fs';
+import { dirname } from 'node:path';
+import type { RecordedExit } from '../domain/assign/interruption.ts';
+import { storedList } from '../storage/stored-list.ts';
+
+/** The path is fixed, because the writer must work even if the daemon's settings are invalid. */
+const file = '/var/lib/natswarm/container-exits.json';
+const list = storedList<RecordedExit>(file);
+
+/** A file that cannot be read is no evidence, like a missing one. */
+export function readExitRecord(): readonly RecordedExit[] {
+  try {
+    return list.read();
+  } catch {
+    return [];
+  }
+}
+
+export function writeExitRecord(exits: readonly RecordedExit[]): void {
+  mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
+  list.write(exits);
+}

@@ -1,0 +1,33 @@
+/** Containers that a shutdown or their engine has stopped. They have not finished their work, whatever their exit code is. */
+import type { Task } from '../model/objects.ts';
+
+/** `interrupted`: the container ran when its engine or its machine began to stop it. `exited`: it had already exited. */
+export type ExitKind = 'interrupted' | 'exited';
+
+export interface RecordedExit {
+  readonly containerId: string;
+  readonly kind: ExitKind;
+}
+
+/**
+ * Returns the record for an engine that is about to stop its containers. It has only containers that still exist, which bounds it. An
+ * earlier interruption stays, because the node may shut down again before it has reported that.
+ */
+export function recordExits(
+  earlier: readonly RecordedExit[],
+  containers: readonly { readonly id: string; readonly state: string }[],
+): readonly RecordedExit[] {
+  const known = new Map(earlier.map(({ containerId, kind }) => [containerId, kind]));
+  return containers.flatMap(({ id, state }): RecordedExit[] => {
+    if (state === 'running' || state === 'paused')
+      return [{ containerId: id, kind: 'interrupted' }];
+    return state === 'exited' ? [{ containerId: id, kind: known.get(id) ?? 'exited' }] : [];
+  });
+}
+
+/**
+ * Whether an interrupted task is reported as `shutdown`, which leaders of all versions replace like a lost task. A service that is never
+ * restarted shows its exit code instead. A job must not, because the code 0 would complete it.
+ */
+export const reportsInterruption = ({ spec, run }: Pick<Task, 'spec' | 'run'>): boolean =>
+  run !== undefined || spec.RestartPolicy?.Condition !== 'none';
