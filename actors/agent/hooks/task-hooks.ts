@@ -16,6 +16,7 @@ import type { WaitingPorts } from '../uplink.ts';
 import { filesHook } from './files.ts';
 import { ImagesHook } from './images.ts';
 import { NetworksHook } from './networks.ts';
+import { shutdownHook } from './shutdown.ts';
 import { volumesHook } from './volumes.ts';
 
 export interface HookPorts extends WaitingPorts {
@@ -32,6 +33,7 @@ export interface HookPorts extends WaitingPorts {
   readonly images?: ImageExchange;
   /** Without it tasks get no volumes of the cluster. */
   readonly volumes?: NodeVolumes;
+  readonly isShuttingDown?: () => Promise<boolean>;
 }
 
 export const taskHooks = ({
@@ -43,12 +45,14 @@ export const taskHooks = ({
   proxy,
   sockets,
   credentials,
+  isShuttingDown,
   ...ports
 }: HookPorts): TaskHook[] => [
   ...(fileStore === undefined ? [] : [filesHook(ports, fileStore)]),
   ...(netplane === undefined ? [] : [new NetworksHook(ports, netplane)]),
   ...(images === undefined ? [] : [new ImagesHook(ports, images)]),
   ...(volumes === undefined ? [] : [volumesHook(ports, volumes)]),
+  ...(isShuttingDown === undefined ? [] : [shutdownHook(ports.clock, isShuttingDown)]),
   ...[localNetworks, proxy, sockets, credentials].filter((hook) => hook !== undefined),
 ];
 

@@ -15,6 +15,7 @@ interface Container {
   state: 'created' | 'running' | 'exited';
   exitCode: number;
   reason?: string;
+  kind?: ContainerExit['kind'];
 }
 type Call = keyof Controller;
 
@@ -214,7 +215,7 @@ const run = (id: string): ContainerRun => ({
   container: { id: `c-${id}`, pid: 7, exitCode: 0 },
   ports: [{ Protocol: 'tcp', TargetPort: 80, PublishedPort: 8080, PublishMode: 'host' }],
 });
-const exit = (id: string, { exitCode, reason }: Container): ContainerExit => {
+const exit = (id: string, { exitCode, reason, kind }: Container): ContainerExit => {
   const container = { id: `c-${id}`, pid: 0, exitCode };
-  return reason === undefined ? { container } : { container, reason };
+  return { container, ...(reason !== undefined && { reason }), ...(kind && { kind }) };
 };
