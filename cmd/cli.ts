@@ -3,6 +3,9 @@
 if (process.argv[2] === 'daemon') {
   const { daemonProgram } = await import('./daemon/program.ts');
   await daemonProgram.parseAsync();
+} else if (process.argv[2] === 'systemd-hook') {
+  const { runSystemdHook } = await import('./install/systemd-hook.ts');
+  await runSystemdHook(process.argv[3]);
 } else {
   const { runCommand } = await import('./run-command.ts');
   await runCommand();

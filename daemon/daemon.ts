@@ -23,6 +23,7 @@ import { awaitEngine } from './await-engine.ts';
 import { pathWithBundledRestic } from './bundled-programs.ts';
 import { claimDirectory } from './directory.ts';
 import { type EngineFacts, engineFacts } from '../engine/engine-facts.ts';
+import { readExitRecord } from './exit-record.ts';
 import { apiSockets, takeInheritedSockets, withMovedEngine } from './inherited-sockets.ts';
 import { actorLog, createLogger, type Logger } from './log.ts';
 import { storedList } from '../storage/stored-list.ts';
@@ -131,6 +132,11 @@ async function serve(
   const api = nodeApi(node, config, files, log);
   const renew = (): void => node.renew();
   process.on('SIGHUP', renew);
+  // `beforeEngineStops` sends this signal. The daemon keeps serving DNS to the containers while they stop.
+  const endSession = async (): Promise<void> => {
+    if (await isShuttingDown()) await node.endSession();
+  };
+  process.on('SIGUSR2', () => background(endSession(), report, 'session_not_ended'));
   node.start();
   const closeApi = await serveApi(api, config, sockets, log);
   logger.info({ hosts: config.hosts, sockets, swarm: node.local().state }, 'ready');
@@ -158,6 +164,7 @@ async function connectEngine(
     createDockerExecutor({
       storageController: storageTasks.controller,
       isShuttingDown,
+      recordedExits: readExitRecord,
       socketPath: config.engineSocket,
       scope,
       isOffline: config.preferOfflineImage,

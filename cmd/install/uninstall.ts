@@ -7,7 +7,7 @@ import { filtered } from '../../domain/model/docker-api.ts';
 import { standInLabel } from '../../domain/network/stand-in.ts';
 import { askHost, askJson, engineHost } from '../../client/ask-daemon.ts';
 import { reporting } from '../reporting.ts';
-import { hasSystemd } from '../../daemon/systemd.ts';
+import { hasSystemd, unitFiles } from '../../daemon/systemd.ts';
 import { keepingContainers } from '../../workflows/socket/live-restore.ts';
 import {
   answers,
@@ -23,8 +23,7 @@ interface Options {
   readonly engine: string;
 }
 
-const units = ['natswarm.socket', 'natswarm.service'];
-const unitFiles = units.map((unit) => `/etc/systemd/system/${unit}`);
+const unitDir = '/etc/systemd/system';
 const programFiles = [
   '/usr/local/bin/natswarm',
   '/usr/local/lib/natswarm/cmd',
@@ -84,13 +83,15 @@ function empty(dir: string): void {
 }
 
 async function removeService(): Promise<void> {
-  const files = unitFiles.filter((file) => existsSync(file));
+  const files = unitFiles.filter((file) => existsSync(join(unitDir, file)));
   if (files.length === 0) return;
   if (hasSystemd()) {
     say('stopping natswarm; containers keep running');
-    await systemctl('--quiet', 'disable', '--now', ...units);
+    const units = files.filter((file) => !file.endsWith('.conf'));
+    if (units.length > 0) await systemctl('--quiet', 'disable', '--now', ...units);
   }
-  for (const file of [...files, ownSocket]) remove(file);
+  for (const file of files) remove(join(unitDir, file));
+  remove(ownSocket);
   if (hasSystemd()) await systemctl('daemon-reload');
 }
 
@@ -128,6 +129,10 @@ const places = [
   [packageDir, 'the Debian package: apt-get remove natswarm'],
 ] as const;
 
+const liveRestoreWarning = `the engine’s live-restore setting, which Docker’s own swarm mode refuses.
+    Warning: without natswarm, a shutdown then ignores containers’ stop signals and grace periods, which can crash databases.
+    Set "live-restore": false in /etc/docker/daemon.json, and run: systemctl reload docker`;
+
 async function left(engine: string): Promise<readonly string[]> {
   const ids = await tasks(engine);
   const lines = places.filter(([path]) => existsSync(path)).map((place) => place.join(': '));
@@ -142,7 +147,7 @@ async function left(engine: string): Promise<readonly string[]> {
       `the swarm’s networks: docker network prune --filter label=${standInLabel}; a reboot removes their devices and firewall rules`,
     );
   if (ids !== undefined && (await get<ApiInfo>(engine, '/info')).LiveRestoreEnabled === true)
-    lines.push('the engine’s live-restore setting, which Docker’s own swarm mode refuses');
+    lines.push(liveRestoreWarning);
   if (import.meta.url.includes('/node_modules/'))
     lines.push('the npm package: npm uninstall --global natswarm');
   return [...lines, 'Docker Engine and other packages installed by apt'];

@@ -17,7 +17,7 @@ test.each([
       await writeFile(program, `#!/bin/sh\n${script}\n`);
       await chmod(program, 0o755);
     }
-    expect(await isShuttingDown(program, isManaged)).toBe(is);
+    expect(await isShuttingDown({ systemctl: program, isManaged })).toBe(is);
   } finally {
     await rm(dir, { recursive: true });
   }

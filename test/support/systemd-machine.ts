@@ -6,6 +6,7 @@ import { existsSync } from 'node:fs';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { unitFiles } from '../../daemon/systemd.ts';
 import { builtEntry } from './daemon.ts';
 import {
   BASH,
@@ -103,7 +104,7 @@ export async function startSystemd(): Promise<SystemdMachine> {
     await machine.boot();
     const command = `#!/bin/sh\nPATH=$PATH:${servers} exec ${process.execPath} ${builtEntry} "$@"\n`;
     await machine.write('/usr/local/bin/natswarm', command, '755');
-    for (const unit of ['natswarm.service', 'natswarm.socket'])
+    for (const unit of unitFiles)
       await machine.write(`/etc/systemd/system/${unit}`, await readFile(join(units, unit), 'utf8'));
     await machine.must('systemctl', 'daemon-reload');
   } catch (error) {

@@ -2,8 +2,9 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import { createGzip } from 'node:zlib';
 import { pack } from 'tar-stream';
+import { unitFiles } from '../../daemon/systemd.ts';
 
-const installer = ['install', 'lib.sh', 'systemd/natswarm.service', 'systemd/natswarm.socket'];
+const installer = ['install', 'lib.sh', ...unitFiles.map((file) => `systemd/${file}`)];
 
 const near = (path: string): URL => new URL(path, import.meta.url);
 

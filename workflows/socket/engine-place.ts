@@ -35,8 +35,11 @@ function commandOf(service: string): string {
   return command;
 }
 
-export const engineConfigPath = (service: string): string =>
-  /\s--config-file[=\s]+(\S+)/.exec(commandOf(service))?.[1] ?? '/etc/docker/daemon.json';
+/** The configuration file of an engine with this command line. */
+export const configPathIn = (command: string): string =>
+  /\s--config-file[=\s]+(\S+)/.exec(command)?.[1] ?? '/etc/docker/daemon.json';
+
+export const engineConfigPath = (service: string): string => configPathIn(commandOf(service));
 
 /** The files that make the engine listen on the other socket. Throws if the engine's start cannot be changed, and says what to do. */
 export function moveEngine(engine: EngineUnits): readonly FileChange[] {

@@ -1,0 +1,86 @@
+/**
+ * Runs before systemd stops Docker Engine, and therefore after all units that depend on the engine. In a shutdown, it makes the engine
+ * stop its containers. Only the engine can do that correctly: after `docker stop`, an `unless-stopped` container would not start at boot.
+ */
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import type { ContainerInfo, ContainerInspectInfo } from 'dockerode';
+import type { ApiInfo } from '../../api/view/info.ts';
+import { askJson, engineHost } from '../../client/ask-daemon.ts';
+import { poll } from '../../client/wait.ts';
+import { readExitRecord, writeExitRecord } from '../../daemon/exit-record.ts';
+import { recordExits } from '../../domain/assign/interruption.ts';
+import { errorText } from '../../domain/errors.ts';
+import { filtered } from '../../domain/model/docker-api.ts';
+import { dockerSocket } from '../../domain/spec/docker-socket.ts';
+import { swarmLabels } from '../../engine/docker-config.ts';
+import { failureOf, runProcess } from '../../lib/process.ts';
+import { configPathIn } from '../socket/engine-place.ts';
+import { withSetting } from '../socket/settings-file.ts';
+import { engineSocket, type ServiceMachine } from '../socket/take-socket.ts';
+import { rememberSurvivors } from './survivors.ts';
+
+const reloadLimitMs = 5_000;
+const temporaryConfig = '/run/natswarm-engine-config.json';
+
+type Get = <T>(path: string) => Promise<T>;
+
+export async function beforeEngineStops(
+  machine: ServiceMachine,
+  enginePid: string,
+  isShutdown: boolean,
+): Promise<void> {
+  const host = engineHost((await engineSocket(machine)) ?? dockerSocket);
+  const get: Get = (path) => askJson(host, { method: 'GET', path });
+  if (isShutdown) {
+    // The daemon ends its session, so that other nodes send no more traffic here. This fails if it is not running.
+    await runProcess(['systemctl', 'kill', '--kill-who=main', '-s', 'USR2', 'natswarm.service']);
+    await disableLiveRestore(machine, enginePid, get).catch((error: unknown) =>
+      machine.say(`Containers will be stopped after the engine: ${errorText(error)}`),
+    );
+  }
+  if (await hasLiveRestore(get)) return listSurvivors(get);
+  rememberSurvivors([]);
+  await recordTasks(get);
+}
+
+const hasLiveRestore = async (get: Get): Promise<boolean> =>
+  (await get<ApiInfo>('/info')).LiveRestoreEnabled === true;
+
+/** The engine reloads a copy of its configuration that is mounted over the file, so a power cut cannot leave the setting changed. */
+async function disableLiveRestore(machine: ServiceMachine, pid: string, get: Get): Promise<void> {
+  if (!(await hasLiveRestore(get))) return;
+  const path = configPathIn(machine.commandOf(pid));
+  const config = withSetting(readFileSync(path, 'utf8'), 'live-restore', false);
+  writeFileSync(temporaryConfig, config, { mode: 0o600 });
+  const mounted = await runProcess(['mount', '--namespace', pid, '--bind', temporaryConfig, path]);
+  try {
+    if (mounted.code !== 0) throw new Error(failureOf(mounted));
+    process.kill(Number(pid), 'SIGHUP');
+    const deadline = performance.now() + reloadLimitMs;
+    await poll(async () => {
+      if (!(await hasLiveRestore(get))) return true;
+      if (performance.now() > deadline) throw new Error('its reload did not disable live-restore');
+      return undefined;
+    }, 50);
+  } finally {
+    if (mounted.code === 0) await runProcess(['umount', '--namespace', pid, path]);
+    rmSync(temporaryConfig);
+  }
+}
+
+/** This is the last step, so that a task that finishes before its stop signal is not recorded as interrupted. */
+async function recordTasks(get: Get): Promise<void> {
+  const path = `${filtered('/containers/json', { label: [swarmLabels.taskId] })}&all=true`;
+  const containers = await get<readonly ContainerInfo[]>(path);
+  const states = containers.map(({ Id, State }) => ({ id: Id, state: State }));
+  if (states.length > 0) writeExitRecord(recordExits(readExitRecord(), states));
+}
+
+/** The machine may shut down before the engine runs again. */
+async function listSurvivors(get: Get): Promise<void> {
+  const running = await get<readonly ContainerInfo[]>('/containers/json');
+  const results = await Promise.allSettled(
+    running.map(({ Id }) => get<ContainerInspectInfo>(`/containers/${Id}/json`)),
+  );
+  rememberSurvivors(results.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : [])));
+}

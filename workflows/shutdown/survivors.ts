@@ -1,0 +1,64 @@
+/**
+ * Containers that outlive their engine in a shutdown: it was stopped earlier, or `live-restore` is on its command line, where a reload
+ * cannot change it. They get their stop signal and grace period from here.
+ */
+import { readFileSync } from 'node:fs';
+import type { ContainerInspectInfo } from 'dockerode';
+import { poll } from '../../client/wait.ts';
+import { writeExitRecord } from '../../daemon/exit-record.ts';
+import { recordExits } from '../../domain/assign/interruption.ts';
+import { runProcess } from '../../lib/process.ts';
+import { storedList } from '../../storage/stored-list.ts';
+
+type Survivor = Readonly<Record<'id' | 'pid' | 'signal' | 'graceSeconds', string>>;
+
+/** dockerode's types lack these fields. */
+interface StopConfig {
+  readonly StopSignal?: string;
+  /** Negative: unlimited. */
+  readonly StopTimeout?: number;
+}
+
+const survivors = storedList<Survivor>('/run/natswarm-survivors.json');
+
+export function rememberSurvivors(containers: readonly ContainerInspectInfo[]): void {
+  survivors.write(
+    containers.map(({ Id, State, Config }) => {
+      const { StopSignal = 'SIGTERM', StopTimeout = 10 } = Config as StopConfig;
+      return { id: Id, pid: `${State.Pid}`, signal: StopSignal, graceSeconds: `${StopTimeout}` };
+    }),
+  );
+}
+
+/** Stops them in parallel, and records that they were interrupted. */
+export async function stopSurvivors(): Promise<void> {
+  const running = survivors.read().filter(isRunning);
+  if (running.length === 0) return;
+  const states = running.map(({ id }) => ({ id, state: 'running' }));
+  try {
+    writeExitRecord(recordExits([], states));
+  } finally {
+    // A full disk must not prevent a clean stop.
+    await Promise.all(running.map(stop));
+  }
+}
+
+/** The cgroup shows that the process ID has not been reused. */
+function isRunning({ id, pid }: Survivor): boolean {
+  try {
+    return readFileSync(`/proc/${pid}/cgroup`, 'utf8').includes(id);
+  } catch {
+    return false;
+  }
+}
+
+async function stop(survivor: Survivor): Promise<void> {
+  // Unlike Node.js, bash knows the real-time signals, which images with systemd use.
+  const send = (signal: string): Promise<unknown> =>
+    runProcess(['bash', '--norc', '-c', 'kill -s "$0" "$1"', signal, survivor.pid]);
+  const graceMs = Number(survivor.graceSeconds) * 1_000;
+  const deadline = graceMs < 0 ? Infinity : performance.now() + graceMs;
+  await send(survivor.signal);
+  await poll(async () => !isRunning(survivor) || performance.now() >= deadline || undefined, 100);
+  if (isRunning(survivor)) await send('SIGKILL');
+}
