@@ -1,0 +1,69 @@
+// Servers with systemd that form a swarm: as `natswarm node add` leaves bare ones, or with Docker's own swarm mode. s1 is the manager.
+
+import { mkdir, rename, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { must } from '../debian-host.ts';
+import { BASH, until } from '../engine.ts';
+import { mustRunLong } from '../recovery-site.ts';
+import { fixtures, releasedProgram } from '../released-program.ts';
+import type { SshHost, SshHosts } from '../ssh-hosts.ts';
+import { isDocker, otherSystem } from './oracle.ts';
+
+const upgraded = 'upgraded from 0.3.0';
+
+/** The ways in which a server may have got its orchestrator. */
+export const installations: readonly string[] = otherSystem ? [otherSystem] : ['new', upgraded];
+
+/** Runs a script that has to work, and returns its output. */
+export const on = (host: SshHost, script: string): Promise<string> =>
+  mustRunLong(host, `set -e\n${script}`);
+
+export const succeeds = async (host: SshHost, script: string): Promise<boolean> =>
+  (await host.run(...BASH, script)).code === 0;
+
+/** Repeats a script until it exits with 0. The error of a timeout shows the containers and tasks. */
+export async function untilOn(host: SshHost, script: string): Promise<void> {
+  try {
+    await until(() => succeeds(host, script), 20_000, `${host.name}: ${script}`);
+  } catch (cause) {
+    const state = 'docker ps --all; docker service ps --no-trunc $(docker service ls --quiet)';
+    const { stdout } = await host.run('timeout', '20', ...BASH, state);
+    throw new Error(`${String(cause)}\n${stdout}`, { cause });
+  }
+}
+
+/** Forms the swarm, and loads the test images. */
+export async function install(hosts: SshHosts, installation: string): Promise<void> {
+  if (isDocker) await formDockerSwarm(hosts);
+  else {
+    const release = installation === upgraded ? '9b3a56a3' : otherSystem;
+    const command = release ? await releasedCommand(hosts, release) : 'natswarm';
+    await Promise.all(hosts.all.map((host) => host.removeEngine()));
+    const servers = hosts.all.map(({ name }) => `root@${name}`).join(' ');
+    await mustRunLong(hosts.laptop, `${command} node add --init ${servers}`);
+    if (installation === upgraded) await mustRunLong(hosts.laptop, 'natswarm node upgrade');
+  }
+  await hosts.loadImage();
+}
+
+async function formDockerSwarm({ all: [manager, ...workers] }: SshHosts): Promise<void> {
+  if (manager === undefined) return;
+  await on(manager, `systemctl enable docker; docker swarm init --advertise-addr ${manager.ip}`);
+  const token = await on(manager, 'docker swarm join-token --quiet worker');
+  for (const worker of workers)
+    await on(worker, `systemctl enable docker; docker swarm join --token ${token} ${manager.ip}`);
+}
+
+/** Puts a release with its own installer on the laptop, and returns its command. */
+export async function releasedCommand({ laptop }: SshHosts, commit: string): Promise<string> {
+  const dir = join(laptop.home, commit);
+  await mkdir(join(dir, 'dist/cmd'), { recursive: true });
+  await rename(releasedProgram(commit, dir), join(dir, 'dist/cmd/cli.js'));
+  // The fixture is a single file, but the installer expects at least one part.
+  await writeFile(join(dir, 'dist/cmd/part-none.js'), '');
+  await writeFile(join(dir, 'package.json'), '{"type":"module"}');
+  await must(['tar', '-xf', join(fixtures, `programs/${commit}-installer.tar.gz`), '-C', dir]);
+  await must(['cp', '-r', join(laptop.home, 'natswarm/dist/page'), join(dir, 'dist')]);
+  await must(['chmod', '-R', 'a+rX', dir]);
+  return `node ${dir}/dist/cmd/cli.js`;
+}
