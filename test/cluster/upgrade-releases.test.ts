@@ -8,6 +8,7 @@ import { ReleasedSwarm } from '../support/released.ts';
 const longHeartbeat = ['--dispatcher-heartbeat', '150s'];
 
 test.each([
+  ['9b3a56a3', 'published=8080,target=80', []],
   ['6a5cef79', 'published=8080,target=80', []],
   ['4b02f0cd', 'published=8080,target=80', []],
   ['60a07b41', 'published=8080,target=80', []],

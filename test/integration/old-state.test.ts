@@ -12,13 +12,14 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { controllersLevel, newestLevel } from '../../domain/format/levels.ts';
+import { controllersLevel, jobResultsLevel, newestLevel } from '../../domain/format/levels.ts';
+import { letIn } from '../support/bus-clients.ts';
 import { type Daemon, startDaemon } from '../support/daemon.ts';
 import { type Engine, loadImages, run, SLEEP, startEngine, until } from '../support/engine.ts';
 import { freePort } from '../support/free-port.ts';
 import { latestRelease, recordedReleases } from '../support/releases.ts';
 import { stateShown } from '../support/state-shown.ts';
-import { logOf } from '../support/swarm-hosts.ts';
+import { logOf, nodeIdOf } from '../support/swarm-hosts.ts';
 import { isFull } from '../support/tier.ts';
 
 const fixtures = resolve(import.meta.dirname, '../fixtures/state');
@@ -112,6 +113,20 @@ async function resumes(client: string): Promise<void> {
   expect(JSON.parse(await send('consumer.pull'))).toHaveProperty('events.0.data.name', 'unhandled');
 }
 
+/** Checks that a finished job keeps its result, and that a waiting one-off job runs once a node matches. */
+async function continuesJobs(daemon: Daemon, clientsDir: string): Promise<void> {
+  const client = await letIn(daemon.socket, clientsDir, 'waiter', 'services');
+  const resultOf = async (name: string): Promise<unknown> => {
+    const words = ['send', client, 'service.wait', `id=${name}`, 'waitMs=5000'];
+    return (JSON.parse(await mustRun(process.execPath, cli, ...words)) as { Result?: unknown })
+      .Result;
+  };
+  await daemon.mustDocker('node', 'update', '--label-add=jobs=1', await nodeIdOf(daemon));
+  expect(await resultOf('job-failed')).toMatchObject({ Outcome: 'failed', ExitCode: 3 });
+  await until(async () => (await resultOf('job-waiting')) !== undefined, 30_000, 'the job to end');
+  expect(await resultOf('job-waiting')).toMatchObject({ Outcome: 'succeeded' });
+}
+
 describe.each(isFull ? versions : [latestRelease])('%s', (version) => {
   const file = (name: string): string => join(fixtures, version, name);
   const shown = JSON.parse(readFileSync(file('shown.json'), 'utf8')) as Shown;
@@ -127,10 +142,14 @@ describe.each(isFull ? versions : [latestRelease])('%s', (version) => {
     const listenAddr = `127.0.0.1:${await freePort()}`;
     writeFileSync(identity, JSON.stringify({ ...node, listenAddr }));
     await withManager(stateDir, await freePort(), async (daemon) => {
+      const isRemoved = async (): Promise<boolean> =>
+        (await daemon.api('GET', '/services/job-expired')).status === 404;
+      await until(isRemoved, 10_000, 'the removal of the expired job');
       expect(await stateShown(daemon)).toEqual(shown);
       expect(daemon.log()).not.toContain('"state_left_out"');
       await isKept(daemon, join(own, 'client'));
       if (level >= controllersLevel) await resumes(join(own, 'client'));
+      if (level >= jobResultsLevel) await continuesJobs(daemon, own);
       await works(daemon);
     });
   });

@@ -28,6 +28,7 @@ const digests: Readonly<Record<string, string>> = {
   '60a07b41': '0db1c48e5adbdaee',
   '4b02f0cd': '0707897daa3c7655',
   '6a5cef79': '226e1ea040c3950d',
+  '9b3a56a3': '4cc9a752d673558f',
 };
 
 const dir = mkdtempSync(join(tmpdir(), 'natswarm-replay-'));

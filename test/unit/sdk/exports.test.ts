@@ -153,3 +153,23 @@ export async function controller(
     await cluster.failTask('web', 3),
   ];
 }
+
+/** A program that uses what 9b3a56a3 added. It must keep compiling. */
+export async function jobRunner(swarm: Swarm, signal: AbortSignal): Promise<readonly unknown[]> {
+  const options: sdk.JobOptions = {
+    spec: { TaskTemplate: { ContainerSpec: { Image: 'report' } } },
+    timeoutMs: 60_000,
+    retainMs: 1_000,
+    onLog: (line: sdk.LogLine) => line,
+    signal,
+  };
+  const result: sdk.JobResult = await swarm.runJob('report', options);
+  const outcome: sdk.JobOutcome = result.outcome;
+  const input: sdk.JobInput = { swarm, name: 'report', ...options };
+  const snapshot = swarm.restore(createActor(sdk.jobActor, { input }).getPersistedSnapshot());
+  return [
+    [outcome, result.cause, result.exitCode, result.logs, result.logsComplete],
+    createActor(sdk.jobActor, { input, snapshot }),
+    await swarm.call('service.wait', { id: 'report', waitMs: 100 }),
+  ];
+}
