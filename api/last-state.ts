@@ -9,7 +9,7 @@ import { fieldsOrNone } from './view/readable.ts';
 const atOnceMs = 10_000;
 const text = 'last known state: the swarm has no leader';
 
-const isNoLeader = (error: unknown): boolean =>
+export const isNoLeader = (error: unknown): boolean =>
   error instanceof Fault && error.reason === 'no-leader';
 
 /** The swarm as this manager last knew it, for reads. */
@@ -21,6 +21,10 @@ export const asLastKnown = (swarm: LocalSwarm): LocalSwarm =>
       return typeof value === 'function' ? value.bind(target) : value;
     },
   });
+
+export function warnOfLastState({ res }: RouteCall): void {
+  res.setHeader('Warning', `110 natswarm "${text}"`);
+}
 
 /** What clients see of the age: `docker node ls` shows states, and `docker service ps` shows errors. */
 function aged(route: string, object: unknown): unknown {
@@ -66,7 +70,7 @@ export class LastState {
 
   async #old(route: string, handle: Handler, call: RouteCall): Promise<RouteReply | undefined> {
     // "not found" may be out of date, too
-    call.res.setHeader('Warning', `110 natswarm "${text}"`);
+    warnOfLastState(call);
     const reply = await handle(call);
     if (reply === undefined) return undefined;
     const { body, items } = reply;

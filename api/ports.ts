@@ -2,6 +2,7 @@ import type { ListedSnapshot, SnapshotsRequest } from '../bus/storage-bodies.ts'
 import type { Socket } from 'node:net';
 import type { ContainerPlace } from '../actors/agent/ports/networks.ts';
 import type { ByteStream } from '../actors/byte-stream.ts';
+import type { ReadOptions } from '../actors/manager/ports.ts';
 import type { MeantImages } from '../actors/manager/remote/image-names.ts';
 import type { ImagesOfNode, PushOfNode } from '../actors/manager/remote/images.ts';
 import type { LogReading, LogItem } from '../actors/manager/remote/task-logs.ts';
@@ -52,7 +53,7 @@ export interface LocalSwarm {
   /** Sends a command to the leader; resolves once it is durable, and `read()` shows it. */
   command(name: string, body: unknown): Promise<unknown>;
   /** The state, at least as new as every write acknowledged before the call. Throws Docker's 503 texts on non-managers. */
-  read(): Promise<View>;
+  read(options?: ReadOptions): Promise<View>;
   /** Gives a container outside of services its addresses on attachable networks; this node's engine has these when it resolves. */
   attach(ask: AttachAsk): Promise<ContainerPlace>;
   leaderId(): string;

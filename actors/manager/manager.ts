@@ -11,12 +11,13 @@ import { background } from '../../lib/report.ts';
 import { sharedScope } from '../../lib/scopes.ts';
 import { stopwatches } from '../../lib/stopwatch.ts';
 import { OwnAlerts } from './alerts/own-alerts.ts';
+import { noLeader } from './faults.ts';
 import type { Committed, Decide } from './leader/committer.ts';
 import type { Leader } from './leader/leader.ts';
 import { Leadership } from './leadership/leadership.ts';
 import { managersOf } from './leadership/quorum.ts';
-import type { ManagerOptions } from './ports.ts';
-import { LeaderRouter } from './remote/leader-router.ts';
+import type { ManagerOptions, ReadOptions } from './ports.ts';
+import { LeaderRouter, leaderPatienceMs } from './remote/leader-router.ts';
 import { ContradictionGuard } from './replica/contradiction-guard.ts';
 import { JournalFlusher } from './replica/journal-flusher.ts';
 import { isOnLog, type RecordListener, Replica, type Watcher } from './replica/replica.ts';
@@ -196,8 +197,9 @@ export class Manager {
   }
 
   /** The state, at least as new as every write acknowledged before, by any manager. */
-  async read(): Promise<View> {
+  async read({ failFast = false }: ReadOptions = {}): Promise<View> {
     if (this.#contradiction.isActive) await this.#contradiction.cleared();
+    if (failFast && this.#leadership.leaderlessMs() >= leaderPatienceMs) throw noLeader();
     await this.#router.settle();
     if (this.#contradiction.isActive) await this.#contradiction.cleared();
     return this.#replica.store;

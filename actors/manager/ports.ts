@@ -155,3 +155,8 @@ export interface RecoveryStore {
     scope: AbortSignal,
   ): Promise<void>;
 }
+
+export interface ReadOptions {
+  /** Waits through an election, but fails at once in a longer outage. For requests that the engine can answer without the swarm. */
+  readonly failFast?: boolean;
+}

@@ -259,9 +259,7 @@ export class SwarmNode {
   async command(name: string, body: unknown): Promise<unknown> {
     return (await this.#ask((manager) => manager.command(name, body))).result;
   }
-  read(): Promise<View> {
-    return this.#ask((manager) => manager.read());
-  }
+  readonly read: Manager['read'] = (options) => this.#ask((manager) => manager.read(options));
 
   async lastState(): Promise<View> {
     const manager = await this.#awaitManager();

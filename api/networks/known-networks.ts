@@ -70,7 +70,7 @@ export async function knownNetworks({
   engine,
 }: Pick<Deps, 'swarm' | 'engine'>): Promise<KnownNetworks> {
   const [state, own] = await Promise.allSettled([
-    swarm.local().manager ? swarm.read() : undefined,
+    swarm.local().manager ? swarm.read({ failFast: true }) : undefined,
     engineNetworks(engine),
   ]);
   const view = state.status === 'fulfilled' ? state.value : undefined;

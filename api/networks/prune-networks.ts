@@ -1,4 +1,5 @@
 import { Fault } from '../../domain/errors.ts';
+import { isLeaderless } from '../../domain/fault-reasons.ts';
 import type { Network } from '../../domain/model/objects.ts';
 import { standInLabel } from '../../domain/network/stand-in.ts';
 import { pruneEngineNetworks } from '../../engine/engine-networks.ts';
@@ -37,7 +38,9 @@ async function pruneCluster(
   filters: Filters,
 ): Promise<readonly string[]> {
   if (!swarm.local().manager) return [];
-  const view = await swarm.read();
+  // As in Docker, an unavailable swarm is no error: `docker system prune` would stop before the images.
+  const view = await swarm.read({ failFast: true }).catch(() => undefined);
+  if (view === undefined) return [];
   const used = new Set(
     [...view.list('service')].flatMap(({ spec }) =>
       (readServiceSpec(spec).TaskTemplate.Networks ?? []).map(({ Target }) => Target),
@@ -54,6 +57,7 @@ async function pruneCluster(
       await swarm.command('network.remove', { id, ...senderIn(caller) });
       removed.push(readNetworkSpec(spec).Name);
     } catch (error) {
+      if (isLeaderless(error)) break;
       if (!isTaken(error)) throw error;
     }
   }

@@ -6,6 +6,7 @@ import type { View } from '../../domain/store/view.ts';
 import { parseJson, readRequestBody } from '../http/body.ts';
 import type { Deps, RouteReply } from '../call.ts';
 import { HttpError } from '../http/errors.ts';
+import { isNoLeader } from '../last-state.ts';
 import { tooOld } from '../older-node.ts';
 import { passThrough } from './passthrough.ts';
 import type { OkTarget } from '../http/path.ts';
@@ -39,22 +40,43 @@ export async function containerPlace(
   const own = { engine: deps.engine, path: raw };
   const { manager, nodeId: ownId } = deps.swarm.local();
   if (!manager) return own;
-  const view = await deps.swarm.read();
   const { path: plain } = splitVersion(path);
   const [, , execNode] = execPath.exec(plain) ?? [];
   if (execNode !== undefined) {
+    const view = await deps.swarm.read();
     const ofNode = raw.replace(`.${execNode}/`, '/');
     return { engine: await engineOf(deps, view, execNode), path: ofNode, nodeId: execNode };
   }
   const word = containerPath.exec(plain)?.[1] ?? '';
+  // A container of this node with exactly that name takes precedence, and needs no leader.
+  if (await isHere(deps.engine, word)) return own;
+  const view = await stateForSlot(deps, word);
+  if (view === undefined) return own;
   const task = taskInSlot(view, word);
   const id = task?.status.container?.id ?? '';
-  // a container of this node with exactly that name takes precedence
-  if (task === undefined || id === '' || (await isHere(deps.engine, word))) return own;
+  if (task === undefined || id === '') return own;
   const ofTask = raw.replace(/\/containers\/[^/?]+/, `/containers/${id}`);
   if (task.nodeId === ownId) return { ...own, path: ofTask };
   const engine = await engineOf(deps, view, task.nodeId);
   return { engine, path: ofTask, nodeId: task.nodeId };
+}
+
+/**
+ * Returns the current state, or undefined if there is no leader and `word` is not known as a slot. A known slot is refused without a
+ * leader, because its task may have been replaced.
+ */
+async function stateForSlot(
+  { swarm }: Pick<Deps, 'swarm'>,
+  word: string,
+): Promise<View | undefined> {
+  try {
+    return await swarm.read({ failFast: true });
+  } catch (error) {
+    if (!isNoLeader(error)) throw error;
+    const last = await swarm.lastState().catch(() => undefined);
+    if (last !== undefined && taskInSlot(last, word) !== undefined) throw error;
+    return undefined;
+  }
 }
 
 /** The running task, or else the newest. */
@@ -69,7 +91,7 @@ export function taskInSlot(view: View, word: string): Task | undefined {
 async function isHere(engine: EngineClient, word: string): Promise<boolean> {
   const answer = await engine.fetch({
     method: 'GET',
-    path: `/${apiVersion}/containers/${word}/json`,
+    path: `/${apiVersion}/containers/${encodeURIComponent(word)}/json`,
   });
   answer.resume();
   return answer.statusCode === 200;

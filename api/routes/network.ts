@@ -38,7 +38,12 @@ import {
   removeEngineNetwork,
 } from '../../engine/engine-networks.ts';
 import { HttpError } from '../http/errors.ts';
-import { type KnownNetwork, knownNetworks } from '../networks/known-networks.ts';
+import { asLastKnown, isNoLeader, warnOfLastState } from '../last-state.ts';
+import {
+  type KnownNetwork,
+  type KnownNetworks,
+  knownNetworks,
+} from '../networks/known-networks.ts';
 import { networkFilter } from '../networks/network-filter.ts';
 import { passThrough } from '../proxy/passthrough.ts';
 import { pruneNetworks } from '../networks/prune-networks.ts';
@@ -113,10 +118,31 @@ async function inspect(deps: Deps, call: RouteCall): Promise<RouteReply | undefi
   const predefined = scope === 'swarm' ? await predefinedNetwork(deps, word) : undefined;
   if (predefined !== undefined) return ok(predefined);
   const known = await knownNetworks(deps);
-  const found = known.get(word, scope);
+  const found = await requestedNetwork(deps, call, known, scope);
   if (!found.isOfCluster) return passThrough(deps, call);
   known.requireState();
   return ok(await inspectOfCluster(deps, found, isVerbose));
+}
+
+/**
+ * Returns the network that a request names. Without a leader, one that neither the engine nor the last known state has is not found,
+ * as in Docker. `docker inspect` needs that response to go on to volumes, and Compose to create its network.
+ */
+async function requestedNetwork(
+  { swarm, engine }: Deps,
+  call: RouteCall,
+  known: KnownNetworks,
+  scope = '',
+): Promise<KnownNetwork> {
+  try {
+    return known.get(call.id, scope);
+  } catch (error) {
+    if (!isNoLeader(error) || scope === 'swarm') throw error;
+    const last = await knownNetworks({ swarm: asLastKnown(swarm), engine });
+    if (!last.lacksState && last.find(call.id, scope) !== undefined) throw error;
+    warnOfLastState(call);
+    throw unknownObject('network', call.id);
+  }
 }
 
 /** Networks that every engine has can be used by services: these see them as networks of the cluster. */
@@ -232,15 +258,21 @@ async function createByPlugin(
   const { manager } = swarm.local();
   const spec = parseJson(body.toString());
   const given = { spec, apiVersion: version };
-  const reply = manager
-    ? await createInCluster(deps, caller, given).catch(unlessMissing)
-    : undefined;
-  if (reply !== undefined) return reply;
+  let refusal: unknown;
+  try {
+    const reply = manager ? await createInCluster(deps, caller, given) : undefined;
+    if (reply !== undefined) return reply;
+  } catch (error) {
+    // A network for this node alone needs no leader.
+    if (isNoLeader(error)) refusal = error;
+    else if (!(error instanceof Fault && error.code === 'NotFound')) throw error;
+  }
   const made = (await engine.forward(raw, undefined, spec)) as { readonly Id: string };
   if ((await engineNetwork(engine, made.Id))?.Scope !== 'global')
     return { status: 201, body: made };
   await removeEngineNetwork(engine, made.Id);
   if (!manager) throw fromWorker();
+  if (refusal !== undefined) throw refusal;
   if ((await managedPlugin(engine, driver)) === undefined)
     throw new Fault(
       'InvalidArgument',
@@ -250,10 +282,6 @@ async function createByPlugin(
     404,
     `plugin ${driver} has global scope but is not installed on the leader: install it on every manager`,
   );
-}
-
-function unlessMissing(error: unknown): undefined {
-  if (!(error instanceof Fault && error.code === 'NotFound')) throw error;
 }
 
 const fromWorker = (): HttpError =>
@@ -276,7 +304,7 @@ function isOfCluster(fields: ReadonlyMap<string, unknown>): boolean {
 }
 
 async function remove(deps: Deps, call: RouteCall): Promise<RouteReply | undefined> {
-  const { isOfCluster: isOurs, id } = (await knownNetworks(deps)).get(call.id);
+  const { isOfCluster: isOurs, id } = await requestedNetwork(deps, call, await knownNetworks(deps));
   if (isOurs) return networkActions.remove(deps, call.caller, id, deps.closing);
   return passThrough(deps, call);
 }

@@ -81,7 +81,7 @@ async function engineInfo(deps: Deps, raw: string, res: RouteCall['res']): Promi
 
 async function viewOrError({ swarm }: Deps): Promise<View | { readonly error: string }> {
   try {
-    return await swarm.read();
+    return await swarm.read({ failFast: true });
   } catch (error) {
     return { error: describeError(error).message };
   }

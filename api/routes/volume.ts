@@ -42,7 +42,7 @@ const find = (view: View, word: string): ClusterVolume =>
 async function list(deps: Deps, call: RouteCall): Promise<RouteReply | undefined> {
   if (!hasClusterVolumes(deps, call)) return passThrough(deps, call);
   // the engine's volumes do not need a leader
-  const view = await deps.swarm.read().catch(errorText);
+  const view = await deps.swarm.read({ failFast: true }).catch(errorText);
   if (typeof view !== 'string' && view.count('volume') === 0) return passThrough(deps, call);
   const found = (await deps.engine.forward(call.raw)) as { readonly Volumes?: readonly unknown[] };
   if (typeof view === 'string')
@@ -58,7 +58,7 @@ async function show(deps: Deps, call: RouteCall): Promise<RouteReply | undefined
     return ok(await deps.engine.forward(call.raw));
   } catch (error) {
     if (!hasStatus(error, 404)) throw error;
-    const view = await deps.swarm.read();
+    const view = await deps.swarm.read({ failFast: true });
     return ok(volumeView(find(view, call.id), view));
   }
 }
@@ -96,7 +96,7 @@ async function remove(deps: Deps, call: RouteCall): Promise<RouteReply | undefin
   } catch (error) {
     if (!hasStatus(error, 404)) throw error;
   }
-  const view = await deps.swarm.read();
+  const view = await deps.swarm.read({ failFast: true });
   const named = [...view.list('volume')].some(
     ({ id, spec }) => id.startsWith(call.id) || spec.Name === call.id,
   );

@@ -176,12 +176,28 @@ test('a connection that got the last known state can inspect a local network', a
 test('a manager without a last state fails the reads of the swarm, but still lists local networks', async () => {
   swarm.read = () => Promise.reject(noLeader());
   swarm.lastState = () => Promise.reject(noLeader());
-  const ofSwarm = networkReads.filter((path) => /scope|networks\//.test(path));
+  const ofSwarm = [
+    ...networkReads.filter((path) => /scope|back/.test(path)),
+    '/networks/open?scope=swarm',
+  ];
   for (const path of [...ofSwarm, '/services', '/tasks', '/nodes', `/nodes/${aNode().id}`])
     expect([path, ...(await call('GET', path))]).toMatchObject([path, 500, {}]);
   expect(await names({})).toContain('own local');
   expect(await names({ scope: ['local'] })).toEqual(['bridge local', 'own local']);
   expect(await call('GET', '/networks/own')).toMatchObject([200, { Id: own.Id }]);
+  // Docker also reports a network that the engine lacks as not found.
+  expect(await call('GET', '/networks/open')).toEqual(refused(404, 'network open not found'));
+});
+
+test('without a quorum, local networks are created and pruned, and those of the swarm stay', async () => {
+  swarm.read = () => Promise.reject(noLeader());
+  expect(await call('POST', '/networks/prune')).toEqual([200, { NetworksDeleted: ['own'] }]);
+  expect(await call('POST', '/networks/create', { Name: 'x', Driver: 'wires' })).toMatchObject([
+    201,
+    {},
+  ]);
+  expect(await call('DELETE', '/networks/gone')).toEqual(refused(404, 'network gone not found'));
+  expect(await call('DELETE', '/networks/open')).toMatchObject([500, {}]);
 });
 
 test('outside of a swarm all is the engine’s', async () => {

@@ -51,12 +51,15 @@ export class Leadership {
   #leader: Leader | undefined;
   #tail: LogTail | undefined;
   #isLeaving = false;
+  /** When this manager started, last heard a leader, or lost its own lease. Undefined while it leads. */
+  #leaderSeenAt: number | undefined;
   /** Ends this manager's term; does nothing while there is none. */
   #depose: () => void = () => undefined;
 
   constructor(ports: LeadershipPorts) {
     const { clock, generation, report, registry } = ports;
     this.#ports = ports;
+    this.#leaderSeenAt = clock.now();
     this.#grant = new LeaseGrant(generation, clock.now(), ports.noGrantSince);
     this.#child = new ActorChild(
       { id: 'leadership', logic: leadershipLogic(this.#steps()), input: (scope) => scope },
@@ -133,6 +136,13 @@ export class Leadership {
     return { manager: manager === nodeId ? '' : manager, epoch: this.#grant.epoch };
   }
 
+  /** Returns how long this manager has neither led nor heard a leader. */
+  leaderlessMs(): number {
+    return this.#leaderSeenAt === undefined || this.serving() !== undefined
+      ? 0
+      : this.#ports.clock.now() - this.#leaderSeenAt;
+  }
+
   /** The first record that another manager may still need; 0 if this manager does not lead. */
   neededFrom(): number {
     return this.#leader?.lease.neededFrom() ?? 0;
@@ -169,6 +179,7 @@ export class Leadership {
     if (heartbeat.epoch === epoch && manager === heartbeat.nodeId) {
       this.#tail?.expect(heartbeat.index);
       if (heartbeat.kept !== undefined) emit({ type: 'kept', kept: heartbeat.kept });
+      this.#leaderSeenAt = clock.now();
       noteLeader(this.#child.actor);
       if (before !== manager) router.wake();
     }
@@ -266,6 +277,7 @@ export class Leadership {
     const end = (): void => {
       if (this.#leader !== leader) return;
       this.#leader = undefined;
+      this.#leaderSeenAt ??= this.#ports.clock.now();
       background(leader.end(), report, 'term_end_failed');
     };
     this.#depose = () => {
@@ -273,6 +285,7 @@ export class Leadership {
       deposed();
     };
     this.#leader = leader;
+    this.#leaderSeenAt = undefined;
     leader.start();
     router.wake();
     return () => {
@@ -285,6 +298,7 @@ export class Leadership {
     const { emit, retreat, router } = this.#ports;
     switch (event.type) {
       case 'lease':
+        this.#leaderSeenAt = event.held ? undefined : this.#ports.clock.now();
         return router.wake();
       case 'kept':
         return emit(event);

@@ -26,7 +26,7 @@ interface Elsewhere {
 }
 
 /** How long a request waits for a leader, ms, until it gets Swarm's no-leader text. */
-const leaderPatienceMs = 5_000;
+export const leaderPatienceMs = 5_000;
 /** Time limits for a remote leader, ms: for a command, and for the index of its state. */
 const commandTimeoutMs = 10_000;
 const indexTimeoutMs = 1_000;

@@ -68,3 +68,22 @@ test('one that is given up writes nothing more, and says so once', async () => {
   await refused;
   expect(events.filter(({ type }) => type === 'stranded')).toHaveLength(1);
 });
+
+test('a fail-fast read waits for a leader only during the first 5 s without one', async () => {
+  const { manager, clock } = await buildLone();
+  const waitedMs = async (failFast: boolean): Promise<unknown> => {
+    const startedAt = clock.now();
+    const refused = manager.read({ failFast }).catch(() => clock.now() - startedAt);
+    await runUntil(clock, startedAt + 6_000);
+    return refused;
+  };
+  await runUntil(clock, 20_000);
+  expect(await manager.read({ failFast: true })).toBe(manager.view());
+  // Without the retreat, an only manager would lead again at once.
+  const handedOver = manager.handOver(undefined).then(() => manager.retreat());
+  await runUntil(clock, 22_000);
+  await handedOver;
+  expect([await waitedMs(true), await waitedMs(true), await waitedMs(false)]).toEqual([
+    5_000, 0, 5_000,
+  ]);
+});
