@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { type Command, Option } from 'commander';
+import { Command, Option } from 'commander';
 import { newestLevel } from '../domain/format/levels.ts';
 import type { Labels } from '../domain/model/spec.ts';
 import { didYouMean } from '../domain/nearest.ts';
@@ -20,7 +20,7 @@ import { parseJson } from '../lib/parse-json.ts';
 
 export type { Config };
 
-const defaultConfigFile = '/etc/natswarm/daemon.json';
+export const defaultConfigFile = '/etc/natswarm/daemon.json';
 
 const rows: readonly Setting[] = Object.values(settings);
 const nameOf = (setting: Setting): string => setting.flag.split(' ')[0] as string;
@@ -117,9 +117,20 @@ const labelsFrom = (texts: readonly string[]): Labels =>
 function readFile(file: string | undefined): ReadonlyMap<string, unknown> {
   const path = file ?? defaultConfigFile;
   if (file === undefined && !existsSync(path)) return new Map();
+  return parseFile(path, () => readText(path));
+}
+
+/** Throws if the text of a configuration file is malformed, or has an unknown setting or an invalid value. */
+export function checkConfigText(path: string, text: string): void {
+  const file = parseFile(path, () => text);
+  const withoutFlags = new Command();
+  for (const row of rows) valueOf(row, withoutFlags, file, path);
+}
+
+function parseFile(path: string, read: () => string): ReadonlyMap<string, unknown> {
   let parsed: unknown;
   try {
-    parsed = parseJson(readText(path));
+    parsed = parseJson(read());
   } catch (error) {
     throw new Error(`configuration file ${path}: ${(error as Error).message}`, { cause: error });
   }

@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { reporting } from '../reporting.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
 import { dockerSocket, movedSocket } from '../../domain/spec/docker-socket.ts';
+import { requireValidDaemonConfig } from '../../workflows/socket/config-checks.ts';
 import { enableLiveRestore, keepingContainers } from '../../workflows/socket/live-restore.ts';
 import { holdingSignals, thisMachine } from '../../workflows/socket/service-manager.ts';
 import { returnSocket, takeSocket } from '../../workflows/socket/take-socket.ts';
@@ -37,6 +38,8 @@ async function install(options: Options): Promise<undefined> {
   if (!hasSystemd()) throw new Error(byHand);
   if (process.getuid?.() !== 0) throw new Error('run this as root');
   const machine = thisMachine(options.yes === true);
+  // A refusal must come before live-restore is changed.
+  if (options.takeSocket === true) requireValidDaemonConfig(machine);
   await holdingSignals(async (scope) => {
     const move = (): Promise<void> =>
       options.returnSocket === true ? returnSocket(machine) : takeSocket(machine, scope);

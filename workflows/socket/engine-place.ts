@@ -72,7 +72,7 @@ export function moveEngine(engine: EngineUnits): readonly FileChange[] {
   );
 }
 
-/** The engine's configuration file before `moveEngine`. */
+/** Returns a configuration file with the engine's socket as it was before `moveEngine`. */
 export const restoredConfig = (config: string): string =>
   swapped(config, 'docker-engine', 'docker');
 

@@ -3,6 +3,7 @@ import type { ApiInfo } from '../../api/view/info.ts';
 import { waitFor } from '../../client/wait.ts';
 import { errorText } from '../../domain/errors.ts';
 import { dockerSocket } from '../../domain/spec/docker-socket.ts';
+import { requireValidEngineConfig } from './config-checks.ts';
 import { engineConfigPath } from './engine-place.ts';
 import { settingsIn, withSetting } from './settings-file.ts';
 import { engineSocket, requireNoSwarm, type ServiceMachine } from './take-socket.ts';
@@ -42,6 +43,7 @@ export async function setLiveRestore(machine: ServiceMachine, isOn: boolean): Pr
 
 /** An administrator's `false` stays. */
 export async function enableLiveRestore(machine: ServiceMachine): Promise<void> {
+  await requireValidEngineConfig(machine);
   const path = await configPath(machine);
   if (settingsIn(machine.read(path))[setting] === false) return;
   if (await setLiveRestore(machine, true)) machine.say(`Enabled ${setting} in ${path}.`);
@@ -55,6 +57,7 @@ export async function keepingContainers(
   if ((await engineSocket(machine)) === undefined) return restart();
   const { LiveRestoreEnabled, ContainersRunning } = await engineInfo(machine);
   if (LiveRestoreEnabled === true || ContainersRunning === 0) return restart();
+  await requireValidEngineConfig(machine);
   const path = await configPath(machine);
   const before = settingsIn(machine.read(path))[setting];
   await setLiveRestore(machine, true);

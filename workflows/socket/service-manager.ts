@@ -1,9 +1,10 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { basename, dirname } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { sync as writeFile } from 'write-file-atomic';
 import { Client } from '../../client/client.ts';
 import { anyError, retry } from '../../client/wait.ts';
+import { readText } from '../../daemon/read-text.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import { askHost, engineHost } from '../../client/ask-daemon.ts';
 import { runProcess } from '../../lib/process.ts';
@@ -30,6 +31,24 @@ export async function systemctl(...args: readonly string[]): Promise<string> {
   return stdout;
 }
 
+function argumentsOf(pid: string): readonly string[] {
+  const file = `/proc/${pid}/cmdline`;
+  return existsSync(file) ? readFileSync(file, 'utf8').split('\0').slice(0, -1) : [];
+}
+
+/** Validates the file together with the running engine's flags, because the engine refuses a setting that is in both. */
+async function validateEngine(configPath: string): Promise<void> {
+  const pid = await systemctl('show', '--value', '--property=MainPID', 'docker.service');
+  const running = argumentsOf(pid.trim());
+  const isEngine = basename(running[0] ?? '') === 'dockerd';
+  const command = isEngine ? running : ['dockerd', `--config-file=${configPath}`];
+  // If dockerd cannot be run or does not finish, nothing is known against the file.
+  const exit = await runProcess([...command, '--validate'], { timeoutMs: limitsMs.answer }).catch(
+    () => undefined,
+  );
+  if (exit?.code) throw new Error(exit.stderr);
+}
+
 export const answers = (socketPath: string): Promise<boolean> =>
   askHost(engineHost(socketPath), { method: 'GET', path: '/_ping' }).then(
     () => true,
@@ -52,7 +71,7 @@ export async function holdingSignals(work: (scope: AbortSignal) => Promise<void>
 
 /** @param isAgreed answers every question with yes */
 export const thisMachine = (isAgreed: boolean): ServiceMachine => ({
-  read: (path) => (existsSync(path) ? readFileSync(path, 'utf8') : ''),
+  read: (path) => (existsSync(path) ? readText(path) : ''),
   write(path, text) {
     if (text === '') return remove(path);
     mkdirSync(dirname(path), { recursive: true });
@@ -60,10 +79,8 @@ export const thisMachine = (isAgreed: boolean): ServiceMachine => ({
   },
   systemctl,
   answers,
-  commandOf: (pid) => {
-    const file = `/proc/${pid}/cmdline`;
-    return existsSync(file) ? readFileSync(file, 'utf8').replaceAll('\0', ' ') : '';
-  },
+  commandOf: (pid) => argumentsOf(pid).join(' '),
+  validateEngine,
   get<T>(socket: string, path: string) {
     const client = new Client(engineHost(socket), timeoutSignal(limitsMs.answer));
     return retry(() => client.get<T>(path), { limitMs: limitsMs.answer, mayPass: anyError }).catch(

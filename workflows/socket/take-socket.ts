@@ -1,18 +1,22 @@
 import type { ApiInfo } from '../../api/view/info.ts';
+import { defaultConfigFile as settingsFile } from '../../daemon/config.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { ApiContainer } from '../../domain/model/docker-api.ts';
 import { dockerSocket, isDockerSocket, movedSocket } from '../../domain/spec/docker-socket.ts';
+import { jsonFrom } from '../../lib/parse-json.ts';
+import {
+  type ConfigSource,
+  daemonConfigProblem,
+  requireValidDaemonConfig,
+  requireValidEngineConfig,
+} from './config-checks.ts';
 import { engineConfigPath, engineDropIns, moveEngine, restoredConfig } from './engine-place.ts';
 import { settingsIn, withSetting } from './settings-file.ts';
 
 /** What moving the engine needs of a machine with systemd. */
-export interface ServiceMachine {
-  /** Content of a file; '' if it is missing. */
-  read(path: string): string;
+export interface ServiceMachine extends ConfigSource {
   /** Replaces a whole file; '' removes it. */
   write(path: string, text: string): void;
-  /** Returns the output of systemctl. Rejects with its message if it fails. */
-  systemctl(...args: readonly string[]): Promise<string>;
   /** Arguments of a process; '' if it has ended. */
   commandOf(pid: string): string;
   /** JSON body of a GET request to the API on a socket. Rejects if there is none within a minute. */
@@ -26,7 +30,6 @@ export interface ServiceMachine {
 const ownUnit = 'natswarm-docker.socket';
 /** Exists while natswarm has Docker's socket. */
 const unitFile = `/etc/systemd/system/${ownUnit}`;
-const settingsFile = '/etc/natswarm/daemon.json';
 /** How often the daemon is stopped for its new socket: a client may start it again in between. */
 const stopsMax = 5;
 
@@ -49,6 +52,7 @@ export const isTaken = (machine: ServiceMachine): boolean => machine.read(unitFi
 
 /** Serves Docker's socket, and moves the engine to another one; back if a step fails or `scope` aborts. */
 export async function takeSocket(machine: ServiceMachine, scope: AbortSignal): Promise<void> {
+  requireValidDaemonConfig(machine);
   const isRunning = await runs(machine, 'natswarm.service');
   if (isTaken(machine)) {
     if (await resume(machine)) return machine.say(`natswarm already serves ${dockerSocket}.`);
@@ -57,10 +61,12 @@ export async function takeSocket(machine: ServiceMachine, scope: AbortSignal): P
   }
   if ((await property(machine, 'natswarm.service', 'LoadState')) !== 'loaded')
     throw new Error('natswarm.service is not installed; install it and try again');
+  const engine = await findEngine(machine);
+  await requireValidEngineConfig(machine);
   const changes = [
     // written first and removed last: it marks the others
     { path: unitFile, text: unitText },
-    ...moveEngine(await findEngine(machine)),
+    ...moveEngine(engine),
     { path: settingsFile, text: withEngine(machine.read(settingsFile)) },
   ];
   const holders = await prepareRestart(machine, dockerSocket);
@@ -96,14 +102,21 @@ async function resume(machine: ServiceMachine): Promise<boolean> {
   return true;
 }
 
-/** Gives Docker's socket back to the engine. Does nothing if natswarm does not have it. */
+/**
+ * Gives Docker's socket back to the engine. Does nothing if natswarm does not have it.
+ * It works with an invalid configuration of the daemon, because it is how users recover Docker from a broken daemon.
+ */
 export async function returnSocket(machine: ServiceMachine): Promise<void> {
   if (!isTaken(machine))
     return machine.say(`The engine already serves ${dockerSocket}; nothing to return.`);
+  await requireValidEngineConfig(machine);
   const socket = await engineSocket(machine);
   const holders = socket === undefined ? new Set<string>() : await prepareRestart(machine, socket);
   await moveBack(machine, await runs(machine, 'natswarm.service'));
   machine.say(`The engine is at ${dockerSocket} again.`);
+  const problem = daemonConfigProblem(machine);
+  if (problem !== undefined)
+    machine.say(`Warning: natswarm cannot start until you correct its ${problem}`);
   sayHolders(machine, holders);
 }
 
@@ -258,6 +271,8 @@ const runs = async (machine: ServiceMachine, unit: string): Promise<boolean> =>
 
 const withEngine = (text: string): string => withSetting(text, 'engine', `unix://${movedSocket}`);
 function withoutEngine(text: string): string {
+  // A malformed file keeps its text, but must name the right socket once it is corrected.
+  if (!jsonFrom(text)) return restoredConfig(text);
   const { engine, ...others } = settingsIn(text);
   if (engine !== `unix://${movedSocket}`) return text;
   return Object.keys(others).length === 0 ? '' : withSetting(text, 'engine', undefined);

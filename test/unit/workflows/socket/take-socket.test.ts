@@ -37,6 +37,7 @@ class FakeMachine implements ServiceMachine {
     return '';
   }
   commandOf = (): string => '';
+  validateEngine = (): Promise<void> => Promise.resolve();
   async get(socket: string, path: string): Promise<unknown> {
     if (socket !== this.engine && !this.active.has('natswarm-docker.socket'))
       throw new Error(`nothing answers at ${socket}`);
@@ -129,5 +130,27 @@ test('asks before containers stop, and refuses an engine in a swarm of its own',
   await expect(take(machine)).rejects.toThrow('nothing has changed');
   machine.info = { Swarm: { LocalNodeState: 'active' } };
   await expect(take(machine)).rejects.toThrow('swarm leave');
+  expect(machine.changes).toBe(0);
+});
+
+const daemonFile = '/etc/natswarm/daemon.json';
+
+test.each([
+  ['{"engine": "unix:///run/docker-engine.sock",}', '{"engine": "unix:///run/docker.sock",}'],
+  ['{"engine": "unix:///run/docker-engine.sock", "typo": 1}', '{\n  "typo": 1\n}\n'],
+  ['{"bus-port": "many"}', '{"bus-port": "many"}'],
+  ['null', 'null'],
+  ['[]', '[]'],
+])('with the daemon configuration %s, the socket is returned but not taken', async (text, left) => {
+  const machine = new FakeMachine();
+  await take(machine);
+  machine.files.set(daemonFile, text);
+  await returnSocket(machine);
+  expect(machine.engine).toBe('/run/docker.sock');
+  expect(machine.read(daemonFile)).toBe(left);
+  expect(machine.said).toContainEqual(expect.stringContaining(daemonFile));
+
+  machine.changes = 0;
+  await expect(take(machine)).rejects.toThrow(daemonFile);
   expect(machine.changes).toBe(0);
 });
