@@ -7,6 +7,7 @@ import { Filters } from './http/filters.ts';
 import type { EngineIdentity, HeaderMap } from './identity.ts';
 import type { LocalSwarm, SignClient, TraceRequest, TrackImage, UserOf } from './ports.ts';
 import type { Query } from './http/query.ts';
+import type { CutStreams } from './proxy/cut-streams.ts';
 import type { Readers } from './http/readers.ts';
 import type { Turns } from './turns.ts';
 import type { ReadTlsInfo } from './view/cluster.ts';
@@ -68,6 +69,7 @@ export interface Deps {
   readonly identity: EngineIdentity;
   readonly recorder: Recorder;
   readonly readers: Readers;
+  readonly cutStreams: CutStreams;
   readonly turns: Turns;
   /** A separate queue for the logs of tasks: other requests do not wait behind a thousand of them. */
   readonly logTurns: Turns;

@@ -71,6 +71,7 @@ export class ApiRouter {
     const { version, path } = splitVersion(target.path);
     const found = this.#find(req.method ?? '', path);
     if (found === undefined && (!isOwnPath(path) || req.method === 'OPTIONS')) {
+      this.#deps.cutStreams.guard(path, res);
       if (mayBeTasks(path))
         passToTask(this.#deps, req, res, target).catch((error: unknown) =>
           this.#fail(req, res, version, error),

@@ -1,10 +1,12 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Server as NetServer, Socket } from 'node:net';
+import { join } from 'node:path';
 import { EngineClient } from '../engine/engine-client.ts';
 import { limits } from '../domain/limits.ts';
 import { sharedScope } from '../lib/scopes.ts';
 import type { Deps, Routes } from './call.ts';
 import { Recorder } from './events/recorder.ts';
+import { CutStreams } from './proxy/cut-streams.ts';
 import { FrontRequest, takeOver } from './proxy/hijack.ts';
 import { EngineIdentity } from './identity.ts';
 import { asLastKnown, LastState } from './last-state.ts';
@@ -79,6 +81,7 @@ export function createApi(options: ApiOptions): Api {
     identity: new EngineIdentity(),
     recorder: new Recorder(wallNow),
     readers: new Readers(log),
+    cutStreams: new CutStreams(join(runDir, 'execs'), log),
     turns: new Turns(),
     logTurns: new Turns(logRest),
     readTlsInfo: options.tlsInfo,

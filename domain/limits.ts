@@ -169,6 +169,8 @@ export const limits = {
   logFeedsMax: 4_096,
   /** Connections of managers' clients to the engine of one node, for the containers of its tasks. */
   tunnelsMax: 256,
+  /** Execs that a daemon remembers as interrupted; it forgets the oldest first. */
+  cutExecsMax: 8_192,
   /** Actors that one node lists, and all nodes together; others are only counted. */
   treeRowsMax: 1_000,
   treeRowsOfClusterMax: 20_000,

@@ -3,6 +3,7 @@ import { connect, createServer, type Socket } from 'node:net';
 import { pipeline } from 'node:stream';
 import { limits } from '../../domain/limits.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
+import { detectPeerClose } from '../../sockets/peer-close.ts';
 import { listenUnix } from './listen.ts';
 
 /** How long a connection waits for the daemon, and the pause between attempts, ms. */
@@ -22,7 +23,7 @@ export async function holdSocket(path: string, daemon: string): Promise<() => vo
     connectWhenBack(daemon, gone.signal).then(
       (toDaemon) => {
         // an early end also ends the other side
-        pipeline(client, toDaemon, () => undefined);
+        pipeline(client, toDaemon, () => detectPeerClose(client));
         pipeline(toDaemon, client, () => undefined);
       },
       () => client.destroy(),

@@ -1,16 +1,17 @@
 import { type ClientRequest, IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import type { EngineClient } from '../../engine/engine-client.ts';
 import type { Deps } from '../call.ts';
 import { carry, isBulk } from './carry.ts';
-import { describeError } from '../http/errors.ts';
+import { describeError, HttpError } from '../http/errors.ts';
 import { answerHeaders, hasOneLength, requestHeaders } from '../http/headers.ts';
 import { type BodyReader, bodyOf } from './hijack-body.ts';
 import { isOwnPath } from '../own-paths.ts';
 import { parseTarget } from '../http/path.ts';
 import { pump, reread, unread } from '../../sockets/pump.ts';
 import { forwardPath, forwardToTask } from '../routes/forward.ts';
-import { containerPlace, mayBeTasks } from './task-containers.ts';
+import { type StreamWatch, watchOutcome } from './stream-outcome.ts';
+import { containerPlace, type EnginePlace, mayBeTasks } from './task-containers.ts';
+import { RemoteEngine } from './tunnel-socket.ts';
 import { splitVersion } from '../http/version.ts';
 
 /** Requests after which the engine may send raw bytes on the connection, with or without an `Upgrade` header. */
@@ -46,14 +47,15 @@ export class FrontRequest extends IncomingMessage {
 
 /** Takes over the connection of a request. `head`: bytes behind the request's head. Rejects if the client got no error. */
 export async function takeOver(
-  deps: Pick<Deps, 'engine' | 'swarm' | 'runDir'>,
+  deps: Pick<Deps, 'engine' | 'swarm' | 'runDir' | 'cutStreams'>,
   req: IncomingMessage,
   client: Socket,
   head: Buffer,
 ): Promise<void> {
   client.setTimeout(0).on('error', () => client.destroy());
   const target = parseTarget(req.url ?? '');
-  if (target.kind !== 'ok') return hijack(deps.engine, req, '/', client, head);
+  if (target.kind !== 'ok')
+    return writeError(client, new HttpError(400, 'malformed request target'));
   const { path: plain } = splitVersion(target.path);
   let place = { engine: deps.engine, path: target.raw };
   try {
@@ -66,16 +68,20 @@ export async function takeOver(
   const { engine, path } = place;
   // code that uses the connection itself does not read the socket's buffer
   const first = Buffer.concat([head, unread(client)]);
+  const beginStream = (): StreamWatch => ({
+    isEndGenuine: () => !(engine instanceof RemoteEngine) || engine.isOutputComplete(),
+    onEnd: deps.cutStreams.begin(plain),
+  });
   if (isBulk(req, plain)) carry(engine, req, path, client, first, writeError);
-  else hijack(engine, req, path, client, first);
+  else hijack(place, req, client, first, beginStream);
 }
 
 function hijack(
-  engine: EngineClient,
+  { engine, path }: EnginePlace,
   req: IncomingMessage,
-  path: string,
   client: Socket,
   head: Buffer,
+  beginStream: () => StreamWatch,
 ): void {
   const headers = requestHeaders(req);
   if (req.headers.upgrade !== undefined) {
@@ -96,19 +102,21 @@ function hijack(
   toEngine.on('error', () => refuse(engine.away()));
   toEngine.on('upgrade', (answer, socket, first) => {
     isAnswered = true;
+    const watch = beginStream();
     writeHead(client, answer, [
       'Connection',
       'Upgrade',
       'Upgrade',
       answer.headers.upgrade ?? 'tcp',
     ]);
-    join(client, socket as Socket, input.release(), first);
+    join(client, socket as Socket, input.release(), first, watch);
   });
   toEngine.on('response', (answer) => {
     isAnswered = true;
-    writeHead(client, answer, isRawStream(answer) ? [] : ['Connection', 'close']);
+    const watch = isRawStream(answer) ? beginStream() : undefined;
+    writeHead(client, answer, watch ? [] : ['Connection', 'close']);
     const rest = input.release();
-    if (isRawStream(answer)) joinAnswer(client, answer, rest);
+    if (watch) joinAnswer(client, answer, rest, watch);
     else relayAnswer(client, answer);
   });
   toEngine.flushHeaders();
@@ -168,8 +176,15 @@ const isRawStream = (answer: IncomingMessage): boolean =>
   );
 
 /** Raw bytes in both directions. The end of one direction is forwarded; the other stays open. */
-function join(client: Socket, engine: Socket, input: Buffer, output: Buffer): void {
+function join(
+  client: Socket,
+  engine: Socket,
+  input: Buffer,
+  output: Buffer,
+  watch: StreamWatch,
+): void {
   if (client.destroyed) {
+    watch.onEnd(false);
     engine.destroy();
     return;
   }
@@ -186,7 +201,8 @@ function join(client: Socket, engine: Socket, input: Buffer, output: Buffer): vo
   const fromClient = reread(client, toEngine);
   const fromEngine = reread(engine, toClient);
   fromClient.on('error', () => fromClient.destroy()).on('end', () => fromEngine.end());
-  fromEngine.on('error', () => fromEngine.destroy()).on('end', () => fromClient.end());
+  fromEngine.on('error', () => fromEngine.destroy());
+  watchOutcome(fromClient, fromEngine, watch);
   if (fromClientFirst.length > 0) fromEngine.write(fromClientFirst);
   if (fromEngineFirst.length > 0) fromClient.write(fromEngineFirst);
   // the other side is gone; reading on shows when the client ends
@@ -197,11 +213,17 @@ function join(client: Socket, engine: Socket, input: Buffer, output: Buffer): vo
 }
 
 /** The same if Node has begun to read the answer: a body without an end. */
-function joinAnswer(client: Socket, answer: IncomingMessage, input: Buffer): void {
+function joinAnswer(
+  client: Socket,
+  answer: IncomingMessage,
+  input: Buffer,
+  watch: StreamWatch,
+): void {
   const { socket: toEngine } = answer;
   if (input.length > 0) toEngine.write(input);
   client.pipe(toEngine);
-  answer.pipe(client);
+  answer.pipe(client, { end: false });
+  watchOutcome(client, answer, watch);
   answer.on('error', () => client.destroy());
   toEngine.on('error', () => toEngine.destroy());
   toEngine.on('close', () => client.resume());

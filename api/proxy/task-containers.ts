@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { apiVersion, EngineClient } from '../../engine/engine-client.ts';
+import { apiVersion, type EngineClient } from '../../engine/engine-client.ts';
 import { type Task, taskName } from '../../domain/model/objects.ts';
 import type { View } from '../../domain/store/view.ts';
 import { parseJson, readRequestBody } from '../http/body.ts';
@@ -11,7 +11,7 @@ import { tooOld } from '../older-node.ts';
 import { passThrough } from './passthrough.ts';
 import type { OkTarget } from '../http/path.ts';
 import { sendReply } from '../http/reply.ts';
-import { tunnelSocket } from './tunnel-socket.ts';
+import { engineThrough } from './tunnel-socket.ts';
 import { splitVersion } from '../http/version.ts';
 
 /** The engine for a request, and the path there. */
@@ -45,8 +45,9 @@ export async function containerPlace(
   if (execNode !== undefined) {
     const view = await deps.swarm.read();
     const ofNode = raw.replace(`.${execNode}/`, '/');
-    return { engine: await engineOf(deps, view, execNode), path: ofNode, nodeId: execNode };
+    return { engine: await engineOfExec(deps, execNode), path: ofNode, nodeId: execNode };
   }
+  const view = await deps.swarm.read();
   const word = containerPath.exec(plain)?.[1] ?? '';
   // A container of this node with exactly that name takes precedence, and needs no leader.
   if (await isHere(deps.engine, word)) return own;
@@ -108,8 +109,20 @@ async function engineOf(
     throw new HttpError(503, `node ${name} is down: its engine cannot be reached`);
   const older = tooOld(view, nodeId, 'tunnels');
   if (older !== undefined) throw new HttpError(501, older);
-  const path = await tunnelSocket(runDir, await swarm.tunnel(nodeId));
-  return new EngineClient(path, `The connection to the Docker Engine of node ${name} was lost.`);
+  return engineThrough(runDir, await swarm.tunnel(nodeId), name);
+}
+
+/**
+ * Connects to the engine that runs an exec, even without a leader or if its node counts as down. A stream that has survived an outage may
+ * end before the swarm has recovered, and its client then needs the exit code.
+ */
+async function engineOfExec(
+  { swarm, runDir }: Pick<Deps, 'swarm' | 'runDir'>,
+  nodeId: string,
+): Promise<EngineClient> {
+  const node = (await swarm.lastState().catch(() => swarm.read())).node(nodeId);
+  if (node === undefined) throw new HttpError(503, `node ${nodeId} is not in the swarm`);
+  return engineThrough(runDir, await swarm.tunnel(nodeId), node.description?.hostname ?? nodeId);
 }
 
 /** Forwards a request to the engine of the task's container. Rejects if nothing was sent to the client yet. */

@@ -39,6 +39,8 @@ async function logs(deps: Deps, call: RouteCall, kind: 'service' | 'task'): Prom
   const common = { swarm, sink, readers, turns, older, report: deps.log, wallNow, signal };
   const stream = new LogStream({ ...common, log, of, isTty });
   await stream.run(view);
-  res.end();
+  // A regular end would tell the client that it has the whole log.
+  if (deps.closing.aborted) res.destroy();
+  else res.end();
   return undefined;
 }

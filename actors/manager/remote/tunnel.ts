@@ -15,11 +15,14 @@ export interface TunnelPorts extends Reach {
 /** How long the node waits for bytes before it replies, and how late the reply may be, ms. */
 const holdMs = 10_000;
 const lateMs = 3_000;
-/** How long a node may fail to reply, ms: connections are renewed now and then. */
-const patienceMs = 8_000;
+/** The longest network outage that a tunnel must survive, and the time that the bus may need to reconnect after it, ms. */
+const outageMs = 10_000;
+const reconnectMs = 10_000;
+/** How long a request is retried, ms. An outage may begin just before the node would have replied. */
+const retryForMs = holdMs + outageMs + reconnectMs;
 const retryMs = 200;
-/** Interval at which an idle client renews its lease on the node, ms; a third of the lease. */
-const keepEveryMs = 10_000;
+/** Interval at which an idle client renews its lease on the node, ms. The lease of 30 s must outlast an outage and two intervals. */
+const keepEveryMs = 4_000;
 
 /** Connects to a node's engine or to a port of its tasks. Rejects with a `Fault`, `Unavailable` without a reply. */
 export async function openTunnel(
@@ -92,7 +95,7 @@ class Tunnel implements ByteStream {
   async #ask(
     ask: TunnelAsk,
     timeoutMs: number,
-    patience = patienceMs,
+    patience = retryForMs,
   ): Promise<Extract<FeedAnswer, { readonly ok: true }>> {
     const { clock } = this.#ports;
     const answer = feedAnswerFrom(await this.#answerTo(ask, timeoutMs, clock.now() + patience));

@@ -1,7 +1,9 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
+import { PassThrough } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
+import { setImmediate } from 'node:timers/promises';
 import { afterEach, expect, test } from '@jest/globals';
 import { tunnelHandler } from '../../../../../actors/agent/tunnel-handler.ts';
 import { openTunnel } from '../../../../../actors/manager/remote/tunnel.ts';
@@ -9,6 +11,7 @@ import { BusError } from '../../../../../bus/ports.ts';
 import { byteStreamOf } from '../../../../../daemon/connect-here.ts';
 import { limits } from '../../../../../domain/limits.ts';
 import { systemClock } from '../../../../../lib/clock.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 import { Registry } from '../../../../../supervisors/registry.ts';
 
 const end = new AbortController();
@@ -89,7 +92,68 @@ test('a port at which nobody listens is refused with the reason', async () => {
   await expect(tunnelTo(port, () => undefined)).rejects.toThrow('ECONNREFUSED');
 });
 
+/** A node that echoes its input, on a virtual clock. Messages are dropped between the two times, and their requests time out. */
+function echoWithOutage(fromMs: number, toMs: number) {
+  const clock = new VirtualClock();
+  const isCut = (): boolean => clock.now() >= fromMs && clock.now() < toMs;
+  const handler = tunnelHandler({
+    clock,
+    registry: new Registry(),
+    nodeId: 'n1',
+    wallNow: () => 0,
+    log: () => undefined,
+    scope: end.signal,
+    connect: () => Promise.resolve(byteStreamOf(new PassThrough() as unknown as Socket)),
+  });
+  const request = (_: string, body: unknown, timeoutMs: number): Promise<unknown> =>
+    new Promise((resolve, reject) => {
+      clock.setTimeout(() => reject(new BusError('timeout', 'lost')), timeoutMs);
+      if (isCut()) return;
+      handler.answer(body, (answer) => {
+        if (!isCut()) resolve(answer);
+      });
+    });
+  const publish = (_: string, body: unknown): void => {
+    if (!isCut()) handler.answer(body, () => undefined);
+  };
+  const reach = { clock, registry: new Registry(), bus: { request, publish } };
+  return {
+    open: () => openTunnel({ ...reach, newId: () => 's1' }, 'n1'),
+    async pass(ms: number): Promise<void> {
+      const until = clock.now() + ms;
+      do await setImmediate();
+      while (clock.step(until));
+    },
+  };
+}
+
+test.each(['waits for output', 'does not read'])(
+  'a tunnel whose client %s survives 20 s without the bus, whenever they begin',
+  async (client) => {
+    for (let fromMs = 900; fromMs < 20_000; fromMs += 1_000) {
+      const node = echoWithOutage(fromMs, fromMs + 20_000);
+      const tunnel = await node.open();
+      const read = (): Promise<string> => buffer(tunnel.incoming).then(String, String);
+      const reading = client === 'waits for output' ? read() : undefined;
+      await node.pass(60_000);
+      await tunnel.write(Buffer.from('rows'));
+      await tunnel.end();
+      expect(await (reading ?? read())).toBe('rows');
+      tunnel.close();
+    }
+  },
+);
+
+test('a tunnel fails within 40 s if its node stops responding', async () => {
+  const node = echoWithOutage(1, Number.POSITIVE_INFINITY);
+  const failure = buffer((await node.open()).incoming).catch(String);
+  await node.pass(40_000);
+  expect(await failure).toContain('node n1 is not responding: lost');
+});
+
 test('a node that does not answer is given up', async () => {
-  const unreachable = tunnelTo(0, () => 'question');
-  await expect(unreachable).rejects.toThrow('node n1 is not responding: lost');
+  const node = echoWithOutage(0, Number.POSITIVE_INFINITY);
+  const failure = node.open().catch(String);
+  await node.pass(40_000);
+  expect(await failure).toContain('node n1 is not responding: lost');
 });
