@@ -2,6 +2,7 @@
 
 import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { holdSocket } from '../../api/listeners/hold-socket.ts';
 import { type CommandResult, SLEEP, until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { rows, startStreaming } from '../support/streams.ts';
@@ -10,6 +11,8 @@ import { join, untilManagers } from '../support/swarm-hosts.ts';
 let hosts: Hosts;
 let manager: Host;
 let worker: Host;
+let socket: string;
+let release: () => void;
 const count = 2_000_000;
 const table = rows(count);
 
@@ -18,12 +21,17 @@ beforeAll(async () => {
   [manager, worker] = [hosts.host(1), hosts.host(2)];
   await hosts.loadImage();
   await hosts.startDaemons();
+  socket = `${hosts.dir}/held.sock`;
+  release = await holdSocket(socket, manager.daemon.socket);
   await manager.mustDocker('swarm', 'init', '--advertise-addr', manager.ip);
   await join(worker, manager, 'worker');
   const flags = ['--detach', '--no-resolve-image', '--constraint=node.hostname==h2'];
   await manager.mustDocker('service', 'create', '--name=db', ...flags, SLEEP);
 });
-afterAll(() => hosts?.down());
+afterAll(async () => {
+  release?.();
+  await hosts?.down();
+});
 
 async function untilReachable(): Promise<void> {
   const isReachable = async (): Promise<boolean> =>
@@ -37,7 +45,6 @@ beforeEach(async () => {
 
 /** Starts a dump and an import, and returns the function that lets both run to their end. */
 async function startTransfers(): Promise<() => Promise<[CommandResult, CommandResult]>> {
-  const { socket } = manager.daemon;
   const dump = await startStreaming(socket, 'exec', 'db.1', 'seq', String(count));
   const load = await startStreaming(socket, 'exec', '-i', 'db.1', 'sh', '-c', 'echo ready; wc -l');
   return () => Promise.all([dump.finish(), load.finish(table)]);
@@ -79,11 +86,11 @@ test.each(['stopDaemon', 'killDaemon'] as const)(
   },
 );
 
-test("a dump fails after a crash of the manager's daemon", async () => {
-  const dump = await startStreaming(manager.daemon.socket, 'exec', 'db.1', 'seq', String(count));
+test("both commands fail after a crash of the manager's daemon", async () => {
+  const finish = await startTransfers();
   await manager.killDaemon();
   await manager.startDaemon();
-  expectInterrupted([await dump.finish()]);
+  expectInterrupted(await finish());
 });
 
 test('a command that exits without reading all of its input keeps its output and exit code', async () => {

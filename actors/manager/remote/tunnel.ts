@@ -59,7 +59,8 @@ class Tunnel implements ByteStream {
   }
 
   async open(to: TunnelTarget | undefined): Promise<void> {
-    await this.#ask({ ask: 'open', stream: this.#stream, ...(to && { to }) }, holdMs);
+    const ask: TunnelAsk = { ask: 'open', stream: this.#stream, ...(to && { to }) };
+    await this.#ask(ask, holdMs, outageMs + reconnectMs);
   }
 
   async write(data: Uint8Array): Promise<void> {
@@ -109,11 +110,15 @@ class Tunnel implements ByteStream {
     const { clock } = this.#ports;
     const { signal } = this.#scope;
     for (;;) {
+      // The last attempt begins at the deadline, because every earlier one may have been lost in the outage.
+      const leftMs = giveUpAt - clock.now();
+      const isLast = leftMs <= 0;
+      const attemptMs = isLast ? timeoutMs : Math.min(timeoutMs, Math.ceil(leftMs));
       try {
-        return await askActor(this.#ports, this.#address, 'tunnels', ask, timeoutMs);
+        return await askActor(this.#ports, this.#address, 'tunnels', ask, attemptMs);
       } catch (error) {
         if (!(error instanceof BusError)) throw error;
-        if (signal.aborted || clock.now() > giveUpAt)
+        if (signal.aborted || isLast)
           throw new Fault(
             'Unavailable',
             `node ${this.#nodeId} is not responding: ${error.message}`,

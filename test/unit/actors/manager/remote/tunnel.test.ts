@@ -102,7 +102,7 @@ function echoWithOutage(fromMs: number, toMs: number) {
     nodeId: 'n1',
     wallNow: () => 0,
     log: () => undefined,
-    scope: end.signal,
+    scope: new AbortController().signal,
     connect: () => Promise.resolve(byteStreamOf(new PassThrough() as unknown as Socket)),
   });
   const request = (_: string, body: unknown, timeoutMs: number): Promise<unknown> =>
@@ -144,16 +144,16 @@ test.each(['waits for output', 'does not read'])(
   },
 );
 
-test('a tunnel fails within 40 s if its node stops responding', async () => {
+test('a tunnel fails within 45 s if its node stops responding', async () => {
   const node = echoWithOutage(1, Number.POSITIVE_INFINITY);
   const failure = buffer((await node.open()).incoming).catch(String);
-  await node.pass(40_000);
+  await node.pass(45_000);
   expect(await failure).toContain('node n1 is not responding: lost');
 });
 
 test('a node that does not answer is given up', async () => {
   const node = echoWithOutage(0, Number.POSITIVE_INFINITY);
   const failure = node.open().catch(String);
-  await node.pass(40_000);
+  await node.pass(31_000);
   expect(await failure).toContain('node n1 is not responding: lost');
 });
