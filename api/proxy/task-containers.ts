@@ -43,11 +43,9 @@ export async function containerPlace(
   const { path: plain } = splitVersion(path);
   const [, , execNode] = execPath.exec(plain) ?? [];
   if (execNode !== undefined) {
-    const view = await deps.swarm.read();
     const ofNode = raw.replace(`.${execNode}/`, '/');
     return { engine: await engineOfExec(deps, execNode), path: ofNode, nodeId: execNode };
   }
-  const view = await deps.swarm.read();
   const word = containerPath.exec(plain)?.[1] ?? '';
   // A container of this node with exactly that name takes precedence, and needs no leader.
   if (await isHere(deps.engine, word)) return own;
