@@ -5,7 +5,7 @@ export interface FoundSwarm {
   readonly cluster: api.ApiCluster;
   readonly nodes: readonly api.ApiNode[];
   readonly services: readonly api.ApiService[];
-  /** Tasks whose desired state is running. */
+  /** Tasks whose desired state is running or, for jobs, complete. */
   readonly tasks: readonly Pick<api.ApiTask, 'ServiceID' | 'NodeID'>[];
   readonly networks: readonly api.ApiNetwork[];
   readonly secrets: readonly api.ApiFile[];

@@ -1,6 +1,7 @@
 import { asNode, hostnameOf } from '../../domain/model/api-node.ts';
 import { nodeMatches, parseConstraints } from '../../domain/spec/constraint.ts';
-import type { ApiMount, ApiNode, ApiService } from '../../domain/model/docker-api.ts';
+import type { ApiMount, ApiNode, ApiService, Spec } from '../../domain/model/docker-api.ts';
+import { isSystemPath } from '../../domain/volumes/directories.ts';
 import type { FoundSwarm } from './found.ts';
 
 export interface ServiceHold {
@@ -8,33 +9,93 @@ export interface ServiceHold {
   /** Hostnames of the nodes where it runs. */
   readonly nodes: readonly string[];
   readonly constraints: readonly string[];
+  /** It writes no data and may run twice, so it is held only until the nodes have their roles back. */
+  readonly isTemporary: boolean;
 }
 
 /**
- * Services that must not start on another node during the migration: their data would stay behind, or two tasks would write to the same
- * files.
+ * Returns the services that must not start on another node during the migration, with the constraints that prevent it.
+ *
+ * - A service with data is held, because its data would stay behind, or two tasks would write to the same files.
+ * - A service that depends on its node in another way is held only if a role change could move it.
+ * - A `node.role` constraint holds nothing, because nodes change roles in both swarms (see `roles.ts`).
  * @param once names of other services that must not run twice
  */
 export function holdsOf(found: FoundSwarm, once: readonly string[] = []): readonly ServiceHold[] {
-  return found.services
-    .filter(({ Spec }) => Spec.Mode.Replicated !== undefined)
-    .filter(({ Spec }) => hasData(Spec) || once.includes(Spec.Name))
-    .flatMap((service): ServiceHold[] => {
-      const on = new Set(
-        found.tasks.filter(({ ServiceID }) => ServiceID === service.ID).map(({ NodeID }) => NodeID),
-      );
-      const fitting = fittingNodes(service, found.nodes);
-      const [holding, others] = [
-        fitting.filter(({ ID }) => on.has(ID)).map(hostnameOf),
-        fitting.filter(({ ID }) => !on.has(ID)).map(hostnameOf),
-      ];
-      if (holding.length === 0 || others.length === 0) return [];
-      const constraints =
-        holding.length === 1
-          ? [`node.hostname==${holding[0]}`]
-          : others.map((name) => `node.hostname!=${name}`);
-      return [{ service, nodes: holding, constraints }];
-    });
+  const hostNetwork = found.networks.find(({ Name }) => Name === 'host')?.Id;
+  return found.services.flatMap((service): ServiceHold[] => {
+    const { Spec } = service;
+    const fitting = fittingNodes(service, found.nodes);
+    const withoutRoles = constraintsOf(Spec).filter((one) => !isRoleConstraint(one));
+    const fittingInAnyRole = nodesMatching(withoutRoles, found.nodes);
+    const mayMoveByRole = fittingInAnyRole.length > fitting.length;
+    const isTemporary = !hasData(Spec) && !once.includes(Spec.Name);
+    const needsTemporaryHold = mayMoveByRole && dependsOnNode(Spec, hostNetwork);
+    if (isTemporary && !needsTemporaryHold) return [];
+    const nodes = nodesInUse(service, fitting, found).map(hostnameOf);
+    const others = fittingInAnyRole.map(hostnameOf).filter((name) => !nodes.includes(name));
+    if (nodes.length === 0 || others.length === 0) return [];
+    return [{ service, nodes, constraints: hostnameConstraints(nodes, others), isTemporary }];
+  });
+}
+
+/** Returns the nodes with the service's tasks. A global service, or one without tasks, may have used every fitting node. */
+function nodesInUse(
+  { ID, Spec }: ApiService,
+  fitting: readonly ApiNode[],
+  { tasks }: FoundSwarm,
+): readonly ApiNode[] {
+  if (Spec.Mode.Global ?? Spec.Mode.GlobalJob) return fitting;
+  const ids = new Set(
+    tasks.filter(({ ServiceID }) => ServiceID === ID).map(({ NodeID }) => NodeID),
+  );
+  const withTasks = fitting.filter((node) => ids.has(node.ID));
+  return withTasks.length > 0 ? withTasks : fitting;
+}
+
+/** Constraints have no "or", so several nodes are selected by excluding the others. */
+export const hostnameConstraints = (
+  nodes: readonly string[],
+  others: readonly string[],
+): readonly string[] =>
+  nodes.length === 1
+    ? [`node.hostname==${nodes[0]}`]
+    : others.map((name) => `node.hostname!=${name}`);
+
+export const constraintsOf = ({ TaskTemplate }: Spec): readonly string[] =>
+  TaskTemplate.Placement?.Constraints ?? [];
+
+export const withConstraints = (spec: Spec, Constraints: readonly string[]): Spec => ({
+  ...spec,
+  TaskTemplate: {
+    ...spec.TaskTemplate,
+    Placement: { ...spec.TaskTemplate.Placement, Constraints },
+  },
+});
+
+export const isRoleConstraint = (constraint: string): boolean =>
+  parseConstraints([constraint])[0]?.key.toLowerCase() === 'node.role';
+
+export const isJobSpec = ({ Mode }: Spec): boolean =>
+  Mode.ReplicatedJob !== undefined || Mode.GlobalJob !== undefined;
+
+/**
+ * Whether the service writes or reads data on its node, or is reached at its node's address.
+ * @param hostNetwork the ID of the network "host", if the spec refers to networks by ID
+ */
+export function dependsOnNode(spec: Spec, hostNetwork = 'host'): boolean {
+  const { ContainerSpec, Networks = spec.Networks } = spec.TaskTemplate;
+  return (
+    hasData(spec) ||
+    (ContainerSpec?.Mounts ?? []).some(hasLocalFiles) ||
+    (spec.EndpointSpec?.Ports ?? []).some(({ PublishMode }) => PublishMode === 'host') ||
+    (Networks ?? []).some(({ Target }) => Target === hostNetwork)
+  );
+}
+
+function hasLocalFiles(mount: ApiMount): boolean {
+  const { Source = '' } = mount;
+  return Source !== '' && !isSystemPath(Source) && !isShared(mount);
 }
 
 /** Throws for a service with local data that could start on several nodes, if no task shows which of them has the data. */
@@ -61,8 +122,14 @@ function isShared({ Type, VolumeOptions }: ApiMount): boolean {
 }
 
 /** The nodes that its constraints allow. */
-export function fittingNodes({ Spec }: ApiService, nodes: readonly ApiNode[]): readonly ApiNode[] {
-  const wanted = parseConstraints(Spec.TaskTemplate.Placement?.Constraints ?? []);
+export const fittingNodes = ({ Spec }: ApiService, nodes: readonly ApiNode[]): readonly ApiNode[] =>
+  nodesMatching(constraintsOf(Spec), nodes);
+
+function nodesMatching(
+  constraints: readonly string[],
+  nodes: readonly ApiNode[],
+): readonly ApiNode[] {
+  const wanted = parseConstraints(constraints);
   return nodes.filter((node) => isPresent(node) && nodeMatches(wanted, asNode(node)));
 }
 

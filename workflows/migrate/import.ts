@@ -12,6 +12,7 @@ import type { ApiCluster, ApiNetwork, ApiService } from '../../domain/model/dock
 import { replaceIngress } from './ingress.ts';
 import { labelNodes } from './nodes.ts';
 import { idsOf, managerInfo } from './read.ts';
+import { heldSpec } from './roles.ts';
 import { readSecret, removeSecrets, secretPath } from './secret-files.ts';
 import { type Moved, type MovedFile, withIds } from './translate.ts';
 import { makeVolumes } from './volumes.ts';
@@ -103,7 +104,7 @@ async function makeFiles(
   return failed.length === before;
 }
 
-async function makeServices(ask: Ask, { Services }: Moved, failed: string[]): Promise<void> {
+async function makeServices(ask: Ask, moved: Moved, failed: string[]): Promise<void> {
   const there = new Set((await ask<ApiService[]>('GET', '/services')).map(({ Spec }) => Spec.Name));
   const ids = { secret: await idsOf(ask, 'secret'), config: await idsOf(ask, 'config') };
   const idOf = (kind: 'secret' | 'config', name: string): string => {
@@ -111,14 +112,14 @@ async function makeServices(ask: Ask, { Services }: Moved, failed: string[]): Pr
     if (id === undefined) throw new Error(`its ${kind} ${name} does not exist yet`);
     return id;
   };
-  const missing = Services.filter(({ Name }) => !there.has(Name));
+  const missing = moved.Services.filter(({ Name }) => !there.has(Name));
   for (let i = 0; i < missing.length; i += atOnce)
     await Promise.all(
       missing
         .slice(i, i + atOnce)
         .map((service) =>
           attempt(`service ${service.Name}`, failed, async () =>
-            makeService(ask, withIds(service, idOf)),
+            makeService(ask, withIds(heldSpec(service, moved), idOf)),
           ),
         ),
     );

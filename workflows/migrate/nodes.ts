@@ -6,9 +6,10 @@ import type { DaemonHost } from '../../client/host.ts';
 import { type Ask, Client } from '../../client/client.ts';
 import { reverseFlags } from './direction.ts';
 import { readExport } from './folder.ts';
-import type { ApiNode } from '../../domain/model/docker-api.ts';
+import type { ApiNode, ApiService } from '../../domain/model/docker-api.ts';
 import { hostnameOf } from '../../domain/model/api-node.ts';
 import { runsNatswarm } from './read.ts';
+import { roleAdvice } from './roles.ts';
 import { needsSocket } from './socket.ts';
 import type { MovedNode } from './translate.ts';
 import { makeVolumes } from './volumes.ts';
@@ -61,14 +62,14 @@ export async function awaitNodes(
   const failed: string[] = [];
   const waiting = await makeVolumes(ask, Volumes, failed);
   for (const line of [...failed, ...waiting]) progress(line);
-  const managers = (await ask<ApiNode[]>('GET', '/nodes'))
-    .filter(({ Spec }) => Spec.Role === 'manager')
-    .map(hostnameOf);
-  for (const { Hostname, Role } of Nodes)
-    if (Role === 'worker' && managers.includes(Hostname))
-      progress(
-        `${Hostname} was a worker and is now a manager; to change that: docker node demote ${Hostname}`,
-      );
+}
+
+/** Prints how to restore the nodes' roles and release the services that are held until then. */
+export async function showRoleAdvice(host: DaemonHost, dir: string): Promise<void> {
+  const { ask } = new Client(host);
+  const nodes = await ask<ApiNode[]>('GET', '/nodes');
+  const services = (await ask<ApiService[]>('GET', '/services')).map(({ Spec }) => Spec);
+  for (const line of roleAdvice(readExport(dir), nodes, services)) progress(line);
 }
 
 async function showNext(

@@ -33,12 +33,19 @@ export function planLines(
     ...columns([['SERVICE', 'RUNS ON', 'STANDS STILL'], ...rows]),
     ...section(
       'Kept on the nodes that have their data, by constraints:',
-      holds.map(({ service, constraints }) => `${service.Spec.Name}: ${constraints.join(', ')}`),
+      holds.filter(({ isTemporary }) => !isTemporary).map(holdLine),
+    ),
+    ...section(
+      'Kept on their nodes until you release them, because a role change would move them:',
+      holds.filter(({ isTemporary }) => isTemporary).map(holdLine),
     ),
     ...section('Otherwise than before:', remarks),
     ...section('Refused by natswarm:', refused),
   ];
 }
+
+const holdLine = ({ service, constraints }: ServiceHold): string =>
+  `${service.Spec.Name}: ${constraints.join(', ')}`;
 
 const section = (title: string, lines: readonly string[]): readonly string[] =>
   lines.length === 0 ? [] : ['', title, ...lines.map((line) => `  ${line}`)];

@@ -37,7 +37,7 @@ export async function readSwarm(ask: Ask): Promise<FoundSwarm> {
       ask<ApiCluster>('GET', '/swarm'),
       ask<ApiNode[]>('GET', '/nodes'),
       ask<ApiService[]>('GET', '/services?status=true'),
-      ask<ApiTask[]>('GET', filtered('/tasks', { 'desired-state': ['running'] })),
+      ask<ApiTask[]>('GET', filtered('/tasks', { 'desired-state': ['running', 'complete'] })),
       swarmNetworks(ask),
       ask<ApiFile[]>('GET', '/secrets'),
       ask<ApiFile[]>('GET', '/configs'),

@@ -3,6 +3,7 @@ import type { ApiCluster, Spec } from '../../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
 import { clusterDefaults } from '../../domain/spec/cluster.ts';
 import type { FoundSwarm } from './found.ts';
+import { constraintsOf, isPresent, isRoleConstraint } from './hold.ts';
 import { isDefaultIngress } from './ingress.ts';
 import { lostFields } from './lost-fields.ts';
 import { needsSocket } from './socket.ts';
@@ -45,7 +46,15 @@ export function remarksOn(found: FoundSwarm): string[] {
   const foreign = services
     .filter(({ Spec }) => /^[^/]*[.:][^/]*\//.test(Spec.TaskTemplate.ContainerSpec?.Image ?? ''))
     .map(({ Spec }) => Spec.Name);
+  const withRole = services
+    .filter(({ Spec }) => constraintsOf(Spec).some(isRoleConstraint))
+    .map(({ Spec }) => Spec.Name);
+  const hasWorker = found.nodes.some((node) => isPresent(node) && node.Spec.Role === 'worker');
   return [
+    ...about(
+      hasWorker ? withRole : [],
+      'the first node becomes a manager, so node.role selects other nodes until you demote it. Services with local data or host ports are held on their nodes; others may move or stay pending. The migration ends by printing how to restore the roles and release the services',
+    ),
     ...about(
       volumes.map(({ Name }) => Name),
       'never remove these volumes in the old swarm, which would delete their data; their plugins must be on every manager of the new one',

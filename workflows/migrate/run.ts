@@ -2,24 +2,25 @@ import { readText } from '../../daemon/read-text.ts';
 import { progress } from '../../client/progress.ts';
 import { meant } from '../../domain/nearest.ts';
 import { findHost } from '../../client/ask-daemon.ts';
+import type { DaemonHost } from '../../client/host.ts';
 import { isSsh } from '../../client/ssh-address.ts';
 import { withTunnel } from '../../client/tunnel.ts';
 import { type Ask, Client } from '../../client/client.ts';
 import type { Summary } from '../summary.ts';
 import { reverseFlags } from './direction.ts';
 import { readExport, requireRoom, writeExport } from './folder.ts';
-import { holdsOf, type ServiceHold } from './hold.ts';
+import { constraintsOf, holdsOf, isJobSpec, type ServiceHold, withConstraints } from './hold.ts';
 import { hostnameOf } from '../../domain/model/api-node.ts';
 import { newHost, oldHost } from './hosts.ts';
 import { importSwarm } from './import.ts';
-import { awaitNodes } from './nodes.ts';
+import { awaitNodes, showRoleAdvice } from './nodes.ts';
 import { orderOf, planLines } from './plan.ts';
 import { managerInfo, readSwarm } from './read.ts';
 import { requireNoConflict } from './secret-files.ts';
 import { readSecrets } from './secrets.ts';
 import { needsSocket } from './socket.ts';
 import { switchNode } from './switch.ts';
-import { translate } from './translate.ts';
+import { translate, withHolds } from './translate.ts';
 
 export interface FromOptions {
   readonly from?: string;
@@ -49,7 +50,12 @@ async function look(from: string | undefined, once: readonly string[] = []) {
   const unknown = once.find((name) => !names.includes(name));
   if (unknown !== undefined)
     throw new Error(`there is no service "${unknown}"${meant(unknown, names)}`);
-  return { host, info, found, holds: holdsOf(found, once), translation: translate(found) };
+  const translation = translate(found);
+  const exported = new Set(translation.moved.Services.map(({ Name }) => Name));
+  const holds = holdsOf(found, once).filter(
+    ({ service: { Spec } }) => !isJobSpec(Spec) || exported.has(Spec.Name),
+  );
+  return { host, info, found, holds, translation };
 }
 
 /** `natswarm migrate plan`. */
@@ -76,7 +82,7 @@ export async function exportTo(dir: string, options: ExportOptions): Promise<str
   requireNoConflict(dir, contents);
   const { ask } = new Client(host);
   for (const hold of holds) await keep(ask, hold);
-  const { moved } = translate(holds.length === 0 ? found : await readSwarm(ask));
+  const moved = withHolds(translation.moved, holds);
   writeExport(dir, moved, contents);
   const first = orderOf(found.nodes).map(hostnameOf)[0] ?? '';
   const unread = wanted.filter((name) => !contents.has(name));
@@ -96,15 +102,16 @@ export async function exportTo(dir: string, options: ExportOptions): Promise<str
 }
 
 /** Changed in the old swarm, which would otherwise start the service elsewhere, without its data, when its node leaves. */
-async function keep(ask: Ask, { service, constraints }: ServiceHold): Promise<void> {
+async function keep(ask: Ask, { service, constraints, isTemporary }: ServiceHold): Promise<void> {
   const { ID, Version, Spec } = service;
-  const { TaskTemplate } = Spec;
-  const { Placement } = TaskTemplate;
-  const Constraints = [...(Placement?.Constraints ?? []), ...constraints];
-  await ask('POST', `/services/${ID}/update?version=${Version.Index}&registryAuthFrom=spec`, {
-    ...Spec,
-    TaskTemplate: { ...TaskTemplate, Placement: { ...Placement, Constraints } },
-  });
+  const held = withConstraints(Spec, [...constraintsOf(Spec), ...constraints]);
+  // An update would run a job again, so jobs are held only in the new swarm, like services that write no data.
+  if (!isJobSpec(Spec) && !isTemporary)
+    await ask(
+      'POST',
+      `/services/${ID}/update?version=${Version.Index}&registryAuthFrom=spec`,
+      held,
+    );
   progress(`${Spec.Name} stays on its node: ${constraints.join(', ')}`);
 }
 
@@ -132,7 +139,7 @@ export async function switchHere(dir: string | undefined, options: SwitchOptions
   if (dir === undefined || join !== undefined) {
     if (tokenFile === '-' && process.stdin.isTTY)
       progress(
-        'Join token (docker swarm join-token worker, on a manager of the new swarm), then Ctrl-D:',
+        'Join token for this node’s role (docker swarm join-token worker or manager, on a manager of the new swarm), then Ctrl-D:',
       );
     const token = readText(tokenFile === '-' ? 0 : tokenFile).trim();
     await switchNode({
@@ -145,7 +152,7 @@ export async function switchHere(dir: string | undefined, options: SwitchOptions
   const begin = readExport(dir);
   const takesSocket = takeSocket ?? begin.Services.some(needsSocket);
   await switchNode({ ...node, takesSocket, aim: { begin } });
-  return imported(await importSwarm(natswarm, dir), () => awaitNodes(natswarm, dir, takesSocket));
+  return importAndWait(natswarm, dir, () => awaitNodes(natswarm, dir, takesSocket));
 }
 
 /** `natswarm migrate import`. */
@@ -154,19 +161,22 @@ export async function importFrom(
   { host, wait }: { readonly host?: string; readonly wait: boolean },
 ): Promise<string> {
   const target = await findHost(host);
-  return imported(await importSwarm(target, dir), () => wait && awaitNodes(target, dir));
+  return importAndWait(target, dir, () => wait && awaitNodes(target, dir));
 }
 
-/** Reports what could not be created, then waits for the other nodes. */
-async function imported(
-  failed: readonly string[],
+/** Imports the export, reports what could not be created, and then waits for the other nodes. */
+async function importAndWait(
+  host: DaemonHost,
+  dir: string,
   wait: () => Promise<void> | false,
 ): Promise<string> {
+  const failed = await importSwarm(host, dir);
   if (failed.length > 0)
     progress(
       `Not created; fix this, then run natswarm migrate import again:\n  ${failed.join('\n  ')}`,
     );
   await wait();
+  await showRoleAdvice(host, dir);
   if (failed.length > 0) throw new Error(`${failed.length} not created, see above`);
   return 'Done. docker service ls shows the services; natswarm rebalance spreads them over all nodes.';
 }

@@ -18,7 +18,14 @@ import type {
 } from '../../domain/model/docker-api.ts';
 import { volumeLabels } from '../../domain/spec/volume-labels.ts';
 import type { FoundSwarm } from './found.ts';
-import { hasData, isPresent, requireKnownHome } from './hold.ts';
+import {
+  constraintsOf,
+  hasData,
+  isPresent,
+  requireKnownHome,
+  type ServiceHold,
+  withConstraints,
+} from './hold.ts';
 import { hostnameOf } from '../../domain/model/api-node.ts';
 import { isDefaultIngress } from './ingress.ts';
 import { clusterRemarks, remarksOn, serviceRemarks } from './remarks.ts';
@@ -47,6 +54,8 @@ export interface Moved {
   /** Absent in exports of earlier versions. */
   readonly Volumes?: readonly MovedVolume[];
   readonly Services: readonly Spec[];
+  /** The constraints that the export has added to services. Absent in exports of 0.3.0 and earlier. */
+  readonly Holds?: readonly { readonly Service: string; readonly Constraints: readonly string[] }[];
 }
 
 export interface Translation {
@@ -99,6 +108,19 @@ export function translate(found: FoundSwarm): Translation {
   };
   remarks.push(...clusterRemarks(found.cluster, moved.Cluster.Spec), ...remarksOn(found));
   return { moved, refused, remarks };
+}
+
+/** Adds the holds' constraints to the exported services, and records them so that the import can print how to remove them. */
+export function withHolds(moved: Moved, holds: readonly ServiceHold[]): Moved {
+  const Holds = holds.map(({ service, constraints }) => ({
+    Service: service.Spec.Name,
+    Constraints: constraints,
+  }));
+  const Services = moved.Services.map((spec) => {
+    const hold = Holds.find(({ Service }) => Service === spec.Name);
+    return hold ? withConstraints(spec, [...constraintsOf(spec), ...hold.Constraints]) : spec;
+  });
+  return { ...moved, Services, Holds };
 }
 
 /** A new job runs. */

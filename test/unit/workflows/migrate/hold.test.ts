@@ -51,11 +51,16 @@ test('what is kept already gets nothing more', () => {
   ]);
 });
 
-test('global services, jobs and what does not run are not kept', () => {
+test('without a role constraint, global services and those that do not run are not kept', () => {
   const container = { Mounts: [volume] };
-  for (const Mode of [{ Global: {} }, { ReplicatedJob: {} }])
+  for (const Mode of [{ Global: {} }, { GlobalJob: {} }])
     expect(constraints(on(service('db', container, { Mode }), ['h2']))).toEqual([]);
   expect(constraints(on(service('db', container), []))).toEqual([]);
+});
+
+test('an unfinished job stays with its data', () => {
+  const job = service('job', { Mounts: [volume] }, { Mode: { ReplicatedJob: {} } });
+  expect(constraints(on(job, ['h2']))).toEqual([['node.hostname==h2']]);
 });
 
 test('others are kept when they are named', () => {

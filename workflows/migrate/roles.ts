@@ -1,0 +1,127 @@
+/*
+ * Nodes change roles during a migration: the first one becomes a manager, and each of the others gets the role of its join token.
+ * A `node.role` constraint then selects other nodes than before. For a service that depends on its node, the import therefore
+ * replaces that constraint with hostname constraints. Adding them is not enough, because no node might satisfy both.
+ */
+import { asNode, hostnameOf } from '../../domain/model/api-node.ts';
+import type { ApiNode, Spec } from '../../domain/model/docker-api.ts';
+import { nodeMatches, parseConstraints } from '../../domain/spec/constraint.ts';
+import { listed } from '../../domain/words.ts';
+import {
+  constraintsOf,
+  dependsOnNode,
+  hasData,
+  hostnameConstraints,
+  isJobSpec,
+  isRoleConstraint,
+  withConstraints,
+} from './hold.ts';
+import type { Moved, MovedNode } from './translate.ts';
+
+type Exported = Pick<Moved, 'Nodes' | 'Services' | 'Holds'>;
+
+interface RoleHold {
+  /** The role constraints that the import removes. */
+  readonly removed: readonly string[];
+  /** The hostname constraints that replace them. */
+  readonly added: readonly string[];
+}
+
+/** Returns the hostnames that the constraints select. Constraints on attributes that an export lacks are ignored. */
+function hostsMatching(
+  constraints: readonly string[],
+  nodes: readonly MovedNode[],
+): readonly string[] {
+  const known = parseConstraints(constraints).filter(({ key }) =>
+    /^node\.(role$|hostname$|labels\.)/i.test(key),
+  );
+  const matches = ({ Hostname, ...Spec }: MovedNode): boolean => {
+    const node = { ID: '', Version: { Index: 0 }, Spec, Description: { Hostname } };
+    return nodeMatches(known, asNode({ ...node, Status: { State: 'ready' } }));
+  };
+  return nodes.filter(matches).map(({ Hostname }) => Hostname);
+}
+
+/** Returns how to keep a service on its nodes, or undefined if roles cannot take it from them. */
+function roleHoldOf(spec: Spec, { Nodes, Holds = [] }: Exported): RoleHold | undefined {
+  const constraints = constraintsOf(spec);
+  const removed = constraints.filter(isRoleConstraint);
+  if (removed.length === 0) return undefined;
+  const recorded = Holds.find(({ Service }) => Service === spec.Name)?.Constraints;
+  if (recorded !== undefined) return { removed, added: recorded };
+  if (!dependsOnNode(spec)) return undefined;
+
+  // Either the export is from 0.3.0 or earlier, or other constraints already select the service's nodes.
+  const hosts = hostsMatching(constraints, Nodes);
+  if (hosts.length === 0) return undefined;
+  const kept = constraints.filter((one) => !isRoleConstraint(one));
+  const others = hostsMatching(kept, Nodes).filter((name) => !hosts.includes(name));
+  if (others.length > 0) return { removed, added: hostnameConstraints(hosts, others) };
+  const mayBePromoted = Nodes.some(
+    ({ Hostname, Role }) => Role === 'worker' && hosts.includes(Hostname),
+  );
+  return mayBePromoted ? { removed, added: [] } : undefined;
+}
+
+/** Returns the spec with which the new swarm creates an exported service. */
+export function heldSpec(spec: Spec, exported: Exported): Spec {
+  const hold = roleHoldOf(spec, exported);
+  if (hold === undefined) return spec;
+  const kept = constraintsOf(spec).filter((one) => !isRoleConstraint(one));
+  return withConstraints(spec, [...new Set([...kept, ...hold.added])]);
+}
+
+function releaseCommand(spec: Spec, { removed, added }: RoleHold): string {
+  // Without its hostname constraints, a replica could start on another node of the same role, without its data.
+  const staysPinned = hasData(spec) && spec.Mode.Replicated !== undefined;
+  const flags = [
+    ...removed.map((one) => `--constraint-add '${one}'`),
+    ...(staysPinned ? [] : added).map((one) => `--constraint-rm '${one}'`),
+  ];
+  return `docker service update ${flags.join(' ')} ${spec.Name}`;
+}
+
+/**
+ * Returns the instructions for restoring the nodes' roles and releasing the held services.
+ * @param nodes the nodes of the new swarm
+ * @param services the services of the new swarm
+ */
+export function roleAdvice(
+  exported: Exported,
+  nodes: readonly ApiNode[],
+  services: readonly Spec[],
+): readonly string[] {
+  const changedFrom = (role: MovedNode['Role']): readonly string[] =>
+    exported.Nodes.filter(({ Role }) => Role === role)
+      .map(({ Hostname }) => Hostname)
+      .filter((name) => nodes.some((node) => hostnameOf(node) === name && node.Spec.Role !== role));
+  // Promotions come first, because the last manager cannot be demoted.
+  const lines = [
+    ...changedFrom('manager').map(
+      (name) =>
+        `${name} was a manager and is now a worker; to change that: docker node promote ${name}`,
+    ),
+    ...changedFrom('worker').map(
+      (name) =>
+        `${name} was a worker and is now a manager; to change that: docker node demote ${name}`,
+    ),
+  ];
+  const hasRole = (spec: Spec): boolean => constraintsOf(spec).some(isRoleConstraint);
+  const affected = exported.Services.filter(hasRole).map(({ Name }) => Name);
+  if (lines.length > 0 && affected.length > 0)
+    lines.push(
+      `Warning: restore these roles before you redeploy ${listed(affected, 10)}. Until then, node.role constraints select other nodes than before, so tasks may stay pending, or start without their data or at another address.`,
+    );
+  // Jobs are omitted, because an update would run them again.
+  const releases = exported.Services.filter((spec) => !isJobSpec(spec)).flatMap((spec) => {
+    const hold = roleHoldOf(spec, exported);
+    const isStillHeld = services.some((one) => one.Name === spec.Name && !hasRole(one));
+    return hold !== undefined && isStillHeld ? [`  ${releaseCommand(spec, hold)}`] : [];
+  });
+  if (releases.length > 0)
+    lines.push(
+      'These services are held on their nodes by hostname instead of node.role. When all nodes have their original roles, release them on a manager:',
+      ...releases,
+    );
+  return lines;
+}
