@@ -2,7 +2,7 @@ import * as v from 'valibot';
 import { limits } from '../domain/limits.ts';
 import { isImageReference } from '../domain/spec/image.ts';
 import { isDataId, isVolumeName } from '../domain/spec/volume-labels.ts';
-import { directoryFates } from '../domain/model/volume-home.ts';
+import { directoryFates, latestTime } from '../domain/model/volume-home.ts';
 import { isTrackable } from '../domain/volumes/directories.ts';
 import { leaderTerm } from './protocol.ts';
 import {
@@ -26,6 +26,8 @@ const perVolume = <Schema extends v.GenericSchema>(schema: Schema) =>
   listWithin(schema, limits.volumeHomesMax);
 
 const dataId = v.exactOptional(v.pipe(v.string(), v.check(isDataId)));
+const modifiedAt = v.exactOptional(countWithin(0, latestTime));
+const hostname = cutLine(limits.descriptionNameMax);
 const settings = shortText(65_536);
 const path = v.pipe(shortText(255), v.check(isTrackable));
 const realPath = v.exactOptional(path);
@@ -50,6 +52,9 @@ const job = v.variant('do', [
     labels,
     mayOverwrite: v.boolean(),
     isMove: v.boolean(),
+    // These describe the target and the source of a move, for the refusal to overwrite data.
+    hostname: v.exactOptional(hostname),
+    source: v.exactOptional(v.object({ hostname, bytes: count, modifiedAt })),
   }),
   v.object({
     do: v.literal('pull'),
@@ -147,7 +152,7 @@ export const storageReplies = {
     isDone: v.boolean(),
     copiedBytes: v.exactOptional(count),
     isEmpty: v.exactOptional(v.boolean()),
-    facts: v.exactOptional(v.object({ bytes: count, labels, at: count, dataId })),
+    facts: v.exactOptional(v.object({ bytes: count, labels, at: count, dataId, modifiedAt })),
     dataId,
     displaced: v.exactOptional(contents),
     warning: v.exactOptional(cutLine(limits.statusTextLengthMax)),

@@ -9,3 +9,16 @@ export function listed(names: readonly string[], most = 3): string {
   const last = shown.at(-1) ?? '';
   return shown.length < 2 ? last : `${shown.slice(0, -1).join(', ')} and ${last}`;
 }
+
+const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
+
+/** In steps of 1024, like the docker CLI: `--limit-memory 512m` is `512 MiB`. */
+export function bytes(value: number): string {
+  const step = value < 1 ? 0 : Math.min(units.length - 1, Math.floor(Math.log2(value) / 10));
+  const scaled = value / 1024 ** step;
+  return `${scaled >= 100 ? Math.round(scaled) : Math.round(scaled * 10) / 10} ${units[step]}`;
+}
+
+/** Formats a time in ms: `2026-01-02 03:04 UTC`. */
+export const utcTime = (at: number): string =>
+  `${new Date(at).toISOString().slice(0, 16).replace('T', ' ')} UTC`;

@@ -13,6 +13,7 @@ import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { asNode } from '../../domain/model/api-node.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
 import { nodeMatches, parseConstraints } from '../../domain/spec/constraint.ts';
+import { utcTime } from '../../domain/words.ts';
 import { directoriesIn } from '../../domain/volumes/directories.ts';
 import { holdsNothing } from '../../engine/holds-nothing.ts';
 import { failureOf, startProcess } from '../../lib/process.ts';
@@ -169,7 +170,7 @@ export async function followPins({
     if (homes.some(({ NodeID }) => NodeID === node.ID)) {
       // the tasks of a service that still exists wait instead
       const restore = LastBackupAt
-        ? ` Get its data back with "natswarm volume restore ${Path} --overwrite".`
+        ? ` Get its data back with "natswarm volume restore ${Path} --overwrite". Its last backup is from ${utcTime(Date.parse(LastBackupAt))}.`
         : '';
       if (isEmpty && home.Users.length === 0 && node.ID === hereId)
         showWarning(`${Path} is empty, although a service has used it before.${restore}`);

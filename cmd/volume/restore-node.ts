@@ -1,14 +1,17 @@
 import type { Client } from '../../client/client.ts';
+import { progress } from '../../client/progress.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { LocalVolume, LocalVolumeCopy } from '../../domain/operations/local-volume.ts';
 import { volumeWord } from '../../domain/volumes/directories.ts';
 import { connected } from '../../domain/volumes/mounts.ts';
+import { sizeText } from '../../domain/volumes/overwrite.ts';
 import { latestTogether, restorable } from '../../domain/backups/snapshots.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { isAbsentRepository } from '../../storage/volumes/restic.ts';
 import { restoreImages } from '../../workflows/recovery/images.ts';
 import { changeVolume, followTransfer, liveCopies } from '../../workflows/volume/follow.ts';
 import { targetsBeside } from '../../workflows/volume/move.ts';
+import { showSnapshot, snapshotText } from './incoming.ts';
 import type { VolumeOptions } from './options.ts';
 
 /** `natswarm volume restore --from NODE`. The volumes of one service get one node. A second run does what the first has left. */
@@ -25,10 +28,16 @@ export async function restoreNode(
   );
   const copies = [...volumes.values()].flatMap(({ Copies }) => Copies.filter(isLost));
   if (volumes.size === 0) await client.get(`/nodes/${encodeURIComponent(from)}`);
-  if (copies.some(({ Available, State }) => Available && State === 'live') && !options.overwrite)
+  if (copies.some(({ Available, State }) => Available && State === 'live') && !options.overwrite) {
+    for (const { ID, Copies } of volumes.values()) {
+      for (const { Size, State } of Copies.filter(isLost))
+        progress(`Volume ${volumeWord(ID)} on ${from}: ${sizeText(Size)}, currently ${State}`);
+      await showSnapshot(client, ID, options);
+    }
     throw new Error(
       `node ${from} is up. Keep its data with "natswarm volume move --from ${from}", or replace it with --overwrite`,
     );
+  }
   const failures: string[] = [];
   const { Enabled } = await client.call('recovery.status', {}).catch(() => ({ Enabled: false }));
   if (Enabled)
@@ -84,6 +93,7 @@ async function restoreGroup(
         `Restored ${volumeWord(volume.ID)} on ${home?.Hostname}, as of ${time} UTC.\n`,
       );
     } catch (error) {
+      if (!overwrite) progress(snapshotText(volume.ID, snapshot));
       fail(volume, error);
     }
   }

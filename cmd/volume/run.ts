@@ -3,6 +3,7 @@ import { pipeline } from 'node:stream/promises';
 import { Client } from '../../client/client.ts';
 import { duration } from '../../dashboard/model/words.ts';
 import { errorText } from '../../domain/errors.ts';
+import { isLeaderless } from '../../domain/fault-reasons.ts';
 import type { LocalVolume } from '../../domain/operations/local-volume.ts';
 import { volumeMeant, volumeWord } from '../../domain/volumes/directories.ts';
 import { columns } from '../../lib/columns.ts';
@@ -17,6 +18,7 @@ import {
   sizeOfCopy,
 } from '../../workflows/volume/follow.ts';
 import { moveVolumes } from '../../workflows/volume/move.ts';
+import { showArchive, showSnapshot } from './incoming.ts';
 import type { VolumeOptions } from './options.ts';
 import { restoreNode } from './restore-node.ts';
 import { prune } from './prune.ts';
@@ -37,15 +39,20 @@ const commands = {
     if ((name === '') === (from === undefined))
       throw new Error('name either a volume, or a lost node with --from NODE');
     if (from !== undefined) return restoreNode(client, from, options);
-    const id = await changeVolume(client, 'volume.restore', {
-      id: name,
-      node,
-      source,
-      secret,
-      snapshot,
-      overwrite,
-    });
-    return outcome('Restored', await followTransfer(client, name, id));
+    try {
+      const id = await changeVolume(client, 'volume.restore', {
+        id: name,
+        node,
+        source,
+        secret,
+        snapshot,
+        overwrite,
+      });
+      return outcome('Restored', await followTransfer(client, name, id));
+    } catch (error) {
+      if (!overwrite && !isLeaderless(error)) await showSnapshot(client, name, options);
+      throw error;
+    }
   },
   async cancel(client, name) {
     await changeVolume(client, 'volume.cancel', { id: name });
@@ -150,5 +157,10 @@ async function exportVolume(
 
 async function importVolume(client: Client, name: string, options: VolumeOptions): Promise<string> {
   if (process.stdin.isTTY) throw new Error('pass an uncompressed tar archive on standard input');
-  return outcome('Imported', await importArchive(client, name, process.stdin, options));
+  try {
+    return outcome('Imported', await importArchive(client, name, process.stdin, options));
+  } catch (error) {
+    if (!options.overwrite) showArchive();
+    throw error;
+  }
 }

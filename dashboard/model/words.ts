@@ -49,14 +49,7 @@ export const many = (count: number, what: string): string =>
 export const labelText = (labels: readonly LabelRow[]): string =>
   labels.map(({ name, value }) => (value === undefined ? name : `${name}=${value}`)).join(', ');
 
-const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
-
-/** In steps of 1024, like the docker CLI: `--limit-memory 512m` is `512 MiB`. */
-export function bytes(value: number): string {
-  const step = value < 1 ? 0 : Math.min(units.length - 1, Math.floor(Math.log2(value) / 10));
-  const scaled = value / 1024 ** step;
-  return `${scaled >= 100 ? Math.round(scaled) : Math.round(scaled * 10) / 10} ${units[step]}`;
-}
+export { bytes } from '../../domain/words.ts';
 
 export const percent = (share: number): string => `${Math.round(share * 100)}%`;
 

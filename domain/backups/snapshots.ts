@@ -1,6 +1,8 @@
 import { groupBy } from '../maps.ts';
 import type { BackupTerms } from '../model/backup-terms.ts';
 import { textDigest } from '../network/table-digest.ts';
+import { sizeText } from '../volumes/overwrite.ts';
+import { utcTime } from '../words.ts';
 
 /*
  * Decisions about the snapshots in one volume's repository.
@@ -146,9 +148,8 @@ export function nextHistory(
   const isExpected = (terms.dataId ?? dataId) === dataId;
   if (isExpected && terms.mayInherit) return continuing(newest.history);
   if (isExpected && terms.mayBranch) return continuing(dataId);
-  const time = new Date(newest.at).toISOString().slice(0, 16).replace('T', ' ');
   throw new Error(
-    `the repository has backups of other data than volume ${volume} holds now, the latest from ${time} UTC. Get that data back with "natswarm volume restore ${volume} --overwrite", or keep those backups and begin others with "natswarm volume backup ${volume} --new-history"`,
+    `the repository has backups of other data than volume ${volume} holds now, the latest from ${utcTime(newest.at)} (${sizeText(newest.bytes)}). Get that data back with "natswarm volume restore ${volume} --overwrite", or keep both the volume and those backups, and begin others with "natswarm volume backup ${volume} --new-history"`,
   );
 }
 

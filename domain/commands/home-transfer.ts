@@ -3,7 +3,7 @@ import { copiesLevel, directoriesLevel, levelOf } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import { isDown } from '../model/node-state.ts';
 import { isRestoring } from '../model/recovery.ts';
-import type { TransferSource, VolumeTransfer } from '../model/volume-home.ts';
+import type { TransferSource, VolumeCopy, VolumeTransfer } from '../model/volume-home.ts';
 import { verificationEnded } from '../recovery/verification.ts';
 import { isVolumeName } from '../spec/volume-labels.ts';
 import type { Change } from '../store/changes.ts';
@@ -15,6 +15,8 @@ import { copyOn, hostOfCopy, newCopy, putHome, spareName } from '../volumes/copi
 import { slotsMounting } from '../volumes/claims.ts';
 import { isDirectory, volumeWord } from '../volumes/directories.ts';
 import { staging } from '../volumes/lifecycle.ts';
+import { sizeText } from '../volumes/overwrite.ts';
+import { utcTime } from '../words.ts';
 import { wayToMove } from '../volumes/outage.ts';
 import { bindObstacle } from '../transfers/pins.ts';
 import { isPastReturn, transferFailed } from '../transfers/transfer.ts';
@@ -113,6 +115,20 @@ export const homeMove = onVolume(
   },
 );
 
+function liveDataText(view: View, home: Home, copy: VolumeCopy, source: TransferSource): string {
+  const host = hostOfCopy(view, copy);
+  const age =
+    copy.confirmedAt === undefined ? 'age unknown' : `live since ${utcTime(copy.confirmedAt)}`;
+  const flags =
+    source.kind === 'restore'
+      ? ` --source ${volumeWord(source.volume)}${source.snapshot && ` --snapshot ${source.snapshot}`}`
+      : '';
+  return (
+    `volume ${volumeWord(home.id)} has data on node ${host} (${sizeText(copy.bytes)}, ${age}). ` +
+    `To keep it, use another volume: "natswarm volume ${source.kind} NEW${flags} --to ${host}". To replace it, add --overwrite`
+  );
+}
+
 function replaceData(
   view: View,
   home: Home,
@@ -125,9 +141,7 @@ function replaceData(
   if (other !== undefined)
     throw refuse(`volume ${home.id} is split: choose one copy with "natswarm volume adopt" first`);
   if (old?.state === 'live' && !isDown(view.node(old.nodeId)) && !mayOverwrite)
-    throw refuse(
-      `volume ${volumeWord(home.id)} has data on node ${hostOfCopy(view, old)}: replace it with --overwrite, or use another volume`,
-    );
+    throw refuse(liveDataText(view, home, old, source));
   const id = ctx.newId();
   const to = targetIn(body) || (old?.nodeId ?? '');
   const change = beginTransfer(view, home, { id, source, to, mayOverwrite });

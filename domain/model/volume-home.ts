@@ -174,9 +174,18 @@ export interface VolumeTransfer {
   readonly warning?: string;
 }
 
-/** What the source of a move reports before the first copy. */
-export interface VolumeFacts {
+/** The end of the year 9999, ms. */
+export const latestTime = 253_402_300_799_000;
+
+/** The size and age of a copy, by which a user tells it from another one. */
+export interface DataSummary {
   readonly bytes: number;
+  /** The latest modification time of its files, ms. Nodes of 0.3.0 and earlier do not report it. */
+  readonly modifiedAt?: number;
+}
+
+/** What the source of a move reports before the first copy. */
+export interface VolumeFacts extends DataSummary {
   readonly labels: Labels;
   readonly dataId?: string;
   /** By the source's clock, ms. Files that change later are compared again. */

@@ -24,6 +24,7 @@ import {
   pathOfDirectory,
   volumeWord,
 } from '../volumes/directories.ts';
+import { utcTime } from '../words.ts';
 import { isRequired } from '../volumes/expectations.ts';
 import { mountsOf } from '../volumes/mounts.ts';
 
@@ -117,15 +118,16 @@ function replacesTaskOn(view: View, service: Service, nodeId: string): boolean {
     .some((task) => check.isDirty(task, view.node(nodeId)));
 }
 
-const wayBack = ({ id, lastBackupAt }: Home): string =>
-  `put the data back${lastBackupAt === undefined ? '' : `, or run "natswarm volume restore ${volumeWord(id)} --overwrite"`}`;
+const wayBack = ({ id, lastBackupAt }: Home, flags = ''): string =>
+  `put the data back${lastBackupAt === undefined ? '' : `, or restore the backup of ${utcTime(lastBackupAt)} with "natswarm volume restore ${volumeWord(id)}${flags}"`}`;
 
+/** The new directory has files, so this omits `--overwrite`: without it, the restore first shows both copies. */
 const replacedText = (view: View, home: Home, copy: VolumeCopy): string =>
   `${volumeWord(home.id)} was replaced on node ${hostOfCopy(view, copy)}, for example by a new checkout, so new tasks do not see what was written to the old one. Unless you have copied it, ${wayBack(home)}${home.lastBackupAt === undefined ? '' : ', with --snapshot if a backup has run since'}. If the service only reads it, mount it with ":ro"`;
 
 function missingText(view: View, { spec }: Service, home: Home, copy: VolumeCopy): string {
   const path = volumeWord(home.id);
-  return `${path} is missing or empty on node ${hostOfCopy(view, copy)}, and a new task of ${spec.Name} cannot start without its data: ${wayBack(home)}. To start empty, run "natswarm volume release ${path}". If it never needs a backup, keep an empty directory there, and add "${path}=none" to the label ${directoriesLabel}`;
+  return `${path} is missing or empty on node ${hostOfCopy(view, copy)}, and a new task of ${spec.Name} cannot start without its data: ${wayBack(home, ' --overwrite')}. To start empty, run "natswarm volume release ${path}". If it never needs a backup, keep an empty directory there, and add "${path}=none" to the label ${directoriesLabel}`;
 }
 
 type Mounted = Partial<Pick<Mount, 'Source' | 'Target' | 'ReadOnly'>>;

@@ -13,7 +13,8 @@ import type { Observation, PathFacts } from '../../domain/model/volume-home.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { isNodeLocal, isVolumeName } from '../../domain/spec/volume-labels.ts';
 import { spareName } from '../../domain/volumes/copies.ts';
-import { isDirectory, volumeWord } from '../../domain/volumes/directories.ts';
+import { isDirectory } from '../../domain/volumes/directories.ts';
+import { occupiedTargetText } from '../../domain/volumes/overwrite.ts';
 import { listedSnapshots, type Snapshot } from '../../domain/backups/snapshots.ts';
 import { directoryAt, hadData, linkTargetOf, locate } from '../../engine/directories.ts';
 import { type EngineDirs, engineDirs } from '../../engine/engine-dirs.ts';
@@ -40,7 +41,7 @@ import {
 } from './engine-volumes.ts';
 import { dataIdOf, writeNote, isEmptyDir } from '../../engine/volume-notes.ts';
 import { ownerOf, setOwner } from './layout.ts';
-import { diskUsage, flushDisk, outputOf } from './programs.ts';
+import { diskUsage, flushDisk, outputOf, summarize } from './programs.ts';
 import { Repository } from './restic.ts';
 import { restoreSnapshot } from './restore.ts';
 import { type PeerPorts, pullVolume, VolumeSender } from './rsync.ts';
@@ -252,9 +253,14 @@ export class LocalVolumes implements VolumeStorage {
     await requireRsync('source', scope);
     // only the first write to a clean page of a mapped file changes the file's times
     await flushDisk(dir, scope);
-    const bytes = await diskUsage(dir, scope);
+    const summary = await summarize(dir, scope);
     return {
-      facts: compact({ at, labels: volume.Labels ?? {}, bytes, dataId: await dataIdOf(volume) }),
+      facts: compact({
+        at,
+        labels: volume.Labels ?? {},
+        ...summary,
+        dataId: await dataIdOf(volume),
+      }),
     };
   }
 
@@ -265,10 +271,11 @@ export class LocalVolumes implements VolumeStorage {
     const target = await findStore(engine, to.volume);
     if (target) requirePlain(to.volume, target);
     const isEmpty = target === undefined || (await isEmptyDir(directoryOf(to.volume, target)));
-    if (!isEmpty && !job.mayOverwrite)
-      throw volumeRefusal(
-        `the target already has data in volume ${volumeWord(to.volume)}: replace it with --overwrite`,
-      );
+    if (!isEmpty && !job.mayOverwrite) {
+      const summary = await summarize(directoryOf(to.volume, target), scope);
+      const { hostname, source = job.isMove ? {} : undefined } = job;
+      throw volumeRefusal(occupiedTargetText(to.volume, { ...summary, hostname }, source));
+    }
     // it would move into the spare, and be erased with that
     const [mounted] = target?.Notes ? await mountsBelow(target.Mountpoint) : [];
     if (mounted) throw volumeRefusal(`${mounted} is another file system: unmount it first`);

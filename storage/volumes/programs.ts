@@ -2,6 +2,8 @@ import type { Socket } from 'node:net';
 import { PassThrough, type Readable, type Writable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import type { Labels } from '../../domain/model/spec.ts';
+import type { DataSummary } from '../../domain/model/volume-home.ts';
+import { parseSummary, summaryFlags } from '../../domain/volumes/disk-usage.ts';
 import { mountsBelow } from '../mounts.ts';
 import { type Exit, failureOf, startProcess } from '../../lib/process.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
@@ -108,10 +110,17 @@ export const flushDisk = (dir: string, scope: AbortSignal): Promise<unknown> =>
   outputOf(['sync', '--file-system', dir], { scope });
 
 /** Files that vanish meanwhile make du fail, and are not counted. */
-export async function diskUsage(path: string, scope: AbortSignal): Promise<number> {
+async function du(path: string, flags: readonly string[], scope: AbortSignal): Promise<string> {
   // -x also omits the files of an overlay file system
-  const flags = (await mountsBelow(path)).length > 0 ? '-sxHB1' : '-sHB1';
-  return (
-    Number.parseInt(await outputOf(['du', flags, '--', path], { scope, tolerated: 1 }), 10) || 0
-  );
+  const oneFileSystem = (await mountsBelow(path)).length > 0 ? ['-x'] : [];
+  return outputOf(['du', ...flags, ...oneFileSystem, '--', path], { scope, tolerated: 1 });
+}
+
+export const diskUsage = async (path: string, scope: AbortSignal): Promise<number> =>
+  Number.parseInt(await du(path, ['-sHB1'], scope), 10) || 0;
+
+/** Measures a directory's size and, if this du supports it, its age. */
+export async function summarize(path: string, scope: AbortSignal): Promise<DataSummary> {
+  const output = await du(path, summaryFlags, scope);
+  return output === '' ? { bytes: await diskUsage(path, scope) } : parseSummary(output);
 }

@@ -4,6 +4,7 @@ import { errorText } from '../../domain/errors.ts';
 import type { BackupTerms } from '../../domain/model/backup-terms.ts';
 import { type BackupPlan, copiesFiles } from '../../domain/spec/backup-labels.ts';
 import { isDirectory, volumeWord } from '../../domain/volumes/directories.ts';
+import { summaryText } from '../../domain/volumes/overwrite.ts';
 import {
   completeSnapshots,
   expiredSnapshots,
@@ -29,7 +30,7 @@ import {
 import { copyDump, copyTarDump, type Dump } from './dump.ts';
 import { directoryOf } from './engine-volumes.ts';
 import { layoutOf, layoutTag, ownerOf } from './layout.ts';
-import { diskUsage, type Launched } from './programs.ts';
+import { diskUsage, type Launched, summarize } from './programs.ts';
 import { isAbsentRepository, Repository } from './restic.ts';
 import { requireSameFiles } from './same-files.ts';
 import { newScratch, removeTree, watchingSpace } from './scratch.ts';
@@ -88,12 +89,14 @@ export class VolumeBackup {
         : '';
       throw new Error(`cannot open the repository with the earlier backups: ${text}${advice}`);
     });
-    const { tags, previous } = nextHistory(
-      completeSnapshots(stored),
-      volumeWord(name),
-      dataId,
-      terms,
-    );
+    let history: ReturnType<typeof nextHistory>;
+    try {
+      history = nextHistory(completeSnapshots(stored), volumeWord(name), dataId, terms);
+    } catch (error) {
+      const present = summaryText(await summarize(dir, scope));
+      throw new Error(`${errorText(error)}. The volume now holds ${present}`, { cause: error });
+    }
+    const { tags, previous } = history;
     await repository.unlock(scope);
     const remains = terms?.skipsRetention ? [] : surplusRemains(stored, dataId);
     // an append-only server keeps them

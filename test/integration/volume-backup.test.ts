@@ -34,7 +34,10 @@ test('on a new swarm, the backup of the empty volume stops and offers a restore'
   expect(await node.snapshots('db', '--secret=restic')).toMatchObject([{ Current: false }]);
   await node.serve('db', 'echo none >table');
   await expect(backUp()).rejects.toThrow(
-    /other data.*volume restore db --overwrite.*--new-history/,
+    /other data.*UTC \([\d.]+ \w+\).*volume restore db --overwrite.*--new-history.*KiB, last modified/,
+  );
+  await expect(node.volume('restore', 'db')).rejects.toThrow(
+    /Snapshot \w+ of db: [\d.]+ \w+, taken .* UTC\n.*live since .*restore NEW --source db.*--overwrite/,
   );
 });
 

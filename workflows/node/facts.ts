@@ -13,6 +13,7 @@ root=$(pidof -q dockerd && timeout 10 docker --host unix://$engine info --format
 [ ! -e "\${root:-/var/lib/docker}/swarm/docker-state.json" ] || echo dockerSwarm=active
 disk=\${root:-/var/lib/docker}; [ -e "$disk" ] || disk=/var/lib
 echo "freeKiB=$(df -Pk "$disk" | awk 'NR == 2 { print $4 }')"
+echo "volumesDir=\${root:-/var/lib/docker}/volumes"
 echo "volumes=$(cd "\${root:-/var/lib/docker}/volumes" 2>/dev/null && find . -mindepth 2 -maxdepth 2 -name _data ! -empty | cut -d/ -f2 | tr '\\n' ' ')"
 echo "boot=$(cat /proc/sys/kernel/random/boot_id)-$(cut -d ' ' -f 22 /proc/1/stat)"
 echo "hostname=$(uname -n)"
@@ -54,6 +55,7 @@ export interface Facts {
   readonly freeKiB?: string;
   /** The engine's volumes that have data, separated by spaces. */
   readonly volumes?: string;
+  readonly volumesDir?: string;
   /** Changes with each boot, also that of a system container. */
   readonly boot?: string;
   readonly hostname?: string;

@@ -8,9 +8,11 @@ import { untrackedData } from '../../domain/recovery/uncovered.ts';
 import { drillRefusal } from '../../domain/schedule/drill.ts';
 import { counted } from '../../domain/words.ts';
 import { volumeWord } from '../../domain/volumes/directories.ts';
+import { sizeText, summaryText } from '../../domain/volumes/overwrite.ts';
 import { columns, section } from '../../lib/columns.ts';
 import type { Server } from '../node/server.ts';
 import type { Prepared } from './prepare.ts';
+import type { PresentData } from './present-data.ts';
 import type { SavedState } from './read-backups.ts';
 import { isLost } from './restore-data.ts';
 import type { ServiceState } from './services.ts';
@@ -34,25 +36,37 @@ const gapsOf = ({ store }: SavedState): readonly string[] =>
     columns(untrackedData(store).map(({ name, reason }) => [name, reason])),
   );
 
-function warningsOf({ volumes }: SwarmRestore, servers: readonly Server[]): readonly string[] {
+function presentDataText(volume: RestoreVolume, present: PresentData): string {
+  const { name, destination, snapshot } = volume;
+  const replace = snapshot
+    ? ` --overwrite replaces it with the backup (${sizeText(snapshot.bytes)}, as of ${timeText(snapshot.at)}).`
+    : '';
+  return `${destination} has data in volume ${name} (${summaryText(present.get(volume) ?? {})}).${replace} To keep it, run "natswarm volume adopt ${name} --node NODE" after the restore; its services wait until then`;
+}
+
+function warningsOf(
+  { volumes }: SwarmRestore,
+  servers: readonly Server[],
+  present: PresentData,
+): readonly string[] {
   return servers.flatMap(({ name, facts }) => {
     const own = volumes.filter(({ destination }) => destination === name);
-    const present = own.filter((one) => facts.volumes?.split(' ').includes(one.name));
     const needed = own.reduce((sum, { snapshot }) => sum + (snapshot?.bytes ?? 0), 0);
     const free = Number(facts.freeKiB) * 1_024;
     return [
       ...(needed > free
         ? [`${name} needs ${bytes(needed)} and has ${bytes(free)} free; see --map`]
         : []),
-      ...present.map(
-        (one) =>
-          `${name} has data in volume ${one.name}. --overwrite replaces it; otherwise its services wait for "natswarm volume adopt"`,
-      ),
+      ...own.filter((one) => present.has(one)).map((one) => presentDataText(one, present)),
     ];
   });
 }
 
-export function planText({ plan, saved, isResumed }: Prepared, servers: readonly Server[]): string {
+export function planText(
+  { plan, saved, isResumed }: Prepared,
+  servers: readonly Server[],
+  present: PresentData,
+): string {
   const { asOf, isDrill, volumes } = plan;
   const roles = plan.servers.map(({ destination, isManager, replaces }) => [
     destination,
@@ -72,7 +86,7 @@ export function planText({ plan, saved, isResumed }: Prepared, servers: readonly
     ...section('Volumes:', columns(volumes.filter(({ snapshot }) => snapshot).map(volumeRow))),
     ...section('Volumes that cannot be restored, whose services will wait:', missing),
     ...gapsOf(saved),
-    ...section('Warnings:', warningsOf(plan, servers)),
+    ...section('Warnings:', warningsOf(plan, servers, present)),
     '',
   ]);
 }

@@ -17,6 +17,7 @@ import { provideSocket, type SocketOptions } from '../node/socket.ts';
 import { untilResult } from '../volume/follow.ts';
 import { restoreImages } from './images.ts';
 import { type PlanOptions, prepare, type Prepared } from './prepare.ts';
+import { measurePresentData } from './present-data.ts';
 import { planText, resultText } from './report.ts';
 import { restoreData } from './restore-data.ts';
 import { seed, untilUnlocked } from './seed.ts';
@@ -64,7 +65,7 @@ export async function restoreSwarm(
     ({ destination }) => connected.find(({ name }) => name === destination) ?? [],
   );
   const [founder] = servers as [Server];
-  const shown = planText(prepared, servers);
+  const shown = planText(prepared, servers, await measurePresentData(plan, servers));
   if (options.dryRun) return `${shown}\nNo server was changed.`;
   const useContext = plan.isDrill ? undefined : await prepareContext(serverAddress(founder.name));
   progress(shown);

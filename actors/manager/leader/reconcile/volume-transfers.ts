@@ -8,6 +8,7 @@ import type {
 import { compact } from '../../../../domain/spec/compact.ts';
 import type { Applied, Change } from '../../../../domain/store/changes.ts';
 import { homesOf } from '../../../../domain/store/homes.ts';
+import { hostOfNode } from '../../../../domain/store/lookups.ts';
 import type { View } from '../../../../domain/store/view.ts';
 import { mayRemoveSnapshots, repositorySecret } from '../../../../domain/backups/backup.ts';
 import { volumeOfCopy } from '../../../../domain/volumes/copies.ts';
@@ -31,6 +32,20 @@ import { isRefusal, jobPollMs, jobRetries, NodeJobs } from './node-jobs.ts';
 import type { PlanOutcome } from './reconciler.machine.ts';
 import { type ClusterReconciler, promptPace } from './reconciler.ts';
 import type { StoragePorts } from './volume-homes.ts';
+
+/** Returns what the target needs to describe both copies if it already has data. */
+function descriptionOf(
+  view: View,
+  { source, to, facts }: VolumeTransfer,
+): Pick<Extract<VolumeJob, { do: 'prepare' }>, 'hostname' | 'source'> {
+  const hostname = hostOfNode(view, to);
+  if (source.kind !== 'move' || facts === undefined) return { hostname };
+  const { bytes, modifiedAt } = facts;
+  return {
+    hostname,
+    source: compact({ hostname: hostOfNode(view, source.from), bytes, modifiedAt }),
+  };
+}
 
 /** Has nodes carry out the steps of transfers, and erase pruned copies. */
 export class VolumeTransfers implements ClusterReconciler {
@@ -92,7 +107,14 @@ export class VolumeTransfers implements ClusterReconciler {
     const isMove = source.kind === 'move';
     if (step === 'stop') return { isDone: true };
     if (step === 'prepare')
-      return run({ do: step, bytes, labels: facts?.labels ?? {}, mayOverwrite, isMove });
+      return run({
+        do: step,
+        bytes,
+        labels: facts?.labels ?? {},
+        mayOverwrite,
+        isMove,
+        ...descriptionOf(view, transfer),
+      });
     if (step === 'activate' || (isFinal && !isMove)) return run({ do: 'activate' });
     if (source.kind === 'restore') {
       const { volume: from, snapshot, secret } = source;

@@ -51,6 +51,16 @@ test.each([
   { volume: '../../etc' },
   { volume: '-rf' },
   { job: { do: 'shell' } },
+  {
+    job: {
+      do: 'prepare',
+      bytes: 1,
+      labels: {},
+      mayOverwrite: false,
+      isMove: true,
+      source: { hostname: 'h', bytes: 1, modifiedAt: 9e15 },
+    },
+  },
   { job: { do: 'activate', target: { volume: '../x', transferId: 't' } } },
   { job: { do: 'activate', target: { volume: 'x', transferId: '../t' } } },
   { ask: 'snapshots', volume: '../x', settings: '', timeoutMs: 1 },
@@ -104,6 +114,21 @@ test.each([
     'malformed',
   );
 });
+
+test.each([-1, 9e15, 'today'])(
+  'the modification time %j of a source is refused',
+  async (modifiedAt) => {
+    const body = { isDone: true, facts: { bytes: 1, labels: {}, at: 1, modifiedAt } };
+    const ask = {
+      ask: 'run',
+      term: { generation: 1, epoch: 2 },
+      volume: 'data',
+      key: 'k',
+      job: { do: 'inspect' },
+    } as const;
+    await expect(askStorage({ request: async () => body }, 'n1', ask)).rejects.toThrow('malformed');
+  },
+);
 
 const snapshot = { id: 'a', at: 0, method: 'stop', history: 'h' };
 test.each([[[{ ...snapshot, at: 9e15 }]], [Array(limits.snapshotsListedMax + 1).fill(snapshot)]])(
