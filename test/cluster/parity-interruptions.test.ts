@@ -23,7 +23,7 @@ let node: SshHost;
 
 /** Starts a dump and an import from this host. Both pause partway, until `finishStreams`. */
 async function startStreams(client: SshHost): Promise<void> {
-  const id = await on(node, `echo ${work.database}`);
+  const id = client === node ? await on(node, `echo ${work.database}`) : 'db.1';
   const table = `from_${client.name}`;
   await work.sql(node, `drop table if exists ${table}; create table ${table} (n int)`);
   await client.write(
