@@ -28,13 +28,15 @@ export function holdsOf(found: FoundSwarm, once: readonly string[] = []): readon
     const fitting = fittingNodes(service, found.nodes);
     const withoutRoles = constraintsOf(Spec).filter((one) => !isRoleConstraint(one));
     const fittingInAnyRole = nodesMatching(withoutRoles, found.nodes);
-    const mayMoveByRole = fittingInAnyRole.length > fitting.length;
-    const isTemporary = !hasData(Spec) && !once.includes(Spec.Name);
-    const needsTemporaryHold = mayMoveByRole && dependsOnNode(Spec, hostNetwork);
-    if (isTemporary && !needsTemporaryHold) return [];
     const nodes = nodesInUse(service, fitting, found).map(hostnameOf);
+    const mustRunOnce = once.includes(Spec.Name);
+    const isTemporary = !hasData(Spec) && !mustRunOnce;
+    const mayMoveNow = fitting.length > nodes.length;
+    const mayMoveByRole = fittingInAnyRole.length > fitting.length;
+    const needsDataHold = mayMoveNow && !isTemporary;
+    const needsRoleHold = mayMoveByRole && (mustRunOnce || dependsOnNode(Spec, hostNetwork));
+    if (nodes.length === 0 || !(needsDataHold || needsRoleHold)) return [];
     const others = fittingInAnyRole.map(hostnameOf).filter((name) => !nodes.includes(name));
-    if (nodes.length === 0 || others.length === 0) return [];
     return [{ service, nodes, constraints: hostnameConstraints(nodes, others), isTemporary }];
   });
 }
@@ -86,16 +88,18 @@ export const isJobSpec = ({ Mode }: Spec): boolean =>
 export function dependsOnNode(spec: Spec, hostNetwork = 'host'): boolean {
   const { ContainerSpec, Networks = spec.Networks } = spec.TaskTemplate;
   return (
-    hasData(spec) ||
-    (ContainerSpec?.Mounts ?? []).some(hasLocalFiles) ||
+    (ContainerSpec?.Mounts ?? []).some(needsSameNode) ||
     (spec.EndpointSpec?.Ports ?? []).some(({ PublishMode }) => PublishMode === 'host') ||
     (Networks ?? []).some(({ Target }) => Target === hostNetwork)
   );
 }
 
-function hasLocalFiles(mount: ApiMount): boolean {
-  const { Source = '' } = mount;
-  return Source !== '' && !isSystemPath(Source) && !isShared(mount);
+function needsSameNode(mount: ApiMount): boolean {
+  const { Type, Source = '' } = mount;
+  // A CSI volume follows its task, and `volumes.ts` keeps the two swarms from writing to it at once.
+  if (Type === 'cluster') return false;
+  const hasLocalFiles = Source !== '' && !isSystemPath(Source) && !isShared(mount);
+  return isData(mount) || hasLocalFiles;
 }
 
 /** Throws for a service with local data that could start on several nodes, if no task shows which of them has the data. */

@@ -13,13 +13,11 @@ import { node, service, swarm } from './found.ts';
 
 /** Returns h1, h2 and so on, with one letter for each role: `mw` is a manager and a worker. */
 const nodesWith = (roles: string): readonly ApiNode[] =>
-  roles
-    .split('')
-    .map((role, i) =>
-      node(`h${i + 1}`, {
-        Spec: { Role: role === 'm' ? 'manager' : 'worker', Availability: 'active', Labels: {} },
-      }),
-    );
+  roles.split('').map((role, i) =>
+    node(`h${i + 1}`, {
+      Spec: { Role: role === 'm' ? 'manager' : 'worker', Availability: 'active', Labels: {} },
+    }),
+  );
 const everyAssignment = (count: number): readonly string[] =>
   count === 0 ? [''] : everyAssignment(count - 1).flatMap((rest) => [`m${rest}`, `w${rest}`]);
 
@@ -97,6 +95,7 @@ test.each<[string, ApiService, string[], string]>([
     ['node.role==manager', 'node.hostname==h1'],
     'mw',
   ],
+  ['a CSI volume', mounting({ ...volume, Type: 'cluster' }), ['node.role==manager'], 'mw'],
   ['an ingress port', publishing('ingress'), ['node.role==manager'], 'mw'],
   [
     'a socket',
