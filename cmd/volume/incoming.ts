@@ -28,6 +28,9 @@ export const snapshotText = (volume: string, { ID, Size, Time }: VolumeSnapshot)
 /** Prints the size and age of the archive on standard input. A pipe has neither. */
 export function showArchive(): void {
   const input = fstatSync(0);
-  if (input.isFile())
-    progress(`Archive: ${summaryText({ bytes: input.size, modifiedAt: input.mtimeMs })}`);
+  progress(
+    input.isFile()
+      ? `Archive: ${summaryText({ bytes: input.size, modifiedAt: input.mtimeMs })}; its contents may be older`
+      : 'Archive: size and age unknown, because it comes from a pipe',
+  );
 }

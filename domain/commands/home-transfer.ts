@@ -16,7 +16,6 @@ import { slotsMounting } from '../volumes/claims.ts';
 import { isDirectory, volumeWord } from '../volumes/directories.ts';
 import { staging } from '../volumes/lifecycle.ts';
 import { sizeText } from '../volumes/overwrite.ts';
-import { utcTime } from '../words.ts';
 import { wayToMove } from '../volumes/outage.ts';
 import { bindObstacle } from '../transfers/pins.ts';
 import { isPastReturn, transferFailed } from '../transfers/transfer.ts';
@@ -67,7 +66,9 @@ function beginTransfer(view: View, home: Home, given: Omit<VolumeTransfer, 'step
   const isDisposable = state === 'partial' && copyOn(home, to)?.erasingAt === undefined;
   if (!isDisposable) requireUnpruned(view, home, to);
   if (isMove && homesOf(home).some(({ nodeId }) => nodeId === to))
-    throw refuse(`there is already a home of volume ${home.id} on node ${hostOfNode(view, to)}`);
+    throw refuse(
+      `there is already a home of volume ${home.id} on node ${hostOfNode(view, to)}. "natswarm volume ls" shows its copies; if it has several homes, choose one with "natswarm volume adopt"`,
+    );
   if (home.copies.filter(({ volume }) => volume).length >= limits.volumeSparesMax)
     throw refuse(
       `volume ${home.id} has too many leftover copies: run "natswarm volume prune ${home.id}"`,
@@ -117,14 +118,13 @@ export const homeMove = onVolume(
 
 function liveDataText(view: View, home: Home, copy: VolumeCopy, source: TransferSource): string {
   const host = hostOfCopy(view, copy);
-  const age =
-    copy.confirmedAt === undefined ? 'age unknown' : `live since ${utcTime(copy.confirmedAt)}`;
+  const size = `${sizeText(copy.bytes)}${copy.bytes === undefined ? '' : ' when last measured'}`;
   const flags =
     source.kind === 'restore'
       ? ` --source ${volumeWord(source.volume)}${source.snapshot && ` --snapshot ${source.snapshot}`}`
       : '';
   return (
-    `volume ${volumeWord(home.id)} has data on node ${host} (${sizeText(copy.bytes)}, ${age}). ` +
+    `volume ${volumeWord(home.id)} has data on node ${host} (${size}). That is the live copy, with all writes until now. ` +
     `To keep it, use another volume: "natswarm volume ${source.kind} NEW${flags} --to ${host}". To replace it, add --overwrite`
   );
 }

@@ -103,7 +103,7 @@ test('export and import; a cut or foreign archive changes nothing', async () => 
   await expect(cli('volume export first >data.tar')).rejects.toThrow('--live');
   await cli('volume export first --live >data.tar; volume import clone --to h3 <data.tar');
   await expect(cli('volume import clone <data.tar')).rejects.toThrow(
-    /Archive: \d+ KiB, last modified .*\n.*live since .*import NEW --to h3.*--overwrite/,
+    /Archive: \d+ KiB, last modified .*\n.*all writes until now.*import NEW --to h3.*--overwrite/,
   );
   await expect(cli('head -c 1536 data.tar | volume import clone --overwrite')).rejects.toThrow(
     'incomplete',

@@ -37,7 +37,7 @@ test('on a new swarm, the backup of the empty volume stops and offers a restore'
     /other data.*UTC \([\d.]+ \w+\).*volume restore db --overwrite.*--new-history.*KiB, last modified/,
   );
   await expect(node.volume('restore', 'db')).rejects.toThrow(
-    /Snapshot \w+ of db: [\d.]+ \w+, taken .* UTC\n.*live since .*restore NEW --source db.*--overwrite/,
+    /Snapshot \w+ of db: [\d.]+ \w+, taken .* UTC\n.*all writes until now.*restore NEW --source db.*--overwrite/,
   );
 });
 

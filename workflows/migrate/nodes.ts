@@ -9,7 +9,7 @@ import { readExport } from './folder.ts';
 import type { ApiNode, ApiService } from '../../domain/model/docker-api.ts';
 import { hostnameOf } from '../../domain/model/api-node.ts';
 import { runsNatswarm } from './read.ts';
-import { roleAdvice } from './roles.ts';
+import { roleAdvice, stackFileAdvice } from './roles.ts';
 import { needsSocket } from './socket.ts';
 import type { MovedNode } from './translate.ts';
 import { makeVolumes } from './volumes.ts';
@@ -69,7 +69,9 @@ export async function showRoleAdvice(host: DaemonHost, dir: string): Promise<voi
   const { ask } = new Client(host);
   const nodes = await ask<ApiNode[]>('GET', '/nodes');
   const services = (await ask<ApiService[]>('GET', '/services')).map(({ Spec }) => Spec);
-  for (const line of roleAdvice(readExport(dir), nodes, services)) progress(line);
+  const exported = readExport(dir);
+  for (const line of [...roleAdvice(exported, nodes, services), ...stackFileAdvice(exported)])
+    progress(line);
 }
 
 async function showNext(

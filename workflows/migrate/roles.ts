@@ -71,12 +71,13 @@ export function heldSpec(spec: Spec, exported: Exported): Spec {
   return withConstraints(spec, [...new Set([...kept, ...hold.added])]);
 }
 
+/** Without its hostname constraints, such a replica could start on another node of the same role, without its data. */
+const staysPinned = (spec: Spec): boolean => hasData(spec) && spec.Mode.Replicated !== undefined;
+
 function releaseCommand(spec: Spec, { removed, added }: RoleHold): string {
-  // Without its hostname constraints, a replica could start on another node of the same role, without its data.
-  const staysPinned = hasData(spec) && spec.Mode.Replicated !== undefined;
   const flags = [
     ...removed.map((one) => `--constraint-add '${one}'`),
-    ...(staysPinned ? [] : added).map((one) => `--constraint-rm '${one}'`),
+    ...(staysPinned(spec) ? [] : added).map((one) => `--constraint-rm '${one}'`),
   ];
   return `docker service update ${flags.join(' ')} ${spec.Name}`;
 }
@@ -110,7 +111,7 @@ export function roleAdvice(
   const affected = exported.Services.filter(hasRole).map(({ Name }) => Name);
   if (lines.length > 0 && affected.length > 0)
     lines.push(
-      `Warning: restore these roles before you redeploy ${listed(affected, 10)}. Until then, node.role constraints select other nodes than before, so tasks may stay pending, or start without their data or at another address.`,
+      `Warning: restore these roles before you redeploy ${listed(affected, 10)}. Until then, node.role constraints select other nodes than before, so tasks may stay pending, or start without their data or at another address. If one has started without its volume, "natswarm volume adopt VOLUME --node NODE" returns it to its data.`,
     );
   // Jobs are omitted, because an update would run them again.
   const releases = exported.Services.filter((spec) => !isJobSpec(spec)).flatMap((spec) => {
@@ -124,4 +125,18 @@ export function roleAdvice(
       ...releases,
     );
   return lines;
+}
+
+/** Returns the constraints that users must add to their stack files, because a redeploy removes those that the migration has added. */
+export function stackFileAdvice(exported: Exported): readonly string[] {
+  const pins = exported.Services.filter(staysPinned).flatMap((spec) => {
+    const recorded = exported.Holds?.find(({ Service }) => Service === spec.Name)?.Constraints;
+    const added = recorded ?? roleHoldOf(spec, exported)?.added ?? [];
+    return added.length > 0 ? [`  ${spec.Name}: ${added.join(', ')}`] : [];
+  });
+  if (pins.length === 0) return [];
+  return [
+    'Warning: a redeploy removes the constraints that keep these services with their data. Add them to deploy.placement.constraints in your stack files:',
+    ...pins,
+  ];
 }

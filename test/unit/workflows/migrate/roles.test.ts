@@ -7,7 +7,7 @@ import {
   holdsOf,
   withConstraints,
 } from '../../../../workflows/migrate/hold.ts';
-import { heldSpec, roleAdvice } from '../../../../workflows/migrate/roles.ts';
+import { heldSpec, roleAdvice, stackFileAdvice } from '../../../../workflows/migrate/roles.ts';
 import { type Moved, translate, withHolds } from '../../../../workflows/migrate/translate.ts';
 import { node, service, swarm } from './found.ts';
 
@@ -134,4 +134,11 @@ test.each<[string, ApiService, string[]]>([
     expect(advice).toContain('before you redeploy app');
     expect(roleAdvice(moved, nodesWith('mw'), moved.Services)).toEqual([]);
   }
+});
+
+test('the advice names the constraints for the stack file, but only of services with data', () => {
+  for (const moved of exportsOf(mounting(volume), ['node.role==manager'], 'mw', ['h1']))
+    expect(stackFileAdvice(moved).slice(1)).toEqual(['  app: node.hostname==h1']);
+  for (const moved of exportsOf(publishing('host'), ['node.role==manager'], 'mw', ['h1']))
+    expect(stackFileAdvice(moved)).toEqual([]);
 });
