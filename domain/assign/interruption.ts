@@ -25,6 +25,19 @@ export function recordExits(
   });
 }
 
+/** Without the engine, nothing shows which entries are obsolete, so the oldest beyond this number are dropped. */
+const recordedExitsMax = 10_000;
+
+/** Returns the record for containers that are stopped without their engine. Earlier entries stay, as in `recordExits`. */
+export function addInterruptions(
+  earlier: readonly RecordedExit[],
+  containerIds: readonly string[],
+): readonly RecordedExit[] {
+  const others = earlier.filter(({ containerId }) => !containerIds.includes(containerId));
+  const added = containerIds.map((containerId) => ({ containerId, kind: 'interrupted' as const }));
+  return [...others, ...added].slice(-recordedExitsMax);
+}
+
 /**
  * Whether an interrupted task is reported as `shutdown`, which leaders of all versions replace like a lost task. A service that is never
  * restarted shows its exit code instead. A job must not, because the code 0 would complete it.

@@ -35,13 +35,13 @@ async function startStreams(client: SshHost): Promise<void> {
     { insert; hold; insert || true; } | docker exec -i ${id} /sql >import; echo \${PIPESTATUS[1]} >import.code
     wait`,
   );
-  await on(client, 'systemd-run --collect --unit streams bash /srv/streams');
+  await on(client, 'systemd-run flock /run/streams bash /srv/streams');
   await untilOn(client, '[ -s /srv/out/dump ] && [ -s /srv/out/import ]');
 }
 
 async function finishStreams(client: SshHost): Promise<Record<'dump' | 'import', string>> {
   await on(client, 'touch /srv/out/go');
-  await untilOn(client, '! systemctl is-active streams');
+  await untilOn(client, 'flock --nonblock /run/streams true');
   await work.untilDatabaseRuns(node);
   const resultOf = async (name: string, count: string): Promise<string> => {
     if (!(await succeeds(client, `grep -x 0 /srv/out/${name}.code`))) return 'failed';

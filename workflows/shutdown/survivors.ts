@@ -5,8 +5,8 @@
 import { readFileSync } from 'node:fs';
 import type { ContainerInspectInfo } from 'dockerode';
 import { poll } from '../../client/wait.ts';
-import { writeExitRecord } from '../../daemon/exit-record.ts';
-import { recordExits } from '../../domain/assign/interruption.ts';
+import { readExitRecord, writeExitRecord } from '../../daemon/exit-record.ts';
+import { addInterruptions } from '../../domain/assign/interruption.ts';
 import { runProcess } from '../../lib/process.ts';
 import { storedList } from '../../storage/stored-list.ts';
 
@@ -34,9 +34,9 @@ export function rememberSurvivors(containers: readonly ContainerInspectInfo[]): 
 export async function stopSurvivors(): Promise<void> {
   const running = survivors.read().filter(isRunning);
   if (running.length === 0) return;
-  const states = running.map(({ id }) => ({ id, state: 'running' }));
+  const ids = running.map(({ id }) => id);
   try {
-    writeExitRecord(recordExits([], states));
+    writeExitRecord(addInterruptions(readExitRecord(), ids));
   } finally {
     // A full disk must not prevent a clean stop.
     await Promise.all(running.map(stop));

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { recordExits } from '../../../../domain/assign/interruption.ts';
+import { addInterruptions, recordExits } from '../../../../domain/assign/interruption.ts';
 import { buildTask } from './builders.ts';
 import { buildAgent } from './harness.ts';
 
@@ -41,4 +41,11 @@ test('the record keeps an interruption through a second shutdown, and forgets re
   ]);
   const later = first.map(({ containerId }) => ({ id: containerId, state: 'exited' }));
   expect(recordExits(first, later)).toEqual(first);
+});
+
+test('a shutdown without the engine keeps earlier interruptions, up to a limit', () => {
+  const first = addInterruptions([], ['a']);
+  expect(addInterruptions(first, ['b']).map(({ containerId }) => containerId)).toEqual(['a', 'b']);
+  const many = Array.from({ length: 10_000 }, (_, n) => `c${n}`);
+  expect(addInterruptions(first, many).map(({ containerId }) => containerId)).toEqual(many);
 });
