@@ -55,6 +55,10 @@ test(
   async () => {
     await hosts.loadImage();
     for (const n of [1, 2, 3]) await on(n, `docker run -d --name alone ${SLEEP}`);
+    await on(
+      3,
+      "systemd-run --remain-after-exit -p Requires=docker.service -p After=docker.service -p 'ExecStop=docker stop alone' true",
+    );
     const before = await processes();
     const settings = { 'live-restore': false, labels: ['a=b'] };
     await hosts.host(3).write('/etc/docker/daemon.json', JSON.stringify(settings));

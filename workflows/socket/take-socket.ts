@@ -198,10 +198,10 @@ async function switchOver(machine: ServiceMachine, scope: AbortSignal): Promise<
   const engine = await engineUnits(machine);
   // while natswarm runs, no client starts it, and the engine with it
   await machine.systemctl('start', 'natswarm.service');
-  await machine.systemctl('stop', ...engine);
+  await stopEngine(machine, engine);
   // before the engine starts its containers, some of which mount it
   await startOwnSocket(machine);
-  await restartEngine(machine, engine, 'start', movedSocket);
+  await startEngine(machine, engine, movedSocket);
   scope.throwIfAborted();
   await machine.systemctl('start', 'natswarm.service');
   await machine.get(dockerSocket, '/info');
@@ -226,7 +226,9 @@ async function moveBack(machine: ServiceMachine, isRunning: boolean): Promise<vo
   await machine.systemctl('disable', '--now', ownUnit);
   await restoreFiles(machine);
   await machine.systemctl('daemon-reload');
-  await restartEngine(machine, engine, 'restart', dockerSocket);
+  // A daemon in a restart loop starts the engine each time, which cancels a stop but not a restart.
+  await stopEngine(machine, engine).catch(() => machine.systemctl('restart', ...engine));
+  await startEngine(machine, engine, dockerSocket);
   machine.write(movedSocket, '');
   await machine.systemctl(isRunning ? 'restart' : 'stop', 'natswarm.service');
   machine.write(unitFile, '');
@@ -238,15 +240,18 @@ async function engineUnits(machine: ServiceMachine): Promise<readonly string[]> 
   return hasSocket ? ['docker.socket', 'docker.service'] : ['docker.service'];
 }
 
-async function restartEngine(
+/** By default, systemd would also stop users' units with `Requires=docker.service`, and their containers, and not start them again. */
+const stopEngine = (machine: ServiceMachine, units: readonly string[]): Promise<string> =>
+  machine.systemctl('stop', ...units, '--job-mode=ignore-requirements');
+
+async function startEngine(
   machine: ServiceMachine,
   units: readonly string[],
-  verb: 'start' | 'restart',
   socket: string,
 ): Promise<void> {
   // systemd counts earlier failed attempts, and may refuse another one
   await machine.systemctl('reset-failed', ...units);
-  await machine.systemctl(verb, ...units);
+  await machine.systemctl('start', ...units);
   await machine.get(socket, '/info');
 }
 
