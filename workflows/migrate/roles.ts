@@ -121,7 +121,7 @@ export function roleAdvice(
   });
   if (releases.length > 0)
     lines.push(
-      'These services are held on their nodes by hostname instead of node.role. When all nodes have their original roles, release them on a manager:',
+      'These services are held on their nodes by hostname instead of node.role. When all nodes have their original roles, restore their role constraints on a manager. This releases all but the replicas with data:',
       ...releases,
     );
   return lines;
