@@ -3,7 +3,6 @@
  * stop its containers. Only the engine can do that correctly: after `docker stop`, an `unless-stopped` container would not start at boot.
  */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
-import type { ContainerInfo, ContainerInspectInfo } from 'dockerode';
 import type { ApiInfo } from '../../api/view/info.ts';
 import { askJson, engineHost } from '../../client/ask-daemon.ts';
 import { poll } from '../../client/wait.ts';
@@ -17,12 +16,13 @@ import { failureOf, runProcess } from '../../lib/process.ts';
 import { configPathIn } from '../socket/engine-place.ts';
 import { withSetting } from '../socket/settings-file.ts';
 import { engineSocket, type ServiceMachine } from '../socket/take-socket.ts';
-import { rememberSurvivors } from './survivors.ts';
+import { type InspectedContainer, rememberSurvivors } from './survivors.ts';
 
 const reloadLimitMs = 5_000;
 const temporaryConfig = '/run/natswarm-engine-config.json';
 
 type Get = <T>(path: string) => Promise<T>;
+type ContainerList = readonly { readonly Id: string; readonly State: string }[];
 
 export async function beforeEngineStops(
   machine: ServiceMachine,
@@ -71,16 +71,16 @@ async function disableLiveRestore(machine: ServiceMachine, pid: string, get: Get
 /** This is the last step, so that a task that finishes before its stop signal is not recorded as interrupted. */
 async function recordTasks(get: Get): Promise<void> {
   const path = `${filtered('/containers/json', { label: [swarmLabels.taskId] })}&all=true`;
-  const containers = await get<readonly ContainerInfo[]>(path);
+  const containers = await get<ContainerList>(path);
   const states = containers.map(({ Id, State }) => ({ id: Id, state: State }));
   if (states.length > 0) writeExitRecord(recordExits(readExitRecord(), states));
 }
 
 /** The machine may shut down before the engine runs again. */
 async function listSurvivors(get: Get): Promise<void> {
-  const running = await get<readonly ContainerInfo[]>('/containers/json');
+  const running = await get<ContainerList>('/containers/json');
   const results = await Promise.allSettled(
-    running.map(({ Id }) => get<ContainerInspectInfo>(`/containers/${Id}/json`)),
+    running.map(({ Id }) => get<InspectedContainer>(`/containers/${Id}/json`)),
   );
   rememberSurvivors(results.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : [])));
 }

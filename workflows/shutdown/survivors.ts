@@ -3,7 +3,6 @@
  * cannot change it. They get their stop signal and grace period from here.
  */
 import { readFileSync } from 'node:fs';
-import type { ContainerInspectInfo } from 'dockerode';
 import { poll } from '../../client/wait.ts';
 import { readExitRecord, writeExitRecord } from '../../daemon/exit-record.ts';
 import { addInterruptions } from '../../domain/assign/interruption.ts';
@@ -12,19 +11,19 @@ import { storedList } from '../../storage/stored-list.ts';
 
 type Survivor = Readonly<Record<'id' | 'pid' | 'signal' | 'graceSeconds', string>>;
 
-/** dockerode's types lack these fields. */
-interface StopConfig {
-  readonly StopSignal?: string;
-  /** Negative: unlimited. */
-  readonly StopTimeout?: number;
+export interface InspectedContainer {
+  readonly Id: string;
+  readonly State: { readonly Pid: number };
+  /** A negative timeout is unlimited. */
+  readonly Config: { readonly StopSignal?: string; readonly StopTimeout?: number };
 }
 
 const survivors = storedList<Survivor>('/run/natswarm-survivors.json');
 
-export function rememberSurvivors(containers: readonly ContainerInspectInfo[]): void {
+export function rememberSurvivors(containers: readonly InspectedContainer[]): void {
   survivors.write(
     containers.map(({ Id, State, Config }) => {
-      const { StopSignal = 'SIGTERM', StopTimeout = 10 } = Config as StopConfig;
+      const { StopSignal = 'SIGTERM', StopTimeout = 10 } = Config;
       return { id: Id, pid: `${State.Pid}`, signal: StopSignal, graceSeconds: `${StopTimeout}` };
     }),
   );
