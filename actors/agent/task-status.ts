@@ -1,7 +1,13 @@
 import { errorText } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import type { ContainerStatus, TaskStatus } from '../../domain/model/objects.ts';
-import { failureState, isAdvance, type TaskState } from '../../domain/task-state.ts';
+import {
+  type DesiredState,
+  failureState,
+  isAdvance,
+  isWanted,
+  type TaskState,
+} from '../../domain/task-state.ts';
 import {
   type ContainerExit,
   type ContainerRun,
@@ -9,6 +15,12 @@ import {
   FinalError,
   type FoundContainer,
 } from './ports/executor.ts';
+
+export type Desire = 'ready' | 'running' | 'shutdown';
+export const desireOf = (desired: DesiredState): Desire => {
+  if (desired === 'ready') return 'ready';
+  return isWanted(desired) ? 'running' : 'shutdown';
+};
 
 /** A task actor's decisions: how to continue, and what to report (swarm-compat §4.1). */
 export type NextStep = 'preparing' | 'starting' | 'running' | 'stopping' | 'ended' | 'gone';

@@ -243,9 +243,7 @@ export class SwarmNode {
     await this.#parts.running.current?.handOver(this.#parts.agent);
   }
   /** The machine is about to stop its containers. The node falls silent, so that they lose their traffic and are replaced. */
-  async endSession(): Promise<void> {
-    await this.#parts.agent?.announceStop();
-  }
+  readonly endSession = async (): Promise<void> => this.#parts.agent?.announceStop();
   async leave(force: boolean): Promise<void> {
     await this.#change({ kind: 'leave', force });
   }
