@@ -32,6 +32,15 @@ async function atShutdown(script: string): Promise<void> {
   await on(server, 'systemctl daemon-reload; systemctl start users');
 }
 
+/** Unlike a real server, a test host cannot reboot while it has a frozen process, so a failure would hang the test. */
+async function thawAfterEngine(): Promise<void> {
+  await server.write(
+    '/run/thaw',
+    'echo THAWED | tee /sys/fs/cgroup/freezer/docker/*/freezer.state',
+  );
+  await on(server, "systemd-run -r -p Before=docker.service -p 'ExecStop=sh /run/thaw' true");
+}
+
 /** Starts a one-off job with the operation that `runJob` uses. */
 async function startJob(name: string): Promise<void> {
   const Mounts = [{ Type: 'bind', Source: '/srv/out', Target: '/out' }];
@@ -97,6 +106,7 @@ describe.each(installations)('%s', (installation) => {
     const names = [...returning, 'never', 'no', 'on-failure', 'stopped', 'of-unit'];
     await untilStarted(server, names);
     await on(server, 'docker stop stopped; docker pause paused');
+    await thawAfterEngine();
     await atShutdown(
       'sleep 3; docker exec always true && docker stop of-unit; echo exit-$? >/srv/out/unit',
     );
