@@ -65,11 +65,11 @@ export async function startDatabase(hosts: SshHosts, host: SshHost): Promise<voi
   await untilDatabaseRuns(host);
 }
 
-/** Opens an idle session, for which PostgreSQL waits after SIGTERM, and fills a table that its crash recovery would empty. */
+/** Opens an idle session, and fills a table that PostgreSQL's crash recovery would empty. */
 export async function openSession(host: SshHost): Promise<void> {
   await sql(host, 'drop table if exists cache; create unlogged table cache as select 1');
-  // Like a client on another machine, the session does not end with the shutdown's SIGTERM.
-  await on(host, `docker exec -d ${database} sh -c 'trap "" TERM; sleep 9999 | /sql'`);
+  // The client becomes a child of the server, which takes its death by a signal for a crash.
+  await on(host, `docker exec -d ${database} sh -c 'sleep 9999 | /sql &'`);
   const idle = "select pid from pg_stat_activity where state = 'idle'";
   await untilOn(host, `echo "${idle}" | docker exec -i ${database} /sql | grep .`);
 }
