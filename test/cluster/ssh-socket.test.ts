@@ -56,7 +56,7 @@ test(
     await hosts.loadImage();
     for (const n of [1, 2, 3]) await on(n, `docker run -d --name alone ${SLEEP}`);
     await on(
-      3,
+      2,
       "systemd-run --remain-after-exit -p Requires=docker.service -p After=docker.service -p 'ExecStop=docker stop alone' true",
     );
     const before = await processes();

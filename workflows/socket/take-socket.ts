@@ -201,7 +201,7 @@ async function switchOver(machine: ServiceMachine, scope: AbortSignal): Promise<
   await stopEngine(machine, engine);
   // before the engine starts its containers, some of which mount it
   await startOwnSocket(machine);
-  await startEngine(machine, engine, movedSocket);
+  await restartEngine(machine, engine, 'start', movedSocket);
   scope.throwIfAborted();
   await machine.systemctl('start', 'natswarm.service');
   await machine.get(dockerSocket, '/info');
@@ -227,8 +227,7 @@ async function moveBack(machine: ServiceMachine, isRunning: boolean): Promise<vo
   await restoreFiles(machine);
   await machine.systemctl('daemon-reload');
   // A daemon in a restart loop starts the engine each time, which cancels a stop but not a restart.
-  await stopEngine(machine, engine).catch(() => machine.systemctl('restart', ...engine));
-  await startEngine(machine, engine, dockerSocket);
+  await restartEngine(machine, engine, 'restart', dockerSocket);
   machine.write(movedSocket, '');
   await machine.systemctl(isRunning ? 'restart' : 'stop', 'natswarm.service');
   machine.write(unitFile, '');
@@ -244,14 +243,15 @@ async function engineUnits(machine: ServiceMachine): Promise<readonly string[]> 
 const stopEngine = (machine: ServiceMachine, units: readonly string[]): Promise<string> =>
   machine.systemctl('stop', ...units, '--job-mode=ignore-requirements');
 
-async function startEngine(
+async function restartEngine(
   machine: ServiceMachine,
   units: readonly string[],
+  verb: 'start' | 'restart',
   socket: string,
 ): Promise<void> {
   // systemd counts earlier failed attempts, and may refuse another one
   await machine.systemctl('reset-failed', ...units);
-  await machine.systemctl('start', ...units);
+  await machine.systemctl(verb, ...units);
   await machine.get(socket, '/info');
 }
 
