@@ -5,18 +5,17 @@ import { stopSurvivors } from '../../workflows/shutdown/survivors.ts';
 import { thisMachine } from '../../workflows/socket/service-manager.ts';
 import { reporting } from '../reporting.ts';
 
-/** systemd is busy during a shutdown, and a timeout would be taken for a restart of the engine, ms. */
-const timeoutMs = 30_000;
+/** systemd is busy during a shutdown, and a timeout would be taken for a restart of the engine. */
+const isShutdown = (): Promise<boolean> => isShuttingDown({ timeoutMs: 30_000 });
 
 export async function runSystemdHook(name: string | undefined): Promise<void> {
   await reporting(async () => {
-    const isShutdown = await isShuttingDown({ timeoutMs });
     if (name === 'engine-stopping') {
       // systemd runs this after a crash of the engine too, without MAINPID.
       const enginePid = process.env['MAINPID'];
-      if (enginePid) await beforeEngineStops(thisMachine(false), enginePid, isShutdown);
+      if (enginePid) await beforeEngineStops(thisMachine(false), enginePid, await isShutdown());
     } else if (name === 'engine-stopped') {
-      if (isShutdown) await stopSurvivors();
+      if (await isShutdown()) await stopSurvivors();
     } else throw new Error(`unknown hook "${name}"`);
     return undefined;
   });

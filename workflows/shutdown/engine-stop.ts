@@ -38,9 +38,8 @@ export async function beforeEngineStops(
       machine.say(`Containers will be stopped after the engine: ${errorText(error)}`),
     );
   }
-  if (await hasLiveRestore(get)) return listSurvivors(get);
-  rememberSurvivors([]);
-  await recordTasks(get);
+  if (await hasLiveRestore(get)) await listSurvivors(get);
+  else await recordTasks(get);
 }
 
 const hasLiveRestore = async (get: Get): Promise<boolean> =>
