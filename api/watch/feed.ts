@@ -83,7 +83,7 @@ export class WatchFeed {
   }
 
   async #send(session: WatchSession): Promise<void> {
-    const line = await session.next();
+    const line = await session.next(this.#newcomers.size > 0);
     if (line !== undefined) for (const reader of this.#readers) reader.write(line);
     for (const [reader, from] of this.#newcomers) {
       this.#newcomers.delete(reader);

@@ -52,7 +52,7 @@ export class WatchSession {
   }
 
   /** The next line for connected readers; undefined without changes. Rejects if this node no longer has the state. */
-  async next(): Promise<string | undefined> {
+  async next(hasNewReader = false): Promise<string | undefined> {
     const { swarm, clock, wallNow } = this.#ports;
     if (!swarm.local().manager) throw new Error('this node is no longer a manager');
     // without a leader nothing changes, and a read would wait for one
@@ -61,7 +61,9 @@ export class WatchSession {
     const { index } = this.#view;
     if (this.hasNews) this.#troubles.note();
     const drawing = await this.#picture.update(this.#view, this.#rest());
-    const news = { ...drawing, ...this.#leadership(), ...(await this.#wrong()), ...this.#load() };
+    const leadership = this.#leadership();
+    const problems = this.#troubles.isDue(hasNewReader) && (await this.#wrong());
+    const news = { ...drawing, ...leadership, ...problems, ...this.#load() };
     const isFirst = this.#lastAt === undefined;
     const isSilent = Object.keys(news).length === 0;
     const isDue = clock.now() - (this.#lastAt ?? 0) >= silenceMsMax;
@@ -103,7 +105,6 @@ export class WatchSession {
   }
 
   async #wrong(): Promise<Pick<Changes, 'troubles' | 'notices'>> {
-    if (!this.#troubles.isDue) return {};
     const { wallNow, figures } = this.#ports;
     const leaderLostAt = this.#leaderLostAt;
     const known = {

@@ -11,6 +11,7 @@ const everyMs = 1_000;
 const calmMs = 5_000;
 /** Limit for the share of CPU time. */
 const shareMax = 0.005;
+const shareForNewReadersMax = 0.2;
 
 /** Numbers of services and nodes, by their IDs. */
 export interface Numbered {
@@ -42,8 +43,12 @@ export class TroubleWatch {
     this.#isOld = true;
   }
 
-  get isDue(): boolean {
-    const pauseMs = Math.max(this.#isOld ? everyMs : calmMs, this.#tookMs / shareMax);
+  /** @param hasNewReader `doctor` reads only one line, which must not show what its user has just fixed */
+  isDue(hasNewReader: boolean): boolean {
+    const pauseMs =
+      hasNewReader && this.#isOld
+        ? this.#tookMs / shareForNewReadersMax
+        : Math.max(this.#isOld ? everyMs : calmMs, this.#tookMs / shareMax);
     return this.#now() - this.#lookedAt >= pauseMs;
   }
 

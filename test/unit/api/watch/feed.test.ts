@@ -167,6 +167,19 @@ test('what is wrong is told once, and again when it is over', async () => {
   );
 });
 
+test('a new reader does not get a problem that was solved a moment ago', async () => {
+  const kindsWith = async (state: 'down' | 'ready'): Promise<string[] | undefined> => {
+    const status = { ...aNode().status, state };
+    swarm.apply({ op: 'patch', kind: 'node', id: nodeId, fields: { status } });
+    const reader = new Reader();
+    await pass(300);
+    reader.close();
+    return reader.lines[0]?.line.troubles?.map(({ kind }) => kind);
+  };
+  expect(await kindsWith('down')).toContain('node-down');
+  expect(await kindsWith('ready')).not.toContain('node-down');
+});
+
 test('the load of nodes comes together every 10 s, and is only listened to while somebody reads', async () => {
   expect(swarm.loads.size).toBe(0);
   const reader = new Reader();
