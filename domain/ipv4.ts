@@ -39,3 +39,9 @@ export const overlap = (a: Range, b: Range): boolean => a.first <= b.last && b.f
 
 export const isIn = ({ first, last }: Range, number: number): boolean =>
   first <= number && number <= last;
+
+/** Whether an address is in a subnet; false if either is not valid IPv4. */
+export function isInSubnet(cidr: string, address: string): boolean {
+  const block = ipv4Block(cidr);
+  return block !== undefined && isIn(block, ipv4Number(address) ?? -1);
+}

@@ -89,7 +89,7 @@ function resourceEnv({ generic = [] }: Task): readonly string[] {
  */
 export function withParts(
   body: ReturnType<typeof containerBody>,
-  { files = [], endpoints = {}, env = [] }: ContainerParts,
+  { files = [], endpoints = {}, env = [], engineDns }: ContainerParts,
   confines = false,
 ) {
   const { HostConfig } = body;
@@ -120,6 +120,7 @@ export function withParts(
       ...HostConfig,
       Mounts: filled([...(HostConfig.Mounts ?? []), ...mounts]),
       Binds: filled(binds),
+      ...(engineDns && { Dns: engineDns.servers, DnsOptions: engineDns.options }),
       NetworkMode: Object.keys(endpoints)[0] ?? HostConfig.NetworkMode,
     },
     ...(networks.length > 0 && {

@@ -1,4 +1,5 @@
 import { isIPv4 } from 'node:net';
+import { heldDns } from '../domain/network/container-dns.ts';
 import { limits } from '../domain/limits.ts';
 import {
   type HeldPort,
@@ -108,6 +109,7 @@ export class HostPorts {
   /** Whether a port that is published at `bind` gets the connections to `address`. Those to gateways and to ::1 are exempt. */
   #wouldTake(bind: string, address: string): boolean {
     const { machine, presences } = this.#options;
+    if (address === heldDns.address) return false;
     if (address === '*' || address === '0.0.0.0') return true;
     const isThere = bind === '' || bind === address || bind === machine.uplink(address);
     if (isIPv4(address))

@@ -1,9 +1,9 @@
 import { getServers } from 'node:dns';
 import { EventEmitter, once } from 'node:events';
-import { chmod, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { isIPv6 } from 'node:net';
 import { join } from 'node:path';
 import { abortedError, EngineError } from '../actors/agent/ports/executor.ts';
+import type { FileOwner } from '../actors/agent/ports/hooks.ts';
 import type {
   ContainerEndpoint,
   ContainerNetwork,
@@ -36,13 +36,13 @@ import { DeviceNames, macOf } from './links/names.ts';
 import type { DnsListener, Machine } from './ports.ts';
 import { isNeeded, Presence } from './presence.ts';
 import { Problems } from './problems.ts';
-import { resolvConf } from './dns/resolv-conf.ts';
+import { type ResolvDirs, ResolvFiles } from './dns/resolv-files.ts';
 import type { Table, TableStore } from './tables/tables.ts';
 import { gatewayOf, subnetWith } from './tables/traces.ts';
 import { Sleepers } from './connections/sleepers.ts';
 import { Traffic } from './traffic.ts';
 
-export interface NetplaneOptions {
+export interface NetplaneOptions extends ResolvDirs {
   readonly nodeId: string;
   /** The tables of this node; the name server reads them, too. */
   readonly tables: TableStore;
@@ -50,8 +50,6 @@ export interface NetplaneOptions {
   readonly published: PublishedPorts;
   readonly networks: StandInNetworks;
   readonly dns: DnsListener;
-  /** Folder for files that containers mount: it must outlive the daemon. */
-  readonly resolvDir: string;
   /** Whether an earlier daemon had networks here since the machine's start. */
   readonly hadNetworks: boolean;
   readonly newTunnel: EncryptionOptions['newTunnel'];
@@ -79,11 +77,13 @@ class Plane implements NodeNetplane {
   readonly #withoutPorts = new Set<string>();
   readonly #checks: Checks;
   readonly #quarantine: Quarantine;
+  readonly #resolvFiles: ResolvFiles;
   #hasLeft = false;
 
   constructor(options: NetplaneOptions) {
     this.#options = options;
     this.#names = new DeviceNames(options.devicePrefix ?? 'ns');
+    this.#resolvFiles = new ResolvFiles(options);
     const common = {
       self: options.nodeId,
       names: this.#names,
@@ -91,6 +91,7 @@ class Plane implements NodeNetplane {
       problems: new Problems(options.report),
       presences: this.#presences,
       hadNetworks: options.hadNetworks,
+      hasHeldDns: options.dns.isHeld === true,
     };
     this.#quarantine = new Quarantine(
       options.machine,
@@ -172,6 +173,7 @@ class Plane implements NodeNetplane {
   async attach(
     task: Pick<Task, 'id' | 'spec' | 'addresses' | 'endpoint'>,
     scope: AbortSignal,
+    root?: FileOwner,
   ): Promise<ContainerNetwork | undefined> {
     const { id, addresses = [] } = task;
     const presences = await Promise.all(
@@ -198,17 +200,20 @@ class Plane implements NodeNetplane {
     });
     const [first] = presences;
     const nameserver = (first && gatewayOf(first.table, this.#options.nodeId, first.subnet)) ?? '';
-    const file = await this.#writeResolvConf(task, nameserver);
+    const subnets = presences
+      .flatMap(({ table: { network } }) => (network ? subnetsOf(network.overlay) : []))
+      .map(({ subnet }) => subnet);
+    const dns = await this.#resolvFiles.write(task, nameserver, subnets, root);
     if (!isAttachment(task) && hostPorts(task.endpoint).length === 0) this.#withoutPorts.add(id);
-    return { endpoints: Object.fromEntries(endpoints), resolvConf: file, nameserver };
+    return { endpoints: Object.fromEntries(endpoints), ...dns };
   }
 
   readonly quarantine = (): Promise<void> => this.#quarantine.begin();
 
   detach(taskId: string): void {
-    const { resolvDir, report } = this.#options;
+    const { report } = this.#options;
     this.#withoutPorts.delete(taskId);
-    background(rm(join(resolvDir, taskId), { force: true }), report, 'resolv_conf_not_removed');
+    background(this.#resolvFiles.remove(taskId), report, 'resolv_conf_not_removed');
   }
 
   async connections(): Promise<ReadonlyMap<string, number> | undefined> {
@@ -259,6 +264,7 @@ class Plane implements NodeNetplane {
   async check(): Promise<void> {
     if (this.#hasLeft) return;
     this.#sleepers.check();
+    background(this.#resolvFiles.trim(), this.#options.report, 'resolv_conf_not_trimmed');
     if (this.#quarantine.isOn)
       await this.quarantine().catch((error: unknown) =>
         this.#options.report('drill_not_isolated', { error }, 'warn'),
@@ -278,7 +284,7 @@ class Plane implements NodeNetplane {
     await this.#traffic.removeAll();
     await this.#quarantine.end();
     this.#options.tables.dropAll();
-    await rm(this.#options.resolvDir, { recursive: true, force: true });
+    await this.#resolvFiles.removeAll();
   }
 
   /** Whether something depends on a change without an event: a listener that ends, or the engine's removal of a network. */
@@ -371,19 +377,5 @@ class Plane implements NodeNetplane {
     if (presence.device === undefined)
       throw presence.problem ?? new EngineError('the network could not be created', true);
     return presence;
-  }
-
-  async #writeResolvConf(
-    { id, spec }: Pick<Task, 'id' | 'spec'>,
-    nameserver: string,
-  ): Promise<string> {
-    const ofMachine = await readFile('/etc/resolv.conf', 'utf8').catch(() => '');
-    const { resolvDir } = this.#options;
-    const file = join(resolvDir, id);
-    await mkdir(resolvDir, { recursive: true });
-    await writeFile(file, resolvConf(nameserver, spec.ContainerSpec.DNSConfig, ofMachine));
-    // independent of the umask: programs of every user in the container read it
-    await chmod(file, 0o644);
-    return file;
   }
 }

@@ -1,12 +1,14 @@
 import type { HeldPort } from '../domain/network/host-listeners.ts';
 import type { ArrivalListener } from './connections/arrivals.ts';
 import type { ConnectionList } from './connections/connections.ts';
-import type { DeviceNames } from './links/names.ts';
+import type { Devices } from './firewall/host-firewall.ts';
 import type { RoutingRule } from './links/routing.ts';
 import type { Monitor } from './monitor.ts';
 
 /** The name server for containers, at the gateway address of each of their networks. */
 export interface DnsListener {
+  /** Whether it also serves sockets that systemd holds. */
+  readonly isHeld?: boolean;
   listen(address: string): Promise<void>;
   close(address: string): Promise<void>;
 }
@@ -98,8 +100,8 @@ export interface Machine {
   open(opening: Opening): Promise<void>;
   close(opening: Opening): Promise<void>;
   /** Makes the machine's other firewalls accept the networks' packets. `bridges` is a wildcard. */
-  acceptPackets(devices: Pick<DeviceNames, 'bridges' | 'tunnel'>): Promise<void>;
-  withdraw(devices: Pick<DeviceNames, 'bridges' | 'tunnel'>): Promise<void>;
+  acceptPackets(devices: Devices): Promise<void>;
+  withdraw(devices: Devices): Promise<void>;
   /** Allows this machine's own processes to reach containers from 127.0.0.1. */
   routeLoopback(bridge: string): Promise<void>;
   /**

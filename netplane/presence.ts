@@ -19,6 +19,8 @@ export interface PlaneParts {
   readonly presences: ReadonlyMap<string, Presence>;
   /** Whether an earlier daemon may have left devices and rules. After a restart of the machine only the engine can have something. */
   readonly hadNetworks: boolean;
+  /** Whether DNS queries go to sockets that systemd holds. */
+  readonly hasHeldDns?: boolean;
 }
 
 /** A subnet of one of the cluster's networks on this machine, from its first use until the last container has left it. */

@@ -170,6 +170,7 @@ export class Traffic {
       vxlans,
       tunnel,
       rulesFrames,
+      hasHeldDns: this.#options.hasHeldDns === true,
       hasIpv6: [...presences.values()].some(
         ({ device, table: { network }, hasIpv6 }) =>
           device !== undefined && (network?.overlay.ipv6 || (hasIpv6 && network?.isIngress)),

@@ -98,7 +98,7 @@ export async function requestAttachment(
   { nodeId, bus, clock }: RequestPorts,
   netplane: Netplane,
   makeLocal: (task: Task, scope: AbortSignal) => Promise<readonly string[]>,
-  ask: AttachAsk,
+  { dns: DNSConfig = {}, ...ask }: AttachAsk,
 ): Promise<ContainerPlace> {
   const answer = await bus
     .request(subjects.agent(nodeId, 'attach'), ask, attachMs.leader)
@@ -110,7 +110,11 @@ export async function requestAttachment(
   const { task } = reply;
   requireAddresses(task, ask);
   const scope = timeoutOn(clock, attachMs.networks);
-  const [place, names] = await Promise.all([netplane.attach(task, scope), makeLocal(task, scope)]);
+  const spec = { ...task.spec, ContainerSpec: { ...task.spec.ContainerSpec, DNSConfig } };
+  const [place, names] = await Promise.all([
+    netplane.attach({ ...task, spec }, scope),
+    makeLocal(task, scope),
+  ]);
   // both are in the order of the spec
   const [overlays, locals] = [Object.entries(place?.endpoints ?? {}), [...names]];
   const isLocal = new Set(localNetworks(task));
@@ -121,7 +125,7 @@ export async function requestAttachment(
   return {
     id: task.id,
     endpoints: Object.fromEntries(endpoints),
-    ...(place && { nameserver: place.nameserver }),
+    ...(place && { engineDns: place.engineDns }),
   };
 }
 

@@ -1,4 +1,5 @@
 import type { ChosenEndpoint, ContainerPlace } from '../../actors/agent/ports/networks.ts';
+import type { AttachAsk } from '../../domain/network/attachable.ts';
 import { attachmentLabel } from '../../domain/network/stand-in.ts';
 import { fieldsByName } from '../http/body.ts';
 import type { KnownNetwork } from './known-networks.ts';
@@ -51,12 +52,21 @@ export function aliasesIn(body: unknown): readonly string[] {
   return [...new Set(aliases.filter((alias) => typeof alias === 'string'))];
 }
 
+/** The DNS servers and options that the client wants; undefined if it names none. */
+export function dnsIn(body: unknown): AttachAsk['dns'] {
+  const { dns, dnsoptions } = lowered(lowered(body)['hostconfig']);
+  const textsIn = (list: unknown): string[] =>
+    [list].flat().filter((one) => typeof one === 'string');
+  const Nameservers = textsIn(dns);
+  const Options = textsIn(dnsoptions);
+  return Nameservers.length + Options.length > 0 ? { Nameservers, Options } : undefined;
+}
+
 /** The first API version in which a container has a hardware address for each network instead of one for all. */
 export const firstWithAddresses = '1.44';
 
 /**
- * The body with which the engine creates a container that is on networks of the cluster. Names are resolved by the cluster, unless the
- * client gives other DNS servers.
+ * The body with which the engine creates a container that is on networks of the cluster.
  * @param version of the API that the body is for
  */
 export function createContainerBody(
@@ -75,10 +85,9 @@ export function createContainerBody(
   for (const [name, endpoint] of Object.entries(place.endpoints))
     endpoints.set(name, endpointWith(endpoints.get(name), endpoint));
   const { dns = [], networkmode: mode } = host;
-  const { nameserver } = place;
+  const { engineDns } = place;
   const given = Object.values(place.endpoints);
   const [first] = given;
-  const isNamed = nameserver === undefined || (Array.isArray(dns) && dns.length > 0);
   return {
     ...fields,
     ...(first !== undefined && isBefore(version, firstWithAddresses) && { macaddress: first.mac }),
@@ -89,7 +98,8 @@ export function createContainerBody(
     hostconfig: {
       ...host,
       networkmode: typeof mode === 'string' ? nameOf(mode) : mode,
-      dns: isNamed ? dns : [nameserver],
+      dns: engineDns?.servers ?? dns,
+      ...(engineDns?.options.length ? { dnsoptions: engineDns.options } : {}),
     },
     networkingconfig: { EndpointsConfig: Object.fromEntries(endpoints) },
   };

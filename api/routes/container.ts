@@ -1,5 +1,5 @@
 import { Fault } from '../../domain/errors.ts';
-import { addressesIn, aliasesIn, createContainerBody } from '../networks/attached-body.ts';
+import { addressesIn, aliasesIn, createContainerBody, dnsIn } from '../networks/attached-body.ts';
 import { fieldsByName, fieldsOfBody, parseJson, readRequestBody } from '../http/body.ts';
 import { type Deps, ok, type Routes, type RouteCall, type RouteReply } from '../call.ts';
 import { clusterNetworksAmong, requireAttachable } from '../networks/container-networks.ts';
@@ -102,7 +102,7 @@ async function create(deps: Deps, call: RouteCall): Promise<undefined> {
   const ids = networks.map(({ id }) => id);
   const addresses = addressesIn(json, networks);
   const place = await deps.swarm
-    .attach({ networks: ids, names, addresses })
+    .attach({ networks: ids, names, addresses, dns: dnsIn(json) })
     .catch((error: unknown) => {
       // a worker asked for a network that does not exist: the engine reports it when the container starts
       if (error instanceof Fault && error.code === 'NotFound') return undefined;

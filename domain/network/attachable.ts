@@ -1,5 +1,6 @@
 import { daemonFault, Fault } from '../errors.ts';
 import type { Network, Task } from '../model/objects.ts';
+import type { ContainerSpec } from '../model/spec.ts';
 import type { View } from '../store/view.ts';
 
 /** A node's request to attach a user's container to networks of the cluster. */
@@ -10,6 +11,8 @@ export interface AttachAsk {
   readonly names: readonly string[];
   /** The requested address on each of the networks, or one of each family with a space between them; '' for any. */
   readonly addresses?: readonly string[] | undefined;
+  /** The container's own DNS settings. They stay on its node. */
+  readonly dns?: ContainerSpec['DNSConfig'];
 }
 
 export const attachmentRuntime = 'attachment';

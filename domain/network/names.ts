@@ -1,4 +1,5 @@
-import type { OverlayConfig } from '../model/network.ts';
+import { isInSubnet } from '../ipv4.ts';
+import { type OverlayConfig, subnetsOf } from '../model/network.ts';
 import { ipv4Of, ipv6Of } from './dual-stack.ts';
 import {
   rowKey,
@@ -68,6 +69,14 @@ export class ClusterNames {
       if (name !== undefined) return name;
     }
     return undefined;
+  }
+
+  /** Returns the gateway of the container at `address`, if that shares a node and a network with the client. */
+  gatewayOfNeighbour(client: string, address: string): string | undefined {
+    const nodeId = this.#taskAt(client)?.nodeId;
+    return this.#named(client)
+      .find((network) => network.taskAt(address)?.nodeId === nodeId)
+      ?.gatewayOf(address);
   }
 
   /** Whether a container may resolve external names. One on internal networks only may not. */
@@ -175,6 +184,11 @@ class NetworkNames {
   taskAt(address: string): TaskRow | undefined {
     const row = this.#rows.get(this.#at.get(address) ?? '');
     return row?.kind === 'task' ? row : undefined;
+  }
+
+  gatewayOf(address: string): string | undefined {
+    const subnets = this.#overlay ? subnetsOf(this.#overlay) : [];
+    return subnets.find(({ subnet }) => isInSubnet(subnet, address))?.gateway;
   }
 
   withIpv6(found: Resolved | undefined): Resolved | undefined {

@@ -17,7 +17,7 @@ const serversMax = 8;
  * @returns the first response that is not a refusal, the first refusal if all refuse, and undefined without responses
  */
 export async function askUpstreams(
-  { servers, timeoutMs }: Upstreams,
+  { servers, sources, timeoutMs }: Upstreams,
   message: Buffer,
   transport: 'udp' | 'tcp',
 ): Promise<Buffer | undefined> {
@@ -42,7 +42,7 @@ export async function askUpstreams(
     for (const server of known) {
       // After a stall, the time may be up already. Nothing would close the socket of another query.
       if (end.signal.aborted) break;
-      const last = ask(server);
+      const last = ask({ ...server, localAddress: sources?.get(server.host) });
       asked.push(last);
       const silence = pause(silenceMs, undefined, { signal: end.signal });
       const found = await Promise.race([Promise.any(asked), last, silence]).catch(() => undefined);
@@ -58,6 +58,7 @@ export async function askUpstreams(
 interface HostPort {
   readonly host: string;
   readonly port: number;
+  readonly localAddress?: string | undefined;
 }
 
 /** Returns nothing for host names: resolving them would take a thread that the daemon needs for its files. */
@@ -103,7 +104,7 @@ function isRefusal(reply: Buffer): boolean {
 }
 
 function askByUdp(
-  { host, port }: HostPort,
+  { host, port, localAddress }: HostPort,
   question: Buffer,
   scope: AbortSignal,
 ): Promise<Buffer | undefined> {
@@ -128,17 +129,18 @@ function askByUdp(
         if (error !== null) end();
       });
     });
+    if (localAddress !== undefined) socket.bind(0, localAddress);
     socket.connect(port, host);
   });
 }
 
 function askByTcp(
-  { host, port }: HostPort,
+  { host, port, localAddress }: HostPort,
   question: Buffer,
   scope: AbortSignal,
 ): Promise<Buffer | undefined> {
   return new Promise((resolve) => {
-    const socket = connect({ host, port });
+    const socket = connect({ host, port, localAddress });
     const end = (reply?: Buffer): void => {
       socket.destroy();
       resolve(reply);

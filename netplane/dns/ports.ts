@@ -14,6 +14,10 @@ export interface NameSource {
 export interface Upstreams {
   /** `address` or `address:port`, in their order. */
   readonly servers: readonly string[];
+  /** By server: the address of this machine from which it is reached, if it is a container. */
+  readonly sources?: ReadonlyMap<string, string>;
+  /** The external names that the engine's resolver should look up from within the container. */
+  readonly leftToEngine?: 'all-names' | 'unknown-names';
   /** The client's timeout, ms. */
   readonly timeoutMs: number;
 }

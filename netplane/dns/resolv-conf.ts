@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ContainerSpec } from '../../domain/model/spec.ts';
+import { engineResolver, isOwnLoopback } from '../../domain/network/container-dns.ts';
 import type { ClusterNames } from '../../domain/network/names.ts';
 import { isNameserver, usableDns } from '../../domain/spec/dns.ts';
 import type { NameSource } from './ports.ts';
@@ -39,15 +40,18 @@ function settingsIn(text: string): Settings {
 }
 
 export const nameserversIn = (text: string): readonly string[] => settingsIn(text).nameservers;
+export const optionsIn = (text: string): readonly string[] => settingsIn(text).options;
 
 /**
  * A container's `/etc/resolv.conf` with its network's gateway as the name server. As in Docker, the machine's search domains
  * and options are the defaults, and a name is first resolved without a search domain.
+ * @param needsEngine whether the engine's resolver comes first
  */
 export function resolvConf(
   gateway: string,
   config: ContainerSpec['DNSConfig'],
   ofMachine: string,
+  needsEngine = false,
 ): string {
   const { Nameservers = [], Search = [], Options = [] } = usableDns(config);
   const inherited = settingsIn(ofMachine);
@@ -57,6 +61,7 @@ export function resolvConf(
   const hasDots = own.some((option) => option.startsWith('ndots:'));
   const options = hasDots ? own : ['ndots:0', ...own];
   return [
+    ...(needsEngine ? [`nameserver ${engineResolver}`] : []),
     `nameserver ${gateway}`,
     ...(Nameservers.length > 0 ? [`${others}${Nameservers.join(' ')}`] : []),
     ...(search.length > 0 ? [`search ${search.join(' ')}`] : []),
@@ -73,28 +78,60 @@ const itself = ['127.0.0.1'];
  * @param dir folder with each container's `resolv.conf`, by task ID
  * @param random draws the first server for the option `rotate`, from [0, 1)
  * @param ofMachine this machine's own `resolv.conf`
+ * @param standaloneDir folder with the files of standalone containers that have their own servers
  */
 export const nameSource = (
   names: ClusterNames,
   dir: string,
   random: () => number,
   ofMachine = '/etc/resolv.conf',
+  standaloneDir = dir,
 ): NameSource => ({
   resolve: (client, name) => names.resolve(client, name),
   reverse: (client, address) => names.reverse(client, address),
   upstreams: (client) => {
-    const ofTask = textOf(join(dir, names.taskAt(client) ?? ''));
+    const taskId = names.taskAt(client) ?? '';
+    const inRunDir = textOf(join(dir, taskId));
+    const ofTask = inRunDir || textOf(join(standaloneDir, taskId));
     const machine = settingsIn(textOf(ofMachine));
     const options = ofTask === '' ? machine.options : settingsIn(ofTask).options;
     const timeoutMs = timeoutIn(options);
     if (!names.mayAskOutside(client)) return { servers: [], timeoutMs };
     const own = ownServersIn(ofTask);
     const known = machine.nameservers.length > 0 ? machine.nameservers : itself;
-    const servers = own.length > 0 ? own : known;
+    const { reachable, sources } = routesTo(names, client, own);
+    const servers = own.length > 0 ? reachable : known;
+    const isStandalone = inRunDir === '' && own.length > 0;
+    const mayEngineKnowMore =
+      nameserversIn(ofTask).includes(engineResolver) &&
+      (reachable.length < own.length || own.some(isOwnLoopback));
     const first = options.includes('rotate') ? Math.floor(random() * servers.length) : 0;
-    return { servers: [...servers.slice(first), ...servers.slice(0, first)], timeoutMs };
+    return {
+      servers: [...servers.slice(first), ...servers.slice(0, first)],
+      timeoutMs,
+      ...(sources.size > 0 && { sources }),
+      ...(mayEngineKnowMore && { leftToEngine: 'unknown-names' }),
+      ...(isStandalone && { leftToEngine: 'all-names' }),
+    };
   },
 });
+
+/** Of the servers on the client's overlay networks, this machine reaches only its own containers, from their gateway. */
+function routesTo(
+  names: ClusterNames,
+  client: string,
+  servers: readonly string[],
+): { readonly reachable: readonly string[]; readonly sources: ReadonlyMap<string, string> } {
+  const reachable: string[] = [];
+  const sources = new Map<string, string>();
+  for (const server of servers) {
+    const gateway = names.gatewayOfNeighbour(client, server);
+    if (gateway !== undefined) sources.set(server, gateway);
+    if (gateway !== undefined || names.reverse(client, server) === undefined)
+      reachable.push(server);
+  }
+  return { reachable, sources };
+}
 
 /** Default timeout of resolvers, s. Clients with a longer one receive an error after this time. */
 const timeoutS = 5;

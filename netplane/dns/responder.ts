@@ -1,6 +1,8 @@
 import { createSocket, type Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { heldDns } from '../../domain/network/container-dns.ts';
 import { limits } from '../../domain/limits.ts';
 import { background, type Report } from '../../lib/report.ts';
 import { answer, failure, isKnown } from './answer.ts';
@@ -30,7 +32,19 @@ interface Asked {
   readonly reply: (message: Buffer) => void;
 }
 
+/** File descriptors of sockets that systemd holds. */
+export type HeldSockets = Readonly<Record<'udp' | 'tcp', number>>;
+
 const idleMs = 10_000;
+const drainLimitMs = 1_000;
+
+/** Node.js has no public way to pause a UDP socket. If this finds no handle, only the queries of the last moment are lost. */
+function stopReading(socket: UdpSocket): void {
+  for (const symbol of Object.getOwnPropertySymbols(socket)) {
+    const state = Reflect.get(socket, symbol) as { handle?: { recvStop?(): void } } | undefined;
+    state?.handle?.recvStop?.();
+  }
+}
 
 /** Resolves the cluster's names for containers, and forwards others to the container's name servers. */
 export class DnsResponder {
@@ -47,6 +61,42 @@ export class DnsResponder {
   async listen(address: string): Promise<void> {
     if (this.#listeners.has(address)) return;
     const { port = 53 } = this.#options;
+    const { udp, tcp } = this.#open(address);
+    try {
+      udp.bind(port, address);
+      await once(udp, 'listening');
+      tcp.listen(udp.address().port, address);
+      await once(tcp, 'listening');
+    } catch (error) {
+      await this.close(address);
+      // Queries are redirected to the held sockets, so another server may have the port.
+      if (!this.isHeld) throw error;
+    }
+  }
+
+  get isHeld(): boolean {
+    return this.#listeners.has(heldDns.address);
+  }
+
+  /** Answers on sockets that outlive this process, beginning with the queries that have waited there. */
+  serveHeld(sockets: HeldSockets): void {
+    const { udp, tcp } = this.#open(heldDns.address);
+    udp.bind({ fd: sockets.udp });
+    tcp.listen({ fd: sockets.tcp });
+  }
+
+  /** Leaves new queries in the held sockets for the next daemon, and waits briefly for the responses to forwarded ones. */
+  async drain(): Promise<void> {
+    const held = this.#listeners.get(heldDns.address);
+    if (held === undefined) return;
+    held.tcp.close();
+    stopReading(held.udp);
+    const deadline = performance.now() + drainLimitMs;
+    do await sleep(10);
+    while (this.#asked > 0 && performance.now() < deadline);
+  }
+
+  #open(address: string): Listener {
     const udp = createSocket('udp4');
     const tcp = createServer((socket) => this.#serve(socket));
     tcp.maxConnections = limits.dnsConnectionsMax;
@@ -62,15 +112,7 @@ export class DnsResponder {
     // Later errors, such as a container that ends before its response, must not end the server.
     udp.on('error', () => undefined);
     tcp.on('error', () => undefined);
-    try {
-      udp.bind(port, address);
-      await once(udp, 'listening');
-      tcp.listen(udp.address().port, address);
-      await once(tcp, 'listening');
-    } catch (error) {
-      await this.close(address);
-      throw error;
-    }
+    return listener;
   }
 
   /** The listening port, for tests, which use any port. */
@@ -117,9 +159,13 @@ export class DnsResponder {
     if (verdict === undefined || this.#asked >= limits.dnsQuestionsMax) return;
     this.#asked += 1;
     try {
-      const found = await askUpstreams(names.upstreams(client), message, transport);
+      const upstreams = names.upstreams(client);
+      const isLeft = upstreams.leftToEngine === 'all-names' && verdict.otherwise === undefined;
+      const found = isLeft ? undefined : await askUpstreams(upstreams, message, transport);
       const isOutside = found !== undefined && isKnown(found);
-      const told = isOutside ? found : (verdict.otherwise ?? found ?? failure(message));
+      // Unlike NXDOMAIN, a failure makes the engine's resolver ask the container's own servers.
+      const negative = upstreams.leftToEngine ? undefined : found;
+      const told = isOutside ? found : (verdict.otherwise ?? negative ?? failure(message));
       if (told !== undefined) reply(told);
     } finally {
       this.#asked -= 1;

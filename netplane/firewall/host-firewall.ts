@@ -1,5 +1,6 @@
 import { challengePort } from '../../domain/model/proxy.ts';
 import type { DeviceNames } from '../links/names.ts';
+import { heldDns } from '../../domain/network/container-dns.ts';
 import { sealedPort } from '../../domain/network/swarm-ports.ts';
 import { routingMarks } from '../links/routing.ts';
 import { ifNoRules, type RunProgram } from '../run.ts';
@@ -25,7 +26,9 @@ interface Gate {
   readonly isLeft: boolean;
 }
 
-export type Devices = Pick<DeviceNames, 'bridges' | 'tunnel'>;
+export interface Devices extends Pick<DeviceNames, 'bridges' | 'tunnel'> {
+  readonly hasHeldDns?: boolean;
+}
 
 const mark = 'comment "natswarm"';
 const ways = ['iifname', 'oifname'] as const;
@@ -33,6 +36,7 @@ const { toContainer } = routingMarks;
 const ofNftables = ({
   bridges,
   tunnel,
+  hasHeldDns,
 }: Devices): Readonly<Record<Gate['kind'], readonly string[]>> => {
   const translated = ways.map((way) => `${way} "${bridges}" ct status dnat accept`);
   return {
@@ -40,6 +44,11 @@ const ofNftables = ({
       `iifname "${bridges}" meta l4proto { tcp, udp } th dport 53 accept`,
       `iifname "${tunnel}" udp dport ${sealedPort} accept`,
       `iifname "${bridges}" tcp dport ${challengePort} accept`,
+      ...(hasHeldDns
+        ? [
+            `iifname "${bridges}" ip daddr ${heldDns.address} meta l4proto { tcp, udp } th dport ${heldDns.port} accept`,
+          ]
+        : []),
     ],
     forward: [`iifname "${bridges}" oifname "${bridges}" accept`, ...translated],
     // the engine decides which networks reach each other, but not which subnets of one network
@@ -51,6 +60,12 @@ const toDaemon = ({ bridges, tunnel }: Devices): readonly string[] => [
   `-i ${tunnel} -p udp -m udp --dport ${sealedPort} -j ACCEPT`,
   `-i ${bridges.replace('*', '+')} -p tcp -m tcp --dport ${challengePort} -j ACCEPT`,
 ];
+/** These are added to any INPUT chain, like the rules for port 53 beside an engine: a chain may drop packets in ways that are not recognized. */
+const toHeldDns = ({ bridges, hasHeldDns }: Devices): readonly string[] =>
+  (hasHeldDns ? ['udp', 'tcp'] : []).map(
+    (name) =>
+      `-d ${heldDns.address}/32 -i ${bridges.replace('*', '+')} -p ${name} -m ${name} --dport ${heldDns.port} -j ACCEPT`,
+  );
 function ofIptables(devices: Devices): Readonly<Record<Gate['kind'], readonly string[]>> {
   const all = devices.bridges.replace('*', '+');
   return {
@@ -184,8 +199,10 @@ function iptablesGates(list: string, devices: Devices): readonly Gate[] {
     const isEnd = /^-j (DROP|REJECT)\b/.test(inside.at(-1) ?? '');
     const isClosed = isEnd || lines.includes(`-P ${chain} DROP`);
     const besideEngine = kind === 'input' ? toDaemon(devices) : [];
-    const wanted = !isClosed ? [] : isEngines ? besideEngine : ofIptables(devices)[kind];
-    const own = inside.filter((rule) => ofIptables(devices)[kind].includes(rule));
+    const ifClosed = isEngines ? besideEngine : ofIptables(devices)[kind];
+    const ofDns = kind === 'input' ? toHeldDns(devices) : [];
+    const wanted = [...(isClosed ? ifClosed : []), ...(isClosed || isEngines ? ofDns : [])];
+    const own = inside.filter((rule) => [...ofIptables(devices)[kind], ...ofDns].includes(rule));
     const isLeft = inside.some((rule) => /^-i ns-\S* -j ACCEPT$/.test(rule));
     return { program: 'iptables', chain, kind, wanted, own, isLeft };
   });

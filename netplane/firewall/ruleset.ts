@@ -1,6 +1,7 @@
 import { countedMark } from '../connections/connections.ts';
 import { heldRules, isHeldChain } from '../connections/held.ts';
 import type { EntryChanges } from '../tables/ledger.ts';
+import { heldDns } from '../../domain/network/container-dns.ts';
 import { probePort, sealedPort } from '../../domain/network/swarm-ports.ts';
 import { routingMarks } from '../links/routing.ts';
 import { markBits } from '../tables/traces.ts';
@@ -28,6 +29,8 @@ export interface Shape {
   readonly rulesFrames: boolean;
   /** Whether a network here has IPv6. The engine has created it, so the kernel supports that. */
   readonly hasIpv6?: boolean;
+  /** Whether DNS queries go to sockets that systemd holds. */
+  readonly hasHeldDns?: boolean;
   /** The protocol of unencrypted networks between nodes. */
   readonly underlay?: Underlay;
   /** The ingress network, by which this node publishes services' ports. */
@@ -267,6 +270,17 @@ ${each(
 )}
   }`;
 
+/** Redirects queries for any gateway to the held sockets, which accept nothing else. */
+const heldDnsRules = ({ bridges }: Shape): string => `
+  chain dns_redirect {
+    type nat hook prerouting priority dstnat - 6; policy accept;
+    iifname "${bridges}" ip daddr @gateways meta l4proto { tcp, udp } th dport 53 dnat to ${heldDns.address}:${heldDns.port}
+  }
+  chain dns_direct {
+    type filter hook prerouting priority raw; policy accept;
+    ip daddr ${heldDns.address} drop
+  }`;
+
 /**
  * Packets to gateways reach the name server there, even if a service publishes port 53. While the daemon restarts, queries are not
  * refused (`names_away`), so that resolvers repeat them. Between the subnets of a network
@@ -322,7 +336,7 @@ ${published('ip')}
     oifname "${bridges}" iifname != "${bridges}" ct direction original ct status & dnat != dnat drop
     ip daddr @idle ip saddr . ip daddr @within meta l4proto tcp reject with tcp reset
     ip daddr @idle ip saddr . ip daddr @within reject
-  }${routingRules(shape)}${proxyIsolation}${ingressIsolation('ip', isMeshed?.bridges)}`;
+  }${shape.hasHeldDns ? heldDnsRules(shape) : ''}${routingRules(shape)}${proxyIsolation}${ingressIsolation('ip', isMeshed?.bridges)}`;
 };
 
 /**

@@ -3,6 +3,7 @@ import { EngineError } from '../../actors/agent/ports/executor.ts';
 import type { StandInNetworks } from '../../actors/agent/ports/networks.ts';
 import { subnetsOf } from '../../domain/model/network.ts';
 import { ipv4Block, ipv4Number, isIn } from '../../domain/ipv4.ts';
+import { heldDns } from '../../domain/network/container-dns.ts';
 import { Rounds } from '../../lib/async.ts';
 import type { Encryption } from './encryption.ts';
 import {
@@ -97,7 +98,7 @@ export class Devices {
     await machine.ip(ruleLines((await machine.routing()).rules, false));
     for (const opening of openingsIn(await machine.firewall(true)))
       if (names.isBridge(bridgeOf(opening))) await machine.close(opening);
-    await machine.withdraw(names);
+    await machine.withdraw({ bridges: names.bridges, tunnel: names.tunnel, hasHeldDns: true });
   }
 
   async #repair(): Promise<boolean> {
@@ -137,9 +138,12 @@ export class Devices {
 
   /** Adapts the machine's other firewalls. Networks are set up even if that fails. */
   async #acceptPackets(): Promise<void> {
-    const { machine, names, problems } = this.#options;
+    const { machine, names, problems, hasHeldDns = false } = this.#options;
     try {
-      await machine.acceptPackets(names);
+      // Unlike an address on a device, a route is never taken for this machine's own address.
+      if (hasHeldDns)
+        await machine.ip([`route replace local ${heldDns.address} dev lo proto kernel`]);
+      await machine.acceptPackets({ bridges: names.bridges, tunnel: names.tunnel, hasHeldDns });
       problems.resolve('firewall');
     } catch (error) {
       problems.report('firewall', error);

@@ -226,7 +226,11 @@ export class FakeSwarm implements LocalSwarm {
   async attach(ask: AttachAsk): Promise<ContainerPlace> {
     await this.command('attach', ask);
     const endpoint = { address: '10.0.9.7', mac: '02:42:0a:00:09:07', isGateway: true };
-    return { id: 'a1', endpoints: { open: endpoint }, nameserver: '10.0.9.1' };
+    return {
+      id: 'a1',
+      endpoints: { open: endpoint },
+      engineDns: { servers: ['10.0.9.1'], options: [] },
+    };
   }
   leaderId(): string {
     return nodeId;

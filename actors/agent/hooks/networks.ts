@@ -1,6 +1,7 @@
 import type { ServeAsk } from '../../../bus/network-bodies.ts';
 import { Fault } from '../../../domain/errors.ts';
 import type { Task } from '../../../domain/model/objects.ts';
+import { localNetworks } from '../../../domain/spec/networks.ts';
 import { isWanted } from '../../../domain/task-state.ts';
 import { pause } from '../../../lib/clock.ts';
 import { inScope } from '../../../lib/scopes.ts';
@@ -47,11 +48,16 @@ export class NetworksHook implements TaskHook {
     await inScope([scope], (own) => this.#serve(id, own)).catch(() => undefined);
   }
 
-  async prepare(task: Task, _: ContainerHost, scope: AbortSignal): Promise<ContainerParts> {
-    const network = hasAddresses(task) ? await this.#attach(task, scope) : undefined;
+  async prepare(task: Task, host: ContainerHost, scope: AbortSignal): Promise<ContainerParts> {
+    const network = hasAddresses(task) ? await this.#attach(task, host, scope) : undefined;
     if (network === undefined) return {};
-    const { endpoints, resolvConf: source } = network;
-    return { endpoints, files: [{ source, target: '/etc/resolv.conf', isDefault: true }] };
+    const { endpoints, resolvConf: source, engineDns } = network;
+    const isWritable = task.spec.ContainerSpec.ReadOnly !== true;
+    const files = [{ source, target: '/etc/resolv.conf', isDefault: true, isWritable }];
+    // natswarm resolves no external names on internal networks, but the engine does if the task has another way out.
+    const isInternal = !Object.values(endpoints).some(({ isGateway }) => isGateway);
+    const keepsEngineDns = isInternal && localNetworks(task).length > 0;
+    return { endpoints, files, ...(!keepsEngineDns && { engineDns }) };
   }
 
   async starting({ isDrill }: Task): Promise<void> {
@@ -77,8 +83,8 @@ export class NetworksHook implements TaskHook {
     this.#netplane.detach(taskId);
   }
 
-  #attach(task: Task, scope: AbortSignal): ReturnType<Netplane['attach']> {
-    return this.#netplane.attach(task, scope).catch((error: unknown) => {
+  #attach(task: Task, { root }: ContainerHost, scope: AbortSignal): ReturnType<Netplane['attach']> {
+    return this.#netplane.attach(task, scope, root).catch((error: unknown) => {
       const reason = `waiting for its networks: ${shortErrorText(error)}`;
       if (isRetryable(error) && !scope.aborted && this.#reasons.get(task.id) !== reason)
         this.#ports.note?.(task.id, reason);

@@ -78,6 +78,7 @@ export class TaskHooks implements ControllerHooks {
     return {
       files: parts.flatMap((part) => part?.files ?? []),
       env: parts.flatMap((part) => part?.env ?? []),
+      engineDns: parts.find((part) => part?.engineDns)?.engineDns,
       endpoints: Object.assign({}, ...parts.map((part) => part?.endpoints)),
     };
   }

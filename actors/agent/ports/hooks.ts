@@ -4,7 +4,7 @@ import type { Task } from '../../../domain/model/objects.ts';
 import type { FileTarget } from '../../../domain/model/spec.ts';
 import type { TemplateNode } from '../../../domain/spec/template/data.ts';
 import type { LocatedImage } from './images.ts';
-import type { ContainerEndpoint, LocalEndpoint } from './networks.ts';
+import type { ContainerEndpoint, EngineDns, LocalEndpoint } from './networks.ts';
 
 export interface ContainerFile {
   readonly source: string;
@@ -12,7 +12,7 @@ export interface ContainerFile {
   readonly target: string;
   /** A mount of the user's at that path replaces it. */
   readonly isDefault?: boolean;
-  /** A volume, which the container may change. */
+  /** The container may change it. */
   readonly isWritable?: boolean;
 }
 
@@ -51,6 +51,7 @@ export interface CredentialStore {
 /** What a hook adds to a container before it is created. */
 export interface ContainerParts {
   readonly files?: readonly ContainerFile[];
+  readonly engineDns?: EngineDns | undefined;
   /** `NAME=VALUE`. */
   readonly env?: readonly string[];
   /** By the engine's name of the network. The first one is the container's main network. */

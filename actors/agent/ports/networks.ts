@@ -10,7 +10,12 @@ export interface ContainerNetwork {
   readonly endpoints: Readonly<Record<string, ContainerEndpoint>>;
   /** The file of this machine for the container's `/etc/resolv.conf`. */
   readonly resolvConf: string;
-  readonly nameserver: string;
+  readonly engineDns: EngineDns;
+}
+/** The settings with which the engine's resolver in the container forwards to natswarm. */
+export interface EngineDns {
+  readonly servers: readonly string[];
+  readonly options: readonly string[];
 }
 export interface ContainerEndpoint {
   readonly address: string;
@@ -30,7 +35,7 @@ export interface ContainerPlace {
   /** By the engine's name of the network, in the requested order. The engine chooses what is missing. */
   readonly endpoints: Readonly<Record<string, ChosenEndpoint | undefined>>;
   /** Absent if the engine resolves all names. */
-  readonly nameserver?: string;
+  readonly engineDns?: EngineDns;
 }
 
 /** A container's place on a network that each engine makes for itself. The engine chooses missing addresses. */
@@ -69,6 +74,7 @@ export interface Netplane {
   attach(
     task: Pick<Task, 'id' | 'spec' | 'addresses' | 'endpoint'>,
     scope: AbortSignal,
+    root?: { readonly uid: number; readonly gid: number },
   ): Promise<ContainerNetwork | undefined>;
   /** Takes outbound access from all containers here, until the node leaves its swarm. */
   quarantine(): Promise<void>;

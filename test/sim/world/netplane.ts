@@ -56,7 +56,11 @@ export class SimNetplane implements Netplane {
       networkId,
       { address, mac: '', isGateway: i === 0 },
     ]);
-    return { endpoints: Object.fromEntries(endpoints), resolvConf: '/resolv.conf', nameserver: '' };
+    return {
+      endpoints: Object.fromEntries(endpoints),
+      resolvConf: '/resolv.conf',
+      engineDns: { servers: [], options: [] },
+    };
   }
 
   detach(taskId: string): void {

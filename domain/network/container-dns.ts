@@ -1,0 +1,34 @@
+/** Settings that make the engine's resolver in a container forward to natswarm's name server. */
+
+/** The address of the engine's resolver, which many images use directly. */
+export const engineResolver = '127.0.0.11';
+
+/**
+ * Where systemd holds the name server's sockets (deploy/systemd/natswarm-dns.socket). The port is not 53, because that would conflict with
+ * a server that listens on all addresses.
+ */
+export const heldDns = { address: '169.254.80.53', port: 7_950 } as const;
+
+const engineServersMax = 3;
+
+/** Removes the addresses that would only lead back to natswarm. Tools that recreate a container copy the gateway from the old one. */
+export const ownServersAmong = (servers: readonly string[], gateway: string): readonly string[] =>
+  servers.filter((server) => server !== gateway && server !== engineResolver);
+
+/**
+ * Returns the servers for the engine's resolver, which asks the next one after a failure or 4 s of silence. The container's own servers
+ * get the queries that natswarm fails, and repeating the gateway makes the engine wait through a restart of the daemon.
+ */
+export const engineServers = (gateway: string, own: readonly string[]): readonly string[] =>
+  [gateway, ...ownServersAmong(own, gateway), gateway, gateway].slice(0, engineServersMax);
+
+/**
+ * An engine that sees the option `ndots` forwards no name without a dot, such as a service's. With a leading space, it does not
+ * recognize the option, but still writes it to `resolv.conf`.
+ */
+export const withHiddenNdots = (options: readonly string[]): readonly string[] =>
+  options.map((option) => (option.startsWith('ndots:') ? ` ${option}` : option));
+
+/** Whether a container may mean itself by this server. 127.0.0.53 is the host's systemd-resolved. */
+export const isOwnLoopback = (server: string): boolean =>
+  server === '::1' || (server.startsWith('127.') && server !== '127.0.0.53');

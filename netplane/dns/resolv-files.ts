@@ -1,0 +1,104 @@
+import {
+  chmod,
+  chown,
+  mkdir,
+  readdir,
+  readFile,
+  rm,
+  stat,
+  truncate,
+  writeFile,
+} from 'node:fs/promises';
+import { join } from 'node:path';
+import type { FileOwner } from '../../actors/agent/ports/hooks.ts';
+import type { ContainerNetwork } from '../../actors/agent/ports/networks.ts';
+import { isInSubnet } from '../../domain/ipv4.ts';
+import type { Task } from '../../domain/model/objects.ts';
+import { isAttachment } from '../../domain/network/attachable.ts';
+import {
+  engineServers,
+  isOwnLoopback,
+  ownServersAmong,
+  withHiddenNdots,
+} from '../../domain/network/container-dns.ts';
+import { usableDns } from '../../domain/spec/dns.ts';
+import { optionsIn, resolvConf } from './resolv-conf.ts';
+
+export interface ResolvDirs {
+  /** Folder for files that containers mount: it must outlive the daemon. */
+  readonly resolvDir: string;
+  /** Folder for the records of standalone containers with their own servers. It must survive a reboot, as they do. */
+  readonly standaloneDir?: string;
+}
+
+const copySuffix = '.mounted';
+/** The copies are in the host's memory, and containers can write to them. */
+const copyBytesMax = 65_536;
+
+/** Each container's `resolv.conf`: a record for the name server, and a copy that the container may edit. */
+export class ResolvFiles {
+  readonly #dir: string;
+  readonly #standaloneDir: string;
+
+  constructor({ resolvDir, standaloneDir = resolvDir }: ResolvDirs) {
+    this.#dir = resolvDir;
+    this.#standaloneDir = standaloneDir;
+  }
+
+  /**
+   * @param subnets those of the container's overlay networks
+   * @param root the owner of files that belong to root in the container
+   */
+  async write(
+    task: Pick<Task, 'id' | 'spec'>,
+    gateway: string,
+    subnets: readonly string[],
+    root: FileOwner | undefined,
+  ): Promise<Pick<ContainerNetwork, 'resolvConf' | 'engineDns'>> {
+    const ofMachine = await readFile('/etc/resolv.conf', 'utf8').catch(() => '');
+    const {
+      Nameservers = [],
+      Options = [],
+      Search = [],
+    } = usableDns(task.spec.ContainerSpec.DNSConfig);
+    const own = ownServersAmong(Nameservers, gateway);
+    // The host cannot reach a virtual IP, a container of another node, or the container's loopback. The engine's resolver can.
+    const needsEngine = own.some(
+      (one) => isOwnLoopback(one) || subnets.some((subnet) => isInSubnet(subnet, one)),
+    );
+    const text = resolvConf(gateway, { Nameservers: own, Options, Search }, ofMachine, needsEngine);
+    const recordDir = isAttachment(task) && own.length > 0 ? this.#standaloneDir : this.#dir;
+    const copy = join(this.#dir, task.id + copySuffix);
+    await Promise.all([recordDir, this.#dir].map((dir) => mkdir(dir, { recursive: true })));
+    await Promise.all([writeFile(join(recordDir, task.id), text), writeFile(copy, text)]);
+    // independent of the umask: programs of every user in the container read it
+    await chmod(copy, 0o644);
+    if (root?.uid) await chown(copy, root.uid, root.gid);
+    const options = withHiddenNdots(Options.length > 0 ? Options : optionsIn(ofMachine));
+    return { resolvConf: copy, engineDns: { servers: engineServers(gateway, own), options } };
+  }
+
+  async remove(taskId: string): Promise<void> {
+    const record = join(this.#dir, taskId);
+    for (const file of [record, record + copySuffix, join(this.#standaloneDir, taskId)])
+      await rm(file, { force: true });
+  }
+
+  async removeAll(): Promise<void> {
+    for (const dir of [this.#dir, this.#standaloneDir])
+      await rm(dir, { recursive: true, force: true });
+  }
+
+  /** Truncates the copies that have grown beyond any sensible size. Never rejects. */
+  async trim(): Promise<void> {
+    const names = await readdir(this.#dir).catch(() => []);
+    await Promise.allSettled(
+      names
+        .filter((name) => name.endsWith(copySuffix))
+        .map(async (name) => {
+          const file = join(this.#dir, name);
+          if ((await stat(file)).size > copyBytesMax) await truncate(file, copyBytesMax);
+        }),
+    );
+  }
+}
