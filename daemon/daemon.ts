@@ -26,6 +26,7 @@ import { type EngineFacts, engineFacts } from '../engine/engine-facts.ts';
 import { readExitRecord } from './exit-record.ts';
 import { apiSockets, takeInheritedSockets, withMovedEngine } from './inherited-sockets.ts';
 import { actorLog, createLogger, type Logger } from './log.ts';
+import { startNameServer } from './name-server.ts';
 import { storedList } from '../storage/stored-list.ts';
 import { nodeApi, serveApi } from './serve-api.ts';
 import { startTraces } from './traces.ts';
@@ -88,13 +89,18 @@ async function serve(
   scope: AbortSignal,
 ): Promise<void> {
   const inherited = takeInheritedSockets();
-  const config = withMovedEngine(given, inherited);
+  const config = withMovedEngine(given, inherited.api);
   logSettings(config, logger);
-  const sockets = apiSockets(config, inherited);
+  const sockets = apiSockets(config, inherited.api);
   const files = new NodeFiles(config.stateDir);
   await claimDirectory('state-dir', config.stateDir);
   await claimDirectory('run-dir', config.runDir);
   const report = actorLog(logger, { actor: 'daemon' });
+  const nameServer = startNameServer(
+    config,
+    inherited.dns,
+    actorLog(logger, { actor: 'netplane' }),
+  );
   pointToState(config.stateDir, report);
   const executor = await connectEngine(config, parts, files, logger, scope);
   if (executor === undefined) return;
@@ -122,6 +128,7 @@ async function serve(
       logger,
       registry,
       engineSubnets,
+      nameServer,
       ...(parts.executor === undefined && {
         networks: dockerNetworks(config.engineSocket, scope),
       }),
@@ -144,6 +151,7 @@ async function serve(
   // first: what follows takes longer than clients of the other managers should wait
   await Promise.all([node.handOver(), closeApi()]);
   await supervisor.stopAll();
+  await nameServer.responder.drain();
 }
 
 /** Resolves with undefined if the scope ends before the engine responds. */

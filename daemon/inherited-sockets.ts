@@ -1,6 +1,7 @@
 import { readFileSync, readlinkSync, realpathSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { isDockerSocket, movedSocket } from '../domain/spec/docker-socket.ts';
+import type { HeldSockets } from '../netplane/dns/responder.ts';
 import { isTcp } from './api-url.ts';
 import type { Config } from './config.ts';
 
@@ -13,25 +14,36 @@ export interface InheritedSocket {
 /** A Unix socket that serves the API. */
 export type ApiSocket = Partial<InheritedSocket> & Pick<InheritedSocket, 'path'>;
 
+export interface InheritedSockets {
+  readonly api: readonly InheritedSocket[];
+  readonly dns?: HeldSockets;
+}
+
 const firstFd = 3;
+const dnsUnit = 'natswarm-dns.socket';
 const variables = ['LISTEN_PID', 'LISTEN_FDS', 'LISTEN_FDNAMES'] as const;
 
 /** Takes over the sockets of sd_listen_fds(3), and removes their variables from the environment of child processes. */
-export function takeInheritedSockets(): readonly InheritedSocket[] {
+export function takeInheritedSockets(): InheritedSockets {
   const [pid, count, names = ''] = variables.map((name) => process.env[name]);
   for (const name of variables) delete process.env[name];
-  if (Number(pid) !== process.pid) return [];
+  if (Number(pid) !== process.pid) return { api: [] };
   const paths = pathsByInode(readFileSync('/proc/net/unix', 'utf8'));
-  return Array.from({ length: Number(count) }, (_, n) => {
-    const fd = firstFd + n;
+  const fds = Array.from({ length: Number(count) }, (_, n) => firstFd + n);
+  const unitOf = (fd: number): string => names.split(':')[fd - firstFd] ?? `descriptor ${fd}`;
+  // systemd passes the sockets of a unit in the order of its file.
+  const [udp, tcp] = fds.filter((fd) => unitOf(fd) === dnsUnit);
+  const api = fds.flatMap((fd) => {
+    if (unitOf(fd) === dnsUnit) return [];
     const inode = /^socket:\[(\d+)\]$/.exec(readlinkSync(`/proc/self/fd/${fd}`))?.[1] ?? '';
     const path = paths.get(inode);
     if (path !== undefined) return { fd, path };
     throw new Error(
-      `${names.split(':')[n] ?? `descriptor ${fd}`} passes something other than a Unix socket with a path: ` +
+      `${unitOf(fd)} passes something other than a Unix socket with a path: ` +
         'remove it from the unit’s ListenStream, and serve the API over TCP with --host tcp://ADDRESS:PORT',
     );
   });
+  return { api, ...(udp !== undefined && tcp !== undefined && { dns: { udp, tcp } }) };
 }
 
 /** @param table of /proc/net/unix: its seventh column is the inode, the rest of the line the path */

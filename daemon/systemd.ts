@@ -5,6 +5,8 @@ import { runProcess } from '../lib/process.ts';
 export const unitFiles: readonly string[] = [
   'natswarm.socket',
   'natswarm.service',
+  'natswarm-dns.socket',
+  'natswarm-dns.service',
   'natswarm-shutdown.service',
   'docker.service.d/zz-natswarm-shutdown.conf',
 ];

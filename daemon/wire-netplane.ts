@@ -1,17 +1,15 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeNetplane, StandInNetworks } from '../actors/agent/ports/networks.ts';
-import { ClusterNames } from '../domain/network/names.ts';
-import { DnsResponder } from '../netplane/dns/responder.ts';
 import { linuxMachine } from '../netplane/linux.ts';
 import { createNetplane } from '../netplane/netplane.ts';
-import { nameSource } from '../netplane/dns/resolv-conf.ts';
 import { run } from '../netplane/run.ts';
 import { TableFiles } from '../netplane/tables/table-files.ts';
 import { TableStore } from '../netplane/tables/tables.ts';
 import { Tunnel } from '../netplane/links/wireguard.ts';
 import type { Config } from './config.ts';
 import { actorLog, type Logger } from './log.ts';
+import type { NameServer } from './name-server.ts';
 import type { NodeFiles } from './node/node-files.ts';
 import { storedList } from '../storage/stored-list.ts';
 import type { MeshPort } from '../domain/network/host-listeners.ts';
@@ -20,6 +18,7 @@ import type { PublishedPorts } from '../netplane/host-ports.ts';
 export interface NetplaneWiring {
   readonly config: Pick<Config, 'runDir'>;
   readonly networks: StandInNetworks;
+  readonly nameServer: NameServer;
   readonly logger: Logger;
   readonly files: Pick<NodeFiles, 'path'>;
 }
@@ -34,14 +33,12 @@ export function netplanes(wiring: NetplaneWiring): (nodeId: string) => NodeNetpl
 }
 
 function newNetplane(
-  { config, networks, logger, files }: NetplaneWiring,
+  { config, networks, nameServer, logger, files }: NetplaneWiring,
   nodeId: string,
 ): NodeNetplane {
   const dir = join(config.runDir, 'network');
   const hadNetworks = existsSync(dir);
-  const names = new ClusterNames();
-  const tables = new TableStore(new TableFiles(join(dir, 'tables')), names);
-  const resolvDir = join(dir, 'resolv');
+  const tables = new TableStore(new TableFiles(join(dir, 'tables')), nameServer.names);
   const report = actorLog(logger, { actor: 'netplane', node: nodeId });
   return createNetplane({
     nodeId,
@@ -49,12 +46,8 @@ function newNetplane(
     machine: linuxMachine(dir),
     published: publishedPorts(files.path('ports.json')),
     networks,
-    dns: new DnsResponder({
-      names: nameSource(names, resolvDir, Math.random),
-      random: Math.random,
-      report,
-    }),
-    resolvDir,
+    dns: nameServer.responder,
+    ...nameServer.dirs,
     hadNetworks,
     newTunnel: (options) => new Tunnel({ ...options, run }),
     keyFile: join(dir, 'wireguard.key'),

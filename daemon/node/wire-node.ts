@@ -18,6 +18,7 @@ import { probeTask } from '../probe-task.ts';
 import { storedList } from '../../storage/stored-list.ts';
 import { taskCredentials } from '../task-credentials.ts';
 import { taskDirIn, taskFileStore } from '../task-file-store.ts';
+import type { NameServer } from '../name-server.ts';
 import { netplanes } from '../wire-netplane.ts';
 import { busAddress, type ManagerWiring, newId, openBus, tlsOf } from '../wiring.ts';
 import { nodeImages } from '../wire-images.ts';
@@ -44,6 +45,7 @@ export interface NodeWiring extends Omit<ManagerWiring, 'users'> {
   readonly engineSubnets: () => Promise<readonly string[]>;
   /** Absent with simulated containers. */
   readonly networks?: StandInNetworks;
+  readonly nameServer: NameServer;
 }
 
 /** Provides this machine to the node's life in a swarm. */
@@ -107,7 +109,7 @@ function entrances({ config, files, executor, engineSubnets }: NodeWiring): Swar
 const describeLimitMs = 10_000;
 
 function agentPorts(wiring: NodeWiring): AgentPorts {
-  const { config, files, executor, engineSubnets, networks, logger } = wiring;
+  const { config, files, executor, engineSubnets, networks } = wiring;
   // the node has no certificates before it joins
   const peers: PeerPorts = {
     tls: () => tlsOf(files),
@@ -117,7 +119,7 @@ function agentPorts(wiring: NodeWiring): AgentPorts {
   return {
     files,
     executor,
-    ...(networks !== undefined && { netplane: netplanes({ config, networks, logger, files }) }),
+    ...(networks !== undefined && { netplane: netplanes({ ...wiring, networks }) }),
     fileStore: taskFileStore(config.runDir),
     ...(networks !== undefined && {
       volumes: (report) =>
