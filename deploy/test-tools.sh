@@ -64,6 +64,8 @@ install_tool() (
     rest-server) unpack_from_suite restic-rest-server ;;
     postgres) with_no_service_start from_apt postgresql ;;
     mariadb) from_apt mariadb-server-core mariadb-client-core ;;
+    haproxy) with_no_service_start from_apt haproxy ;;
+    dnsmasq) from_apt dnsmasq-base ;;
     ntfy) unpack_from_suite ntfy ;;
     smtp) from_apt python3-aiosmtpd ;;
     musl) from_apt musl-tools ;;
@@ -71,7 +73,7 @@ install_tool() (
     xfs) from_apt xfsprogs ;;
     python) from_apt python3 ;;
     ssh) with_no_service_start from_apt openssh-client openssh-server sudo ;;
-    pebble | openssl | sqlite3) from_apt "$1" ;;
+    pebble | openssl | sqlite3 | ufw) from_apt "$1" ;;
     cfssl) from_apt golang-cfssl ;;
     prometheus) apt_get update && unpack_binary prometheus prometheus ;;
     debian) test/support/bare-root.sh "${TMPDIR:-/tmp}" && lts_node ;;

@@ -1,0 +1,161 @@
+// DNS as containers see it. Services use DNS round-robin, because Swarm's virtual IPs need IPVS, which not every kernel has.
+
+import { afterAll, test as always, beforeAll, expect } from '@jest/globals';
+import { SLEEP, WEB_1 } from '../support/engine.ts';
+import { dockerOracle, isDocker } from '../support/parity/oracle.ts';
+import { install, on, succeeds, untilOn } from '../support/parity/servers.ts';
+import { create } from '../support/parity/work.ts';
+import { tools } from '../support/real-apps.ts';
+import { type SshHost, type SshHosts, startSshHosts } from '../support/ssh-hosts.ts';
+import { canRunSystemd } from '../support/systemd-machine.ts';
+
+const test = canRunSystemd ? always : always.skip;
+const natswarmTest = isDocker ? always.skip : test;
+const expectParity = dockerOracle('dns');
+/** Bind mounts stand in for an image with glibc and the host's programs. */
+const programs = ['/usr', '/lib', '/lib64', '/srv']
+  .map((path) => `--mount type=bind,source=${path},target=${path},readonly`)
+  .join(' ');
+const dnsmasq =
+  '/usr/sbin/dnsmasq --no-daemon --user=root --group=root --conf-file=/dev/null --no-resolv --local=/#/';
+
+let hosts: SshHosts;
+let s1: SshHost;
+let s2: SshHost;
+
+const containerOf = (name: string): string =>
+  `$(docker ps -q --filter label=com.docker.swarm.service.name=${name})`;
+
+async function startService(name: string, rest: string, host = s1): Promise<void> {
+  const flags = `--endpoint-mode dnsrr --constraint node.hostname==${host.name} ${programs}`;
+  await on(s1, `${create} --name ${name} ${flags} ${rest}`);
+  await untilOn(s1, `docker service ps ${name} --format '{{.CurrentState}}' | grep Running`);
+}
+
+const addressOf = (name: string, host: SshHost): Promise<string> =>
+  on(host, `docker inspect -f '{{.NetworkSettings.Networks.net.IPAddress}}' ${containerOf(name)}`);
+
+/** Returns the names that glibc resolves in a container. `use-vc` makes it use TCP. */
+const resolved = (container: string, names: string, options = ''): Promise<string> =>
+  on(
+    s1,
+    `docker exec -e RES_OPTIONS=${options} ${container} sh -c '
+      for name in ${names}; do ! /usr/bin/getent ahostsv4 $name >/dev/null || echo $name; done' | xargs`,
+  );
+
+const useEngineResolver = (container: string): Promise<boolean> =>
+  succeeds(s1, `docker exec ${container} sh -c 'echo nameserver 127.0.0.11 >/etc/resolv.conf'`);
+
+beforeAll(async () => {
+  hosts = await startSshHosts(2, true);
+  s1 = hosts.host(1);
+  s2 = hosts.host(2);
+  await install(hosts, 'new');
+  // The host's own name server takes port 53 on all addresses.
+  await on(s1, `systemd-run ${dnsmasq} --host-record=public.test,192.0.2.1`);
+  await on(s1, 'docker network create --driver overlay --attachable net');
+  await on(s1, 'docker network create --driver overlay --internal closed');
+  await startService('web', `--network name=net,alias=www ${WEB_1}`, s2);
+  const resolver = `--network net ${SLEEP} ${dnsmasq} --host-record=private.test,192.0.2.2`;
+  await Promise.all([startService('near', resolver), startService('far', resolver, s2)]);
+});
+afterAll(() => hosts?.down());
+
+const names = 'web www tasks.web public.test private.test nobody';
+
+test('127.0.0.11 gives the same answers as resolv.conf, which a task can edit', async () => {
+  const first = "sh -c 'nslookup -type=a web 127.0.0.11 && touch /resolved; exec start-sleep'";
+  await Promise.all([
+    startService('client', `--network net --dns-option ndots:5 ${SLEEP} ${first}`),
+    startService('frozen', `--network net --read-only ${SLEEP}`),
+    startService('inner', `--network closed ${SLEEP}`),
+  ]);
+  const client = containerOf('client');
+  await useEngineResolver(containerOf('inner'));
+  expectParity('engine resolver', {
+    byDefault: await resolved(client, names),
+    isWritable: await useEngineResolver(client),
+    isWritableIfReadOnly: await useEngineResolver(containerOf('frozen')),
+    udp: await resolved(client, names),
+    tcp: await resolved(client, names, 'use-vc'),
+    atFirstInstruction: await succeeds(s1, `docker exec ${client} test -e /resolved`),
+    onInternalNetwork: await resolved(containerOf('inner'), `inner ${names}`),
+  });
+});
+
+test('--dns can name a container on this node or another', async () => {
+  await Promise.all([
+    startService('by-near', `--network net --dns ${await addressOf('near', s1)} ${SLEEP}`),
+    startService('by-far', `--network net --dns ${await addressOf('far', s2)} ${SLEEP}`),
+  ]);
+  expectParity('container as server', {
+    near: await resolved(containerOf('by-near'), names),
+    far: await resolved(containerOf('by-far'), names),
+    nearByTcp: await resolved(containerOf('by-near'), names, 'use-vc'),
+  });
+});
+
+test('a standalone container with --dns or ndots has the names of services', async () => {
+  const run = `docker run --detach --network net ${programs}`;
+  await on(s1, `${run} --name own --dns ${await addressOf('far', s2)} ${SLEEP}`);
+  await on(s1, `${run} --name dots --dns-option ndots:1 ${SLEEP}`);
+  expectParity('standalone', {
+    own: await resolved('own', names),
+    dots: await resolved('dots', names),
+  });
+});
+
+const nginxConfig = `daemon off; user root; events {}
+http { resolver 127.0.0.11 ipv6=off; server { listen 80; location / { set $to web; proxy_pass http://$to; } } }`;
+const haproxyConfig = `resolvers docker
+  nameserver dns 127.0.0.11:53
+  hold valid 10s
+listen site
+  mode http
+  bind :80
+  server-template web- 2 tasks.web:80 check resolvers docker init-addr none
+`;
+
+natswarmTest(
+  'nginx, HAProxy and glibc fail no request while the daemons restart, behind ufw',
+  async () => {
+    await on(s1, `ufw allow from ${s2.ip}; ufw allow 22; ufw logging off; ufw --force enable`);
+    await s1.write('/srv/nginx.conf', nginxConfig);
+    await s1.write('/srv/haproxy.cfg', haproxyConfig);
+    const nginx = `mkdir -p /tmp/var/log/nginx /tmp/var/run/nginx /tmp/var/tmp/nginx; exec ${tools}/servers/sbin/nginx -p /tmp -c /srv/nginx.conf`;
+    await Promise.all([
+      startService('nginx', `--network net ${SLEEP} sh -c '${nginx}'`),
+      startService(
+        'haproxy',
+        `--network net ${SLEEP} /usr/sbin/haproxy -n 100 -f /srv/haproxy.cfg`,
+      ),
+    ]);
+    await s1.write(
+      '/srv/visit',
+      `repeat() { until [ -e /srv/done ]; do "$@" >/dev/null && echo ok || echo "failed: $*"; sleep 0.1; done; }
+    repeat wget -qO- ${await addressOf('nginx', s1)} &
+    repeat wget -qO- ${await addressOf('haproxy', s1)} &
+    repeat /usr/bin/getent ahosts web &
+    repeat /usr/bin/getent ahosts public.test &
+    wait`,
+    );
+    await untilOn(s1, 'docker exec dots wget -qO- nginx haproxy');
+    await startService('visitor', `--network net --restart-condition none ${SLEEP} sh /srv/visit`);
+    const visitor = await on(s1, `echo ${containerOf('visitor')}`);
+    for (const host of [s2, s1, s1]) {
+      await on(host, 'systemctl restart natswarm');
+      await untilOn(s1, `[ "$(docker node ls --format '{{.Status}}' | uniq)" = Ready ]`);
+    }
+    await on(s1, `touch /srv/done; docker wait ${visitor}`);
+    expect(await on(s1, `docker logs ${visitor} | sort -u`)).toBe('ok');
+  },
+);
+
+natswarmTest('a lookup does not start a daemon that was stopped', async () => {
+  const lookup = `docker -H unix:///run/docker-engine.sock exec dots timeout 3 /usr/bin/getent hosts web`;
+  await on(s1, 'systemctl stop natswarm');
+  expect(await succeeds(s1, lookup)).toBe(false);
+  expect(await on(s1, 'systemctl show --value -p ActiveState natswarm')).toBe('inactive');
+  await on(s1, "systemctl stop 'natswarm*.socket'; systemctl start sockets.target natswarm");
+  await untilOn(s1, lookup);
+});
