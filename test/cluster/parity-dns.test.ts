@@ -105,6 +105,54 @@ test('a standalone container with --dns or ndots has the names of services', asy
   });
 });
 
+const richStack = `
+services:
+  app:
+    image: ${SLEEP}
+    hostname: 'app-{{.Task.Slot}}'
+    user: '1000:1000'
+    working_dir: /tmp
+    environment: { PLAIN: a b, SERVICE: '{{.Service.Name}}' }
+    cap_add: [NET_ADMIN]
+    cap_drop: [CHOWN]
+    sysctls: { net.core.somaxconn: 777 }
+    ulimits: { nofile: 999 }
+    extra_hosts: ['legacy:192.0.2.9']
+    dns_search: [example.test]
+    networks: { default: { aliases: [alias] } }
+    volumes: ['data:/data', '/srv:/host:ro', { type: tmpfs, target: /scratch }]
+    secrets: [{ source: key, uid: '1000', mode: 0400 }]
+    configs: [{ source: settings, target: /etc/settings }]
+    deploy: { endpoint_mode: dnsrr, placement: { constraints: [node.hostname==s1] } }
+volumes: { data: {} }
+secrets: { key: { file: /etc/hostname } }
+configs: { settings: { file: /etc/hostname } }`;
+
+const insideScripts = {
+  identity: 'id; hostname; pwd; umask',
+  environment: 'env | sort',
+  mounts: `cut -d" " -f2,4 /proc/mounts | cut -d, -f1 | grep -Ev "^/(proc|sys)/" | sort`,
+  files:
+    'stat -c "%n %u:%g %a %s" /run/secrets/* /etc/settings; stat -c "%n %u %a" /etc/resolv.conf',
+  hosts: 'sed "s/$(hostname -i)/OWN/" /etc/hosts',
+  limits:
+    'grep -E "^(Cap|Seccomp:|NoNew)" /proc/1/status; ulimit -n; cat /proc/sys/net/core/somaxconn',
+  resolver: 'grep -E "^(search|options)" /etc/resolv.conf',
+  records: `for name in app alias rich_app tasks.app tasks.rich_app app.rich_default app-1; do
+    echo $name $(nslookup -type=a $name. | grep -c "Address: $(hostname -i)$"); done`,
+};
+
+test('a task of a rich stack sees the same container as in Swarm', async () => {
+  await s1.write('/srv/rich.yml', richStack);
+  await on(s1, 'docker stack deploy --detach=false --resolve-image never -c /srv/rich.yml rich');
+  const observed: Record<string, readonly string[]> = {};
+  for (const [name, script] of Object.entries(insideScripts)) {
+    const output = await on(s1, `docker exec ${containerOf('rich_app')} sh -c '${script}'`);
+    observed[name] = output.split('\n');
+  }
+  expectParity('rich stack', observed);
+});
+
 const nginxConfig = `daemon off; user root; events {}
 http { resolver 127.0.0.11 ipv6=off; server { listen 80; location / { set $to web; proxy_pass http://$to; } } }`;
 const haproxyConfig = `resolvers docker

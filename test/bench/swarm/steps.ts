@@ -9,6 +9,7 @@ import { nodeIdOf } from '../../support/swarm-hosts.ts';
 import { range } from '../../support/tier.ts';
 import { median, timed } from '../statistics.ts';
 import { type Cluster, cpuMs, poll, programOf, sum } from './cluster.ts';
+import { dns } from './dns.ts';
 
 export type Rows = Record<string, number>;
 type Progress = (line: string) => void;
@@ -258,6 +259,8 @@ export const steps: Readonly<
       'Idle CPU with an overlay network, worker host, % of a core': cpu[1],
     };
   },
+
+  dns,
 
   async losses(cluster) {
     const { hosts } = cluster;
