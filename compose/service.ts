@@ -353,7 +353,7 @@ function networksOf(
   if (aliases.size === 0) return networks;
   return mapped(networks ?? { default: null }, (use) => ({
     ...use,
-    aliases: [...(use?.aliases ?? []), ...aliases],
+    aliases: [...new Set([...(use?.aliases ?? []), ...aliases])],
   }));
 }
 

@@ -468,3 +468,18 @@ test('a config keeps its execute permission, and one that cannot be stored is na
     rmSync(dir, { recursive: true });
   }
 });
+
+test.each<[string, ComposeService]>([
+  ['hostname and container_name', { hostname: 'site', container_name: 'site' }],
+  [
+    'alias and container_name',
+    { networks: { default: { aliases: ['site'] } }, container_name: 'site' },
+  ],
+  ['hostname and link', { hostname: 'site' }],
+])('a name that is both %s becomes one alias', async (_, web) => {
+  const { services } = await deploy({
+    web: { networks: { default: null }, ...web },
+    client: { links: web.container_name ? [] : ['web:site'] },
+  });
+  expect(services['web']?.networks).toEqual({ default: { aliases: ['site'] } });
+});
