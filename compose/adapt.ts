@@ -19,6 +19,7 @@ import { withFieldsLabelled } from './labelled-fields.ts';
 import { leftBehindWarnings } from './left-behind.ts';
 import { knownDirectories, resolvedPath, withKnownSources } from './linked-sources.ts';
 import { withEntrypointCleared, withStartPeriod, withTmpfsOptions } from './new-defaults.ts';
+import { correctedModeWarnings, withDeployedDevices } from './old-compose.ts';
 import { exitedServices } from '../domain/stacks/progress.ts';
 import { type Portable, withPortableMounts } from './portable-mounts.ts';
 import type { StackApi } from './stack-api.ts';
@@ -92,7 +93,9 @@ export async function adaptProject(
   const known = knownDirectories(tracked ?? [], stack, here?.ID);
   const completed = mapped(placed.services ?? {}, (service, name) => {
     const deployed = deployedAs(target, name);
-    const started = withEntrypointCleared(withStartPeriod(service, deployed), deployed);
+    for (const line of correctedModeWarnings(name, service, deployed)) warn(line);
+    const equipped = withDeployedDevices(name, service, deployed, warn);
+    const started = withEntrypointCleared(withStartPeriod(equipped, deployed), deployed);
     const mounted = withTmpfsOptions(started, deployed, level >= controllersLevel);
     return withExecutableConfigs(withKnownSources(mounted, deployed, known), deployed, given);
   });

@@ -102,7 +102,7 @@ const composeName = (stack: string): string =>
 function plainLine(line: string): readonly string[] {
   const message = / level=\w+ msg="(.*)"$/.exec(line)?.[1];
   const plain = message === undefined ? line.trim() : message.replaceAll(/\\(["\\])/g, '$1');
-  return plain === '' || plain.includes('attribute `version` is obsolete') ? [] : [plain];
+  return plain === '' || plain.includes('`version` is obsolete') ? [] : [plain];
 }
 
 /** Adds what Compose's messages leave open. */

@@ -3,6 +3,7 @@ import { isExpandable } from '../domain/spec/container.ts';
 import { isSecurityOption } from '../domain/spec/engine-labels.ts';
 import { type Fields, filledOnly, keptFields, mapped, type Note } from './kept-fields.ts';
 import { mountsOf, type ServiceMounts } from './mounts.ts';
+import { deviceOf, modeBits } from './old-compose.ts';
 import { type ComposePort, portsOf } from './ports.ts';
 
 type Texts = Readonly<Record<string, string>>;
@@ -22,8 +23,13 @@ interface FileUse {
   readonly target?: string;
   readonly uid?: string;
   readonly gid?: string;
-  /** Octal. */
-  readonly mode?: string;
+  /** An octal string, or a number from older versions of Compose. */
+  readonly mode?: string | number;
+}
+export interface ComposeDevice {
+  readonly source: string;
+  readonly target?: string;
+  readonly permissions?: string;
 }
 
 /** The fields of a service that are translated, as `docker compose config` prints them. */
@@ -54,11 +60,7 @@ export interface ComposeService extends ServiceMounts {
     readonly placement?: { readonly constraints?: readonly string[] };
     readonly restart_policy?: { readonly condition?: string };
   };
-  readonly devices?: readonly {
-    readonly source: string;
-    readonly target?: string;
-    readonly permissions?: string;
-  }[];
+  readonly devices?: readonly (ComposeDevice | string)[];
   readonly environment?: Readonly<Record<string, string | null>>;
   readonly expose?: readonly (string | number)[];
   readonly extra_hosts?: readonly string[];
@@ -374,7 +376,8 @@ function containerLabels(
   note: Note,
 ): Fields {
   const { 'natswarm.devices': given } = labels;
-  const words = devices.flatMap(({ source, target = source, permissions = 'rwm' }) => {
+  const words = devices.flatMap((device) => {
+    const { source, target = source, permissions = 'rwm' } = deviceOf(device);
     const isPlain = source === target && permissions === 'rwm';
     const word = isPlain ? source : `${source}:${target}:${permissions}`;
     if (devicesOf({ 'natswarm.devices': word }).length === 1) return [word];
@@ -395,5 +398,5 @@ const fileUse = ({ target, mode, ...use }: FileUse, usual: string): Fields =>
   filledOnly({
     ...use,
     target: target === usual ? undefined : target,
-    mode: mode === undefined ? undefined : Number.parseInt(mode, 8),
+    mode: mode === undefined ? undefined : modeBits(mode),
   });

@@ -11,6 +11,12 @@ export const composeProjects = readdirSync(composeFixtures, { withFileTypes: tru
   .map(({ name }) => name)
   .sort();
 
+/** The directory with the oldest supported Docker Compose, which `deploy/test` installs. */
+export const oldestComposeBin: string = join(
+  process.env['NATSWARM_BIN'] ?? '/usr/local/lib/natswarm/bin',
+  '../oldest-compose/bin',
+);
+
 /** Where the recorded projects are said to be. */
 export const composeDir = (name: string): string => `/srv/${name}`;
 
