@@ -14,6 +14,13 @@ export interface ComposePort {
 export const isBound = ({ host_ip: ip = '' }: ComposePort): boolean =>
   !['', '0.0.0.0', '::'].includes(ip);
 
+const keyOf = ({
+  mode = 'ingress',
+  published = '',
+  target,
+  protocol = 'tcp',
+}: ComposePort): string => `${mode} ${published}:${target}/${protocol}`;
+
 /** The ports in the form of stack files, and the only address at which nodes publish them. */
 export function portsOf(
   ports: readonly ComposePort[] = [],
@@ -36,8 +43,10 @@ export function portsOf(
     );
     return false;
   });
+  // A stack file has no addresses, so a port on both 0.0.0.0 and [::] is listed once.
+  const distinct = [...new Map(published.map((port) => [keyOf(port), port])).values()];
   return {
-    ports: published.length === 0 ? undefined : published.map((port) => stackPort(port, note)),
+    ports: distinct.length === 0 ? undefined : distinct.map((port) => stackPort(port, note)),
     ...(bind !== undefined && { bind }),
   };
 }

@@ -81,6 +81,9 @@ export interface ComposeService extends ServiceMounts {
   readonly privileged?: boolean;
   readonly restart?: string;
   readonly scale?: number;
+  readonly ulimits?: Readonly<
+    Record<string, number | { readonly soft?: number; readonly hard?: number }>
+  >;
   readonly secrets?: readonly FileUse[];
   readonly configs?: readonly FileUse[];
 }
@@ -141,6 +144,10 @@ export function stackService(
     ports,
     environment: service.environment && environmentOf(service.environment, note),
     labels: containerLabels(service, note),
+    // Compose omits a limit of 0, but a stack file needs both limits.
+    ulimits: mapped(service.ulimits ?? {}, (limit) =>
+      typeof limit === 'number' ? limit : { soft: limit.soft ?? 0, hard: limit.hard ?? 0 },
+    ),
     extra_hosts: service.extra_hosts?.map((line) => line.replace('=', ':')),
     secrets: service.secrets?.map((use) => fileUse(use, `/run/secrets/${use.source}`)),
     configs: service.configs?.map((use) => fileUse(use, `/${use.source}`)),

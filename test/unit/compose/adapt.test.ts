@@ -518,3 +518,26 @@ describe('a project that an older Compose has read', () => {
     expect(warnings).toContain('web: devices: ignored');
   });
 });
+
+test('ulimits of 0, which Compose omits, are restored', async () => {
+  const { services } = await deploy({
+    web: { ulimits: { core: {}, memlock: { hard: 5 }, nproc: -1 } },
+  });
+  expect(services['web']?.ulimits).toEqual({
+    core: { soft: 0, hard: 0 },
+    memlock: { soft: 0, hard: 5 },
+    nproc: -1,
+  });
+});
+
+test.each(['ingress', 'host'])(
+  'a port on 0.0.0.0 and [::] is published once per protocol in %s mode',
+  async (mode) => {
+    const plain = ['tcp', 'udp'].map((protocol) => ({ mode, protocol, target: 53 }));
+    const ports = ['0.0.0.0', '::'].flatMap((ip) =>
+      plain.map((port) => ({ ...port, published: '53', host_ip: ip })),
+    );
+    const { services } = await deploy({ web: { ports } });
+    expect(services['web']?.ports).toEqual(plain.map((port) => ({ ...port, published: 53 })));
+  },
+);
