@@ -13,6 +13,7 @@ import { withDefaultAddresses } from './bridge-options.ts';
 import { clientMounts } from './client-mounts.ts';
 import type { ReadProject } from './compose.ts';
 import { requireStorable, withExecutableConfigs } from './content-files.ts';
+import { refuseDependencyCycle } from './dependency-cycle.ts';
 import { untrackedWarnings, withDirectoriesListed } from './directories.ts';
 import { mapped } from './kept-fields.ts';
 import { withFieldsLabelled } from './labelled-fields.ts';
@@ -56,6 +57,7 @@ export async function adaptProject(
 ): Promise<Pick<Portable, 'project' | 'volumes'>> {
   const { nodes, isLocal, tracked, allowUnsafe, warn } = options;
   const { stack } = api;
+  refuseDependencyCycle(read.services ?? {});
   const given = withSwarmNames(read, stack);
   requireStorable(given);
   const names = Object.keys(given.services ?? {});

@@ -541,3 +541,25 @@ test.each(['ingress', 'host'])(
     expect(services['web']?.ports).toEqual(plain.map((port) => ({ ...port, published: 53 })));
   },
 );
+
+describe('dependency cycles', () => {
+  const after = (...names: string[]): ComposeService => ({
+    depends_on: Object.fromEntries(names.map((name) => [name, { condition: 'service_started' }])),
+  });
+
+  test.each<[string, ComposeServices]>([
+    ['a -> a', { a: after('a') }],
+    ['b -> c.d -> e -> b', { a: after('b'), b: after('c.d'), 'c.d': after('e'), e: after('b') }],
+    ['a -> b -> a', { a: { ...after('b'), network_mode: 'service:b' }, b: after('a') }],
+  ])('the refusal names %s', async (cycle, services) => {
+    await expect(deploy(services)).rejects.toThrow(`dependency cycle detected: ${cycle};`);
+  });
+
+  test('shared dependencies are not a cycle, however many paths lead to them', async () => {
+    const names = Array.from({ length: 40 }, (_, i) => `s${i}`);
+    const given = Object.fromEntries(
+      names.map((name, i) => [name, after(...names.slice(i + 1, i + 4))]),
+    );
+    expect(Object.keys((await deploy(given)).services)).toEqual(names);
+  });
+});
