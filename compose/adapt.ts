@@ -109,10 +109,7 @@ export async function adaptProject(
   const refused = names
     .filter((name) => !allowUnsafe && !deployedAs(target, name))
     .flatMap((name) => risksIn(project, name));
-  if (refused.length > 0)
-    throw new Error(
-      `these fields cannot be deployed:\n  ${refused.join('\n  ')}\nRemove them, or deploy without them with --allow-unsafe.`,
-    );
+  refuseFields(refused);
   for (const line of names.flatMap((name) => risksIn(project, name))) warn(`Warning: ${line}`);
   for (const [name, service] of Object.entries(mayList ? project.services : {}))
     for (const line of isEverywhere(service) ? [] : untrackedWarnings(name, service)) warn(line);
@@ -121,6 +118,13 @@ export async function adaptProject(
   const before = { stack, services, tracked: tracked ?? [], resolve };
   for (const line of leftBehindWarnings(project, before)) warn(line);
   return { project, volumes: portable.volumes };
+}
+
+function refuseFields(refused: readonly string[]): void {
+  if (refused.length > 0)
+    throw new Error(
+      `these fields cannot be deployed:\n  ${refused.join('\n  ')}\nRemove them, or deploy without them with --allow-unsafe.`,
+    );
 }
 
 function refuseMounts(missing: readonly string[]): void {

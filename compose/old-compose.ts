@@ -1,18 +1,7 @@
-/** Older versions of Docker Compose, such as Debian 13's 2.26.1, print some fields in another form than current ones. */
+/** Handles services that natswarm before 0.4 deployed wrongly with an older Docker Compose. */
 import type { ApiService } from '../domain/model/docker-api.ts';
-import type { ComposeDevice, ComposeService } from './service.ts';
-
-/** Quoted modes that are more likely than the unquoted ones that Compose prints as the same number, such as "0400" and 0620. */
-const quotedMode = /^(?:4[04]|[1-5]00|111|404|44[04]|5[4-7][0-7]|[67][0-7]{2})$/;
-
-/**
- * Returns the permission bits of a secret or config. Current versions print an octal string. Older ones print a number:
- * 256 for `0400`, but 400 for `"0400"` or a variable, which they parse as decimal.
- */
-export function modeBits(mode: string | number): number {
-  const digits = String(mode);
-  return typeof mode === 'string' || quotedMode.test(digits) ? Number.parseInt(digits, 8) : mode;
-}
+import { modeBits } from './printed-forms.ts';
+import type { ComposeService } from './service.ts';
 
 const octal = (bits: number): string => bits.toString(8).padStart(4, '0');
 
@@ -39,16 +28,6 @@ export function correctedModeWarnings(
       return `Warning: ${name}: ${kind} ${source}: tasks are replaced to correct its mode from ${octal(misread)} to the declared ${octal(declared)}. A user other than its owner may lose access; if the service runs as one, set the ${kind}'s uid`;
     }),
   );
-}
-
-/** Older versions print a device as `SOURCE[:TARGET][:PERMISSIONS]`. */
-export function deviceOf(device: ComposeDevice | string): ComposeDevice {
-  if (typeof device !== 'string') return device;
-  const [source = '', ...rest] = device.split(':');
-  const [target = source, permissions = 'rwm'] = /^[rwm]+$/.test(rest.join())
-    ? [source, ...rest]
-    : rest;
-  return { source, target, permissions };
 }
 
 /**

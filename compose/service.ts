@@ -3,8 +3,8 @@ import { isExpandable } from '../domain/spec/container.ts';
 import { isSecurityOption } from '../domain/spec/engine-labels.ts';
 import { type Fields, filledOnly, keptFields, mapped, type Note } from './kept-fields.ts';
 import { mountsOf, type ServiceMounts } from './mounts.ts';
-import { deviceOf, modeBits } from './old-compose.ts';
 import { type ComposePort, portsOf } from './ports.ts';
+import { type ComposeDevice, deviceOf, type FileUse, modeBits } from './printed-forms.ts';
 
 type Texts = Readonly<Record<string, string>>;
 interface Amounts {
@@ -17,19 +17,6 @@ interface Dependency {
   readonly condition: string;
   readonly required?: boolean;
   readonly restart?: boolean;
-}
-interface FileUse {
-  readonly source: string;
-  readonly target?: string;
-  readonly uid?: string;
-  readonly gid?: string;
-  /** An octal string, or a number from older versions of Compose. */
-  readonly mode?: string | number;
-}
-export interface ComposeDevice {
-  readonly source: string;
-  readonly target?: string;
-  readonly permissions?: string;
 }
 
 /** The fields of a service that are translated, as `docker compose config` prints them. */

@@ -2,65 +2,11 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from '@jest/globals';
-import { adaptProject } from '../../../compose/adapt.ts';
 import type { ComposePort } from '../../../compose/ports.ts';
 import type { ComposeService, ComposeServices } from '../../../compose/service.ts';
-import type { StackApi } from '../../../compose/stack-api.ts';
-import { type ComposeProject, stackFile } from '../../../compose/stack-file.ts';
 import { copiesLevel, newestLevel, proxyLevel } from '../../../domain/format/levels.ts';
 import type { Labels } from '../../../domain/model/spec.ts';
-
-interface Swarm {
-  readonly level?: number;
-  /** The spec of the deployed service `web`. */
-  readonly deployed?: object | undefined;
-  readonly networks?: ComposeProject['networks'];
-  readonly configs?: ComposeProject['configs'];
-}
-
-interface Result {
-  readonly services: Readonly<Record<string, ComposeService>>;
-  readonly warnings: string;
-  readonly remarks: string;
-}
-
-/** The services as `docker stack deploy` receives them. */
-async function deploy(given: ComposeServices, swarm: Swarm = {}): Promise<Result> {
-  const { level = newestLevel, deployed, networks = {}, configs = {} } = swarm;
-  const present = deployed ? [{ Spec: { Name: 'app_web', TaskTemplate: {}, ...deployed } }] : [];
-  const api = {
-    stack: 'app',
-    get: async (path: string) => (path === '/natswarm/level' ? { CommonLevel: level } : {}),
-    list: async (noun: string) => (noun === 'services' ? present : []),
-  } as unknown as StackApi;
-  const services = Object.fromEntries(
-    Object.entries(given).map(([name, one]) => [name, { image: 'app:1', ...one }]),
-  );
-  const warnings: string[] = [];
-  const { project } = await adaptProject(
-    api,
-    {
-      project: { name: 'app', services, networks, configs },
-      projectDir: '/app',
-      values: {},
-      warnings: [],
-    },
-    {
-      nodes: [],
-      isLocal: false,
-      clientDirs: [],
-      tracked: [],
-      allowUnsafe: false,
-      warn: (line) => warnings.push(line),
-    },
-  );
-  const { stack, notes, remarks } = stackFile(project, { filesDir: '/', values: {} });
-  return {
-    services: stack['services'] as Result['services'],
-    warnings: [...warnings, ...notes].join('\n'),
-    remarks: remarks.join('\n'),
-  };
-}
+import { deploy, type Swarm } from '../../support/adapted-project.ts';
 
 const webOf = async (web: ComposeService, swarm?: Swarm): Promise<ComposeService> =>
   (await deploy({ web }, swarm)).services['web'] ?? {};
@@ -467,99 +413,4 @@ test('a config keeps its execute permission, and one that cannot be stored is na
   } finally {
     rmSync(dir, { recursive: true });
   }
-});
-
-test.each<[string, ComposeService]>([
-  ['hostname and container_name', { hostname: 'site', container_name: 'site' }],
-  [
-    'alias and container_name',
-    { networks: { default: { aliases: ['site'] } }, container_name: 'site' },
-  ],
-  ['hostname and link', { hostname: 'site' }],
-])('a name that is both %s becomes one alias', async (_, web) => {
-  const { services } = await deploy({
-    web: { networks: { default: null }, ...web },
-    client: { links: web.container_name ? [] : ['web:site'] },
-  });
-  expect(services['web']?.networks).toEqual({ default: { aliases: ['site'] } });
-});
-
-describe('a project that an older Compose has read', () => {
-  const having = (ContainerSpec: object): Swarm => ({
-    deployed: { TaskTemplate: { ContainerSpec } },
-  });
-
-  test.each([0o400, '0400'])(
-    'the mode %p warns only if it corrects a misread one',
-    async (mode) => {
-      const web = {
-        secrets: [{ source: 'key', target: '/run/secrets/key', mode }],
-        configs: [{ source: 'key', mode }],
-      };
-      const warningsWith = async (Mode: number): Promise<string> => {
-        const files = [{ File: { Name: 'key', Mode } }];
-        return (await deploy({ web }, having({ Secrets: files, Configs: files }))).warnings;
-      };
-      expect(await warningsWith(0o256)).toMatch(
-        /secret key: .*0256 to the declared 0400.*\n.*config key: /,
-      );
-      expect(await warningsWith(0o400)).toBe('');
-      expect(await warningsWith(0o444)).toBe('');
-    },
-  );
-
-  test('devices are applied, unless the service is deployed without them', async () => {
-    const web = { devices: ['/dev/a', '/dev/b:r', '/dev/c:/dev/d:rw'] };
-    const Labels = { 'natswarm.devices': '/dev/a,/dev/b:/dev/b:r,/dev/c:/dev/d:rw' };
-    for (const swarm of [{}, having({ Labels })])
-      expect((await deploy({ web }, swarm)).services['web']?.labels).toEqual(Labels);
-    const { services, warnings } = await deploy({ web }, having({}));
-    expect(services['web']?.labels).toBeUndefined();
-    expect(warnings).toContain('web: devices: ignored');
-  });
-});
-
-test('ulimits of 0, which Compose omits, are restored', async () => {
-  const { services } = await deploy({
-    web: { ulimits: { core: {}, memlock: { hard: 5 }, nproc: -1 } },
-  });
-  expect(services['web']?.ulimits).toEqual({
-    core: { soft: 0, hard: 0 },
-    memlock: { soft: 0, hard: 5 },
-    nproc: -1,
-  });
-});
-
-test.each(['ingress', 'host'])(
-  'a port on 0.0.0.0 and [::] is published once per protocol in %s mode',
-  async (mode) => {
-    const plain = ['tcp', 'udp'].map((protocol) => ({ mode, protocol, target: 53 }));
-    const ports = ['0.0.0.0', '::'].flatMap((ip) =>
-      plain.map((port) => ({ ...port, published: '53', host_ip: ip })),
-    );
-    const { services } = await deploy({ web: { ports } });
-    expect(services['web']?.ports).toEqual(plain.map((port) => ({ ...port, published: 53 })));
-  },
-);
-
-describe('dependency cycles', () => {
-  const after = (...names: string[]): ComposeService => ({
-    depends_on: Object.fromEntries(names.map((name) => [name, { condition: 'service_started' }])),
-  });
-
-  test.each<[string, ComposeServices]>([
-    ['a -> a', { a: after('a') }],
-    ['b -> c.d -> e -> b', { a: after('b'), b: after('c.d'), 'c.d': after('e'), e: after('b') }],
-    ['a -> b -> a', { a: { ...after('b'), network_mode: 'service:b' }, b: after('a') }],
-  ])('the refusal names %s', async (cycle, services) => {
-    await expect(deploy(services)).rejects.toThrow(`dependency cycle detected: ${cycle};`);
-  });
-
-  test('shared dependencies are not a cycle, however many paths lead to them', async () => {
-    const names = Array.from({ length: 40 }, (_, i) => `s${i}`);
-    const given = Object.fromEntries(
-      names.map((name, i) => [name, after(...names.slice(i + 1, i + 4))]),
-    );
-    expect(Object.keys((await deploy(given)).services)).toEqual(names);
-  });
 });

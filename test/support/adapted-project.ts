@@ -1,0 +1,59 @@
+// Translates a Compose project as `natswarm deploy` does, for a swarm in a given state.
+
+import { adaptProject } from '../../compose/adapt.ts';
+import type { ComposeService, ComposeServices } from '../../compose/service.ts';
+import type { StackApi } from '../../compose/stack-api.ts';
+import { type ComposeProject, stackFile } from '../../compose/stack-file.ts';
+import { newestLevel } from '../../domain/format/levels.ts';
+
+export interface Swarm {
+  readonly level?: number;
+  /** The spec of the deployed service `web`. */
+  readonly deployed?: object | undefined;
+  readonly networks?: ComposeProject['networks'];
+  readonly configs?: ComposeProject['configs'];
+}
+
+interface Result {
+  readonly services: Readonly<Record<string, ComposeService>>;
+  readonly warnings: string;
+  readonly remarks: string;
+}
+
+/** The services as `docker stack deploy` receives them. */
+export async function deploy(given: ComposeServices, swarm: Swarm = {}): Promise<Result> {
+  const { level = newestLevel, deployed, networks = {}, configs = {} } = swarm;
+  const present = deployed ? [{ Spec: { Name: 'app_web', TaskTemplate: {}, ...deployed } }] : [];
+  const api = {
+    stack: 'app',
+    get: async (path: string) => (path === '/natswarm/level' ? { CommonLevel: level } : {}),
+    list: async (noun: string) => (noun === 'services' ? present : []),
+  } as unknown as StackApi;
+  const services = Object.fromEntries(
+    Object.entries(given).map(([name, one]) => [name, { image: 'app:1', ...one }]),
+  );
+  const warnings: string[] = [];
+  const { project } = await adaptProject(
+    api,
+    {
+      project: { name: 'app', services, networks, configs },
+      projectDir: '/app',
+      values: {},
+      warnings: [],
+    },
+    {
+      nodes: [],
+      isLocal: false,
+      clientDirs: [],
+      tracked: [],
+      allowUnsafe: false,
+      warn: (line) => warnings.push(line),
+    },
+  );
+  const { stack, notes, remarks } = stackFile(project, { filesDir: '/', values: {} });
+  return {
+    services: stack['services'] as Result['services'],
+    warnings: [...warnings, ...notes].join('\n'),
+    remarks: remarks.join('\n'),
+  };
+}
