@@ -1,8 +1,9 @@
-import type { ComposeServices } from './service.ts';
+import { type ComposeServices, startsAfter } from './service.ts';
 
 /**
  * Throws if services depend on each other in a cycle, because their tasks would wait forever.
  * Compose skips its own check with `--no-consistency`, but it does add the dependencies that other fields imply.
+ * A dependency that natswarm ignores does not count: such projects deploy on earlier releases, and must keep doing so.
  */
 export function refuseDependencyCycle(services: ComposeServices): void {
   const checked = new Set<string>();
@@ -14,8 +15,8 @@ export function refuseDependencyCycle(services: ComposeServices): void {
         `dependency cycle detected: ${cycle}; remove one of these dependencies from depends_on, links, volumes_from, network_mode, ipc or pid`,
       );
     }
-    for (const other of Object.keys(services[name]?.depends_on ?? {}))
-      visit(other, [...path, name]);
+    const awaited = startsAfter(name, services, () => undefined)?.split(',') ?? [];
+    for (const other of awaited) visit(other, [...path, name]);
     checked.add(name);
   };
   for (const name of Object.keys(services)) visit(name, []);

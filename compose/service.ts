@@ -238,7 +238,11 @@ const isImplied = (service: ComposeService = {}, other: string): boolean =>
   ) || [service.network_mode, service.ipc, service.pid].includes(`service:${other}`);
 
 /** The services that must run first. */
-function startsAfter(name: string, services: ComposeServices, note: Note): string | undefined {
+export function startsAfter(
+  name: string,
+  services: ComposeServices,
+  note: Note,
+): string | undefined {
   const needed = Object.entries(services[name]?.depends_on ?? {});
   const names = needed.flatMap(([other, { condition, required = true, restart = false }]) => {
     if (services[other] === undefined) {

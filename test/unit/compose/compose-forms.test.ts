@@ -90,6 +90,11 @@ describe('dependency cycles', () => {
     await expect(deploy(services)).rejects.toThrow(`dependency cycle detected: ${cycle};`);
   });
 
+  test('a cycle still deploys if natswarm ignores one of its dependencies', async () => {
+    const { services } = await deploy({ a: after('b'), b: { ...after('a'), restart: 'no' } });
+    expect(Object.keys(services)).toEqual(['a', 'b']);
+  });
+
   test('shared dependencies are not a cycle, however many paths lead to them', async () => {
     const names = Array.from({ length: 40 }, (_, i) => `s${i}`);
     const given = Object.fromEntries(
