@@ -10,6 +10,7 @@ import type { HostPorts } from './host-ports.ts';
 import { Pace } from './pace.ts';
 import type { Machine } from './ports.ts';
 import type { PlaneParts, Presence } from './presence.ts';
+import { zoneProbe } from './firewall/dns-rules.ts';
 import { Rules } from './firewall/rules.ts';
 import { type Mesh, type Shape, sourcePorts, type Underlay } from './firewall/ruleset.ts';
 import type { Sleepers } from './connections/sleepers.ts';
@@ -32,6 +33,7 @@ export class Traffic {
   readonly #rounds: Rounds<boolean>;
   readonly #cuts: Cuts;
   #rulesFrames: boolean | undefined;
+  #hasZones: boolean | undefined;
 
   constructor(options: TrafficOptions) {
     this.#options = options;
@@ -158,7 +160,7 @@ export class Traffic {
   }
 
   async #shape(): Promise<Shape> {
-    const { presences, names } = this.#options;
+    const { presences, names, hasHeldDns = false } = this.#options;
     const mesh = this.#mesh(
       [...presences.values()].filter(({ table }) => table.network?.isIngress),
     );
@@ -170,7 +172,8 @@ export class Traffic {
       vxlans,
       tunnel,
       rulesFrames,
-      hasHeldDns: this.#options.hasHeldDns === true,
+      hasHeldDns,
+      hasZones: hasHeldDns && (this.#hasZones ??= await this.#canUseZones()),
       hasIpv6: [...presences.values()].some(
         ({ device, table: { network }, hasIpv6 }) =>
           device !== undefined && (network?.overlay.ipv6 || (hasIpv6 && network?.isIngress)),
@@ -207,6 +210,13 @@ export class Traffic {
       ipv6: ipv6Of(overlay, own.address),
       sourcePorts: sourcePorts(own.index, largest),
     };
+  }
+
+  #canUseZones(): Promise<boolean> {
+    return this.#options.machine.nft(zoneProbe).then(
+      () => true,
+      () => false,
+    );
   }
 
   async #canRuleFrames(): Promise<boolean> {

@@ -9,7 +9,8 @@ export const engineResolver = '127.0.0.11';
  */
 export const heldDns = { address: '169.254.80.53', port: 7_950 } as const;
 
-const engineServersMax = 3;
+/** The engine's resolver ignores further servers. */
+export const engineServersMax = 3;
 
 /** Removes the addresses that would only lead back to natswarm. Tools that recreate a container copy the gateway from the old one. */
 export const ownServersAmong = (servers: readonly string[], gateway: string): readonly string[] =>

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ContainerSpec } from '../../domain/model/spec.ts';
-import { engineResolver, isOwnLoopback } from '../../domain/network/container-dns.ts';
+import { engineResolver, engineServersMax, isOwnLoopback } from '../../domain/network/container-dns.ts';
 import type { ClusterNames } from '../../domain/network/names.ts';
 import { isNameserver, usableDns } from '../../domain/spec/dns.ts';
 import type { NameSource } from './ports.ts';
@@ -101,7 +101,8 @@ export const nameSource = (
     const known = machine.nameservers.length > 0 ? machine.nameservers : itself;
     const { reachable, sources } = routesTo(names, client, own);
     const servers = own.length > 0 ? reachable : known;
-    const isStandalone = inRunDir === '' && own.length > 0;
+    // The gateway takes one place in the engine's list, so only the daemon can ask a third server.
+    const isLeftToEngine = inRunDir === '' && own.length > 0 && own.length < engineServersMax;
     const mayEngineKnowMore =
       nameserversIn(ofTask).includes(engineResolver) &&
       (reachable.length < own.length || own.some(isOwnLoopback));
@@ -111,7 +112,7 @@ export const nameSource = (
       timeoutMs,
       ...(sources.size > 0 && { sources }),
       ...(mayEngineKnowMore && { leftToEngine: 'unknown-names' }),
-      ...(isStandalone && { leftToEngine: 'all-names' }),
+      ...(isLeftToEngine && { leftToEngine: 'all-names' }),
     };
   },
 });

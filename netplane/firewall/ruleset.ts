@@ -1,12 +1,12 @@
 import { countedMark } from '../connections/connections.ts';
 import { heldRules, isHeldChain } from '../connections/held.ts';
 import type { EntryChanges } from '../tables/ledger.ts';
-import { heldDns } from '../../domain/network/container-dns.ts';
 import { probePort, sealedPort } from '../../domain/network/swarm-ports.ts';
 import { routingMarks } from '../links/routing.ts';
 import { markBits } from '../tables/traces.ts';
 import { tunnelSubnet } from '../links/wireguard.ts';
 import { entryIn } from '../../domain/maps.ts';
+import { heldDnsRules } from './dns-rules.ts';
 import { proxyIsolation, ingressIsolation } from './isolation.ts';
 import { addressType, each, oneOf, protocols } from './syntax.ts';
 
@@ -31,6 +31,8 @@ export interface Shape {
   readonly hasIpv6?: boolean;
   /** Whether DNS queries go to sockets that systemd holds. */
   readonly hasHeldDns?: boolean;
+  /** Whether the kernel has conntrack zones. */
+  readonly hasZones?: boolean;
   /** The protocol of unencrypted networks between nodes. */
   readonly underlay?: Underlay;
   /** The ingress network, by which this node publishes services' ports. */
@@ -270,17 +272,6 @@ ${each(
 )}
   }`;
 
-/** Redirects queries for any gateway to the held sockets, which accept nothing else. */
-const heldDnsRules = ({ bridges }: Shape): string => `
-  chain dns_redirect {
-    type nat hook prerouting priority dstnat - 6; policy accept;
-    iifname "${bridges}" ip daddr @gateways meta l4proto { tcp, udp } th dport 53 dnat to ${heldDns.address}:${heldDns.port}
-  }
-  chain dns_direct {
-    type filter hook prerouting priority raw; policy accept;
-    ip daddr ${heldDns.address} drop
-  }`;
-
 /**
  * Packets to gateways reach the name server there, even if a service publishes port 53. While the daemon restarts, queries are not
  * refused (`names_away`), so that resolvers repeat them. Between the subnets of a network
@@ -336,7 +327,7 @@ ${published('ip')}
     oifname "${bridges}" iifname != "${bridges}" ct direction original ct status & dnat != dnat drop
     ip daddr @idle ip saddr . ip daddr @within meta l4proto tcp reject with tcp reset
     ip daddr @idle ip saddr . ip daddr @within reject
-  }${shape.hasHeldDns ? heldDnsRules(shape) : ''}${routingRules(shape)}${proxyIsolation}${ingressIsolation('ip', isMeshed?.bridges)}`;
+  }${shape.hasHeldDns ? heldDnsRules(bridges, shape.hasZones) : ''}${routingRules(shape)}${proxyIsolation}${ingressIsolation('ip', isMeshed?.bridges)}`;
 };
 
 /**

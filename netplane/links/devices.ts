@@ -98,6 +98,7 @@ export class Devices {
     await machine.ip(ruleLines((await machine.routing()).rules, false));
     for (const opening of openingsIn(await machine.firewall(true)))
       if (names.isBridge(bridgeOf(opening))) await machine.close(opening);
+    if (this.#options.hasHeldDns) await machine.ip([`route flush table local ${heldDns.address}`]);
     await machine.withdraw({ bridges: names.bridges, tunnel: names.tunnel, hasHeldDns: true });
   }
 

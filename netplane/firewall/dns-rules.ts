@@ -1,0 +1,22 @@
+import { heldDns } from '../../domain/network/container-dns.ts';
+
+const dnsZone = `ct original zone set ${heldDns.port}`;
+
+/** A transaction that changes nothing, and fails on a kernel without conntrack zones. */
+export const zoneProbe = `table ip natswarm_probe { chain probe { ${dnsZone}; }; }
+delete table ip natswarm_probe`;
+
+/**
+ * Redirects queries for any gateway to the held sockets, which accept nothing else. Proxies keep one UDP socket open, and the kernel keeps
+ * its first translation. In a conntrack zone of their own, such flows start anew when an upgrade adds these rules or a downgrade removes them.
+ */
+export const heldDnsRules = (bridges: string, hasZones = false): string => `
+  chain dns_redirect {
+    type nat hook prerouting priority dstnat - 6; policy accept;
+    iifname "${bridges}" ip daddr @gateways meta l4proto { tcp, udp } th dport 53 dnat to ${heldDns.address}:${heldDns.port}
+  }
+  chain dns_direct {
+    type filter hook prerouting priority raw; policy accept;
+    ip daddr ${heldDns.address} drop
+    ${hasZones ? `iifname "${bridges}" ip daddr @gateways udp dport 53 ${dnsZone}` : ''}
+  }`;
