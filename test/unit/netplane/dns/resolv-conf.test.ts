@@ -61,7 +61,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dir, { recursive: true }));
 
-function asked(ofMachine?: string, ofTask?: string): Upstreams {
+function asked(ofMachine?: string, ofTask?: string, runDir = dir): Upstreams {
   const names = new ClusterNames();
   const address = '10.0.1.9';
   const task = { kind: 'task', id: 't1', nodeId: 'n1', serviceId: 's1', name: 'a.1.t1' } as const;
@@ -70,7 +70,7 @@ function asked(ofMachine?: string, ofTask?: string): Upstreams {
   const file = join(dir, 'machine');
   if (ofMachine !== undefined) writeFileSync(file, ofMachine);
   if (ofTask !== undefined) writeFileSync(join(dir, 't1'), ofTask);
-  return nameSource(names, dir, () => 0.5, file).upstreams(address);
+  return nameSource(names, runDir, () => 0.5, file, dir).upstreams(address);
 }
 const upstreams = (ofMachine?: string, ofTask?: string): readonly string[] =>
   asked(ofMachine, ofTask).servers;
@@ -111,4 +111,12 @@ test('a service’s own name servers are asked, but for those that an earlier ve
   expect(upstreams(ofMachine, own('9.9.9.9 dns.example'))).toEqual(['9.9.9.9']);
   expect(upstreams(ofMachine, own('dns.example'))).toEqual(['10.0.0.1']);
   expect(upstreams(ofMachine, `nameserver ${gateway}\n`)).toEqual(['10.0.0.1']);
+});
+
+test('the servers of a standalone container are left to the engine only if it can ask them all', () => {
+  const standalone = (...Nameservers: string[]): Upstreams =>
+    asked('', resolvConf(gateway, { Nameservers }, ''), join(dir, 'empty'));
+  const servers = ['192.0.2.1', '192.0.2.2', '192.0.2.3'];
+  expect(standalone(...servers.slice(0, 2)).leftToEngine).toBe('all-names');
+  expect(standalone(...servers)).toEqual({ servers, timeoutMs: 5_000 });
 });

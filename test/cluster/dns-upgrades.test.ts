@@ -1,0 +1,99 @@
+// Proxies such as nginx and HAProxy send all their queries from one UDP socket, which outlives any version of the daemon.
+
+import { afterAll, test as always, beforeAll, expect } from '@jest/globals';
+import { encode } from 'dns-packet';
+import { must } from '../support/debian-host.ts';
+import { BASH, SLEEP } from '../support/engine.ts';
+import { on, releasedCommand, untilOn } from '../support/parity/servers.ts';
+import { create } from '../support/parity/work.ts';
+import { mustRunLong } from '../support/recovery-site.ts';
+import { type SshHost, type SshHosts, startSshHosts } from '../support/ssh-hosts.ts';
+import { canRunSystemd } from '../support/systemd-machine.ts';
+
+const test = canRunSystemd ? always : always.skip;
+const query = encode({ questions: [{ type: 'A', name: 'app' }] }).toString('hex');
+
+/** Sends 20 queries a second, and never repeats one. Prints the ID of each that is answered. */
+const client = `
+const socket = require('dgram').createSocket('udp4');
+const query = Buffer.from('${query}', 'hex');
+socket.on('message', (reply) => reply.readUInt16BE(6) > 0 && console.log('' + reply.readUInt16BE(0)));
+setInterval(() => {
+  query.writeUInt16BE(query.readUInt16BE(0) + 1);
+  socket.send(Buffer.from(query), 53, process.argv[2]);
+}, 50);`;
+
+let hosts: SshHosts;
+let packaged: SshHost;
+let worker: SshHost;
+
+async function startClient(host: SshHost): Promise<void> {
+  await host.write('/srv/client.cjs', client);
+  await untilOn(host, 'docker ps | grep app');
+  await on(
+    host,
+    `id=$(docker ps --quiet)
+    server=$(docker exec $id sed -n 's/^nameserver //p' /etc/resolv.conf)
+    node=$(readlink /proc/$(systemctl show --value -p MainPID natswarm)/exe)
+    systemd-run -p StandardOutput=append:/srv/answered \
+      nsenter -n -t $(docker inspect -f '{{.State.Pid}}' $id) $node /srv/client.cjs $server`,
+  );
+}
+
+async function untilAnswered(host: SshHost): Promise<void> {
+  const count = Number(await on(host, 'touch /srv/answered; wc -l </srv/answered'));
+  await untilOn(host, `[ $(wc -l </srv/answered) -gt ${count + 20} ]`);
+}
+
+async function queriesLostBy(host: SshHost, script: string): Promise<number> {
+  await untilAnswered(host);
+  await on(host, ': >/srv/answered');
+  await untilAnswered(host);
+  await on(host, script);
+  await untilAnswered(host);
+  const ids = (await on(host, 'cat /srv/answered')).split('\n').map(Number);
+  return Math.max(...ids) - Math.min(...ids) + 1 - ids.length;
+}
+
+beforeAll(async () => {
+  hosts = await startSshHosts(2);
+  packaged = hosts.host(1);
+  worker = hosts.host(2);
+  const quickly = { BUILD: 'no', DPKG_DEB_COMPRESSOR_TYPE: 'none' };
+  const deb = await must(['deploy/deb', hosts.dir], quickly);
+  // A test host may inherit this file from a container image. Servers have none, so their packages restart services.
+  await on(packaged, 'rm -f /usr/sbin/policy-rc.d');
+  await packaged.feed(deb, ...BASH, 'cat >/srv/n.deb && dpkg -i --force-depends /srv/n.deb');
+  await mustRunLong(hosts.laptop, 'natswarm node add --init root@s1');
+  const release = await releasedCommand(hosts, '9b3a56a3');
+  await mustRunLong(hosts.laptop, `${release} node add root@s2`);
+  await hosts.loadImage();
+  await mustRunLong(hosts.laptop, 'docker network create --driver overlay net');
+  await mustRunLong(hosts.laptop, `${create} --name app --mode global --network net ${SLEEP}`);
+  await Promise.all(hosts.all.map(startClient));
+});
+afterAll(() => hosts?.down());
+
+test('an upgrade of the Debian package loses no query', async () => {
+  const upgrade = `pid() { systemctl show --value -p MainPID natswarm; }
+    before=$(pid); dpkg -i --force-depends /srv/n.deb; [ $(pid) != $before ]`;
+  expect(await queriesLostBy(packaged, upgrade)).toBe(0);
+});
+
+test('a socket from before the upgrade loses no query in a restart, and is answered after a downgrade', async () => {
+  await untilAnswered(worker);
+  await mustRunLong(hosts.laptop, 'natswarm node upgrade s2');
+  await untilOn(worker, 'nft list chain ip natswarm dns_redirect');
+  expect(await queriesLostBy(worker, 'systemctl restart natswarm')).toBe(0);
+  const downgrade = 'cd $(mktemp -d) && tar -x && bash deploy/install --copy';
+  await mustRunLong(hosts.laptop, `tar -c -C ~/9b3a56a3 . | ssh root@s2 '${downgrade}'`);
+  await untilOn(worker, '! nft list chain ip natswarm dns_redirect');
+  await untilAnswered(worker);
+});
+
+test('leaving the swarm removes the route to the held sockets', async () => {
+  const route = 'ip route show table local 169.254.80.53';
+  expect(await on(packaged, route)).not.toBe('');
+  await on(packaged, 'docker -H unix:///run/natswarm.sock swarm leave --force');
+  expect(await on(packaged, route)).toBe('');
+});
