@@ -1,5 +1,11 @@
 import { startHosts } from '../support/hosts.ts';
-import { baseline, startSystem, type System, systems } from '../support/outages/systems.ts';
+import {
+  baseline,
+  lastRelease,
+  startSystem,
+  type System,
+  systems,
+} from '../support/outages/systems.ts';
 import { profiled, profilerArgs } from './profile.ts';
 import { selected } from './selection.ts';
 import { median } from './statistics.ts';
@@ -8,7 +14,7 @@ import { type Rows, steps } from './swarm/steps.ts';
 
 const { SWARM_ROUNDS = '2' } = process.env;
 
-/** The earlier release is compared only in how it handles losses. */
+/** The baseline is compared only in how it handles losses. */
 const stepsOf = (system: System): readonly string[] =>
   selected('SWARM_STEPS', Object.keys(steps)).filter(
     (name) => system !== baseline || name === 'losses',
@@ -16,14 +22,20 @@ const stepsOf = (system: System): readonly string[] =>
 
 /** The systems by turns, each on new hosts. Prints a table for each comparison, and returns the ratios natswarm / Swarm. */
 export async function bench(progress: (line: string) => void): Promise<Rows> {
-  const runs: Record<System, Rows[]> = { swarm: [], [baseline]: [], natswarm: [] };
-  const compared = selected('SWARM_SYSTEMS', systems).filter(
+  const runs: Record<System, Rows[]> = {
+    swarm: [],
+    [baseline]: [],
+    [lastRelease]: [],
+    natswarm: [],
+  };
+  const compared = selected('SWARM_SYSTEMS', [lastRelease, ...systems]).filter(
     (system) => stepsOf(system).length > 0,
   );
   for (let round = 1; round <= Number(SWARM_ROUNDS); round++)
     for (const system of compared)
       runs[system].push(await measure(system, (line) => progress(`${round} ${system}: ${line}`)));
-  compare(baseline, runs[baseline], runs.natswarm);
+  for (const release of [baseline, lastRelease] as const)
+    compare(release, runs[release], runs.natswarm);
   return compare('Swarm', runs.swarm, runs.natswarm);
 }
 

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { encode } from 'dns-packet';
 import { SLEEP } from '../../support/engine.ts';
 import { range } from '../../support/tier.ts';
-import { quantile } from '../statistics.ts';
+import { median, quantile, timed } from '../statistics.ts';
 import type { Cluster } from './cluster.ts';
 
 const loadMs = 4_000;
@@ -73,8 +73,17 @@ export async function dns(cluster: Cluster): Promise<Record<string, number>> {
     for (const n of range(0, 10)) await create(`s${n}`);
     await cluster.untilRunning(11);
   });
+  const startTimes: number[] = [];
+  for (const n of range(1, 10))
+    startTimes.push(
+      await timed(async () => {
+        await create(`one${n}`, [`node.hostname==${hostname}`]);
+        await cluster.untilRunning(11 + n);
+      }),
+    );
   await cluster.clear();
   return {
+    'Create until one task runs on an overlay network, ms': median(startTimes),
     '10,000 DNS queries from 16 clients, ms': (loadMs * 10_000) / underLoad.length,
     'DNS latency on the leader during a deploy, p99, ms': quantile(inDeploy, 0.99),
   };

@@ -7,10 +7,11 @@ import { daemonOf, releasedProgram } from '../released-program.ts';
 
 /** The last release without an outage grace period. */
 export const baseline = '6a5cef79';
+export const lastRelease = '9b3a56a3';
 
-/** Docker's swarm mode, that release, and the current build. */
+/** Docker's swarm mode, the baseline, and the current build. */
 export const systems = ['swarm', baseline, 'natswarm'] as const;
-export type System = (typeof systems)[number];
+export type System = (typeof systems)[number] | typeof lastRelease;
 
 export const endpointOf = (system: System, host: Host): Engine | Daemon =>
   system === 'swarm' ? host.engine : host.daemon;
