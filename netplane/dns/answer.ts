@@ -58,7 +58,7 @@ export function answer(
   const address = question.type === 'PTR' ? addressIn(name) : undefined;
   if (address !== undefined) {
     const known = source.reverse(client, address);
-    if (known !== undefined) return reply([{ ...record(question, 'PTR'), data: known }]);
+    if (known !== undefined) return reply([record(question, 'PTR', known)]);
   }
   const found = source.resolve(client, name);
   if (found === undefined) return { kind: 'ask' };
@@ -66,10 +66,9 @@ export function answer(
   // Record types that the name does not have are empty, which is not an error.
   const recordsOf = (type: 'A' | 'AAAA', addresses: readonly string[]): readonly Answer[] =>
     question.type === type || (question.type as string) === 'ANY'
-      ? (found.isOrdered ? addresses : shuffled(addresses, order)).map((data) => ({
-          ...record(question, type),
-          data,
-        }))
+      ? (found.isOrdered ? addresses : shuffled(addresses, order)).map((data) =>
+          record(question, type, data),
+        )
       : [];
   const answers = [...recordsOf('A', found.addresses), ...recordsOf('AAAA', found.ipv6 ?? [])];
   if (found.yields !== true) return reply(answers);
@@ -96,8 +95,12 @@ function queryFrom(bytes: Buffer): Packet | undefined {
 
 const opcodeOf = ({ flags = 0 }: Packet): number => (flags >> 11) & 0xf;
 
-const record = <T extends 'A' | 'AAAA' | 'PTR'>({ name }: Question, type: T) =>
-  ({ name, type, ttl, class: 'IN' }) as const;
+const record = ({ name }: Question, type: 'A' | 'AAAA' | 'PTR', data: string): Answer => ({
+  name,
+  type,
+  ttl,
+  data,
+});
 
 /** Offsets of flags, record counts (RFC 1035, 4.1.1) and the first name in a message. */
 const at = { flags: 2, answers: 6, additionals: 10, name: 12 } as const;
@@ -105,11 +108,21 @@ const at = { flags: 2, answers: 6, additionals: 10, name: 12 } as const;
 const sameName = Buffer.from([0xc0, at.name]);
 const rootBytes = 1;
 
-const recordBytes = (answer: Answer): Buffer =>
+const encodeRecord = (answer: Answer): Buffer =>
   Buffer.concat([
     sameName,
     encode({ answers: [{ ...answer, name: '.' } as Answer] }).subarray(at.name + rootBytes),
   ]);
+
+const ipv4Record = encodeRecord({ name: '.', type: 'A', ttl, data: '0.0.0.0' });
+
+/** Nearly all records are IPv4 addresses, so those are filled into a template. */
+function recordBytes(answer: Answer): Buffer {
+  if (answer.type !== 'A') return encodeRecord(answer);
+  const bytes = Buffer.from(ipv4Record);
+  bytes.set(answer.data.split('.').map(Number), bytes.length - 4);
+  return bytes;
+}
 
 const edns = encode({
   additionals: [

@@ -1,4 +1,4 @@
-import { createSocket, type Socket as UdpSocket } from 'node:dgram';
+import { createSocket, type SocketOptions, type Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -38,6 +38,9 @@ export type HeldSockets = Readonly<Record<'udp' | 'tcp', number>>;
 const idleMs = 10_000;
 const drainLimitMs = 1_000;
 
+/** Node.js would resolve the client's address as a name before each response. */
+const skipLookup: SocketOptions['lookup'] = (address, _options, done) => done(null, address, 4);
+
 /** Node.js has no public way to pause a UDP socket. If this finds no handle, only the queries of the last moment are lost. */
 function stopReading(socket: UdpSocket): void {
   for (const symbol of Object.getOwnPropertySymbols(socket)) {
@@ -63,8 +66,7 @@ export class DnsResponder {
     const { port = 53 } = this.#options;
     const { udp, tcp } = this.#open(address);
     try {
-      udp.bind(port, address);
-      await once(udp, 'listening');
+      await Promise.all([once(udp, 'listening'), udp.bind(port, address)]);
       tcp.listen(udp.address().port, address);
       await once(tcp, 'listening');
     } catch (error) {
@@ -97,7 +99,7 @@ export class DnsResponder {
   }
 
   #open(address: string): Listener {
-    const udp = createSocket('udp4');
+    const udp = createSocket({ type: 'udp4', lookup: skipLookup });
     const tcp = createServer((socket) => this.#serve(socket));
     tcp.maxConnections = limits.dnsConnectionsMax;
     const listener = { udp, tcp };
