@@ -66,7 +66,9 @@ export class DnsResponder {
     const { port = 53 } = this.#options;
     const { udp, tcp } = this.#open(address);
     try {
-      await Promise.all([once(udp, 'listening'), udp.bind(port, address)]);
+      const bound = once(udp, 'listening');
+      udp.bind(port, address);
+      await bound;
       tcp.listen(udp.address().port, address);
       await once(tcp, 'listening');
     } catch (error) {
