@@ -2,7 +2,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { type Outcome, runProcess } from '../lib/process.ts';
 import { dockerAt } from './stack-deploy.ts';
-import { routeSecretsIn, withRouteSecrets } from './route-secrets.ts';
+import { routeSecretsIn, usingRouteSecrets, withRouteSecrets } from './route-secrets.ts';
 import { type ComposeProject, variablesOf } from './stack-file.ts';
 
 export interface ComposeOptions {
@@ -50,6 +50,9 @@ export async function findCompose(): Promise<Program> {
   );
 }
 
+/** Services of a swarm may have what containers of one machine cannot, such as a container_name and replicas. */
+const print = ['config', '--format', 'json', '--no-consistency'];
+
 /** Reads a project with Docker Compose. Rejects with its error, which names the file and the line. */
 export async function readProject(
   compose: Program,
@@ -64,16 +67,25 @@ export async function readProject(
     ...profile.flatMap((one) => ['--profile', one]),
     ...(name === undefined ? [] : ['--project-name', composeName(name)]),
   ];
-  // services of a swarm may have what containers of one machine cannot, such as a container_name and replicas
-  const print = ['config', '--format', 'json', '--no-consistency'];
   const { code, stdout, stderr } = await run(compose, [...common, ...chosen, ...print]);
   const lines = stderr.split('\n').flatMap((line) => plainLine(line));
   if (code !== 0) throw new Error(plainError(lines.join('\n'), code));
   let project = JSON.parse(stdout) as ComposeProject;
   if (routeSecretsIn(project).length > 0) {
-    const all = await run(compose, [...common, ...chosen, '--all-resources', ...print]);
-    const { secrets } = all.code === 0 ? (JSON.parse(all.stdout) as ComposeProject) : project;
-    project = withRouteSecrets(project, secrets);
+    const read = async (...args: readonly string[]): Promise<ComposeProject | undefined> => {
+      const outcome = await run(compose, [...common, ...args]);
+      return outcome.code === 0 ? (JSON.parse(outcome.stdout) as ComposeProject) : undefined;
+    };
+    let all = await read(...chosen, '--all-resources', ...print);
+    if (all === undefined) {
+      // Compose 2.26 prints unused secrets only without interpolation, so a second project has to use them.
+      const named = [...chosen, '--project-name', project.name ?? ''];
+      const raw = await read(...named, ...print, '--no-interpolate');
+      const using = join(scratchDir, 'secrets.json');
+      writeFileSync(using, JSON.stringify(usingRouteSecrets(project, raw?.secrets, projectDir)));
+      all = await read('--project-directory', projectDir, '--file', using, ...print);
+    }
+    project = withRouteSecrets(project, { ...all?.secrets, ...project.secrets });
   }
   const variables = variablesOf(project);
   if (variables.length === 0) return { project, values: {}, projectDir, warnings: lines };

@@ -13,6 +13,29 @@ export const routeSecretsIn = ({ services = {} }: ComposeProject): readonly stri
     .flatMap(([label, key]) => (namesSecret(label) ? key.trim() : []));
 
 /**
+ * Returns a Compose file whose only service uses the secrets that routes name.
+ * @param raw all secrets before interpolation. Their paths become relative again, because a variable may hold an absolute one.
+ */
+export function usingRouteSecrets(
+  project: ComposeProject,
+  raw: ComposeProject['secrets'],
+  projectDir: string,
+): object {
+  const keys = routeSecretsIn(project);
+  const used = Object.fromEntries(Object.entries(raw ?? {}).filter(([key]) => keys.includes(key)));
+  const secrets = mapped(used, (secret) =>
+    secret.file?.startsWith(`${projectDir}/`)
+      ? { ...secret, file: secret.file.slice(projectDir.length + 1) }
+      : secret,
+  );
+  return {
+    name: 'routes',
+    services: { user: { image: 'none', secrets: Object.keys(used) } },
+    secrets,
+  };
+}
+
+/**
  * Adds the secrets that routes name by their keys, and puts a `name` of their own into the labels.
  * @param declared all secrets of the files, used or not
  */

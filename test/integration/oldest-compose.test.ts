@@ -70,3 +70,17 @@ test.each(['0MODE', '0oMODE', '"0MODE"', '"${UNSET_MODE:-0MODE}"'])(
     });
   },
 );
+
+test.each([
+  ['./users', join(dir, 'users')],
+  ['${UNSET_FILE:-/srv/users}', '/srv/users'],
+])('a secret that only a route names is read from %s', async (source, path) => {
+  const file = join(dir, 'compose.yaml');
+  writeFileSync(
+    file,
+    `services: { web: { image: web, ports: ["\${UNSET_PORT:-80}:80"], labels: { natswarm.http.auth: users } } }
+secrets: { users: { file: "${source}" }, unused: { file: ./unused } }`,
+  );
+  const { project } = await readProject(compose, { file: [file] }, 'one', dir);
+  expect(project.secrets).toEqual({ users: { name: 'one_users', file: path } });
+});
