@@ -1,12 +1,11 @@
 import { once } from 'node:events';
-import { readFile } from 'node:fs/promises';
 import { connect, type Socket } from 'node:net';
 import { addAbortSignal } from 'node:stream';
 import { errorText } from '../domain/errors.ts';
 import { type Sandbox, taskPlace, taskSandbox } from '../engine/engine-facts.ts';
 import { failureOf, startProcess } from '../lib/process.ts';
 import { firstToEnd } from '../lib/scopes.ts';
-import { nameserversIn } from '../netplane/dns/resolv-conf.ts';
+import { taskNameservers } from './task-nameservers.ts';
 
 export interface HostPort {
   readonly host: string;
@@ -108,7 +107,7 @@ export async function connectFrom(
   signal: AbortSignal,
 ): Promise<Socket> {
   const sandbox = await sandboxOf(engineSocket, taskId);
-  const nameservers = nameserversIn(await readFile(sandbox.resolvConf, 'utf8').catch(() => ''));
+  const nameservers = await taskNameservers(sandbox.resolvConf);
   const end = new AbortController();
   const dial = dialerIn(sandbox.namespace, firstToEnd([signal, end.signal]), {
     nameservers,
