@@ -19,7 +19,12 @@ import { mapped } from './kept-fields.ts';
 import { withFieldsLabelled } from './labelled-fields.ts';
 import { leftBehindWarnings } from './left-behind.ts';
 import { knownDirectories, resolvedPath, withKnownSources } from './linked-sources.ts';
-import { withEntrypointCleared, withStartPeriod, withTmpfsOptions } from './new-defaults.ts';
+import {
+  withEntrypointCleared,
+  withOwnName,
+  withStartPeriod,
+  withTmpfsOptions,
+} from './new-defaults.ts';
 import { correctedModeWarnings, withDeployedDevices } from './old-compose.ts';
 import { exitedServices } from '../domain/stacks/progress.ts';
 import { type Portable, withPortableMounts } from './portable-mounts.ts';
@@ -96,7 +101,7 @@ export async function adaptProject(
   const completed = mapped(placed.services ?? {}, (service, name) => {
     const deployed = deployedAs(target, name);
     for (const line of correctedModeWarnings(name, service, deployed)) warn(line);
-    const equipped = withDeployedDevices(name, service, deployed, warn);
+    const equipped = withOwnName(withDeployedDevices(name, service, deployed, warn), deployed);
     const started = withEntrypointCleared(withStartPeriod(equipped, deployed), deployed);
     const mounted = withTmpfsOptions(started, deployed, level >= controllersLevel);
     return withExecutableConfigs(withKnownSources(mounted, deployed, known), deployed, given);

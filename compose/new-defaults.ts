@@ -1,9 +1,11 @@
-/** Translations that earlier versions lacked. They would replace the tasks of a deployed service, so it keeps what it has. */
+/** Translations that earlier versions lacked. They would change a deployed service or replace its tasks, so it keeps what it has. */
 import type { ApiService } from '../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../domain/model/spec.ts';
+import { ownNameLabel } from '../domain/spec/own-name-label.ts';
 import { isTmpfsEntry, tmpfsLabel, tmpfsParts } from '../domain/spec/tmpfs-label.ts';
 import { tmpfsEntriesOf } from './mounts.ts';
 import type { ComposeService } from './service.ts';
+import { withDeployLabels } from './stateful.ts';
 
 const startPeriodS = 300;
 /** Less than the 5 s at which the engine checks during a start period, as Compose prints it. */
@@ -23,6 +25,15 @@ export function withStartPeriod(
   const { interval = '' } = check;
   const pace = shortInterval.test(interval) && { start_interval: interval };
   return { ...service, healthcheck: { ...pace, ...check, start_period: `${startPeriodS}s` } };
+}
+
+/** Under Compose, a container can bind the name of its service. */
+export function withOwnName(
+  service: ComposeService,
+  deployed: ApiService | undefined,
+): ComposeService {
+  const value = deployed === undefined ? 'task' : deployed.Spec.Labels?.[ownNameLabel];
+  return value === undefined ? service : withDeployLabels(service, { [ownNameLabel]: value });
 }
 
 /** The start period delays a rollback, and the only task is down meanwhile. */

@@ -22,6 +22,7 @@ import { feedHandlerLogic } from './feed-handler.ts';
 import { CredentialsHook } from './hooks/credentials.ts';
 import { LocalNetworksHook } from './hooks/local-networks.ts';
 import { ProxyHook } from './hooks/proxy.ts';
+import { ForwardsHook } from './hooks/forwards.ts';
 import { SocketsHook } from './hooks/sockets.ts';
 import { type HookPorts, TaskHooks, taskHooks } from './hooks/task-hooks.ts';
 import { logHandler } from './log-handler.ts';
@@ -30,6 +31,7 @@ import type { UplinkPorts } from './ports/agent.ts';
 import type { Executor } from './ports/executor.ts';
 import type { CredentialStore } from './ports/hooks.ts';
 import type { ContainerPlace, ServiceClients } from './ports/networks.ts';
+import type { PublishedTask } from './ports/forwards.ts';
 import type { ProxyHost } from './ports/proxy.ts';
 import { Reporter } from './reporter.ts';
 import { sessionLogic } from './session.machine.ts';
@@ -75,6 +77,7 @@ export interface AgentOptions
   readonly imageParts?: Readonly<Record<'image-server' | 'image-watcher', Part>> | undefined;
   /** Loaded when the node gets a task of the HTTPS proxy, or one with routes. */
   readonly proxyHost?: (() => Promise<ProxyHost>) | undefined;
+  readonly publishedTask?: (taskId: string) => PublishedTask;
   /** Without it tasks get no bus credentials. */
   readonly credentialStore?: CredentialStore | undefined;
   /** The tree gave up: its actors have ended, the containers run on. */
@@ -134,6 +137,7 @@ export class Agent {
   #tables: NetworkTables | undefined;
   readonly #localNetworks: LocalNetworksHook | undefined;
   readonly #proxy: ProxyHook | undefined;
+  readonly #forwards: ForwardsHook | undefined;
   readonly #sockets: SocketsHook | undefined;
   readonly #credentials: CredentialsHook | undefined;
   readonly #tablesGiven: Set<string>;
@@ -145,6 +149,7 @@ export class Agent {
     this.#localNetworks = localNetworks && new LocalNetworksHook(options, localNetworks);
     this.#proxy = options.proxyHost && new ProxyHook(options, options.proxyHost);
     this.#sockets = this.#proxy && new SocketsHook(options, this.#proxy.host.bind(this.#proxy));
+    this.#forwards = options.publishedTask && new ForwardsHook(options, options.publishedTask);
     this.#credentials =
       credentialStore && new CredentialsHook({ ...options, note: this.#note }, credentialStore);
     this.#tablesGiven = new Set(options.netplane?.networks());
@@ -211,6 +216,7 @@ export class Agent {
 
   async #end(): Promise<void> {
     for (const close of this.#mailboxes.splice(0)) close();
+    this.#forwards?.close();
     for (const part of [this.#reporter, this.#proxy, this.#sockets, this.#credentials])
       part?.close();
     await this.#supervisor.stopAll();
@@ -348,6 +354,7 @@ export class Agent {
       localNetworks: this.#localNetworks,
       proxy: this.#proxy,
       sockets: this.#sockets,
+      forwards: this.#forwards,
       credentials: this.#credentials,
       hasSession,
       note: this.#note,

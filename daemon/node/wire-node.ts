@@ -18,6 +18,7 @@ import { probeTask } from '../probe-task.ts';
 import { storedList } from '../../storage/stored-list.ts';
 import { taskCredentials } from '../task-credentials.ts';
 import { taskDirIn, taskFileStore } from '../task-file-store.ts';
+import { TaskNamespace } from '../task-namespace.ts';
 import type { NameServer } from '../name-server.ts';
 import { netplanes } from '../wire-netplane.ts';
 import { busAddress, type ManagerWiring, newId, openBus, tlsOf } from '../wiring.ts';
@@ -152,6 +153,7 @@ function agentPorts(wiring: NodeWiring): AgentPorts {
       featureLevel: config.featureLevel,
       isShuttingDown,
       credentialStore: taskCredentials((taskId) => taskDirIn(config.runDir, taskId)),
+      publishedTask: (taskId) => new TaskNamespace(config.engineSocket, taskId),
       proxyHost: async () => {
         const { TraefikHost } = await import('../proxy/proxy-host.ts');
         return new TraefikHost((taskId) => taskDirIn(config.runDir, taskId), config.engineSocket);

@@ -5,9 +5,9 @@ import { limits } from '../../domain/limits.ts';
 import { proxyAddressOf, reachOf, type TcpListener } from '../../domain/proxy/listeners.ts';
 import type { Connection } from '../../domain/proxy/streams.ts';
 import { exposedIn, httpRoutesOf } from '../../domain/spec/http-labels.ts';
-import { type Sandbox, taskSandbox } from '../../engine/engine-facts.ts';
+import type { Sandbox } from '../../engine/engine-facts.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
-import { listenersIn } from '../../netplane/host-ports.ts';
+import { forwardsTable, listenersOf, TaskNamespace } from '../task-namespace.ts';
 import { connectToTask } from '../task-network.ts';
 import { runIn } from './run-in.ts';
 import { closeIn, connectionsFrom, noteUpgrades } from './task-connections.ts';
@@ -15,21 +15,13 @@ import { closeIn, connectionsFrom, noteUpgrades } from './task-connections.ts';
 /** The kernel lists no listener for a port that the container redirects, or that a sandboxed runtime serves. Such ports are tried. */
 const trial = { afterLooks: 10, everyLooks: 5, portsMax: 4, limitMs: 500 } as const;
 
-const rulesText = (forwards: readonly string[]): string => `
-table ip listeners
-flush table ip listeners
-table ip listeners {
-  chain forwards {
-    type nat hook prerouting priority dstnat; policy accept;
-    ${forwards.join('\n    ')}
-  }
-}`;
+const rulesText = (forwards: readonly string[]): string => forwardsTable('listeners', forwards);
 
 /** The network namespace of one routed task. It forwards connections to listeners on a single address. */
 export class RoutedSandbox implements RoutedTask {
   readonly #engineSocket: string;
   readonly #task: Task;
-  #sandbox: Sandbox | undefined;
+  readonly #namespace: TaskNamespace;
   #rules = rulesText([]);
   #looks = 0;
   #unlisted: readonly TcpListener[] = [];
@@ -37,41 +29,27 @@ export class RoutedSandbox implements RoutedTask {
   constructor(engineSocket: string, task: Task) {
     this.#engineSocket = engineSocket;
     this.#task = task;
+    this.#namespace = new TaskNamespace(engineSocket, task.id);
   }
 
   sockets(): Promise<TaskSockets | undefined> {
-    return this.#inside((sandbox) => this.#readIn(sandbox));
+    return this.#namespace.inside((sandbox) => this.#readIn(sandbox));
   }
 
   connections(proxies: readonly string[]): Promise<readonly Connection[] | undefined> {
-    return this.#inside(({ namespace }) => connectionsFrom(namespace, proxies));
+    return this.#namespace.inside(({ namespace }) => connectionsFrom(namespace, proxies));
   }
 
   async close(connections: readonly Connection[]): Promise<void> {
-    await this.#inside(({ namespace }) => closeIn(namespace, connections));
-  }
-
-  /** Resolves with undefined if the container has ended. */
-  async #inside<T>(work: (sandbox: Sandbox) => Promise<T>): Promise<T | undefined> {
-    const find = () => taskSandbox(this.#engineSocket, this.#task.id);
-    try {
-      const sandbox = this.#sandbox ?? (await find());
-      // a process ID may be reused
-      if (!sandbox?.namespace.startsWith('/proc/')) this.#sandbox = sandbox;
-      return sandbox && (await work(sandbox));
-    } catch (error) {
-      if ((await find()) === undefined) return undefined;
-      throw error;
-    }
+    await this.#namespace.inside(({ namespace }) => closeIn(namespace, connections));
   }
 
   async #readIn({ namespace, exposed }: Sandbox): Promise<TaskSockets> {
     const { serviceLabels: labels } = this.#task;
     // on a kernel without these rules, a WebSocket is closed as late as an event stream
     if (this.#looks === 0) await noteUpgrades(namespace).catch(() => undefined);
-    // with two protocols, each line names its own
-    const listed = listenersIn(await runIn(namespace, ['ss', '-Hlntu'])).flatMap(
-      ({ key, address }) => (key.startsWith('tcp/') ? { address, port: Number(key.slice(4)) } : []),
+    const listed = (await listenersOf(namespace)).flatMap(({ key, address }) =>
+      key.startsWith('tcp/') ? { address, port: Number(key.slice(4)) } : [],
     );
     const routed = (httpRoutesOf(labels) ?? []).map(({ port = 80 }) => port);
     const wanted = [...new Set([...routed, ...exposedIn(labels), ...exposed])];

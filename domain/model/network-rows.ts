@@ -44,6 +44,8 @@ export interface ServiceRow {
   readonly aliases: readonly string[];
   /** Absent in mode dnsrr, where names resolve to the tasks. */
   readonly virtualIp?: string;
+  /** It has one replica, which resolves these names to its own address. */
+  readonly resolvesToSelf?: true;
   /** Ports on the routing mesh, in the table of the ingress network only. Each has its published port. */
   readonly ports: readonly PortConfig[];
   /** Ports with their own address or interface. They are not in `ports`, which older nodes would open everywhere. */

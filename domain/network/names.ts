@@ -207,17 +207,24 @@ class NetworkNames {
     return `${row.name}${this.#suffix}`;
   }
 
-  /** Until a task serves, the name of its service leads to the task itself, for its health check, and then to the other replicas. */
+  /**
+   * Until a task serves, the name of its service leads to the task itself, for its health check, and then to the other replicas.
+   * With `resolvesToSelf`, the task always takes the place of its service, so that it can bind the name.
+   */
   resolveOwn(name: string, taskId: string): Resolved | undefined {
     const task = this.#rows.get(rowKey({ kind: 'task', id: taskId }));
-    if (task?.kind !== 'task' || task.isServing) return undefined;
+    if (task?.kind !== 'task') return undefined;
     const service = this.#rows.get(rowKey({ kind: 'service', id: task.serviceId }));
-    if (
-      service?.kind !== 'service' ||
-      !namesOf(service).includes(this.#withoutSuffix(name) ?? name)
-    )
+    if (service?.kind !== 'service' || (task.isServing && !service.resolvesToSelf))
       return undefined;
-    return { addresses: [task.address, ...this.#serving(service)], isOrdered: true };
+    const bare = this.#withoutSuffix(name) ?? name;
+    if (!namesOf(service).includes(bare)) return undefined;
+    if (!service.resolvesToSelf)
+      return { addresses: [task.address, ...this.#serving(service)], isOrdered: true };
+    // Members of a cluster may find each other by an alias that their services share.
+    const own = this.#addressesOf(rowKey(service));
+    const others = this.#find(bare)?.addresses.filter((address) => !own.includes(address)) ?? [];
+    return { addresses: [task.address, ...(task.isServing ? others : [])], isOrdered: true };
   }
 
   /** Resolves names of services and tasks: `name` and `tasks.name`, each also followed by the network's name. */

@@ -11,6 +11,7 @@ import {
 import { isMeshPort } from '../model/ports.ts';
 import { proxyId } from '../model/proxy.ts';
 import { isHere } from '../model/task-phase.ts';
+import { resolvesToSelf } from '../spec/own-name-label.ts';
 import { publishingOf, splitByBinding } from '../spec/publish-labels.ts';
 import { idleMsOf, isCounted } from '../spec/scale-labels.ts';
 import type { View } from '../store/view.ts';
@@ -173,7 +174,13 @@ function serviceRow(network: OverlayNetwork, service: Service | undefined): Serv
   const isByTasks = spec.EndpointSpec?.Mode === 'dnsrr';
   if (target === undefined || !(isByTasks || virtualIp !== undefined)) return undefined;
   const leadsTo = isByTasks || virtualIp === undefined ? {} : { virtualIp };
-  return { ...common, aliases: target.Aliases ?? [], ...leadsTo, ports: [] };
+  return {
+    ...common,
+    aliases: target.Aliases ?? [],
+    ...leadsTo,
+    ...(resolvesToSelf(spec) && { resolvesToSelf: true }),
+    ports: [],
+  };
 }
 
 /** The names that users gave to an attached container. */

@@ -56,6 +56,10 @@ const deliberate: readonly (readonly [RegExp, string])[] = [
     /^\S+ compose .*: gained (healthcheck.start_(period=300s|interval=)|labels.natswarm.tmpfs=)/,
     'a new service gets a start period and its tmpfs options; a deployed one keeps its tasks',
   ],
+  [
+    /gained deploy\.labels\.x-natswarm-own-name=task$/,
+    'The only replica of a new service can bind its own name',
+  ],
 ];
 
 let today: Facts;

@@ -24,6 +24,7 @@ export interface HookPorts extends WaitingPorts {
   readonly localNetworks?: TaskHook | undefined;
   readonly proxy?: TaskHook | undefined;
   readonly sockets?: TaskHook | undefined;
+  readonly forwards?: TaskHook | undefined;
   readonly credentials?: TaskHook | undefined;
   /** Without it tasks are on the engine's own networks only. */
   readonly netplane?: Netplane;
@@ -44,6 +45,7 @@ export const taskHooks = ({
   localNetworks,
   proxy,
   sockets,
+  forwards,
   credentials,
   isShuttingDown,
   ...ports
@@ -53,7 +55,7 @@ export const taskHooks = ({
   ...(images === undefined ? [] : [new ImagesHook(ports, images)]),
   ...(volumes === undefined ? [] : [volumesHook(ports, volumes)]),
   ...(isShuttingDown === undefined ? [] : [shutdownHook(ports.clock, isShuttingDown)]),
-  ...[localNetworks, proxy, sockets, credentials].filter((hook) => hook !== undefined),
+  ...[localNetworks, proxy, sockets, forwards, credentials].filter((hook) => hook !== undefined),
 ];
 
 /** Runs each step of a task for all hooks at the same time. */

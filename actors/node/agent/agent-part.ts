@@ -81,7 +81,13 @@ export interface AgentPorts {
   readonly load?: () => Promise<NodeLoad>;
   readonly settings: Pick<
     AgentOptions,
-    'engineGraceMs' | 'featureLevel' | 'isShuttingDown' | 'boot' | 'proxyHost' | 'credentialStore'
+    | 'engineGraceMs'
+    | 'featureLevel'
+    | 'isShuttingDown'
+    | 'boot'
+    | 'proxyHost'
+    | 'publishedTask'
+    | 'credentialStore'
   >;
 }
 

@@ -32,6 +32,19 @@ test.each<[string, ComposeService, object | undefined, boolean]>([
   expect(fields?.labels?.['natswarm.restart']).toBe(isOnce ? 'unless-done' : undefined);
 });
 
+const ownName = (value: string): Labels => ({ 'x-natswarm-own-name': value });
+
+test.each<[string, Labels, object | undefined, string | undefined]>([
+  ['a new service', {}, undefined, 'task'],
+  ['a new service that opts out', ownName('vip'), undefined, 'vip'],
+  ['a redeployed service', {}, { Labels: ownName('task') }, 'task'],
+  ['a service of an earlier version', {}, {}, undefined],
+  ['a deployed service that opts in', ownName('task'), {}, 'task'],
+])('how %s resolves its own name', async (_, labels, deployed, value) => {
+  const { deploy: fields } = await webOf({ deploy: { labels } }, { deployed });
+  expect(fields?.labels?.['x-natswarm-own-name']).toBe(value);
+});
+
 describe('volumes_from', () => {
   const volume = (source: string, target: string) => ({ type: 'volume', source, target });
   const bind = { type: 'bind', source: '/srv', target: '/srv' };

@@ -255,3 +255,19 @@ test('on a network with IPv6, names lead to addresses of both families, and back
   expect(names.reverse('10.0.1.3', 'fd00::2')).toBe('web.shop');
   expect(names.reverse('10.0.1.3', 'fd00::99')).toBeUndefined();
 });
+
+test.each([
+  ['10.0.1.21', 'kafka', ['10.0.1.21']],
+  ['10.0.1.21', 'Broker.shop', ['10.0.1.21']],
+  ['10.0.1.21', 'site', ['10.0.1.21', '10.0.1.2']],
+  ['10.0.1.22', 'kafka', ['10.0.1.22']],
+  [client, 'kafka', ['10.0.1.20']],
+  ['10.0.1.3', 'web', ['10.0.1.2']],
+])('during the update of an only replica, %s resolves %s to %j', (from, name, addresses) => {
+  const kafka = [
+    service('kafka', { virtualIp: '10.0.1.20', aliases: ['broker', 'site'], resolvesToSelf: true }),
+    task('kafka', 1, '10.0.1.21'),
+    task('kafka', 2, '10.0.1.22', false),
+  ];
+  expect(namesOf({ shop: [...shop, ...kafka] }).resolve(from, name)?.addresses).toEqual(addresses);
+});
