@@ -1,5 +1,6 @@
 import { constants, open, stat } from 'node:fs/promises';
 import { nameserversIn } from '../netplane/dns/resolv-conf.ts';
+import { recordOf } from '../netplane/dns/resolv-files.ts';
 
 const bytesMax = 65_536;
 /** Resolvers ignore further servers. */
@@ -10,7 +11,7 @@ const serversMax = 3;
  * copy. The engine's files and users' mounts have no record, and may be of any size and type. Never rejects.
  */
 export async function taskNameservers(resolvConf: string): Promise<readonly string[]> {
-  const text = await headOf(resolvConf.replace(/\.mounted$/, '')).catch(() => '');
+  const text = await headOf(recordOf(resolvConf)).catch(() => '');
   return nameserversIn(text).slice(0, serversMax);
 }
 

@@ -32,6 +32,11 @@ export interface ResolvDirs {
 }
 
 const copySuffix = '.mounted';
+
+/** Returns the daemon's record of a mounted copy, and any other path unchanged. */
+export const recordOf = (path: string): string =>
+  path.endsWith(copySuffix) ? path.slice(0, -copySuffix.length) : path;
+
 /** The copies are in the host's memory, and containers can write to them. */
 const copyBytesMax = 65_536;
 
