@@ -26,7 +26,7 @@ import { type EngineFacts, engineFacts } from '../engine/engine-facts.ts';
 import { readExitRecord } from './exit-record.ts';
 import { apiSockets, takeInheritedSockets, withMovedEngine } from './inherited-sockets.ts';
 import { actorLog, createLogger, type Logger } from './log.ts';
-import { startNameServer } from './name-server.ts';
+import { NameServer } from './dns/name-server.ts';
 import { storedList } from '../storage/stored-list.ts';
 import { nodeApi, serveApi } from './serve-api.ts';
 import { startTraces } from './traces.ts';
@@ -96,11 +96,7 @@ async function serve(
   await claimDirectory('state-dir', config.stateDir);
   await claimDirectory('run-dir', config.runDir);
   const report = actorLog(logger, { actor: 'daemon' });
-  const nameServer = startNameServer(
-    config,
-    inherited.dns,
-    actorLog(logger, { actor: 'netplane' }),
-  );
+  const nameServer = new NameServer(config, inherited.dns, actorLog(logger, { actor: 'netplane' }));
   pointToState(config.stateDir, report);
   const executor = await connectEngine(config, parts, files, logger, scope);
   if (executor === undefined) return;
@@ -151,7 +147,7 @@ async function serve(
   // first: what follows takes longer than clients of the other managers should wait
   await Promise.all([node.handOver(), closeApi()]);
   await supervisor.stopAll();
-  await nameServer.responder.drain();
+  await nameServer.drain();
 }
 
 /** Resolves with undefined if the scope ends before the engine responds. */

@@ -9,7 +9,7 @@ import { TableStore } from '../netplane/tables/tables.ts';
 import { Tunnel } from '../netplane/links/wireguard.ts';
 import type { Config } from './config.ts';
 import { actorLog, type Logger } from './log.ts';
-import type { NameServer } from './name-server.ts';
+import type { NameServer } from './dns/name-server.ts';
 import type { NodeFiles } from './node/node-files.ts';
 import { storedList } from '../storage/stored-list.ts';
 import type { MeshPort } from '../domain/network/host-listeners.ts';
@@ -38,7 +38,7 @@ function newNetplane(
 ): NodeNetplane {
   const dir = join(config.runDir, 'network');
   const hadNetworks = existsSync(dir);
-  const tables = new TableStore(new TableFiles(join(dir, 'tables')), nameServer.names);
+  const tables = new TableStore(new TableFiles(join(dir, 'tables')), nameServer);
   const report = actorLog(logger, { actor: 'netplane', node: nodeId });
   return createNetplane({
     nodeId,
@@ -46,7 +46,7 @@ function newNetplane(
     machine: linuxMachine(dir),
     published: publishedPorts(files.path('ports.json')),
     networks,
-    dns: nameServer.responder,
+    dns: nameServer,
     ...nameServer.dirs,
     hadNetworks,
     newTunnel: (options) => new Tunnel({ ...options, run }),

@@ -62,10 +62,25 @@ const apart = (parts, filter) => ({
     });
   },
 });
+/** Puts the code of the name server's thread into the daemon, as a text. */
+const inlineThread = {
+  name: 'inline-thread',
+  setup({ onLoad }) {
+    onLoad({ filter: /\/daemon\/dns\/thread-program\.js$/ }, async ({ path }) => {
+      const entryPoints = [join(path, '../thread.js')];
+      const options = { bundle: true, platform: 'node', minifyWhitespace: true, write: false, metafile: true };
+      const { outputFiles, metafile } = await build({ ...options, entryPoints });
+      for (const source of Object.keys(metafile.inputs)) sources.add(source);
+      return { contents: `export const threadProgram = ${JSON.stringify(outputFiles[0].text)};` };
+    });
+  },
+};
+
 /** Loaded only by daemons that export traces, call CSI plugins, send alerts, or work for the HTTPS proxy. */
 const optional = /\/(span-exporter|csi-client|acme|proxy-host|alert-sender)\.js$/;
 
 const dir = 'dist/cmd';
+const sources = new Set();
 const [entry, file] = process.argv.slice(2);
 const { version } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8'));
 const common = {
@@ -90,7 +105,7 @@ const __filename = new URL(import.meta.url).pathname;`,
   mainFields: ['module', 'main'],
   // a binding that msgpackr uses where it is installed
   external: ['msgpackr-extract'],
-  plugins: [unused, sharedShapes],
+  plugins: [unused, sharedShapes, inlineThread],
   define: { NATSWARM_VERSION: JSON.stringify([version, commit].filter(Boolean).join('+')) },
 };
 
@@ -102,7 +117,6 @@ else {
   for (const name of readdirSync(dir)) if (name.startsWith('part-')) rmSync(join(dir, name));
   const program = join(dir, 'cli.js');
   const parts = new Map();
-  const sources = new Set();
   const bundle = async (module, outfile, filter) => {
     const plugins = [...common.plugins, apart(parts, filter)];
     const { metafile } = await build({

@@ -19,7 +19,7 @@ import { storedList } from '../../storage/stored-list.ts';
 import { taskCredentials } from '../task-credentials.ts';
 import { taskDirIn, taskFileStore } from '../task-file-store.ts';
 import { TaskNamespace } from '../task-namespace.ts';
-import type { NameServer } from '../name-server.ts';
+import type { NameServer } from '../dns/name-server.ts';
 import { netplanes } from '../wire-netplane.ts';
 import { busAddress, type ManagerWiring, newId, openBus, tlsOf } from '../wiring.ts';
 import { nodeImages } from '../wire-images.ts';

@@ -133,14 +133,16 @@ export class Table {
   }
 }
 
+type NameTables = Pick<ClusterNames, 'apply' | 'forget'>;
+
 /** The last known tables. They survive a restart, so that names and addresses work without a leader. */
 export class TableStore {
   readonly #tables = new Map<string, Table>();
   readonly #files: TableFiles;
   /** The cluster's names, which follow from these tables. */
-  readonly #names: ClusterNames;
+  readonly #names: NameTables;
 
-  constructor(files: TableFiles, names: ClusterNames) {
+  constructor(files: TableFiles, names: NameTables) {
     this.#files = files;
     this.#names = names;
     for (const change of files.read()) {

@@ -1,0 +1,59 @@
+/** The program of the name server's thread. */
+import {
+  type MessagePort,
+  parentPort,
+  receiveMessageOnPort,
+  workerData,
+} from 'node:worker_threads';
+import { errorText } from '../../domain/errors.ts';
+import type { TableChange } from '../../domain/model/network-rows.ts';
+import { ClusterNames } from '../../domain/network/names.ts';
+import type { Report } from '../../lib/report.ts';
+import { nameSource } from '../../netplane/dns/resolv-conf.ts';
+import type { ResolvDirs } from '../../netplane/dns/resolv-files.ts';
+import { DnsResponder, type HeldSockets } from '../../netplane/dns/responder.ts';
+
+export interface ThreadData extends Required<ResolvDirs> {
+  readonly held: HeldSockets | undefined;
+  readonly tables: readonly TableChange[];
+}
+
+export interface ThreadCall {
+  readonly method: 'listen' | 'close' | 'drain';
+  readonly address: string;
+  /** Gets the text of the error, or undefined. */
+  readonly replyTo: MessagePort;
+}
+
+export type ThreadMessage =
+  | { readonly apply: TableChange }
+  | { readonly forget: string }
+  | ThreadCall;
+
+const daemon = parentPort as MessagePort;
+const { resolvDir, standaloneDir, held, tables } = workerData as ThreadData;
+const names = new ClusterNames();
+const source = nameSource(names, resolvDir, Math.random, '/etc/resolv.conf', standaloneDir);
+const report: Report = (...line) => daemon.postMessage(line);
+const responder = new DnsResponder({ names: { ...source, resolve }, random: Math.random, report });
+
+function handle(message: ThreadMessage): void {
+  if ('apply' in message) return names.apply(message.apply);
+  if ('forget' in message) return names.forget(message.forget);
+  const { method, address, replyTo } = message;
+  responder[method](address).then(
+    () => replyTo.postMessage(undefined),
+    (error: unknown) => replyTo.postMessage(errorText(error)),
+  );
+}
+
+/** The daemon confirms a table as soon as it has sent it here, so no query may overtake that message. */
+function resolve(client: string, name: string): ReturnType<typeof source.resolve> {
+  for (let next = receiveMessageOnPort(daemon); next; next = receiveMessageOnPort(daemon))
+    handle(next.message as ThreadMessage);
+  return source.resolve(client, name);
+}
+
+for (const table of tables) names.apply(table);
+if (held !== undefined) responder.serveHeld(held);
+daemon.on('message', handle);
