@@ -21,6 +21,8 @@ export interface Resolved {
   readonly isOrdered?: true;
 }
 
+const resultsMax = 1_000;
+
 /**
  * Resolves names on the networks of this node, from their tables. A container can resolve only names on its own networks. A name of two
  * services on one network resolves to both. Services and tasks have priority over users' containers with the same name, on all of
@@ -28,8 +30,11 @@ export interface Resolved {
  */
 export class ClusterNames {
   readonly #networks = new Map<string, NetworkNames>();
+  /** By client and name, since the last change. With a TTL of 0, clients repeat their queries often. */
+  readonly #results = new Map<string, Resolved>();
 
   apply({ networkId, isWhole, put, remove }: TableChange): void {
+    this.#results.clear();
     let network = this.#networks.get(networkId);
     if (network === undefined || isWhole)
       this.#networks.set(networkId, (network = new NetworkNames()));
@@ -38,6 +43,7 @@ export class ClusterNames {
   }
 
   forget(networkId: string): void {
+    this.#results.clear();
     this.#networks.delete(networkId);
   }
 
@@ -48,6 +54,16 @@ export class ClusterNames {
    */
   resolve(client: string, name: string): Resolved | undefined {
     const wanted = name.toLowerCase();
+    const key = `${client} ${wanted}`;
+    const known = this.#results.get(key);
+    if (known !== undefined) return known;
+    const found = this.#resolve(client, wanted);
+    if (this.#results.size >= resultsMax) this.#results.clear();
+    if (found !== undefined) this.#results.set(key, found);
+    return found;
+  }
+
+  #resolve(client: string, wanted: string): Resolved | undefined {
     const networks = this.#named(client);
     const { id = '', nodeId = '' } = this.#taskAt(client) ?? {};
     const find = (

@@ -271,3 +271,17 @@ test.each([
   ];
   expect(namesOf({ shop: [...shop, ...kafka] }).resolve(from, name)?.addresses).toEqual(addresses);
 });
+
+test('results are remembered until a table changes, and at most 1,000 of them', () => {
+  const many = Array.from({ length: 1_000 }, (_, n) => service(`s${n}`));
+  const names = namesOf({ shop: [...shop, ...many] });
+  const first = names.resolve(client, 'db');
+  expect(names.resolve(client, 'db')).toBe(first);
+  expect(names.resolve('10.0.9.9', 'db')).toBeUndefined();
+  for (const { name } of many) names.resolve(client, name);
+  expect(names.resolve(client, 'db')).not.toBe(first);
+  names.apply({ networkId: 'shop', isWhole: false, put: [], remove: ['task/db1'] });
+  expect(names.resolve(client, 'db')?.addresses).toEqual(['10.0.1.6']);
+  names.forget('shop');
+  expect(names.resolve(client, 'db')).toBeUndefined();
+});
