@@ -1,7 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ContainerSpec } from '../../domain/model/spec.ts';
-import { engineResolver, engineServersMax, isOwnLoopback } from '../../domain/network/container-dns.ts';
+import {
+  engineResolver,
+  engineServersMax,
+  isOwnLoopback,
+} from '../../domain/network/container-dns.ts';
 import type { ClusterNames } from '../../domain/network/names.ts';
 import { isNameserver, usableDns } from '../../domain/spec/dns.ts';
 import type { NameSource } from './ports.ts';

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { afterAll, expect, test } from '@jest/globals';
 import { type Program, type ReadProject, readProject } from '../../compose/compose.ts';
 import { stackFile } from '../../compose/stack-file.ts';
+import { ownNameLabel } from '../../domain/spec/own-name-label.ts';
 import {
   composeDir,
   composeFixtures,
@@ -83,4 +84,14 @@ secrets: { users: { file: "${source}" }, unused: { file: ./unused } }`,
   );
   const { project } = await readProject(compose, { file: [file] }, 'one', dir);
   expect(project.secrets).toEqual({ users: { name: 'one_users', file: path } });
+});
+
+test('Compose passes the own-name label on, and does not take it for an extension', async () => {
+  const file = join(dir, 'compose.yaml');
+  writeFileSync(
+    file,
+    `services: { web: { image: web, deploy: { labels: { ${ownNameLabel}: vip } } } }`,
+  );
+  const { project } = await readProject(compose, { file: [file] }, 'one', dir);
+  expect(project.services?.['web']?.deploy?.labels).toEqual({ [ownNameLabel]: 'vip' });
 });

@@ -57,7 +57,7 @@ const deliberate: readonly (readonly [RegExp, string])[] = [
     'a new service gets a start period and its tmpfs options; a deployed one keeps its tasks',
   ],
   [
-    /gained deploy\.labels\.x-natswarm-own-name=task$/,
+    /gained deploy\.labels\.compose\.natswarm\.own-name=task$/,
     'The only replica of a new service can bind its own name',
   ],
 ];

@@ -32,7 +32,7 @@ test.each<[string, ComposeService, object | undefined, boolean]>([
   expect(fields?.labels?.['natswarm.restart']).toBe(isOnce ? 'unless-done' : undefined);
 });
 
-const ownName = (value: string): Labels => ({ 'x-natswarm-own-name': value });
+const ownName = (value: string): Labels => ({ 'compose.natswarm.own-name': value });
 
 test.each<[string, Labels, object | undefined, string | undefined]>([
   ['a new service', {}, undefined, 'task'],
@@ -42,7 +42,7 @@ test.each<[string, Labels, object | undefined, string | undefined]>([
   ['a deployed service that opts in', ownName('task'), {}, 'task'],
 ])('how %s resolves its own name', async (_, labels, deployed, value) => {
   const { deploy: fields } = await webOf({ deploy: { labels } }, { deployed });
-  expect(fields?.labels?.['x-natswarm-own-name']).toBe(value);
+  expect(fields?.labels?.['compose.natswarm.own-name']).toBe(value);
 });
 
 describe('volumes_from', () => {
