@@ -1,6 +1,7 @@
 import * as v from 'valibot';
 import type { ImageOffer, ImageSource } from '../domain/images/offer.ts';
 import { limits } from '../domain/limits.ts';
+import type { FetchReport } from '../domain/model/release.ts';
 import { count, countWithin, cutLine, cutList, lenient, name, readAs, reader } from './wire.ts';
 import { refusalBody } from './wire-fault.ts';
 
@@ -69,6 +70,29 @@ const imageAsk = v.union([
   cleanupAsk,
 ]);
 export const imageAskFrom = reader(imageAsk);
+
+/** Asks a node to get an image for a release. An empty credential stands for none. */
+const prefetchAsk = v.object({
+  prefetch: image,
+  releaseId: word,
+  credentials: v.pipe(v.array(v.string()), v.minLength(1), v.maxLength(2)),
+  pins,
+  sources,
+});
+export type PrefetchAsk = Readonly<v.InferOutput<typeof prefetchAsk>>;
+export const prefetchAskFrom = reader(prefetchAsk);
+
+const fetchReply = v.object({
+  ok: v.literal(true),
+  fetch: v.object({
+    state: v.picklist(['fetching', 'here', 'failed', 'unknown']),
+    bytes: v.exactOptional(count),
+    percent: v.exactOptional(countWithin(0, 100)),
+    error: v.exactOptional(line),
+  }),
+});
+export const fetchReportFrom = (body: unknown): FetchReport | undefined =>
+  readAs(fetchReply, body)?.fetch;
 
 const pushReply = v.object({
   ok: v.literal(true),

@@ -10,6 +10,7 @@ import {
 } from '../actors/agent/ports/executor.ts';
 import type { ContainerHost, ControllerHooks } from '../actors/agent/ports/hooks.ts';
 import type { LocatedImage } from '../actors/agent/ports/images.ts';
+import { credentialsIn } from '../domain/images/credentials.ts';
 import { containerName, type ContainerStatus, type Task } from '../domain/model/objects.ts';
 import { keepsAnonymous } from '../domain/spec/volume-labels.ts';
 import { taskStateRank } from '../domain/task-state.ts';
@@ -40,7 +41,7 @@ import {
   foundOf,
   hasEnded,
 } from './docker-facts.ts';
-import type { Images } from './docker-images.ts';
+import { fetchWithAny, type Images, refreshWithAny } from './docker-images.ts';
 import { withKeptVolumes, withVolumesFrom } from './docker-volumes.ts';
 import type { LogLimits } from './log-limit.ts';
 import { checkTaskVolumes, withDirectories } from './task-volumes.ts';
@@ -98,15 +99,17 @@ export class DockerController implements Controller {
 
   async prepare(scope: AbortSignal): Promise<ContainerStatus> {
     const task = this.#task;
-    const { events, allowed } = this.#shared;
+    const { events, allowed, images } = this.#shared;
+    const credentials = credentialsIn(task);
     events.open();
     const host = await this.#shared.host(scope);
     const bare = containerBody(task, host.node, allowed);
     const [parts, isPulled] = await Promise.all([
       this.#hooks.prepare(task, host, scope),
-      this.#traced('pull', () => this.#refresh(bare.Image, scope)),
+      this.#traced('pull', () => refreshWithAny(images, bare.Image, credentials, scope)),
     ]);
-    const pull = () => this.#traced('pull', () => this.#fetch(bare.Image, scope));
+    const pull = () =>
+      this.#traced('pull', () => fetchWithAny(images, bare.Image, credentials, scope));
     const pinned = isPulled
       ? undefined
       : await this.#hooks.pinnedImage(task, { ...host, pull }, scope);
@@ -176,30 +179,6 @@ export class DockerController implements Controller {
       await removeContainer(this.#shared, this.#id ?? containerName(this.#task), scope);
       this.#isNew = false;
     }
-  }
-
-  /** The swarm's login comes first. The service's own credential may be for another account on that registry. */
-  #credentials(): readonly (string | undefined)[] {
-    const { registryAuth, serviceAuth, spec } = this.#task;
-    const own = serviceAuth ?? spec.ContainerSpec.PullOptions?.RegistryAuth;
-    return [...(registryAuth ? [registryAuth] : []), own];
-  }
-
-  async #refresh(image: string, scope: AbortSignal): Promise<boolean> {
-    for (const auth of this.#credentials())
-      if (await this.#shared.images.refresh(image, auth, scope)) return true;
-    return false;
-  }
-
-  /** Resolves with the first failure; undefined if the image is here. */
-  async #fetch(image: string, scope: AbortSignal): Promise<string | undefined> {
-    let first: string | undefined;
-    for (const auth of this.#credentials()) {
-      const failure = await this.#shared.images.fetch(image, auth, scope);
-      if (failure === undefined) return undefined;
-      first ??= failure;
-    }
-    return first;
   }
 
   #traced<T>(step: 'pull' | 'create' | 'start', work: () => Promise<T>): Promise<T> {

@@ -4,6 +4,7 @@ import {
   type ContainerUsage,
   type Controller,
   type Executor,
+  type ImagePull,
   type LogOptions,
   type LogSubject,
   NoContainer,
@@ -25,7 +26,7 @@ import { pause, systemClock, timeoutSignal } from '../lib/clock.ts';
 import type { Report } from '../lib/report.ts';
 import { firstToEnd } from '../lib/scopes.ts';
 import { AttachmentController } from './attachment-controller.ts';
-import { swarmLabels } from './docker-config.ts';
+import { swarmLabels, withTag } from './docker-config.ts';
 import { containersWith, DockerController, type Shared } from './docker-controller.ts';
 import { EngineEvents } from './docker-events.ts';
 import {
@@ -85,7 +86,7 @@ class DockerExecutor implements Executor {
   readonly localNetworks: DockerLocalNetworks;
   readonly #client: EngineClient;
   readonly #hasDockerSocket: boolean;
-  readonly #shared: Shared;
+  readonly #shared: Shared & { readonly images: Images };
   readonly #plugins: InstalledPlugins;
   readonly #storageController: DockerExecutorOptions['storageController'];
   /** As the engine last described itself. */
@@ -120,6 +121,10 @@ class DockerExecutor implements Executor {
       allowed: options.allowed ?? [],
       host: (scope) => this.#known(scope),
     };
+  }
+
+  imagePull(image: string, credentials: readonly (string | undefined)[]): ImagePull {
+    return this.#shared.images.freshPull(withTag(image), credentials);
   }
 
   watchNetworks(onChange: () => void, scope: AbortSignal): Promise<void> {

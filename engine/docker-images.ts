@@ -1,5 +1,5 @@
 import type Docker from 'dockerode';
-import { abortedError, EngineError } from '../actors/agent/ports/executor.ts';
+import { abortedError, EngineError, type ImagePull } from '../actors/agent/ports/executor.ts';
 import { limits } from '../domain/limits.ts';
 import { setNewest } from '../domain/maps.ts';
 import { registryOf } from '../domain/spec/image.ts';
@@ -33,8 +33,18 @@ interface Flight {
   readonly abort: AbortController;
   /** Cancels the attempt unless the registry has responded or the image is missing here. */
   readonly hurry: () => void;
+  /** Downloaded bytes, by layer. */
+  readonly layers: Map<string, number>;
   passengers: number;
 }
+
+interface PullLine {
+  readonly error?: string;
+  readonly id?: string;
+  readonly progressDetail?: { readonly current?: number };
+}
+
+type Credentials = readonly (string | undefined)[];
 
 interface Attempt {
   readonly failure?: EngineError;
@@ -86,6 +96,21 @@ export class Images {
     return failure?.message;
   }
 
+  /** A release does not trust an earlier failure, because its user may just have pushed the image. */
+  freshPull(image: string, credentials: Credentials): ImagePull {
+    const keys = credentials.map((auth) => keyOf(image, auth));
+    for (const key of keys) this.#outcomes.delete(key);
+    return {
+      refresh: async (scope) => !isPinned(image) && refreshWithAny(this, image, credentials, scope),
+      isHere: (scope) => this.#isHere(image, scope),
+      fetch: (scope) => fetchWithAny(this, image, credentials, scope),
+      bytes: () =>
+        keys
+          .flatMap((key) => [...(this.#flights.get(key)?.layers.values() ?? [])])
+          .reduce((sum, bytes) => sum + bytes, 0),
+    };
+  }
+
   #remembered(image: string, auth: string | undefined): Outcome | undefined {
     const outcome = this.#outcomes.get(keyOf(image, auth));
     const isFresh = outcome && this.#options.clock.now() - outcome.at < limits.pullRememberedMs;
@@ -115,7 +140,8 @@ export class Images {
     const abort = new AbortController();
     const silence = new AbortController();
     const registry = registryOf(image);
-    const outcome = this.#attempt(image, auth, abort.signal, silence).then((attempt) => {
+    const layers = new Map<string, number>();
+    const outcome = this.#attempt(image, auth, abort.signal, silence, layers).then((attempt) => {
       const { failure } = attempt;
       const ended = { at: this.#options.clock.now(), failure };
       if (this.#flights.get(key) === flight) this.#flights.delete(key);
@@ -130,7 +156,7 @@ export class Images {
     const hurry = (): void => {
       this.#ifHere(image, silence.signal, () => silence.abort());
     };
-    const flight: Flight = { registry, outcome, abort, hurry, passengers: 0 };
+    const flight: Flight = { registry, outcome, abort, hurry, layers, passengers: 0 };
     // a later caller starts a new pull
     abort.signal.addEventListener('abort', () => {
       if (this.#flights.get(key) === flight) this.#flights.delete(key);
@@ -158,6 +184,7 @@ export class Images {
     auth: string | undefined,
     left: AbortSignal,
     silence: AbortController,
+    layers: Flight['layers'],
   ): Promise<Attempt> {
     const { clock } = this.#options;
     const giveUp = (): void => silence.abort();
@@ -174,7 +201,9 @@ export class Images {
       const stream = await this.#docker.createImage(credentials, pull);
       for await (const line of linesOf(stream)) {
         clock.clearTimeout(timer); // the registry has responded: the pull may take any time now
-        const { error } = JSON.parse(line) as { readonly error?: string };
+        const { error, id = '', progressDetail } = JSON.parse(line) as PullLine;
+        // The count starts again when a layer is extracted.
+        layers.set(id, Math.max(layers.get(id) ?? 0, progressDetail?.current ?? 0));
         if (error !== undefined) return { failure: new EngineError(error, false) };
       }
       await record?.();
@@ -215,3 +244,29 @@ export class Images {
 }
 
 const keyOf = (image: string, auth: string | undefined): string => `${image} ${auth ?? ''}`;
+
+export async function refreshWithAny(
+  images: Pick<Images, 'refresh'>,
+  image: string,
+  credentials: Credentials,
+  scope: AbortSignal,
+): Promise<boolean> {
+  for (const auth of credentials) if (await images.refresh(image, auth, scope)) return true;
+  return false;
+}
+
+/** Resolves with the first failure; undefined if the image is here. */
+export async function fetchWithAny(
+  images: Pick<Images, 'fetch'>,
+  image: string,
+  credentials: Credentials,
+  scope: AbortSignal,
+): Promise<string | undefined> {
+  let first: string | undefined;
+  for (const auth of credentials) {
+    const failure = await images.fetch(image, auth, scope);
+    if (failure === undefined) return undefined;
+    first ??= failure;
+  }
+  return first;
+}

@@ -7,6 +7,7 @@ import {
   EngineError,
   type Executor,
   type FoundContainer,
+  type ImagePull,
   type LogOptions,
   type LogSubject,
   NoContainer,
@@ -46,6 +47,17 @@ class SimulatedExecutor implements Executor {
 
   controller(task: Task, hooks: ControllerHooks = noHooks): Controller {
     return new SimulatedController(this.#engine, task, hooks);
+  }
+
+  /** The simulation has no registry. */
+  imagePull(image: string): ImagePull {
+    const engine = this.#engine;
+    return {
+      refresh: async () => false,
+      isHere: (scope) => engine.call('look', '', scope, () => !engine.missingImages.has(image)),
+      fetch: async () => 'not found',
+      bytes: () => 0,
+    };
   }
 
   taskIds(nodeId: string, scope: AbortSignal): Promise<readonly string[]> {

@@ -71,3 +71,12 @@ export function credentialsFor(view: View, task: Task): Pick<Task, 'registryAuth
   const serviceAuth = newerAuth(task.spec, [service?.spec, service?.previousSpec]);
   return { ...(registryAuth && { registryAuth }), ...(serviceAuth && { serviceAuth }) };
 }
+
+/** Returns the credentials to try, in order. The swarm's login comes first; the service's own may be for another account on that registry. */
+export function credentialsIn({
+  registryAuth,
+  serviceAuth,
+  spec,
+}: Pick<Task, 'registryAuth' | 'serviceAuth' | 'spec'>): readonly (string | undefined)[] {
+  return [...(registryAuth ? [registryAuth] : []), serviceAuth ?? authOf(spec)];
+}

@@ -36,6 +36,14 @@ export interface Release extends Stored {
   readonly number: number;
   /** It changes at most the scale of the release with its number, and is not part of the history. */
   readonly isRepeat?: true;
+  /** It has not changed the stack: it is fetching its images, or has ended meanwhile. Nothing can return to it. */
+  readonly isUnapplied?: true;
+  /** What is carried out when the images are fetched. */
+  readonly request?: ReleaseRequest;
+  /** Present while nodes fetch its images, or those of its rollback. */
+  readonly fetch?: ReleaseFetch;
+  /** The nodes that fetch each changed image. Until the release ends, its updates prefer them. */
+  readonly likelyNodes?: readonly ServiceNodes[];
   /** The release that a rollback restores. */
   readonly restores?: number;
   /** The release that is current again if this one is rolled back. */
@@ -75,6 +83,37 @@ export interface Release extends Stored {
   }[];
   /** On the newest release: since when the stack has no services. */
   readonly removedAt?: number;
+}
+
+export interface ReleaseRequest {
+  readonly command: 'release.submit' | 'release.rollback';
+  /** The command's body, which has the values of secrets. */
+  readonly json: string;
+}
+
+export interface ReleaseFetch {
+  /** When the release continues without the images. */
+  readonly until: number;
+  readonly progress: readonly {
+    readonly name: string;
+    readonly state: 'done' | 'waiting' | 'failed';
+    readonly text: string;
+  }[];
+}
+
+export interface ServiceNodes {
+  readonly serviceId: string;
+  readonly nodeIds: readonly string[];
+}
+
+/** How far one node is with one image. `unknown`: it could not find out, for example because its engine is away. */
+export interface FetchReport {
+  readonly state: 'fetching' | 'here' | 'failed' | 'unknown';
+  /** Received from the registry. */
+  readonly bytes?: number;
+  /** Received from other nodes. */
+  readonly percent?: number;
+  readonly error?: string;
 }
 
 export interface ReleaseFailure {

@@ -236,6 +236,16 @@ export function executorContract(name: string, start: () => Promise<ExecutorHarn
       expect((await waiting).container.exitCode).toBe(137);
     });
 
+    test('without a registry, a pull finds a local image, and gives a reason for a missing one', async () => {
+      const local = executor.imagePull(task({ kind: 'forever' }).spec.ContainerSpec.Image, [
+        undefined,
+      ]);
+      const missing = executor.imagePull('no-such:7', [undefined]);
+      expect([await local.isHere(scope()), await missing.isHere(scope())]).toEqual([true, false]);
+      expect(await missing.refresh(scope())).toBe(false);
+      expect(await missing.fetch(scope())).toMatch(/\w/);
+    });
+
     test("a missing image is the task's failure, in the engine's words", async () => {
       const controller = executor.controller(task({ kind: 'forever' }, { Image: 'no-such:7' }));
       const failure = await failureOf(controller.prepare(scope()));

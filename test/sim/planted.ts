@@ -23,6 +23,7 @@ const withController = (
   change: (controller: Controller) => Partial<Controller>,
 ): Executor => ({
   describe: (scope) => executor.describe(scope),
+  imagePull: (image, credentials) => executor.imagePull(image, credentials),
   taskIds: (nodeId, scope) => executor.taskIds(nodeId, scope),
   removeOrphan: (taskId, scope) => executor.removeOrphan(taskId, scope),
   logs: (task, options, scope) => executor.logs(task, options, scope),

@@ -83,7 +83,20 @@ export interface ContainerUsage {
   readonly memoryBytes: number;
 }
 
+/** The steps in which an image is got from its registry. */
+export interface ImagePull {
+  /** Pulls the newest image behind a tag, unless the registry is known to be silent. Resolves with whether it did. */
+  refresh(scope: AbortSignal): Promise<boolean>;
+  isHere(scope: AbortSignal): Promise<boolean>;
+  /** Resolves with undefined if the image is here now, and otherwise with the reason. Rejects if the engine is away. */
+  fetch(scope: AbortSignal): Promise<string | undefined>;
+  /** How much the running pull has downloaded. */
+  bytes(): number;
+}
+
 export interface Executor {
+  /** Forgets the results of earlier pulls. The credentials are tried in order. */
+  imagePull(image: string, credentials: readonly (string | undefined)[]): ImagePull;
   describe(scope: AbortSignal): Promise<NodeDescription>;
   /** @param traceparent the span that the task's calls of the engine belong to */
   controller(task: Task, hooks?: ControllerHooks, traceparent?: string): Controller;

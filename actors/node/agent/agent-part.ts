@@ -5,7 +5,7 @@ import {
   type MembershipNotice,
   type NodeLoad,
 } from '../../../bus/protocol.ts';
-import { imagesNotice } from '../../../bus/image-bodies.ts';
+import { imagesNotice, prefetchAskFrom } from '../../../bus/image-bodies.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import type { ManagerAddress } from '../../../domain/ca/membership.ts';
 import { errorText } from '../../../domain/errors.ts';
@@ -22,6 +22,7 @@ import type { NodeImages } from '../../agent/ports/images.ts';
 import type { NodeNetplane } from '../../agent/ports/networks.ts';
 import type { VolumeStorage } from '../../agent/ports/storage.ts';
 import type { NodeVolumes } from '../../agent/ports/volumes.ts';
+import { Prefetcher } from '../../agent/prefetcher.ts';
 import { type Probe, ProbeHandler } from '../../agent/probe-handler.ts';
 import { StorageHandler } from '../../agent/storage-handler.ts';
 import { unmountVolume } from '../../agent/volume-handler.ts';
@@ -111,7 +112,7 @@ interface Answering {
   readonly bus: Bus;
   readonly nodeId: string;
   readonly report: Report;
-  readonly handler: ImageHandler | undefined;
+  readonly handler: Pick<ImageHandler, 'answer'> | undefined;
   readonly prober: ProbeHandler | undefined;
   readonly volumes: NodeVolumes | undefined;
   readonly storage: StorageHandler;
@@ -143,6 +144,7 @@ const answerManagers = (
 /** Gives the node's images to others as long as the agent runs. */
 function shareImages(
   images: NodeImages,
+  prefetcher: Prefetcher,
   { bus, nodeId }: Pick<Answering, 'bus' | 'nodeId'>,
   scope: AbortSignal,
 ): Pick<Answering, 'handler'> & Pick<AgentOptions, 'imageParts'> {
@@ -157,7 +159,9 @@ function shareImages(
     'image-server': asyncChild((own) => images.serve(own)),
     'image-watcher': asyncChild((own) => images.watch(changed, own)),
   };
-  return { handler, imageParts };
+  const answer: ImageHandler['answer'] = (message) =>
+    (prefetchAskFrom(message.body) ? prefetcher : handler).answer(message);
+  return { handler: { answer }, imageParts };
 }
 
 /** Runs the node's agent until `scope` ends. Rejects when it gives up. */
@@ -177,7 +181,10 @@ export async function runAgent(options: AgentPartOptions, scope: AbortSignal): P
     giveUp = reject;
   });
   const images = ports.images?.(identity(), report, scope);
-  const { handler, imageParts } = images ? shareImages(images, { bus, nodeId }, scope) : {};
+  const prefetcher = new Prefetcher({ executor: ports.executor, images, clock, scope });
+  const { handler, imageParts } = images
+    ? shareImages(images, prefetcher, { bus, nodeId }, scope)
+    : {};
   const prober = ports.probe && new ProbeHandler(ports.probe, netplane);
   const volumes = ports.volumes?.(report);
   const storage = new StorageHandler({ storage: ports.storage, clock, terms: files.terms, scope });

@@ -24,6 +24,10 @@ export function guardExecutor(executor: Executor, process: SimProcess): Executor
   return {
     describe: (scope) => process.guardWork(scope, (own) => executor.describe(own)),
     controller: (task, hooks) => guardController(executor.controller(task, hooks), process),
+    imagePull: (image, credentials) => {
+      const pull = executor.imagePull(image, credentials);
+      return { ...pull, isHere: (scope) => process.guardWork(scope, (own) => pull.isHere(own)) };
+    },
     taskIds: (nodeId, scope) => process.guardWork(scope, (own) => executor.taskIds(nodeId, own)),
     removeOrphan: (taskId, scope) =>
       process.guardWork(scope, (own) => executor.removeOrphan(taskId, own)),

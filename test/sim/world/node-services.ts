@@ -1,11 +1,15 @@
 import { ImageHandler } from '../../../actors/agent/image-handler.ts';
 import type { ImageExchange } from '../../../actors/agent/ports/images.ts';
+import { Prefetcher } from '../../../actors/agent/prefetcher.ts';
 import { ProbeHandler } from '../../../actors/agent/probe-handler.ts';
 import { StorageHandler } from '../../../actors/agent/storage-handler.ts';
+import { prefetchAskFrom } from '../../../bus/image-bodies.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import { pause } from '../../../lib/clock.ts';
 import { statusOf } from '../workload/specs.ts';
 import type { SimHost } from './daemon.ts';
+import { guardExecutor } from './guards.ts';
+import { simulatedExecutor } from '../../../simulation/executor.ts';
 import type { SimImages } from './images.ts';
 import type { SimBus } from '../../../simulation/network.ts';
 import type { SimProcess } from '../../../simulation/process.ts';
@@ -31,6 +35,8 @@ export function serveManagers(
     return { status: statusOf(container.task.spec.ContainerSpec.Image), text: '' };
   });
   const handler = images && new ImageHandler(images, scope);
+  const executor = guardExecutor(simulatedExecutor(engine), process);
+  const prefetcher = new Prefetcher({ executor, images, clock: process.clock, scope });
   const terms = { load: () => ({ generation: 0, epoch: 0 }) };
   const storage = new StorageHandler({
     storage: host.volumes?.(process),
@@ -41,7 +47,10 @@ export function serveManagers(
   const ends = [
     bus.subscribe(subjects.node(id, 'storage'), (message) => void storage.answer(message)),
     bus.subscribe(subjects.node(id, 'probe'), (message) => void prober.answer(message)),
-    bus.subscribe(subjects.node(id, 'image'), (message) => void handler?.answer(message)),
+    bus.subscribe(
+      subjects.node(id, 'image'),
+      (message) => void (prefetchAskFrom(message.body) ? prefetcher : handler)?.answer(message),
+    ),
   ];
   const report = async (): Promise<void> => {
     for (; !scope.aborted; await pause(process.clock, loadEveryMs, scope))

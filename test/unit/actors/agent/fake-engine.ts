@@ -45,6 +45,10 @@ export class FakeEngine implements Executor {
   #away = false;
   readonly #changed = new Set<() => void>();
 
+  imagePull(): never {
+    throw new Error('this engine has no images');
+  }
+
   set away(away: boolean) {
     this.#away = away;
     this.#change();

@@ -1,0 +1,130 @@
+import { type PrefetchAsk, prefetchAskFrom } from '../../bus/image-bodies.ts';
+import type { BusMessage } from '../../bus/ports.ts';
+import { respond } from '../../bus/wire-fault.ts';
+import { errorText, Fault } from '../../domain/errors.ts';
+import { limits } from '../../domain/limits.ts';
+import type { FetchReport } from '../../domain/model/release.ts';
+import { type Clock, pause } from '../../lib/clock.ts';
+import { untilDone } from '../../lib/scopes.ts';
+import type { Executor, ImagePull } from './ports/executor.ts';
+import type { ImageExchange, ImageProgress } from './ports/images.ts';
+import { isRetryable } from './task-status.ts';
+
+interface PrefetcherPorts {
+  readonly executor: Pick<Executor, 'imagePull'>;
+  readonly images?: Pick<ImageExchange, 'locate' | 'fetch'> | undefined;
+  readonly clock: Clock;
+  readonly scope: AbortSignal;
+}
+
+interface Transfer {
+  readonly pull: ImagePull;
+  /** The leader's latest request, and its time. */
+  ask: PrefetchAsk;
+  askedAt: number;
+  percent: number;
+  result?: FetchReport;
+  ended?: Promise<void>;
+}
+
+/** A response waits this long for the result, ms. */
+const holdMs = 1_000;
+/** A transfer is cancelled when no leader has asked about it for this long, ms. */
+const abandonedMs = 60_000;
+
+/** Gets the image of a release before the node has a task with it. The leader repeats its request until there is a result. */
+export class Prefetcher {
+  readonly #ports: PrefetcherPorts;
+  readonly #transfers = new Map<string, Transfer>();
+
+  constructor(ports: PrefetcherPorts) {
+    this.#ports = ports;
+  }
+
+  /** Never rejects. */
+  answer({ body, reply }: Pick<BusMessage, 'body' | 'reply'>): Promise<void> {
+    return respond(reply, async () => ({ fetch: await this.#report(body) }));
+  }
+
+  async #report(body: unknown): Promise<FetchReport> {
+    const { clock, scope } = this.#ports;
+    const ask = prefetchAskFrom(body);
+    if (ask === undefined) throw new Fault('InvalidArgument', 'not a request to fetch an image');
+    const key = JSON.stringify([ask.releaseId, ask.prefetch, ask.pins, ask.credentials]);
+    const transfer = this.#transfers.get(key) ?? this.#begin(key, ask);
+    // The node has too many transfers, so this one begins with a later request.
+    if (transfer === undefined) return { state: 'fetching' };
+    [transfer.ask, transfer.askedAt] = [ask, clock.now()];
+    await untilDone(scope, (own) =>
+      Promise.race([Promise.resolve(transfer.ended), pause(clock, holdMs, own)]),
+    );
+    const { result, pull, percent } = transfer;
+    return result ?? { state: 'fetching', bytes: pull.bytes(), percent };
+  }
+
+  #begin(key: string, ask: PrefetchAsk): Transfer | undefined {
+    const { executor, clock } = this.#ports;
+    if (this.#transfers.size >= limits.imagePushesMax) {
+      const [finished] = [...this.#transfers].find(([, { result }]) => result) ?? [];
+      if (finished === undefined) return undefined;
+      this.#transfers.delete(finished);
+    }
+    const pull = executor.imagePull(
+      ask.prefetch,
+      ask.credentials.map((one) => one || undefined),
+    );
+    const transfer: Transfer = { pull, ask, askedAt: clock.now(), percent: 0 };
+    this.#transfers.set(key, transfer);
+    transfer.ended = this.#run(transfer);
+    return transfer;
+  }
+
+  async #run(transfer: Transfer): Promise<void> {
+    const { clock, scope } = this.#ports;
+    const abandoned = async (own: AbortSignal): Promise<FetchReport> => {
+      while (!own.aborted && clock.now() - transfer.askedAt < abandonedMs)
+        await pause(clock, abandonedMs, own);
+      return { state: 'unknown' };
+    };
+    transfer.result = await untilDone(scope, (own) =>
+      Promise.race([this.#get(transfer, own), abandoned(own)]),
+    ).catch(() => ({ state: 'unknown' }));
+  }
+
+  /** Tries the same places as a task. Rejects if the engine is away. */
+  async #get(transfer: Transfer, scope: AbortSignal): Promise<FetchReport> {
+    const { pull } = transfer;
+    const { prefetch: image, pins } = transfer.ask;
+    if (await pull.refresh(scope)) return { state: 'here' };
+    const isPinned = pins.length > 0;
+    if (await (isPinned ? this.#ports.images?.locate(image, pins) : pull.isHere(scope)))
+      return { state: 'here' };
+    const places = [() => pull.fetch(scope), () => this.#fromPeers(transfer, scope)];
+    const failures: string[] = [];
+    for (const get of isPinned ? places.toReversed() : places) {
+      const failure = await get();
+      if (failure === undefined) return { state: 'here' };
+      failures.push(failure);
+    }
+    return { state: 'failed', error: failures.filter(Boolean).join('; ') || 'no such image' };
+  }
+
+  /** Resolves with undefined on success, and otherwise with the reason. That is empty if no node offers the image. */
+  async #fromPeers(transfer: Transfer, scope: AbortSignal): Promise<string | undefined> {
+    const { images } = this.#ports;
+    const { prefetch: image, sources: first } = transfer.ask;
+    if (images === undefined || first.length === 0) return '';
+    const sources = async (): Promise<PrefetchAsk['sources']> =>
+      transfer.ask.sources.length > 0 ? transfer.ask.sources : first;
+    const onProgress = ({ percent }: ImageProgress): void => {
+      transfer.percent = percent;
+    };
+    try {
+      await images.fetch(image, sources, onProgress, scope);
+      return undefined;
+    } catch (error) {
+      if (isRetryable(error)) throw error;
+      return errorText(error);
+    }
+  }
+}
