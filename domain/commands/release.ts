@@ -1,56 +1,37 @@
 import * as v from 'valibot';
 import { daemonFault } from '../errors.ts';
-import { limits } from '../limits.ts';
 import type { Release } from '../model/release.ts';
 import { releaseOperations } from '../operations/release.ts';
 import { unmatchedText } from '../orchestrate/global.ts';
 import { keptTaskWarning } from '../orchestrate/hold.ts';
-import { printableLine } from '../printable.ts';
 import { compact } from '../spec/compact.ts';
 import { invalid } from '../spec/faults.ts';
 import { stackLabel, stackOf } from '../spec/stack-label.ts';
 import { contentOf, isSameContent, servicesOf, withUnusedFiles } from '../stacks/content.ts';
+import { begin, shortText, type Submitter } from './stacks/begin.ts';
 import { Deploy, nameIn } from './stacks/deploy.ts';
 import { Draft } from './stacks/draft.ts';
 import {
   attendanceMs,
   authorOf,
   currentOf,
+  fetchingOf,
   historyOf,
   holderOf,
   isGood,
+  listedOf,
   queueOf,
   ranWell,
   releasesOf,
   unfinishedOf,
 } from '../stacks/history.ts';
-import { ended } from '../stacks/plan-release.ts';
-import {
-  addRelease,
-  defaultTargetOf,
-  type OwnFields,
-  recordDrift,
-  recordFirst,
-} from './stacks/record.ts';
+import { defaultTargetOf, recordDrift, recordFirst } from './stacks/record.ts';
 import { Restore } from './stacks/restore.ts';
 import { brokenServices } from '../stacks/standing.ts';
 import { patchOf } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 import { checkDirectoriesOf, pathReports } from '../tracking/directory-checks.ts';
 import { type Command, command, type Decision, field } from './command.ts';
-
-interface Submitter {
-  readonly id: string;
-  readonly author?: string | undefined;
-  readonly key?: string | undefined;
-  readonly via?: string | undefined;
-  readonly replace?: boolean | undefined;
-  readonly timeoutMs?: number | undefined;
-}
-
-const defaultTimeoutMs = 600_000;
-const shortText = (text: string | undefined): string | undefined =>
-  text ? printableLine(text.slice(0, limits.senderLengthMax)) : undefined;
 
 /** Throws if a rollback or a replacement has overtaken this deploy: it would undo that. */
 function waitersBefore(view: View, stack: string, key: string | undefined, now: number) {
@@ -72,32 +53,11 @@ function requireTurn(view: View, { id: stack, key }: Submitter, now: number): vo
   if (first) throw busy('other deploys are waiting');
 }
 
-/** Adds a release in place of the unfinished one. */
-function begin(draft: Draft, given: Submitter, own: OwnFields, steps: readonly string[]): Decision {
-  const { now, sender } = draft.ctx;
-  const unfinished = unfinishedOf(draft.view, given.id);
-  if (unfinished) draft.apply(ended(unfinished, 'replaced', now));
-  const waiters = queueOf(draft.view, given.id, now).filter(
-    ({ key }) => key !== shortText(given.key),
-  );
-  const { id, number } = addRelease(draft, given.id, {
-    ...compact({
-      author: shortText(given.author),
-      key: shortText(given.key),
-      sender: shortText(given.via || sender),
-    }),
-    deadline: now + (given.timeoutMs ?? defaultTimeoutMs),
-    ...own,
-  });
-  const overtakes = given.replace || own.restores !== undefined;
-  const queue = waiters.map((one) => (overtakes ? { overtakenBy: number, ...one } : one));
-  if (queue.length > 0) draft.apply(patchOf('release', id, { queue }));
-  const warnings = [...new Set(draft.warnings)];
-  return { changes: draft.changes, result: { id, number, steps, warnings } };
-}
-
 /** The response to a request that was sent again because its outcome was unknown. */
-function repeated(view: View, { id: stack, key }: Submitter): Decision | undefined {
+function repeated(view: View, { id: stack, key, fetched }: Submitter): Decision | undefined {
+  // The release may have been applied or replaced since its images were fetched.
+  if (fetched)
+    return fetchingOf(view, stack)?.id === fetched ? undefined : { changes: [], result: {} };
   const known = releasesOf(view, stack).find((one) => key && one.key === shortText(key));
   return known && { changes: [], result: { id: known.id, number: known.number, steps: [] } };
 }
@@ -120,6 +80,7 @@ export const releaseSubmit: Command = command(
     services: preparedServices,
     reports: pathReports,
     via: field.text,
+    fetched: field.text,
   },
   (view, ctx, body) => {
     const { id: stack, rollbackOnFailure } = body;
@@ -128,7 +89,7 @@ export const releaseSubmit: Command = command(
     if (body.services.length === 0) throw invalid('a release needs at least one service');
     const known = repeated(view, body);
     if (known) return known;
-    if (!body.replace) requireTurn(view, body, ctx.now);
+    if (!body.replace && !body.fetched) requireTurn(view, body, ctx.now);
     const draft = new Draft(view, ctx);
     const found = contentOf(view, stack);
     if (historyOf(view, stack).length === 0 && found.services.length > 0)
@@ -152,6 +113,7 @@ export const releaseSubmit: Command = command(
     }
     const content = contentOf(draft.view, stack, pruned);
     const isRepeat =
+      !body.fetched &&
       current &&
       isGood(current) &&
       recorded.length === 0 &&
@@ -164,8 +126,13 @@ export const releaseSubmit: Command = command(
       created,
       ...(before && { before, broken }),
     };
-    const own = { content, work, ...compact({ commit: shortText(body.commit), returnsTo }) };
-    return begin(draft, body, { ...own, ...(isRepeat && { isRepeat }) }, steps);
+    const own = {
+      content,
+      work,
+      ...compact({ commit: shortText(body.commit), returnsTo }),
+      ...(isRepeat && { isRepeat }),
+    };
+    return begin(view, body, { command: 'release.submit', draft, own, steps });
   },
 );
 
@@ -178,9 +145,13 @@ export const releaseCheck: Command = command(
     reports: pathReports,
   },
   (view, ctx, body) => {
-    const { changes, result } = releaseSubmit.decide(view, ctx, { ...body, replace: true });
+    const {
+      changes,
+      rehearsed = changes,
+      result,
+    } = releaseSubmit.decide(view, ctx, { ...body, replace: true });
     const { steps, warnings } = result as Readonly<Record<string, unknown>>;
-    return { changes: [], rehearsed: changes, result: { steps, warnings } };
+    return { changes: [], rehearsed, result: { steps, warnings } };
   },
 );
 
@@ -213,23 +184,37 @@ export const releaseAttend: Command = command(
   'release.attend',
   releaseOperations['release.attend'].request,
   (view, { now }, { id }) => {
-    const { work, attendedAt = 0 } = view.get('release', id) ?? {};
-    const isDue = work !== undefined && now - attendedAt >= attendanceMs.noted / 2;
+    const { work, request, attendedAt = 0 } = view.get('release', id) ?? {};
+    const isDue = (work ?? request) !== undefined && now - attendedAt >= attendanceMs.noted / 2;
     return { changes: isDue ? [patchOf('release', id, { attendedAt: now })] : [], result: {} };
   },
 );
 
 export function numbered(view: View, stack: string, number: number): Release {
-  const history = historyOf(view, stack);
+  const history = listedOf(view, stack);
   const found = history.find((one) => one.number === number);
   if (found) return found;
   const kept = history.map((one) => one.number).join(', ') || 'none';
   throw daemonFault('NotFound', `stack ${stack} has no release ${number}; its releases: ${kept}`);
 }
 
+/** Scripts run `deploy || rollback`. If that deploy has changed nothing, there is nothing to undo. */
+function emptyRollback(draft: Draft, current: Release, unapplied: Release) {
+  const { stack } = current;
+  draft.warnings.push(
+    `release ${unapplied.number} has changed nothing, so ${stack} stays as it is; to go further back, give a number`,
+  );
+  const content = contentOf(draft.view, stack, unfinishedOf(draft.view, stack)?.work?.pruned);
+  return { target: current, draft, steps: [], content, isEmpty: true };
+}
+
 /** Decides a rollback. Throws if a part of it is impossible. */
 export function rollbackOf(view: View, ctx: Context, stack: string, to: number | undefined) {
   const [draft, current] = [new Draft(view, ctx), currentOf(view, stack)];
+  const last = releasesOf(view, stack).at(-1);
+  const followsUnapplied = last?.isUnapplied && last.restores === undefined;
+  if (to === undefined && followsUnapplied && current && servicesOf(view, stack).length > 0)
+    return emptyRollback(draft, current, last);
   // the recorded drift may push the oldest release out of the history
   const known = historyOf(view, stack).find(({ number }) => number === to);
   const recorded = recordDrift(draft, stack);
@@ -241,6 +226,11 @@ export function rollbackOf(view: View, ctx: Context, stack: string, to: number |
     throw daemonFault(
       'FailedPrecondition',
       `stack ${stack} has no earlier good release; see "natswarm release ls ${stack}"`,
+    );
+  if (target.isUnapplied)
+    throw daemonFault(
+      'FailedPrecondition',
+      `release ${to} was never applied; deploy it again instead`,
     );
   const { steps, refusals } = new Restore(draft, stack, target.content, current?.content);
   if (refusals.length > 0)
@@ -256,18 +246,26 @@ export function rollbackOf(view: View, ctx: Context, stack: string, to: number |
   for (const { number, loop } of historyOf(draft.view, stack))
     if (loop && (number === target.number || (to === undefined && number > target.number)))
       draft.warnings.push(`in release ${number}, ${loop.service} has entered a restart loop`);
-  return { target, draft, steps, content: contentOf(draft.view, stack) };
+  return { target, draft, steps, content: contentOf(draft.view, stack), isEmpty: false };
 }
 
 export const releaseRollback: Command = command(
   'release.rollback',
-  { ...releaseOperations['release.rollback'].request, via: field.text },
+  { ...releaseOperations['release.rollback'].request, via: field.text, fetched: field.text },
   (view, ctx, body) => {
     const known = repeated(view, body);
     if (known) return known;
-    const { target, draft, steps, content } = rollbackOf(view, ctx, body.id, body.to);
-    const work = { isDetached: body.detach === true, pruned: [], created: [] };
-    const own = { content, work, restores: target.number, ...compact({ commit: target.commit }) };
-    return begin(draft, body, own, steps);
+    const { target, draft, steps, content, isEmpty } = rollbackOf(view, ctx, body.id, body.to);
+    const pruned = (isEmpty && unfinishedOf(view, body.id)?.work?.pruned) || [];
+    const work = { isDetached: body.detach === true, pruned, created: [] };
+    const isRepeat = (isEmpty && isGood(target)) || undefined;
+    const own = {
+      content,
+      work,
+      restores: target.number,
+      ...compact({ commit: target.commit, isRepeat }),
+    };
+    const given = isEmpty ? { ...body, ignoreImages: true } : body;
+    return begin(view, given, { command: 'release.rollback', draft, own, steps });
   },
 );

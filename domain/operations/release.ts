@@ -15,6 +15,8 @@ const release = {
   ID: v.string(),
   Number: v.number(),
   Outcome: v.picklist(outcomes),
+  /** It has not changed the stack: it is still fetching its images, or has ended meanwhile. */
+  Unapplied: v.exactOptional(v.boolean()),
   /** As the client has stated it, or else the sender. */
   Author: v.string(),
   Sender: optionalText,
@@ -163,7 +165,7 @@ export const releaseOperations = {
     request: {
       id,
       to: takes(whole, 'default: the last version that ran well'),
-      ignoreImages: takes(flag, 'do not check that its images still exist'),
+      ignoreImages: takes(flag, 'do not check or fetch its images first'),
       dryRun: takes(flag, 'only check it, and return `Restores`, `Changes` and `Warnings`'),
       ...submitter,
     },

@@ -1,7 +1,7 @@
 import type { Service } from '../model/objects.ts';
 import type { Release } from '../model/release.ts';
 import { stackOf } from '../spec/stack-label.ts';
-import { historyOf, isGood } from '../stacks/history.ts';
+import { historyOf, isGood, releasesOf } from '../stacks/history.ts';
 import { gateOf } from '../stacks/standing.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
@@ -13,15 +13,19 @@ const timeMs = { news: 10 * 60_000, shown: 86_400_000 } as const;
 
 export const releaseProblems = (view: View, now: number): readonly Found[] =>
   [...new Set(Array.from(view.list('release'), ({ stack }) => stack))].flatMap((stack) => {
-    const newest = historyOf(view, stack).at(-1);
-    return newest ? problemOf(view, newest, now) : [];
+    const [newest, last] = [historyOf(view, stack).at(-1), releasesOf(view, stack).at(-1)];
+    if (newest === undefined) return [];
+    const unapplied = last?.isUnapplied && !newest.removedAt ? [last] : [];
+    return [newest, ...unapplied].flatMap((release) => problemOf(view, release, now));
   });
 
 function problemOf(view: View, release: Release, now: number): readonly Found[] {
   const { id, stack, number, outcome, failure, undone, endedAt = now, removedAt, meta } = release;
   const hasFailed = outcome === 'failed' || outcome === 'rolled-back';
   if (!hasFailed || !failure || removedAt || now - endedAt >= timeMs.shown) return [];
-  const services = failure.services.flatMap(({ name }) => view.serviceByName(name) ?? []);
+  const services = (release.isUnapplied ? [] : failure.services).flatMap(
+    ({ name }) => view.serviceByName(name) ?? [],
+  );
   // it has only outlasted its timeout, and becomes good when its gates have passed
   if (!undone && services.length > 0 && services.every((one) => gateOf(view, one, now))) return [];
   const failed = lastFailure(
@@ -57,7 +61,8 @@ function problemOf(view: View, release: Release, now: number): readonly Found[] 
 }
 
 /** It names no release to return to, because that depends on the drift at the time of the rollback. */
-function fixAdvice(view: View, { stack, number, content, failure }: Release): string {
+function fixAdvice(view: View, { stack, number, content, failure, isUnapplied }: Release): string {
+  if (isUnapplied) return 'Nothing was changed. Fix the cause, and try again.';
   const isMix = content.services.length > (failure?.services.length ?? 0);
   const others = isMix ? `The other services of ${stack} keep release ${number}. ` : '';
   return historyOf(view, stack).some(isGood)

@@ -56,7 +56,16 @@ export function restoredState(view: View, restored: Restored): Objects {
 }
 
 const restoredRelease = (release: Release): Release =>
-  release.work ? compact({ ...release, outcome: 'cancelled' as const, work: undefined }) : release;
+  (release.work ?? release.request)
+    ? compact({
+        ...release,
+        outcome: 'cancelled' as const,
+        work: undefined,
+        request: undefined,
+        fetch: undefined,
+        likelyNodes: undefined,
+      })
+    : release;
 
 /** A scheduled run that was interrupted is not repeated: the next one comes at its time. */
 function dropsRun(view: View, service: Service): boolean {

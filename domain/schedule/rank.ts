@@ -4,6 +4,8 @@ import type { Node, Task } from '../model/objects.ts';
 import type { Placement } from '../model/spec.ts';
 import { placementOf } from '../spec/labels.ts';
 import { labelReader } from '../spec/constraint.ts';
+import { stackOf } from '../spec/stack-label.ts';
+import type { View } from '../store/view.ts';
 import type { Filter } from './filter.ts';
 import { Heap } from './heap.ts';
 import type { LoadedNode, NodeSet } from './node-set.ts';
@@ -24,6 +26,8 @@ export interface Ranking {
   /** The share of a host in use, for services that prefer hosts with a low one. */
   readonly usedOn?: (host: LoadedNode) => number;
   readonly accepts: (host: LoadedNode) => boolean;
+  /** IDs of the nodes that have fetched the image in advance. */
+  readonly prepared?: ReadonlySet<string> | undefined;
 }
 
 /** The ranking of nodes for a task and all others with the same spec. */
@@ -42,6 +46,16 @@ export function rankingFor(
     ...(placement === 'use' && { usedOn: (host) => usedOn(host, realUse) }),
     accepts: (host) => filters.every((filter) => filter.accepts(host)),
   };
+}
+
+/** Returns the nodes on which a release has fetched the image of this update. They were chosen without knowing the real load. */
+export function preparedNodes(view: View, task: Task): Ranking['prepared'] {
+  const stack = stackOf(task.serviceLabels);
+  if (!task.byUpdate || !stack || placementOf(task.serviceLabels) === 'use') return undefined;
+  const found = [...view.where('release', 'stack', stack)]
+    .flatMap(({ fetch, likelyNodes = [] }) => (fetch ? [] : likelyNodes))
+    .find(({ serviceId }) => serviceId === task.serviceId);
+  return found && new Set(found.nodeIds);
 }
 
 /**
@@ -152,10 +166,11 @@ function* packed(hosts: Iterable<LoadedNode>, ranking: Ranking): Generator<Loade
 const ofService = (host: LoadedNode, { serviceId }: Ranking): number =>
   host.activeOf.get(serviceId) ?? 0;
 
-/** Ignores a small number of failures. A low disk counts for less than those that matter. */
-function failures(host: LoadedNode, { failureKey, now }: Ranking): number {
+/** Ignores a small number of failures. A low disk and a missing image count for less than those that matter. */
+function failures(host: LoadedNode, { failureKey, now, prepared }: Ranking): number {
   const recent = host.recentFailures(failureKey, now);
-  return (recent < failuresMax ? 0 : recent) + (host.node.lowDisk ? 1 : 0);
+  const lacksImage = prepared?.has(host.node.id) === false;
+  return (lacksImage ? 2 : 0) + (recent < failuresMax ? 0 : recent) + (host.node.lowDisk ? 1 : 0);
 }
 
 const compareCandidates = (a: Candidate, b: Candidate): number =>

@@ -14,7 +14,7 @@ import { loadedNodeOf, loadOf } from './load.ts';
 import { type Needs, needsOf } from '../spec/needs.ts';
 import { type Load, type LoadedNode, NodeSet } from './node-set.ts';
 import { claimed, explainWait, newPass, type PassDraft, roomIn } from './pass.ts';
-import { pickHosts, rankingFor } from './rank.ts';
+import { pickHosts, preparedNodes, rankingFor } from './rank.ts';
 import { type RealUse, unknownUse } from './real-use.ts';
 import { awaitedBy } from './start-order.ts';
 import { groupKey, type WaitingGroup, waitingIds, WaitingTasks } from './waiting.ts';
@@ -235,7 +235,8 @@ export class Scheduler {
   ): number {
     const { serviceId, spec } = first;
     const load = { serviceId, needs: needsOf(first), active: true, priority: group.priority };
-    const ranking = rankingFor(first, filters, draft.now, this.#realUse);
+    const prepared = preparedNodes(draft.view, first);
+    const ranking = { ...rankingFor(first, filters, draft.now, this.#realUse), prepared };
     const picker = pickHosts(this.#nodes, ranking, spec.Placement?.Preferences);
     const status: TaskStatus = {
       state: 'assigned',

@@ -10,15 +10,25 @@ const detachedMs = 60_000;
 export const attendanceMs = { noted: 10_000, gone: 30_000 } as const;
 /** So that their clients can still read the outcome. */
 const repeatsKept = 3;
+/** They are counted separately, so that mistyped tags push no version out of the history. */
+const unappliedKept = 3;
 
 /** With repeats, in the order of their submission. */
 export const releasesOf = (view: View, stack: string): readonly Release[] => [
   ...view.where('release', 'stack', stack),
 ];
 
-/** The oldest first. */
-export const historyOf = (view: View, stack: string): readonly Release[] =>
+/** The releases that have a number of their own, the oldest first. */
+export const listedOf = (view: View, stack: string): readonly Release[] =>
   releasesOf(view, stack).filter(({ isRepeat }) => !isRepeat);
+
+/** Those of them that have changed the stack. */
+export const historyOf = (view: View, stack: string): readonly Release[] =>
+  listedOf(view, stack).filter(({ isUnapplied }) => !isUnapplied);
+
+/** The release that waits for its images. An unfinished one continues until that is applied. */
+export const fetchingOf = (view: View, stack: string): Release | undefined =>
+  releasesOf(view, stack).find(({ request }) => request);
 
 export const isGood = ({ outcome }: Release): boolean =>
   outcome === 'succeeded' || outcome === 'recorded';
@@ -37,7 +47,7 @@ export const unfinishedOf = (view: View, stack: string): Release | undefined =>
 
 /** The release that a deploy has to wait for. */
 export function holderOf(view: View, stack: string, now: number): Release | undefined {
-  const release = unfinishedOf(view, stack);
+  const release = fetchingOf(view, stack) ?? unfinishedOf(view, stack);
   // every release gets a first minute, so that two deploys in a row do not overlap
   if (release === undefined || now - release.meta.createdAt < detachedMs) return release;
   // a program that has never attended may be waiting for the release's event
@@ -57,10 +67,14 @@ export function trimmed(view: View, stack: string): readonly Change[] {
     history.findLast(isGood)?.number,
     history.findLast(ranWell)?.number,
     history.at(-1)?.returnsTo,
+    fetchingOf(view, stack)?.restores,
   ];
   const excess = Math.max(0, history.length - kept.releases);
   const repeats = releasesOf(view, stack).filter(({ isRepeat }) => isRepeat);
+  const unapplied = releasesOf(view, stack).filter(({ isUnapplied }) => isUnapplied);
+  const oldest = history[excess]?.number ?? 0;
   return [
+    ...unapplied.filter(({ number }, i) => number < oldest || i < unapplied.length - unappliedKept),
     ...history.filter(({ number }) => !needed.includes(number)).slice(0, excess),
     ...repeats.slice(0, -repeatsKept),
   ].map(({ id }) => ({ op: 'delete', kind: 'release', id }));

@@ -6,6 +6,7 @@ import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { contentOf, isSameContent, servicesOf } from './content.ts';
 import { currentOf } from './history.ts';
+import { servicesToFetch } from './likely-nodes.ts';
 import { serviceStandings, siteStandings, type Standing } from './standing.ts';
 
 /*
@@ -32,11 +33,16 @@ export const releaseTimeMs = {
 
 export const noContent: StackContent = { services: [], files: [], networks: [] };
 
-export const ended = ({ id, isRepeat }: Release, outcome: Outcome, now: number): Change =>
+export const ended = (
+  { id, isRepeat, likelyNodes }: Release,
+  outcome: Outcome,
+  now: number,
+): Change =>
   patchOf('release', id, {
     outcome,
     endedAt: now,
     work: undefined,
+    ...(likelyNodes && { likelyNodes: undefined, fetch: undefined, request: undefined }),
     deadline: undefined,
     drainingSince: undefined,
     runningSince: undefined,
@@ -101,7 +107,7 @@ export function watchRelease(view: View, release: Release, now: number): readonl
   if (hasRun && sites.length === 0) return succeed(view, release, now);
 
   // A final fault has lasted. If the services run, it can only be that of a site.
-  if (hasFailed) return fail(release, hasRun ? 'cannot be reached' : 'failed', failed, now);
+  if (hasFailed) return fail(view, release, hasRun ? 'cannot be reached' : 'failed', failed, now);
 
   // Whatever is still open may only be slow.
   if (now < deadline) return changes;
@@ -109,11 +115,11 @@ export function watchRelease(view: View, release: Release, now: number): readonl
   // The time is up, and tasks are missing.
   if (!isRunning) {
     const waitedS = Math.round((now - meta.createdAt) / 1_000);
-    return fail(release, `did not converge within ${waitedS} s`, services, now);
+    return fail(view, release, `did not converge within ${waitedS} s`, services, now);
   }
 
   // The services were in time, but their sites have stayed silent.
-  if (ranMs >= releaseTimeMs.sites) return fail(release, 'cannot be reached', sites, now);
+  if (ranMs >= releaseTimeMs.sites) return fail(view, release, 'cannot be reached', sites, now);
 
   // Services that began to run just before the deadline still get the time to prove themselves.
   return changes;
@@ -143,6 +149,7 @@ export const failureOf = (what: string, causes: readonly Standing[]): ReleaseFai
 });
 
 function fail(
+  view: View,
   release: Release,
   what: string,
   causes: readonly Standing[],
@@ -152,7 +159,11 @@ function fail(
   const noted = patchOf('release', id, { failure: failureOf(what, causes) });
   // the earlier content is kept only if the user has asked for a rollback
   if (work?.before === undefined) return [noted, ended(release, 'failed', now)];
+  const likelyNodes = servicesToFetch(view, work.before, now);
   const phase = {
+    ...(likelyNodes.length > 0
+      ? { likelyNodes, fetch: { until: now + releaseTimeMs.undo, progress: [] } }
+      : { likelyNodes: undefined }),
     deadline: now + releaseTimeMs.logs,
     runningSince: undefined,
     failingSince: undefined,

@@ -38,9 +38,11 @@ async function disturb(
   const chosen =
     onVolumes.length > 0 ? [...general, ...onVolumes, ...onVolumes, ...repair, ...repair] : general;
   const shutdowns = new Shutdowns(scenario, seed);
-  for (const _ of range(0, 40)) {
+  for (const turn of range(0, 40)) {
     jobs?.step();
     if (jobs) history.push(...shutdowns.step());
+    if (jobs && (seed + turn) % 10 === 0 && scenario.shop?.deployMissingImage())
+      history.push('deployMissingImage');
     const [name, step] = random.pick(chosen);
     history.push(`${world.now / 1_000} ${name}`);
     await attempt(() => step(scenario));

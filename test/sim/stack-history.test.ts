@@ -1,13 +1,22 @@
 // Releases whose leader is killed, and the size of a long history.
 
 import { expect, test } from '@jest/globals';
-import { historyOf, unfinishedOf } from '../../domain/stacks/history.ts';
+import { fetchingOf, listedOf, unfinishedOf } from '../../domain/stacks/history.ts';
 import { ofKinds } from '../../domain/kinds/table.ts';
 import { isFull, range } from '../support/tier.ts';
 import { file, service, Shop, withFiles } from '../unit/domain/stacks/world.ts';
 import { drawOptions } from './options.ts';
 import { boot } from './world/boot.ts';
 import { Cluster } from './world/cluster.ts';
+
+const isSettled = ({ audit: { store } }: Cluster): boolean =>
+  !fetchingOf(store, 'shop') && !unfinishedOf(store, 'shop');
+
+const outcomes: Readonly<Record<string, string>> = {
+  'steady:5': 'succeeded',
+  'broken:5': 'rolled-back',
+  'steady:missing': 'failed',
+};
 
 async function submit(cluster: Cluster, services: readonly object[], key: string): Promise<void> {
   const body = {
@@ -22,7 +31,7 @@ async function submit(cluster: Cluster, services: readonly object[], key: string
   void cluster.command('release.submit', body).then((outcome) => (kind = outcome.kind));
   // the client is gone once it has a response
   await cluster.run(60_000, () => kind !== '');
-  await cluster.run(900_000, () => !unfinishedOf(cluster.audit.store, 'shop'));
+  await cluster.run(900_000, () => isSettled(cluster));
 }
 
 /** Kills the leader when the log has grown by `step` records. Resolves with whether the deploy had so many. */
@@ -33,6 +42,7 @@ async function killedAt(step: number, image: string): Promise<boolean> {
     { checks: [] },
   );
   await boot(cluster);
+  for (const { engine } of cluster.hosts) engine.missingImages.add('steady:missing');
   await submit(
     cluster,
     [service('web', 'steady:1'), service('api', 'steady:2'), service('old', 'steady:3')],
@@ -56,18 +66,19 @@ async function killedAt(step: number, image: string): Promise<boolean> {
   );
   const wasKilled = isKilled;
   await cluster.run(30_000);
-  await cluster.run(900_000, () => !unfinishedOf(audit.store, 'shop'));
+  await cluster.run(900_000, () => isSettled(cluster));
   const running = [...audit.store.list('task')].filter(({ status }) => status.state === 'running');
-  const { outcome } = historyOf(audit.store, 'shop')[1] ?? {};
+  const { outcome } = listedOf(audit.store, 'shop')[1] ?? {};
   // a leader that is killed before the first record may never have got the request
   expect(outcome ?? (step === 0 && 'unsubmitted')).toMatch(
-    image === 'steady:5' ? /succeeded|unsubmitted/ : /rolled-back|unsubmitted/,
+    new RegExp(`${outcomes[image]}|unsubmitted`),
   );
   expect({ step, images: running.map(({ spec }) => spec.ContainerSpec.Image).toSorted() }).toEqual({
     step,
     images: (outcome === 'succeeded' ? [4, 5, 6] : [1, 2, 3]).map((n) => `steady:${n}`),
   });
   expect(audit.store.count('service')).toBe(3);
+  if (outcome === 'failed') expect(audit.store.count('task')).toBe(3);
   cluster.end();
   return wasKilled;
 }
@@ -81,6 +92,12 @@ test.each(['steady:5', 'broken:5'])(
   },
   600_000,
 );
+
+test('a missing image replaces no task, whenever the leader is killed', async () => {
+  let step = 0;
+  while (await killedAt(step, 'steady:missing')) step += 1;
+  expect(step).toBeGreaterThan(1);
+}, 600_000);
 
 test('the state after many deploys of 50 services is no larger than after 20', () => {
   const shop = new Shop();

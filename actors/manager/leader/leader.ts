@@ -36,6 +36,7 @@ import { nodeDisksOf } from './reconcile/node-disks.ts';
 import { type ClusterReconciler, Reconcilers } from './reconcile/reconciler.ts';
 import { recoveryJobsOf } from './reconcile/recovery-jobs.ts';
 import { RecoveryState, type RecoveryStatePorts } from './reconcile/recovery-state.ts';
+import { ReleaseFetches } from './reconcile/release-fetches.ts';
 import { schedulerOf } from './reconcile/scheduler.ts';
 import { stoppedHostsOf } from './reconcile/stopped-hosts.ts';
 import { nodePlans } from './reconcile/nodes.ts';
@@ -145,6 +146,7 @@ export class Leader {
         ...storageReconcilers({ ...shared, scope: this.#scope.signal }),
         new Certificates(shared),
         imageCleanupOf(shared),
+        new ReleaseFetches({ ...shared, run: this.commands.run }),
         alertsOf(shared),
         stoppedHostsOf(shared),
         leases,

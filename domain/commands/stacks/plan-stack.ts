@@ -39,7 +39,9 @@ function stepOf(view: View, release: Release, ctx: Context): readonly Change[] {
     return [ended(release, 'cancelled', ctx.now)];
   if (outcome === 'running') return watchRelease(view, release, ctx.now);
   // it has failed; clients read the logs of its tasks before the rollback replaces them
-  return ctx.now < deadline ? [] : undo(view, release, work?.before ?? noContent, ctx);
+  return ctx.now < deadline || release.fetch
+    ? []
+    : undo(view, release, work?.before ?? noContent, ctx);
 }
 
 function undo(view: View, release: Release, before: StackContent, ctx: Context): readonly Change[] {

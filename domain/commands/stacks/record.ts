@@ -6,8 +6,10 @@ import { contentOf, driftedIn, hasDrifted } from '../../stacks/content.ts';
 import type { Draft } from './draft.ts';
 import {
   currentOf,
+  fetchingOf,
   historyOf,
   isGood,
+  listedOf,
   ranWell,
   trimmed,
   unfinishedOf,
@@ -21,10 +23,11 @@ import { brokenServices, ranForMs } from '../../stacks/standing.ts';
 export type OwnFields = Pick<Release, 'content'> & Partial<Unstored<'release'>>;
 
 export function addRelease(draft: Draft, stack: string, own: OwnFields): Release {
-  const { number = 0, id: newest, removedAt } = historyOf(draft.view, stack).at(-1) ?? {};
+  const { number: last = 0, id: newest, removedAt } = historyOf(draft.view, stack).at(-1) ?? {};
+  const number = own.isRepeat ? last : (listedOf(draft.view, stack).at(-1)?.number ?? 0) + 1;
   if (newest && removedAt) draft.apply(patchOf('release', newest, { removedAt: undefined }));
   const id = draft.ctx.newId();
-  const first = { id, stack, number: number + (own.isRepeat ? 0 : 1), outcome: 'running' } as const;
+  const first = { id, stack, number, outcome: 'running' } as const;
   draft.apply({ op: 'put', kind: 'release', object: compact({ ...first, ...own }) });
   draft.apply(...trimmed(draft.view, stack));
   return draft.view.get('release', id) as Release;
@@ -62,7 +65,8 @@ function isLeftover(view: View, release: Release, content: StackContent): boolea
 export function recordDrift(draft: Draft, stack: string): readonly Release[] {
   const { view, ctx } = draft;
   const [current, present] = [currentOf(view, stack), contentOf(view, stack)];
-  if (!current || !isReviewed(view) || unfinishedOf(view, stack)) return [];
+  if (!current || !isReviewed(view) || unfinishedOf(view, stack) || fetchingOf(view, stack))
+    return [];
   const { drifts = [] } = current;
   if (current.drifts) draft.apply(patchOf('release', current.id, { drifts: undefined }));
   const isSame = !hasDrifted(current.content, present);

@@ -4,6 +4,7 @@ import { Fault } from '../../../domain/errors.ts';
 import type { Service, Task } from '../../../domain/model/objects.ts';
 import type { Random } from '../../../simulation/random.ts';
 import type { World } from '../../unit/domain/orchestrate/world.ts';
+import { advanceFetches } from '../../unit/domain/stacks/fetches.ts';
 import { containersOf, lacksContainers } from './containers.ts';
 
 /** What the containers of one version have shown. One that ran only briefly stays `unknown`. */
@@ -45,13 +46,35 @@ export class Shop {
     return this.#world.store.serviceByName('shop_db') as Service;
   }
 
-  deploy(Image: string, flags: object = {}): void {
+  deploy(image: string, flags: object = {}): void {
+    this.#submit(image, flags);
+    this.#ask(image);
+  }
+
+  /** `natswarm deploy || natswarm release rollback shop`, with an image that no registry has. Returns whether it was tried. */
+  deployMissingImage(): boolean {
+    const world = this.#world;
+    const isProtected = containersOf(world, this.app).some(({ nodeId, desired }) => {
+      const { status, spec } = world.store.node(nodeId) ?? {};
+      return desired === 'running' && status?.state === 'ready' && spec?.Availability === 'active';
+    });
+    if (!isProtected) return false;
+    const objects = (): unknown => [...world.store.list('service'), ...world.store.list('task')];
+    const before = objects();
+    this.#submit('missing:1', { rollbackOnFailure: true }, { FailureAction: 'pause' });
+    world.send('release.rollback', { id: 'shop', timeoutMs: 60_000 });
+    advanceFetches(world);
+    assert.deepEqual(objects(), before, 'a missing image has changed the stack');
+    return true;
+  }
+
+  #submit(Image: string, flags: object, update: object = {}): void {
     const Mounts = [{ Type: 'bind', Source: '/srv/db', Target: '/db' }];
     const specs = [
       {
         Name: 'shop_app',
         Mode: { Replicated: { Replicas: 2 } },
-        UpdateConfig: this.#update,
+        UpdateConfig: { ...this.#update, ...update },
         TaskTemplate: { ContainerSpec: { Image } },
       },
       { Name: 'shop_db', TaskTemplate: { ContainerSpec: { Image: 'good:db', Mounts } } },
@@ -59,7 +82,7 @@ export class Shop {
     const services = specs.map((spec) => ({ spec }));
     const request = { id: 'shop', services, timeoutMs: 60_000, replace: true, ...flags };
     this.#world.send('release.submit', request);
-    this.#ask(Image);
+    advanceFetches(this.#world);
   }
 
   /** `docker service update --image`. */
@@ -81,6 +104,7 @@ export class Shop {
       assert(from === undefined || !(error instanceof Fault), `no rollback: ${String(error)}`);
       throw error;
     }
+    advanceFetches(this.#world);
     const right = earlier.slice(from).filter(({ verdict }) => verdict !== 'bad');
     assert(
       from === undefined || right.some(({ image }) => image === this.#image),
@@ -101,6 +125,7 @@ export class Shop {
 
   work(): void {
     const world = this.#world;
+    advanceFetches(world);
     world.apply(planStack(world.store, 'shop', world.ctx()).changes);
     const version = this.#versions.at(-1) as Version;
     const isWhole =

@@ -9,7 +9,8 @@ export const stacks: ObjectReconciler = {
   all: (view) => Array.from(view.list('release'), ({ stack }) => stack),
   *keys(applied) {
     for (const { kind, before, after } of applied) {
-      if (kind === 'release' && !(before && after)) yield (after ?? before)?.stack ?? '';
+      if (kind === 'release' && (!(before && after) || before.isUnapplied !== after.isUnapplied))
+        yield (after ?? before)?.stack ?? '';
       if (kind === 'service' && before?.spec !== after?.spec)
         yield* [before, after].flatMap((one) => stackOf(one?.spec.Labels) ?? []);
       if (kind === 'task' && !before && after?.exits)

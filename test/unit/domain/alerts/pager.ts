@@ -1,4 +1,3 @@
-import { planStack } from '../../../../domain/commands/stacks/plan-stack.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import { OnCall } from '../../../sim/combination/on-call.ts';
 import { type Fate, forever } from '../orchestrate/world.ts';
@@ -20,8 +19,7 @@ export class Pager extends Shop {
   /** The messages that arrive in this time. */
   async after(minutes: number): Promise<readonly string[]> {
     for (let step = 0; step < minutes * 12; step++) {
-      this.world.run(5_000);
-      this.world.apply(planStack(this.store, 'shop', this.world.ctx()).changes);
+      this.step(5_000);
       await this.#onCall.work();
     }
     return this.#onCall.received.splice(0).map((text) => text.replaceAll(/1970\S+ \S+ UTC/g, 'T'));

@@ -1,9 +1,10 @@
 import { planStack } from '../../../../domain/commands/stacks/plan-stack.ts';
 import type { Release } from '../../../../domain/model/release.ts';
 import type { Service } from '../../../../domain/model/objects.ts';
-import { historyOf, unfinishedOf } from '../../../../domain/stacks/history.ts';
+import { fetchingOf, historyOf, unfinishedOf } from '../../../../domain/stacks/history.ts';
 import { patchOf } from '../../../../domain/store/changes.ts';
 import { clusterOf, type Fate, forever } from '../orchestrate/world.ts';
+import { advanceFetches, usualRegistry } from './fetches.ts';
 
 const fates: Readonly<Record<string, Fate>> = {
   broken: { fails: 'starting' },
@@ -39,6 +40,7 @@ export const withFiles = {
 export class Shop {
   readonly world = clusterOf(2);
   readonly store = this.world.store;
+  registry = usualRegistry;
 
   constructor() {
     this.world.send('network.create', {
@@ -48,8 +50,14 @@ export class Shop {
   }
 
   submit(services: readonly object[], more: object = {}): string {
-    return this.world.send('release.submit', { id: 'shop', services, timeoutMs: 60_000, ...more })
-      .id;
+    const { id } = this.world.send('release.submit', {
+      id: 'shop',
+      services,
+      timeoutMs: 60_000,
+      ...more,
+    });
+    advanceFetches(this.world, this.registry);
+    return id;
   }
 
   deploy(services: readonly object[], more: object = {}): Release {
@@ -62,11 +70,14 @@ export class Shop {
 
   step(ms = 1_000, stack = 'shop'): void {
     this.world.run(ms);
+    advanceFetches(this.world, this.registry);
     this.world.apply(planStack(this.store, stack, this.world.ctx()).changes);
   }
 
   finish(id: string): Release {
-    for (let s = 0; s < 1_000 && unfinishedOf(this.store, 'shop'); s++) this.step();
+    const isOpen = (): unknown =>
+      fetchingOf(this.store, 'shop') ?? unfinishedOf(this.store, 'shop');
+    for (let s = 0; s < 1_000 && isOpen(); s++) this.step();
     return this.store.get('release', id) as Release;
   }
 

@@ -1,0 +1,132 @@
+import { fetchReportFrom, type PrefetchAsk } from '../../../../bus/image-bodies.ts';
+import { subjects } from '../../../../bus/subjects.ts';
+import { resumedBody } from '../../../../domain/commands/stacks/begin.ts';
+import { Fault } from '../../../../domain/errors.ts';
+import { credentialsIn, loginFor } from '../../../../domain/images/credentials.ts';
+import { onlyPinned, platformName, sourcesOfOne } from '../../../../domain/images/offer.ts';
+import { limits } from '../../../../domain/limits.ts';
+import { entryIn } from '../../../../domain/maps.ts';
+import type { FetchReport, Release } from '../../../../domain/model/release.ts';
+import { sameData } from '../../../../domain/same-data.ts';
+import {
+  failUnapplied,
+  fetchesOf,
+  planFetch,
+  type ReportOf,
+  type ServiceFetch,
+} from '../../../../domain/stacks/plan-fetch.ts';
+import { failureOf } from '../../../../domain/stacks/plan-release.ts';
+import type { Applied } from '../../../../domain/store/changes.ts';
+import { isLostLeadership, isNoLeader } from '../../faults.ts';
+import { ImageSearch, type ImageSearchPorts } from '../../remote/image-search.ts';
+import { inTurn } from '../../remote/trees.ts';
+import type { PlanOutcome } from './reconciler.machine.ts';
+import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
+
+interface ReleaseFetchesPorts extends ReconcilerPorts, ImageSearchPorts {
+  readonly run: (command: string, body: object) => Promise<unknown>;
+}
+
+interface Reports {
+  /** By service and node. */
+  readonly latest: Map<string, FetchReport>;
+  changedAt: number;
+}
+
+const answerMs = 4_000;
+/** Nodes hold back their response for a moment if they are not done, so this pause can be short. */
+const askEveryMs = 200;
+
+/** Asks nodes to fetch the images of releases, and then applies those releases. A new leader simply asks again. */
+export class ReleaseFetches implements ClusterReconciler {
+  readonly name = 'release-fetches';
+  readonly #ports: ReleaseFetchesPorts;
+  readonly #search: ImageSearch;
+  /** By the ID of the release. */
+  readonly #reports = new Map<string, Reports>();
+
+  constructor(ports: ReleaseFetchesPorts) {
+    this.#ports = ports;
+    this.#search = new ImageSearch(ports);
+  }
+
+  readonly observe = (applied: readonly Applied[]): boolean =>
+    applied.some(
+      ({ kind, before, after }) => kind === 'release' && !before?.fetch !== !after?.fetch,
+    );
+
+  readonly plan = async (): Promise<PlanOutcome> => {
+    const { view, now } = this.#ports;
+    for (const id of this.#reports.keys())
+      if (!view.get('release', id)?.fetch) this.#reports.delete(id);
+    const releases = [...view.list('release')].filter(({ fetch }) => fetch);
+    await Promise.all(releases.map((release) => this.#advance(release)));
+    return { gone: false, idle: true, ...(releases.length > 0 && { wakeAt: now() + askEveryMs }) };
+  };
+
+  async #advance(release: Release): Promise<void> {
+    const { view, now, propose } = this.#ports;
+    const reports = entryIn(this.#reports, release.id, () => ({
+      latest: new Map(),
+      changedAt: now(),
+    }));
+    await Promise.all(fetchesOf(view, release).map((one) => this.#ask(release.id, one, reports)));
+    const reportOf: ReportOf = (serviceId, nodeId) => reports.latest.get(`${serviceId} ${nodeId}`);
+    const { result: isComplete } = await propose((state, ctx) => {
+      const present = state.get('release', release.id);
+      const plan =
+        present && planFetch(state, present, reportOf, ctx.now - reports.changedAt, ctx.now);
+      return { changes: plan?.changes ?? [], result: plan?.isComplete };
+    });
+    if (isComplete) await this.#apply(release);
+  }
+
+  async #ask(releaseId: string, fetch: ServiceFetch, reports: Reports): Promise<void> {
+    const { view, bus, now } = this.#ports;
+    const { serviceId, askedIds } = fetch;
+    const known = (nodeId: string): FetchReport | undefined =>
+      reports.latest.get(`${serviceId} ${nodeId}`);
+    const open = askedIds.filter((id) => (known(id)?.state ?? 'fetching') === 'fetching');
+    if (open.length === 0) return;
+    const spec = fetch.spec.TaskTemplate;
+    const { Image: image, LocalImages = [] } = spec.ContainerSpec;
+    const registryAuth = loginFor(view, image) ?? '';
+    const credentials = credentialsIn({ spec, registryAuth }).map((one) => one ?? '');
+    // Only registries know images by digest.
+    const found = image.includes('@')
+      ? undefined
+      : await this.#search.find(view, image, LocalImages);
+    await inTurn(open, async (nodeId) => {
+      const platform = view.node(nodeId)?.description?.platform;
+      const pins = LocalImages.filter((one) => platform && one.platform === platformName(platform));
+      const others = onlyPinned(found?.sources ?? [], pins).filter((one) => one.nodeId !== nodeId);
+      const sources = sourcesOfOne(others, platform).slice(0, limits.imageSourcesMax);
+      const ask: PrefetchAsk = { prefetch: image, releaseId, credentials, pins, sources };
+      const sent = await bus
+        .request(subjects.node(nodeId, 'image'), ask, answerMs)
+        .then(fetchReportFrom, () => undefined);
+      if (sent === undefined || sameData(sent, known(nodeId))) return;
+      // A silent node may have the build, and a task would wait for it.
+      const isDoubtful =
+        sent.state === 'failed' && pins.length > 0 && Boolean(found?.silent.length);
+      reports.latest.set(`${serviceId} ${nodeId}`, isDoubtful ? { state: 'unknown' } : sent);
+      reports.changedAt = now();
+    });
+  }
+
+  /** All checks run again, because another command may have taken a port or a name meanwhile. */
+  async #apply({ id, stack, request }: Release): Promise<void> {
+    try {
+      if (request) await this.#ports.run(request.command, resumedBody(id, request));
+    } catch (error) {
+      if (!(error instanceof Fault) || isNoLeader(error) || isLostLeadership(error)) throw error;
+      const failure = failureOf('was refused', [
+        { name: stack, state: 'failed', text: error.message },
+      ]);
+      await commitPlan(this.#ports, { stack }, (state, { now }) => {
+        const release = state.get('release', id);
+        return { changes: release?.request ? failUnapplied(release, failure, now) : [] };
+      });
+    }
+  }
+}

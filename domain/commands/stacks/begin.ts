@@ -1,0 +1,112 @@
+/** Begins a release that has been decided, at once or after its images are fetched. */
+import { limits } from '../../limits.ts';
+import type { Release, ReleaseRequest } from '../../model/release.ts';
+import { printableLine } from '../../printable.ts';
+import { compact } from '../../spec/compact.ts';
+import { fetchingOf, queueOf, trimmed, unfinishedOf } from '../../stacks/history.ts';
+import { servicesToFetch } from '../../stacks/likely-nodes.ts';
+import { ended } from '../../stacks/plan-release.ts';
+import { type Change, patchOf } from '../../store/changes.ts';
+import type { View } from '../../store/view.ts';
+import type { Decision } from '../command.ts';
+import { Draft } from './draft.ts';
+import { addRelease, type OwnFields } from './record.ts';
+
+export interface Submitter {
+  readonly id: string;
+  readonly author?: string | undefined;
+  readonly key?: string | undefined;
+  readonly via?: string | undefined;
+  readonly replace?: boolean | undefined;
+  readonly timeoutMs?: number | undefined;
+  readonly ignoreImages?: boolean | undefined;
+  /** The release that has fetched its images for this request. Only the leader sets it. */
+  readonly fetched: string;
+}
+
+export interface Decided {
+  readonly command: ReleaseRequest['command'];
+  /** It has the stack's changes. */
+  readonly draft: Draft;
+  readonly own: OwnFields;
+  readonly steps: readonly string[];
+}
+
+const defaultTimeoutMs = 600_000;
+
+export const shortText = (text: string | undefined): string | undefined =>
+  text ? printableLine(text.slice(0, limits.senderLengthMax)) : undefined;
+
+/** A record that may be too large must be refused now, while its client can still deploy the services one by one. */
+const surelyFits = (changes: readonly Change[]): boolean =>
+  changes.length < limits.transactionChangesMax / 2 &&
+  JSON.stringify(changes).length < limits.transactionBytesMax / 2;
+
+export function begin(
+  view: View,
+  given: Submitter,
+  { command, draft, own, steps }: Decided,
+): Decision {
+  const { ctx } = draft;
+  const deadline = ctx.now + (given.timeoutMs ?? defaultTimeoutMs);
+  const warnings = [...new Set(draft.warnings)];
+  const resultOf = ({ id, number }: Release): object => ({ id, number, steps, warnings });
+  const recorded = draft.changes.filter(({ kind, op }) => kind === 'release' && op !== 'delete');
+  const unfinished = unfinishedOf(view, given.id);
+  if (unfinished) draft.apply(ended(unfinished, 'replaced', ctx.now));
+
+  const fetched = view.get('release', given.fetched);
+  if (fetched) {
+    const applied = { isUnapplied: undefined, fetch: undefined, request: undefined };
+    draft.apply(patchOf('release', fetched.id, { ...own, ...applied, deadline }));
+    draft.apply(...trimmed(draft.view, given.id));
+    return { changes: draft.changes, result: resultOf(fetched) };
+  }
+
+  const release = add(draft, given, { ...own, deadline });
+  const likelyNodes =
+    own.isRepeat || given.ignoreImages ? [] : servicesToFetch(view, own.content, ctx.now);
+  if (likelyNodes.length === 0 || !surelyFits(draft.changes))
+    return { changes: draft.changes, result: resultOf(release) };
+
+  // So far, it was a rehearsal. Only the history and the request are stored, and the request is decided again later.
+  const waiting = new Draft(view, ctx);
+  waiting.apply(...recorded);
+  const unapplied = add(waiting, given, {
+    ...compact({ commit: own.commit, restores: own.restores }),
+    content: { ...own.content, files: [] },
+    isUnapplied: true,
+    likelyNodes,
+    fetch: { until: deadline, progress: [] },
+    request: { command, json: JSON.stringify({ ...given, to: own.restores, by: ctx.sender }) },
+  });
+  return { changes: waiting.changes, rehearsed: draft.changes, result: resultOf(unapplied) };
+}
+
+/** Adds a release in place of one that is still fetching, and passes the queue on to it. */
+function add(draft: Draft, given: Submitter, own: OwnFields): Release {
+  const { now, sender } = draft.ctx;
+  const fetching = fetchingOf(draft.view, given.id);
+  if (fetching) draft.apply(ended(fetching, 'replaced', now));
+  const waiters = queueOf(draft.view, given.id, now).filter(
+    ({ key }) => key !== shortText(given.key),
+  );
+  const release = addRelease(draft, given.id, {
+    ...compact({
+      author: shortText(given.author),
+      key: shortText(given.key),
+      sender: shortText(given.via || sender),
+    }),
+    ...own,
+  });
+  const overtakes = given.replace || own.restores !== undefined;
+  const queue = waiters.map((one) => (overtakes ? { overtakenBy: release.number, ...one } : one));
+  if (queue.length > 0) draft.apply(patchOf('release', release.id, { queue }));
+  return release;
+}
+
+/** Returns the body with which a release's request is sent again after the fetch. */
+export const resumedBody = (releaseId: string, { json }: ReleaseRequest): object => ({
+  ...(JSON.parse(json) as object),
+  fetched: releaseId,
+});
