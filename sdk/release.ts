@@ -60,3 +60,21 @@ export async function* followRelease(
     if (hasEnded(release)) return;
   }
 }
+
+/** Like `followRelease`, but ends as soon as the release has fetched its images. A detached caller does not attend it. */
+export async function* followFetch(
+  call: ReleaseCall,
+  id: string,
+  {
+    detach,
+    signal,
+  }: { readonly detach?: boolean | undefined; readonly signal?: AbortSignal | undefined },
+): AsyncGenerator<ReleaseView, void> {
+  const releases = detach
+    ? poll(() => call('release.get', { id }), everyMs, signal)
+    : followRelease(call, id, signal);
+  for await (const release of releases) {
+    yield release;
+    if (!release.Unapplied || hasEnded(release)) return;
+  }
+}

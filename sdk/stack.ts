@@ -1,6 +1,7 @@
 import type { ResponseOf } from '../domain/operations/mod.ts';
 import { SwarmError } from './errors.ts';
 import {
+  followFetch,
   followRelease,
   historyIn,
   type ReleaseView,
@@ -34,7 +35,7 @@ export class Stack {
     return callOf(this.#swarm, options)('release.diff', { id: this.name, from, to });
   }
 
-  /** Waits for its turn, and then for the outcome, unless `detach` is set. Rejects with `Aborted` if the release does not succeed. */
+  /** Waits for its turn, for its images, and then for the outcome, unless `detach` is set. Rejects with `Aborted` if the release does not succeed. */
   async deploy<Given extends object = object>(
     given: DeployOptions | ({ readonly services: object } & WithUnknowns<Given, DeployOptions>),
   ): Promise<ReleaseView> {
@@ -55,6 +56,7 @@ export class Stack {
   async #outcome(id: string, options: RollbackOptions): Promise<ReleaseView> {
     const call = callOf(this.#swarm, options);
     let last = await call('release.get', { id });
+    if (last.Unapplied) for await (const release of followFetch(call, id, options)) last = release;
     if (options.detach) return last;
     for await (const release of followRelease(call, id, options.signal)) last = release;
     if (last.Outcome === 'succeeded') return last;

@@ -6,9 +6,11 @@ import type { ContainerSpec } from '../../domain/model/spec.ts';
 import { shortImageName } from '../../domain/spec/image.ts';
 import type { View } from '../../domain/store/view.ts';
 import { inspectDistribution } from '../../engine/registry.ts';
+import { pause, systemClock } from '../../lib/clock.ts';
 import type { Deps } from '../call.ts';
 
 const registryLimitMs = 10_000;
+const quickFetchMs = 3_000;
 const answers = {
   missing: /manifest unknown|not found|no such manifest/i,
   denied: /denied|unauthorized|no basic auth/i,
@@ -65,4 +67,17 @@ export async function checkImages(
     }
   };
   return (await Promise.all(needed.map(check))).flat();
+}
+
+/** Holds a response for a moment, so that a program that reads the services next usually finds the new specs. Never rejects. */
+export async function awaitQuickFetch({ swarm }: Deps, releaseId: string): Promise<void> {
+  const applied = new AbortController();
+  const unwatch = swarm.watch((changes) => {
+    for (const { kind, id, after } of changes)
+      if (kind === 'release' && id === releaseId && !after?.request) applied.abort();
+  });
+  const view = await swarm.read().catch(() => undefined);
+  if (view?.get('release', releaseId)?.request)
+    await pause(systemClock, quickFetchMs, applied.signal);
+  unwatch();
 }

@@ -6,7 +6,7 @@ import { compact } from '../../domain/spec/compact.ts';
 import { checkServiceBody } from '../../domain/spec/service.ts';
 import { contentOf, servicesOf } from '../../domain/stacks/content.ts';
 import { labelsIn, nameIn } from '../../domain/commands/stacks/deploy.ts';
-import { currentOf, historyOf, unfinishedOf } from '../../domain/stacks/history.ts';
+import { currentOf, historyOf, listedOf, unfinishedOf } from '../../domain/stacks/history.ts';
 import { serviceStandings, siteStandings } from '../../domain/stacks/standing.ts';
 import type { View } from '../../domain/store/view.ts';
 import {
@@ -23,7 +23,7 @@ import { requireFreeName } from '../routes/network.ts';
 import { withImages } from '../routes/service.ts';
 import { changesBetween, releaseView } from '../view/release.ts';
 import { type Handlers, responseOf } from './handler.ts';
-import { checkImages } from './release-images.ts';
+import { awaitQuickFetch, checkImages } from './release-images.ts';
 
 /** Without the services that an unfinished release is pruning. */
 const presentOf = (view: View, stack: string) => {
@@ -37,7 +37,7 @@ function stackView(view: View, stack: string): ResponseOf<'release.list'>[number
     ID: stack,
     Current: current?.number,
     Drift: current ? changesBetween(current.content, presentOf(view, stack)) : [],
-    Releases: historyOf(view, stack).map(releaseView).reverse(),
+    Releases: listedOf(view, stack).map(releaseView).reverse(),
   });
 }
 
@@ -94,7 +94,8 @@ export const releaseHandlers: Handlers = {
     const sites = isOfSites ? siteStandings(view, stack, wallNow()) : [];
     // a failed release may still converge
     const isOpen = work ?? (outcome === 'failed' && currentOf(view, stack)?.id === id);
-    const own = isOpen ? serviceStandings(view, release, wallNow()) : [];
+    const own =
+      release.fetch?.progress ?? (isOpen ? serviceStandings(view, release, wallNow()) : []);
     return {
       ...releaseView({ ...release, content }),
       Progress: [
@@ -112,15 +113,18 @@ export const releaseHandlers: Handlers = {
     const after = to === undefined ? presentOf(view, id) : numbered(view, id, to).content;
     return changesBetween(before?.content ?? after, after);
   },
-  'release.submit': (deps, request, caller) =>
-    decided('release.submit', deps, { ...request, ...caller }),
+  async 'release.submit'(deps, request, caller) {
+    const begun = await decided('release.submit', deps, { ...request, ...caller });
+    await awaitQuickFetch(deps, begun.ID);
+    return begun;
+  },
   'release.check': (deps, request, caller) =>
     decided('release.check', deps, { ...request, ...caller }),
   async 'release.rollback'(deps, request, caller) {
     const view = await deps.swarm.read();
     let count = 0;
     const ctx = { now: deps.wallNow(), newId: () => `planned${++count}` };
-    const { target, draft, content } = rollbackOf(view, ctx, request.id, request.to);
+    const { target, draft, content, isEmpty } = rollbackOf(view, ctx, request.id, request.to);
     const present = presentOf(view, request.id);
     const unchecked = request.ignoreImages ? [] : await checkImages(deps, view, present, content);
     const restored = servicesOf(draft.view, request.id);
@@ -137,7 +141,9 @@ export const releaseHandlers: Handlers = {
       ],
     };
     if (request.dryRun) return plan;
-    const body = { ...request, to: target.number, ...caller };
-    return { ...responseOf<object>(await deps.swarm.command('release.rollback', body)), ...plan };
+    const body = { ...request, ...(!isEmpty && { to: target.number }), ...caller };
+    const begun = responseOf<{ ID: string }>(await deps.swarm.command('release.rollback', body));
+    await awaitQuickFetch(deps, begun.ID);
+    return { ...begun, ...plan };
   },
 };

@@ -18,6 +18,7 @@ export function releaseView(release: Release) {
     ID: id,
     Number: number,
     Outcome: outcome,
+    Unapplied: release.isUnapplied,
     Author: authorOf(release),
     Sender: sender,
     Commit: commit,

@@ -11,6 +11,7 @@ import { HttpError } from '../../lib/http-error.ts';
 import { historyIn, submitInTurn } from '../../sdk/release.ts';
 import { siteLines, siteReport } from '../proxy/domains.ts';
 import { commitIn, submitter } from '../release/author.ts';
+import { untilApplied } from '../release/fetch.ts';
 import {
   exceedsRelease,
   isTooLarge,
@@ -96,6 +97,7 @@ async function deployRelease(
   interruption.enter(
     `The deploy continues in the background${rollbackOnFailure ? ', and is rolled back if it fails' : ''}. Run "docker stack ps ${stack}" to check progress.`,
   );
+  await untilApplied(stack, call, begun.ID, detach);
   for (const step of begun.Steps) say(step);
   showWarnings(said, begun.Warnings);
   if (detach)

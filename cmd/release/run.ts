@@ -10,6 +10,7 @@ import { Interruption } from '../../client/interruption.ts';
 import { isConfirmed } from '../../client/confirm.ts';
 import { siteLines } from '../proxy/domains.ts';
 import { submitter } from './author.ts';
+import { untilApplied } from './fetch.ts';
 import { patiently, say, untilEnded, warn } from './follow.ts';
 
 export interface ReleaseOptions {
@@ -105,7 +106,8 @@ export async function rollback(
   const call = patiently(api, timeout);
   const request = {
     id: stack,
-    to: plan.Restores,
+    // With a number, a rollback that has nothing to undo would reset the scale.
+    to: plan.Changes.length > 0 ? plan.Restores : to,
     ignoreImages,
     detach,
     timeoutMs: Math.ceil(timeout),
@@ -114,9 +116,11 @@ export async function rollback(
     ...request,
     ...submitter(),
   });
-  if (detach) return `Release ${number} has begun. ${look}`;
   interruption.enter(`The rollback continues in the background. ${look}`);
+  await untilApplied(stack, call, ID, detach);
+  if (detach) return `Release ${number} has begun. ${look}`;
   await untilEnded(api, call, ID);
-  const done = `Stack ${stack} is running release ${number}, which restores ${plan.Restores}.`;
+  const restored = number === plan.Restores ? '' : `, which restores ${plan.Restores}`;
+  const done = `Stack ${stack} is running release ${number}${restored}.`;
   return [done, ...(await siteLines(api))].join('\n');
 }
