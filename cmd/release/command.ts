@@ -32,7 +32,7 @@ export function addReleaseCommands(program: Command): void {
   daemonCommand(release, 'rollback <STACK>', 'restore an earlier release, as a new one')
     .argument('[RELEASE]', 'default: the previous good release', numberIn)
     .option('--dry-run', 'only run the checks and show the plan')
-    .option('--ignore-images', 'do not check that the images still exist')
+    .option('--ignore-images', 'do not check or fetch the images first')
     .option('-f, --force', 'do not prompt for confirmation on a terminal')
     .option('-d, --detach', 'exit without waiting for services to converge')
     .addOption(

@@ -105,6 +105,7 @@ const others = [
   'manager/leader/proxy-feed',
   'manager/leader/recovery-jobs',
   'manager/leader/recovery-state',
+  'manager/leader/release-fetches',
   'manager/leader/scheduler',
   'manager/leader/services/*',
   'manager/leader/stopped-hosts',

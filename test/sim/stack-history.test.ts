@@ -34,14 +34,19 @@ async function submit(cluster: Cluster, services: readonly object[], key: string
   await cluster.run(900_000, () => isSettled(cluster));
 }
 
-/** Kills the leader when the log has grown by `step` records. Resolves with whether the deploy had so many. */
-async function killedAt(step: number, image: string): Promise<boolean> {
+async function startCluster(): Promise<Cluster> {
   const options = { ...drawOptions(1), nodes: 4, managers: 3, clockSkewMs: 0, engineCallMs: 20 };
   const cluster = new Cluster(
     { ...options, busLatencyMs: [1, 5], logDelayMs: [1, 5] },
     { checks: [] },
   );
   await boot(cluster);
+  return cluster;
+}
+
+/** Kills the leader when the log has grown by `step` records. Resolves with whether the deploy had so many. */
+async function killedAt(step: number, image: string): Promise<boolean> {
+  const cluster = await startCluster();
   for (const { engine } of cluster.hosts) engine.missingImages.add('steady:missing');
   await submit(
     cluster,
@@ -98,6 +103,26 @@ test('a missing image replaces no task, whenever the leader is killed', async ()
   while (await killedAt(step, 'steady:missing')) step += 1;
   expect(step).toBeGreaterThan(1);
 }, 600_000);
+
+test('a release fails whole if another service takes one of its names during the fetch', async () => {
+  const cluster = await startCluster();
+  await submit(cluster, [service('web', 'steady:1')], 'a');
+  const { store } = cluster.audit;
+  const [web, api] = [service('web', 'steady:2'), service('api', 'steady:3')];
+  for (const { engine } of cluster.hosts) engine.hang();
+  void cluster.command('release.submit', { id: 'shop', services: [web, api] });
+  await cluster.run(60_000, () => !isSettled(cluster));
+  void cluster.command('service.create', api);
+  await cluster.run(60_000, () => store.count('service') === 2);
+  for (const { engine } of cluster.hosts) engine.resume();
+  await cluster.run(60_000, () => isSettled(cluster));
+  expect(listedOf(store, 'shop')[1]).toMatchObject({
+    outcome: 'failed',
+    failure: { what: 'was refused' },
+  });
+  expect(store.serviceByName('shop_web')?.spec.TaskTemplate.ContainerSpec.Image).toBe('steady:1');
+  cluster.end();
+});
 
 test('the state after many deploys of 50 services is no larger than after 20', () => {
   const shop = new Shop();
