@@ -31,7 +31,7 @@ function deploy(image: string, ...flags: string[]): Promise<CommandResult> {
   writeFileSync(file, JSON.stringify({ services: { web } }));
   const env = { DOCKER_CONFIG: `${manager.dir}/user` };
   return manager.daemon.natswarm(
-    env,
+    { env },
     'deploy',
     '--with-registry-auth',
     '--file',
