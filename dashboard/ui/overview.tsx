@@ -133,6 +133,12 @@ function Update(props: {
   );
 }
 
+/** One shortage may cover several services, of which only some are down. */
+function signOfService(number: number, trouble: TroubleRow): Kind {
+  if (trouble.kind !== 'service-short') return signOfTrouble(trouble);
+  return running.value[number] ? 'waits' : 'failed';
+}
+
 function Services({
   services,
 }: {
@@ -154,7 +160,7 @@ function Services({
             <Service
               key={service.id}
               {...{ number, service, isFirst }}
-              {...(trouble && { sign: signOfTrouble(trouble) })}
+              {...(trouble && { sign: signOfService(number, trouble) })}
             />
           );
         })}

@@ -80,9 +80,11 @@ export const ShowMore = (props: { readonly hidden: number; readonly isOpen: Sign
     </button>
   );
 
-/** Services that lack tasks are pending; everything else has failed. */
-export const signOfTrouble = ({ kind, severity }: TroubleRow): Kind =>
-  kind === 'service-short' || severity === 'notice' ? 'waits' : 'failed';
+/** A notice, or a service that lacks only some of its tasks, is pending. Everything else has failed. */
+export function signOfTrouble({ kind, severity }: TroubleRow): Kind {
+  if (severity === 'critical') return 'failed';
+  return kind === 'service-short' || severity === 'notice' ? 'waits' : 'failed';
+}
 
 /** A trouble in the view of its service or node, with the reason and what to do. */
 export function Wrong({ trouble }: { readonly trouble: TroubleRow }) {

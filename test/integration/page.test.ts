@@ -7,7 +7,7 @@ import { cellState, type Status } from '../../dashboard/model/protocol.ts';
 import { layoutOf } from '../../dashboard/ui/map/layout.ts';
 import { type Looks, pageSession } from '../support/page/browser.ts';
 import { type SceneName, scenes } from '../support/page/scenes.ts';
-import { idOf, noon, numberOf } from '../support/page/swarm.ts';
+import { idOf, noon, numberOf, paint } from '../support/page/swarm.ts';
 
 const session = pageSession();
 const { inBrowser, open } = session;
@@ -34,6 +34,36 @@ inBrowser('what the page says', () => {
     expect(await textOf(page, 'h1')).toBe(verdict);
     expect(await textOf(page, '.counts')).toContain(more);
     await page.close();
+  });
+
+  test('a service without a running task has the icon of a failure, unlike one that lacks only some', async () => {
+    const swarm = scenes.medium();
+    const search = numberOf(swarm, 'shop_search');
+    const signs = async (): Promise<readonly (string | null)[]> => {
+      session.server.show(swarm);
+      const { page } = await open();
+      const places = [
+        page.getByRole('link', { name: /search has/ }),
+        page.locator('.services tr', { hasText: 'search' }),
+      ];
+      const found = await Promise.all(
+        places.map((one) => one.locator('.sign').first().getAttribute('class')),
+      );
+      await page.close();
+      return found;
+    };
+    expect(await signs()).toEqual(['sign waits', 'sign waits']);
+    paint(
+      swarm,
+      (service) => service === search,
+      () => ({ state: cellState.waits, node: -1 }),
+    );
+    swarm.troubles = swarm.troubles.map((one) =>
+      one.title === 'search'
+        ? { ...one, severity: 'critical', what: 'has 0/12 replicas running' }
+        : one,
+    );
+    expect(await signs()).toEqual(['sign failed', 'sign failed']);
   });
 
   test('each domain’s status, expiry and last error, as text', async () => {

@@ -142,6 +142,7 @@ function troublesThen({ nodes, services, cells, at }: State): readonly TroubleRo
     return {
       key: `past ${service.id}`,
       kind: 'service-short',
+      severity: count === 0 ? 'critical' : 'warning',
       services: [number],
       title: shortName(service),
       what,
