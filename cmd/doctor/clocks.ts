@@ -1,5 +1,6 @@
 import type { TreeOfNode } from '../../api/routes/tree.ts';
 import type { Finding } from '../../domain/model/finding.ts';
+import type { PeerChecks } from './peers.ts';
 
 /** Certificates are backdated, so a few seconds do not matter. */
 const skewMs = { warning: 5_000, bad: 60_000 } as const;
@@ -16,11 +17,14 @@ export function clockFinding(name: string, aheadMs: number | undefined): Finding
 }
 
 /** Compares the daemons' clocks with that of the node `self`. */
-export function skewFindings(trees: readonly TreeOfNode[], self: string): readonly Finding[] {
+export function skewChecks(trees: readonly TreeOfNode[], self: string): readonly PeerChecks[] {
   const own = trees.find(({ NodeID }) => NodeID === self)?.ClockOffsetMs ?? 0;
   return trees
     .filter(({ NodeID }) => NodeID !== self && NodeID !== '')
-    .map(({ Hostname, ClockOffsetMs: offset }) =>
-      clockFinding(Hostname, offset === undefined ? undefined : offset - own),
-    );
+    .map(({ NodeID, Hostname, ClockOffsetMs: offset, Error: error }) => ({
+      node: NodeID,
+      name: Hostname,
+      isSilent: error !== undefined,
+      findings: [clockFinding(Hostname, offset === undefined ? undefined : offset - own)],
+    }));
 }

@@ -7,11 +7,13 @@ import { errorText } from '../../domain/errors.ts';
 import { findHost } from '../../client/ask-daemon.ts';
 import { addDaemonOptions, type Config, readConfig } from '../../daemon/config.ts';
 import type { Finding } from '../../domain/model/finding.ts';
-import { skewFindings } from './clocks.ts';
+import { skewChecks } from './clocks.ts';
 import { renderFindings, unchecked } from './finding.ts';
 import { machineFindings } from './machine.ts';
-import { managerFindings, nodeFindings } from './others.ts';
+import { managerChecks, networkChecks } from './others.ts';
+import { type PeerChecks, peerFindings } from './peers.ts';
 import { programFindings } from './programs.ts';
+import { removalFinding } from './removal.ts';
 import { swarmFindings } from './swarm.ts';
 
 export interface DoctorOptions {
@@ -30,13 +32,16 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
     findings.push(away(errorText(error)));
   });
   if (info !== undefined) findings.push(...daemonFindings(info));
+  const peers: PeerChecks[] = [];
   if (info?.Swarm.ControlAvailable === true) {
-    const trees = getJson<TreeOfNode[]>(host, '/natswarm/tree?cluster=1');
-    const checks = [
-      findHost(host).then(swarmFindings).catch(unchecked('swarm', 'swarm')),
-      trees.then((all) => skewFindings(all, info.Swarm.NodeID), unchecked('clock', 'clocks')),
-    ];
-    findings.push(...(await Promise.all(checks)).flat());
+    const swarm = findHost(host).then(swarmFindings).catch(unchecked('swarm', 'swarm'));
+    try {
+      const trees = await getJson<TreeOfNode[]>(host, '/natswarm/tree?cluster=1');
+      peers.push(...skewChecks(trees, info.Swarm.NodeID));
+    } catch (error) {
+      findings.push(unchecked('clock', 'clocks')(error));
+    }
+    findings.push(...[await swarm].flat());
   }
   const isWorker = info?.Swarm.LocalNodeState === 'active' && !info.Swarm.ControlAvailable;
   const settings = daemonSettings();
@@ -45,18 +50,24 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
     ...(await machineFindings(stateDir)),
   );
   const { NodeID = '', NodeAddr = '', RemoteManagers = [] } = info?.Swarm ?? {};
-  const managers = (RemoteManagers ?? []).map(({ Addr }) => Addr);
-  findings.push(
-    ...(await managerFindings(
-      managers.filter((addr) => !addr.startsWith(`${NodeAddr}:`)),
-      isWorker,
-    )),
-    ...[
-      await nodeFindings(NodeID, join(runDir, 'network', 'tables'), settings.imagePort).catch(
-        unchecked('other-nodes', 'other nodes'),
-      ),
-    ].flat(),
-  );
+  const managers = (RemoteManagers ?? []).filter(({ Addr }) => !Addr.startsWith(`${NodeAddr}:`));
+  const [removal, ofManagers, networks] = await Promise.all([
+    removalFinding(
+      host,
+      stateDir,
+      managers.map(({ Addr }) => Addr),
+    ),
+    Promise.all(managers.map((manager) => managerChecks(manager, isWorker))),
+    networkChecks(NodeID, join(runDir, 'network', 'tables'), settings.imagePort).catch(
+      (error: unknown) => ({
+        findings: [unchecked('other-nodes', 'other nodes')(error)],
+        peers: [],
+      }),
+    ),
+  ]);
+  peers.push(...ofManagers, ...networks.peers);
+  // the other nodes drop the traffic of a removed node, which would look like a firewall
+  findings.push(...networks.findings, ...(removal ? [removal] : peerFindings(peers)));
   if (findings.some(({ verdict }) => verdict === 'bad')) process.exitCode = 1;
   return json === true ? JSON.stringify(findings) : renderFindings(findings);
 }

@@ -12,40 +12,41 @@ import { linuxMachine } from '../../netplane/linux.ts';
 import { TableFiles } from '../../netplane/tables/table-files.ts';
 import { TableStore } from '../../netplane/tables/tables.ts';
 import { clockFinding } from './clocks.ts';
+import type { PeerChecks } from './peers.ts';
 import { rangeFindings } from './ranges.ts';
 
 const patienceMs = 3_000;
 /** A datagram that fills the largest packet of a network without tunnels: 1,500 bytes with its headers. */
 const fullBytesTo = (addr: string): number => (isIPv6(addr) ? 1_452 : 1_472);
 
-/**
- * Checks the connections from this node to the managers.
- * @param addrs `host:2377` of each
- */
-export async function managerFindings(
-  addrs: readonly string[],
-  withClocks: boolean,
-): Promise<readonly Finding[]> {
-  const all = addrs.map(async (addr): Promise<readonly Finding[]> => {
-    const host = addr.slice(0, addr.lastIndexOf(':'));
-    return [
-      await portFinding(
+type Outcome = 'open' | 'refused' | 'no response';
+
+/** Checks the connections from this node to a manager, whose `Addr` is that of its join port. */
+export async function managerChecks(
+  { NodeID, Addr: addr }: Readonly<Record<'NodeID' | 'Addr', string>>,
+  withClock: boolean,
+): Promise<PeerChecks> {
+  const host = addr.slice(0, addr.lastIndexOf(':'));
+  const busAddr = `${host}:7946`;
+  const [join, bus] = await Promise.all([knock(host, portIn(addr)), knock(host, portIn(busAddr))]);
+  return {
+    node: NodeID || addr,
+    name: host,
+    isSilent: join === 'no response' && bus === 'no response',
+    findings: [
+      outcomeFinding(
         'join-port',
-        host,
         addr,
+        join,
         'nodes join and renew their certificates at this port',
       ),
-      await portFinding(
-        'bus-port',
-        host,
-        `${host}:7946`,
-        'the bus: without it this node receives no work',
-      ),
-      ...(withClocks ? [await clock(addr)] : []),
-    ];
-  });
-  return (await Promise.all(all)).flat();
+      outcomeFinding('bus-port', busAddr, bus, 'the bus: without it this node receives no work'),
+      ...(withClock ? [await clock(addr)] : []),
+    ],
+  };
 }
+
+const portIn = (addr: string): number => Number(addr.slice(addr.lastIndexOf(':') + 1));
 
 /** Whether a port answers; `purpose` is what it is needed for. */
 export async function portFinding(
@@ -54,8 +55,11 @@ export async function portFinding(
   addr: string,
   purpose: string,
 ): Promise<Finding> {
+  return outcomeFinding(id, addr, await knock(host, portIn(addr)), purpose);
+}
+
+function outcomeFinding(id: string, addr: string, outcome: Outcome, purpose: string): Finding {
   const check = { id, of: `${addr}/tcp` };
-  const outcome = await knock(host, Number(addr.slice(addr.lastIndexOf(':') + 1)));
   if (outcome === 'open') return { ...check, verdict: 'ok', said: 'reachable' };
   const todo =
     outcome === 'refused'
@@ -68,16 +72,12 @@ export async function portFinding(
  * How another machine reacts to a connection. `refused` shows that packets arrive, and return.
  * @param named its address, possibly an IPv6 address in brackets
  */
-function knock(
-  named: string,
-  number: number,
-  localAddress?: string,
-): Promise<'open' | 'refused' | 'no response'> {
+function knock(named: string, number: number, localAddress?: string): Promise<Outcome> {
   return new Promise((resolve) => {
     const from = localAddress === undefined ? {} : { localAddress };
     const host = named.replace(/^\[(.*)\]$/, '$1');
     const socket = connect({ host, port: number, ...from });
-    const end = (outcome: 'open' | 'refused' | 'no response'): void => {
+    const end = (outcome: Outcome): void => {
       socket.destroy();
       resolve(outcome);
     };
@@ -112,13 +112,14 @@ function dateOf(addr: string): Promise<number | undefined> {
   });
 }
 
-/** Checks the connections to the nodes that this one knows by its networks. */
-export async function nodeFindings(
+/** Checks the address ranges of this node's networks, and the connections to the other nodes on them. */
+export async function networkChecks(
   self: string,
   tablesDir: string,
   imagePort: number,
-): Promise<readonly Finding[]> {
-  if ((await readdir(tablesDir).catch(ifMissing([]))).length === 0) return [];
+): Promise<{ readonly findings: readonly Finding[]; readonly peers: readonly PeerChecks[] }> {
+  if ((await readdir(tablesDir).catch(ifMissing([]))).length === 0)
+    return { findings: [], peers: [] };
   const tables = new TableStore(new TableFiles(tablesDir), new ClusterNames());
   const nodes = new Map<string, NodeRow>();
   /** This node's own address on the ingress network, which other networks cannot reach. */
@@ -138,26 +139,38 @@ export async function nodeFindings(
         encrypted.set(node.id, node.wireguardKey !== undefined);
     }
   }
-  const all = [...nodes.values()].map(async ({ id, addr, mesh }) => {
-    if (ownAddr !== undefined && isIPv6(addr) !== isIPv6(ownAddr)) return [apart(addr, ownAddr)];
-    const checks = [size(addr), images(addr, imagePort)];
+  const all = [...nodes.values()].map(async ({ id, addr, mesh }): Promise<PeerChecks> => {
+    const peer = { node: id, name: addr };
+    if (ownAddr !== undefined && isIPv6(addr) !== isIPv6(ownAddr))
+      return { ...peer, isSilent: false, findings: [apart(addr, ownAddr)] };
+    const checks: Promise<Finding>[] = [];
     if (mesh && own) checks.push(udpPath(addr, dataPort, 'overlay', mesh.address, own));
     // this node's own lack of WireGuard has a finding of its own
-    if (!mesh || !encrypted.has(id) || !encrypted.get(self)) return Promise.all(checks);
-    const sealed = encrypted.get(id)
-      ? udpPath(addr, wireguardPort, 'encrypted', tunnelAddress(mesh.index))
-      : withoutWireguard(addr);
-    return Promise.all([...checks, sealed]);
+    if (mesh && encrypted.has(id) && encrypted.get(self))
+      checks.push(
+        encrypted.get(id)
+          ? udpPath(addr, wireguardPort, 'encrypted', tunnelAddress(mesh.index))
+          : Promise.resolve(withoutWireguard(addr)),
+      );
+    const [mtu, image, ...paths] = await Promise.all([
+      size(addr),
+      knock(addr, imagePort),
+      ...checks,
+    ]);
+    const isSilent =
+      mtu.verdict === 'unknown' &&
+      image === 'no response' &&
+      paths.every(({ verdict }) => verdict !== 'ok');
+    return { ...peer, isSilent, findings: [mtu, images(addr, imagePort, image), ...paths] };
   });
   const networks = [...tables.all()].flatMap(({ network }) => network ?? []);
   const routes = await linuxMachine(tablesDir).routes();
-  return [...rangeFindings(networks, routes), ...(await Promise.all(all)).flat()];
+  return { findings: rangeFindings(networks, routes), peers: await Promise.all(all) };
 }
 
 /** A node need not give images to others, and earlier versions do not. */
-async function images(addr: string, port: number): Promise<Finding> {
+function images(addr: string, port: number, outcome: Outcome): Finding {
   const check = { id: 'image-port', of: `${addr}:${port}/tcp` };
-  const outcome = await knock(addr, port);
   if (outcome === 'open') return { ...check, verdict: 'ok', said: 'answers' };
   if (outcome === 'refused')
     return { ...check, verdict: 'unknown', said: 'this node does not serve images to other nodes' };

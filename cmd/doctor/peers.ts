@@ -1,0 +1,30 @@
+import { groupBy } from '../../domain/maps.ts';
+import type { Finding } from '../../domain/model/finding.ts';
+
+/** The result of some checks of another node. */
+export interface PeerChecks {
+  /** The node's ID, or its address while the ID is not known. */
+  readonly node: string;
+  /** Its hostname or address. */
+  readonly name: string;
+  /** None of these checks got a response, not even a refusal. */
+  readonly isSilent: boolean;
+  readonly findings: readonly Finding[];
+}
+
+/** Returns the findings by node. A node that responds to nothing gets only one, because advice about single ports would mislead. */
+export const peerFindings = (all: readonly PeerChecks[]): readonly Finding[] =>
+  [...groupBy(all, ({ node }) => node).values()].flatMap((checks): readonly Finding[] => {
+    const findings = checks.flatMap((one) => one.findings);
+    const hasFailed = findings.some(({ verdict }) => verdict === 'bad');
+    if (!hasFailed || !checks.every(({ isSilent }) => isSilent)) return findings;
+    return [
+      {
+        id: 'node-unreachable',
+        of: `node ${[...new Set(checks.map(({ name }) => name))].join(', ')}`,
+        verdict: 'bad',
+        said: 'does not respond on any port',
+        todo: 'check that the server is switched on and connected; if it is, allow the cluster ports between the two machines',
+      },
+    ];
+  });
