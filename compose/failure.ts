@@ -1,4 +1,5 @@
 import { stripVTControlCharacters } from 'node:util';
+import { excerptLines, excerptOf } from '../domain/logs/excerpt.ts';
 import type { ApiService, ApiTask } from '../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../domain/model/spec.ts';
 import { printableText } from '../domain/printable.ts';
@@ -8,6 +9,7 @@ import { startsAfter } from '../domain/spec/labels.ts';
 import { jobBefore } from '../domain/spec/gate-labels.ts';
 import type { ServiceProgress } from '../domain/stacks/progress.ts';
 import { hasFailed } from '../domain/stacks/service-status.ts';
+import { failedCheckOf } from './health-output.ts';
 import type { StackApi } from './stack-api.ts';
 
 export type Named = readonly [name: string, ServiceProgress];
@@ -16,7 +18,7 @@ export type Named = readonly [name: string, ServiceProgress];
 export const namedLine = (name: string, text: string): string =>
   text.startsWith(`${name} `) ? text : `${name}: ${text}`;
 
-const shown = { services: 3, tasks: 3, lines: 10, lineLength: 500 } as const;
+const shown = { services: 3, tasks: 3, lineLength: 500 } as const;
 
 type Service = ApiService & { readonly Spec: ServiceSpec };
 
@@ -46,9 +48,38 @@ const healthAdvice = (name: string): string =>
 const orderAdvice = (waiting: string): string =>
   `${waiting} starts only when its dependencies are healthy. If one of them needs it to become healthy, remove that one from depends_on.`;
 
+const cleaned = (line: string): string =>
+  printableText(stripVTControlCharacters(line).trimEnd().slice(0, shown.lineLength));
+
+const indented = (line: string): string => `  ${line}`;
+
+/** Quotes the failed health check of the newest task that was unhealthy, or has not become healthy yet. */
+async function healthLines(
+  { host }: Pick<StackApi, 'host'>,
+  name: string,
+  tasks: readonly ApiTask[],
+): Promise<readonly string[]> {
+  const checks = await Promise.all(
+    tasks
+      .filter(({ Status }) => Status.Reason === 'unhealthy' || Status.State === 'starting')
+      .slice(0, shown.tasks)
+      .map((task) => failedCheckOf(host, name, task)),
+  );
+  const check = checks.find((one) => one !== undefined);
+  if (check === undefined) return [];
+  // the engine reports -1 for a check that timed out or could not start
+  const code = check.ExitCode < 0 ? '' : ` with exit code ${check.ExitCode}`;
+  const title = `The health check of ${name} failed${code}`;
+  const lines = check.Output.split(/[\r\n]+/)
+    .map(cleaned)
+    .filter(Boolean);
+  if (lines.length === 0) return [`${title}, and printed nothing.`];
+  return [`${title}:`, ...excerptOf(lines).map(indented)];
+}
+
 /** Describes a failed deploy. Services that only wait for another failing service are not blamed. */
 export async function failureReport(
-  api: Pick<StackApi, 'stack' | 'list' | 'logs'>,
+  api: Pick<StackApi, 'host' | 'stack' | 'list' | 'logs'>,
   outcome: string,
   services: readonly Named[],
 ): Promise<string> {
@@ -75,13 +106,14 @@ export async function failureReport(
     if (service === undefined) return [];
     const own = ownTasks(service, tasks);
     const ids = own.flatMap(({ ID, NodeID }) => (NodeID && ID) || []);
-    const lines = await api.logs(service.Spec, ids.slice(0, shown.tasks), shown.lines);
-    const quoted = lines.map(
-      (line) =>
-        `  ${printableText(stripVTControlCharacters(line).trimEnd().slice(0, shown.lineLength))}`,
-    );
+    const [lines, health] = await Promise.all([
+      api.logs(service.Spec, ids.slice(0, shown.tasks), excerptLines.read),
+      healthLines(api, name, own),
+    ]);
+    const excerpt = excerptOf(lines.map(cleaned)).map(indented);
     return [
-      ...(lines.length === 0 ? [] : [`Last log lines of ${name}:`, ...quoted]),
+      ...(excerpt.length === 0 ? [] : [`Last log lines of ${name}:`, ...excerpt]),
+      ...health,
       ...(own.some(({ Status }) => Status.Reason === 'unhealthy') ? [healthAdvice(name)] : []),
     ];
   });

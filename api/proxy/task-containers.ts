@@ -51,7 +51,8 @@ export async function containerPlace(
   if (await isHere(deps.engine, word)) return own;
   const view = await stateForSlot(deps, word);
   if (view === undefined) return own;
-  const task = taskInSlot(view, word);
+  const taskId = new URLSearchParams(raw.split('?')[1]).get('natswarm-task') ?? undefined;
+  const task = taskInSlot(view, word, taskId);
   const id = task?.status.container?.id ?? '';
   if (task === undefined || id === '') return own;
   const ofTask = raw.replace(/\/containers\/[^/?]+/, `/containers/${id}`);
@@ -78,12 +79,12 @@ async function stateForSlot(
   }
 }
 
-/** The running task, or else the newest. */
-export function taskInSlot(view: View, word: string): Task | undefined {
+/** Returns the slot's task with this ID. Without an ID, it returns the running task, or else the newest. */
+export function taskInSlot(view: View, word: string, id?: string): Task | undefined {
   const service = view.serviceByName(word.slice(0, Math.max(word.lastIndexOf('.'), 0)));
   const isRunning = ({ status }: Task): number => Number(status.state === 'running');
   return [...(service === undefined ? [] : view.tasksOfService(service.id))]
-    .filter((task) => taskName(task) === word)
+    .filter((task) => taskName(task) === word && (id === undefined || task.id === id))
     .sort((a, b) => isRunning(b) - isRunning(a) || b.meta.createdAt - a.meta.createdAt)[0];
 }
 

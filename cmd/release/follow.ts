@@ -8,7 +8,8 @@ import { hasReason } from '../../domain/fault-reasons.ts';
 import { limits } from '../../domain/limits.ts';
 import { printableLine } from '../../domain/printable.ts';
 import { HttpError } from '../../lib/http-error.ts';
-import { followRelease, historyIn, type ReleaseCall, type ReleaseView } from '../../sdk/release.ts';
+import { followRelease, type ReleaseCall, type ReleaseView } from '../../sdk/release.ts';
+import { aftermathOf } from './aftermath.ts';
 
 export const say = (line: string): boolean => process.stdout.write(`${printableLine(line)}\n`);
 export const warn = (line: string): boolean => process.stderr.write(`${line}\n`);
@@ -43,48 +44,25 @@ function reportOf(api: StackApi, { What, Services }: NonNullable<ReleaseView['Fa
   return failureReport(api, What, named);
 }
 
-async function wayBack(
-  { call, stack }: StackApi,
-  number: number,
-  progress: ReleaseView['Progress'],
-): Promise<readonly string[]> {
-  const { Releases = [], Drift = [] } = (await historyIn(call, stack).catch(() => undefined)) ?? {};
-  const hasGood = Releases.some(
-    (one) => one.Number < number && ['succeeded', 'recorded'].includes(one.Outcome),
-  );
-  // a paused update does not continue by itself
-  const mayConverge = progress.every(({ State }) => State !== 'failed');
-  const late = mayConverge ? ', and counts as succeeded if its services converge later' : '';
-  return [
-    ...(Drift.length > 0
-      ? [`Rolled back or changed since: ${Drift.map(({ Text }) => Text).join(', ')}.`]
-      : [`Release ${number} stays in place${late}.`]),
-    ...(hasGood
-      ? [`To return to the last good release, run "natswarm release rollback ${stack}".`]
-      : []),
-  ];
-}
-
 /** Shows the progress of a release. Rejects unless it succeeds. */
 export async function untilEnded(api: StackApi, call: ReleaseCall, id: string): Promise<void> {
   const narrator = new Narrator(say);
   let [report, stepsShown] = ['', 0];
-  for await (const { Outcome, Number: number, Progress, Failure, Undone } of followRelease(
-    call,
-    id,
-  )) {
+  for await (const release of followRelease(call, id)) {
+    const { Outcome, Number: number, Progress, Failure, Undone } = release;
+    const failure = async (summary: string): Promise<Error> =>
+      new Error([summary, ...(await aftermathOf(api, release))].join('\n'));
     if (Failure && report === '') {
       report = await reportOf(api, Failure);
-      if (Outcome === 'failed' && !Undone)
-        throw new Error([report, ...(await wayBack(api, number, Progress))].join('\n'));
+      if (Outcome === 'failed' && !Undone) throw await failure(report);
       warn(`natswarm: ${report}`);
     }
     for (const step of Undone?.Steps.slice(stepsShown) ?? []) say(step);
     stepsShown = Undone?.Steps.length ?? 0;
     narrator.show(Progress.map(({ Name, State: state, Text: text }) => [Name, { state, text }]));
-    if (Outcome === 'rolled-back') throw new Error(`${api.stack} was rolled back`);
+    if (Outcome === 'rolled-back') throw await failure(`${api.stack} was rolled back`);
     if (Outcome === 'failed')
-      throw new Error(
+      throw await failure(
         [`${api.stack} was only partly rolled back:`, ...(Undone?.Errors ?? [])].join('\n  '),
       );
     if (Outcome === 'replaced' || Outcome === 'cancelled')

@@ -1,0 +1,74 @@
+// The last lines of a failed deploy or rollback: the state of the stack, and the command that restores it.
+
+import { userMessage } from '../../client/user-message.ts';
+import type { StackApi } from '../../compose/stack-api.ts';
+import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
+import { printableLine } from '../../domain/printable.ts';
+import { impactLines } from '../../domain/stacks/impact.ts';
+import { historyIn, type ReleaseView, type StackHistory } from '../../sdk/release.ts';
+
+/** Never rejects, because that would hide the release's own error. */
+export async function aftermathOf(api: StackApi, release: ReleaseView): Promise<readonly string[]> {
+  const [state, history] = await Promise.all([
+    stateLines(api, release).catch((error: unknown) => [
+      `The current state of ${api.stack} is unknown: ${userMessage(error)}`,
+    ]),
+    historyIn(api.call, api.stack).catch(() => undefined),
+  ]);
+  const lines =
+    release.Outcome === 'rolled-back'
+      ? state
+      : [...specLines(release, history), ...state, remedyFor(api.stack, release, history)];
+  return lines.map(printableLine);
+}
+
+async function stateLines(api: StackApi, release: ReleaseView): Promise<readonly string[]> {
+  const [services, tasks, domains] = await Promise.all([
+    api.list<ApiService>('services'),
+    api.list<ApiTask>('tasks'),
+    api.call('proxy.list', {}).catch(() => undefined),
+  ]);
+  if (services.length === 0) return [`Stack ${api.stack} has no services now.`];
+  const releasedAt = release.Undone ? undefined : Date.parse(release.CreatedAt);
+  const lines = impactLines({ services, tasks, domains, releasedAt, now: Date.now() });
+  if (lines.length === 0) return [];
+  return [`Current state of ${api.stack}:`, ...lines.map((line) => `  ${line}`)];
+}
+
+/** Says what has become of the release's specs. */
+function specLines(
+  { Number: number, Progress, Undone }: ReleaseView,
+  history: StackHistory | undefined,
+): readonly string[] {
+  if (history === undefined) return [];
+  const drift = history.Drift.map(({ Text }) => Text).join(', ');
+  if (Undone) return drift ? [`Not restored: ${drift}.`] : [];
+  if (drift) return [`Rolled back or changed since: ${drift}.`];
+  // a paused update does not continue by itself
+  const mayConverge = Progress.every(({ State }) => State !== 'failed');
+  const late = mayConverge ? ' It counts as succeeded if its services converge later.' : '';
+  return [`Release ${number} has failed and was not rolled back.${late}`];
+}
+
+/** Returns the advice on how to get a working stack again. */
+function remedyFor(
+  stack: string,
+  failed: Pick<ReleaseView, 'Number' | 'Restores' | 'Undone'>,
+  history: Pick<StackHistory, 'Releases'> | undefined,
+): string {
+  if (history === undefined)
+    return `Run "natswarm release ls ${stack}" to find a release to return to.`;
+  const good = history.Releases.filter(
+    ({ Number: number, Outcome }) =>
+      number < failed.Number &&
+      number !== failed.Restores &&
+      ['succeeded', 'recorded'].includes(Outcome),
+  );
+  const target = good.find(({ RestartLoop }) => !RestartLoop) ?? good[0];
+  if (target === undefined)
+    return 'There is no good release to return to. Fix the cause, and run "natswarm deploy" again.';
+  // without a number, the command could repeat a failed rollback, or skip a partly restored release
+  if (failed.Undone || failed.Restores !== undefined)
+    return `To return to release ${target.Number}, run "natswarm release rollback ${stack} ${target.Number}".`;
+  return `To return to the last good release, run "natswarm release rollback ${stack}".`;
+}

@@ -1,0 +1,126 @@
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, test } from '@jest/globals';
+import { socketHost } from '../../../client/ask-daemon.ts';
+import { aftermathOf } from '../../../cmd/release/aftermath.ts';
+import { failureReport } from '../../../compose/failure.ts';
+import { StackApi } from '../../../compose/stack-api.ts';
+import { definitionOf } from '../../../domain/operations/mod.ts';
+import type { ReleaseView } from '../../../sdk/release.ts';
+
+type Responses = Readonly<Record<string, unknown>>;
+
+/** Serves these responses by path, and an error for every other path. */
+async function against<T>(responses: Responses, run: (api: StackApi) => Promise<T>): Promise<T> {
+  const dir = mkdtempSync(join(tmpdir(), 'natswarm-aftermath-'));
+  const server = createServer(({ url = '' }, response) => {
+    const body = responses[url.split('?')[0] ?? ''];
+    response.writeHead(body ? 200 : 500).end(JSON.stringify(body ?? { message: 'no leader' }));
+  });
+  await once(server.listen(join(dir, 'sock')), 'listening');
+  try {
+    return await run(new StackApi(socketHost(join(dir, 'sock')), 'shop'));
+  } finally {
+    server.close();
+    rmSync(dir, { recursive: true });
+  }
+}
+
+const CreatedAt = '2026-01-01T00:00:00Z';
+const failed: ReleaseView = {
+  ID: 'r',
+  Number: 3,
+  Outcome: 'failed',
+  Author: '',
+  CreatedAt,
+  Images: {},
+  Progress: [],
+};
+const ending = async (responses: Responses, release: Partial<ReleaseView> = {}): Promise<string> =>
+  (await against(responses, (api) => aftermathOf(api, { ...failed, ...release }))).join('\n');
+
+const web = {
+  ID: 'web',
+  ServiceStatus: { DesiredTasks: 2 },
+  Spec: {
+    Name: 'web',
+    Labels: { 'natswarm.http.host': 'a.test' },
+    Mode: { Replicated: { Replicas: 2 } },
+    TaskTemplate: { ContainerSpec: { Image: 'new' } },
+  },
+};
+const task = (Image: string, status: object = {}): object => ({
+  ID: 't',
+  ServiceID: 'web',
+  Slot: 1,
+  CreatedAt,
+  Spec: { ContainerSpec: { Image } },
+  Status: { State: 'running', ...status },
+});
+const sitesPath = definitionOf('proxy.list').http?.route.split(' ')[1] ?? '';
+
+test.each([
+  ['Down: web (0/2 running) and https://a.test/', [task('new', { State: 'starting' })], 'pending'],
+  ['previous version: web (1/2 running) and https://a.test/', [task('old')], 'ok'],
+  ['both versions: web (2/2 running)', [task('old'), task('new')], 'ok'],
+  ['Failing: https://a.test/\n  Running: web', [task('new')], 'error'],
+  ['Unknown: https://a.test/', [task('new')], 'unchecked'],
+  ['Unknown: web (its node is down)', [task('old', { Reason: 'stranded' })], 'ok'],
+  ['Unknown: the sites of web', [task('new')], undefined],
+])('a failed release reports %j', async (line, tasks, Status) => {
+  const sites = Status && [{ ID: 'a.test', Routes: [{ Service: 'web', Path: '/', Status }] }];
+  expect(await ending({ '/services': [web], '/tasks': tasks, [sitesPath]: sites })).toContain(line);
+});
+
+test('a large stack is summarized', async () => {
+  const services = Array.from({ length: 100 }, () => web);
+  expect(await ending({ '/services': services, '/tasks': [] })).toMatch(/Down: .* and 91 more/);
+});
+
+test('nothing is claimed about a swarm that does not respond', async () => {
+  expect(await ending({})).toMatch(/^.* is unknown: no leader\n.*"natswarm release ls shop".*$/);
+});
+
+test.each([
+  ['a failed deploy', {}, 'rollback shop"'],
+  ['a failed rollback to the last good release', { Restores: 2 }, 'rollback shop 1"'],
+  ['a failed rollback to an older release', { Restores: 1 }, 'rollback shop 2"'],
+  ['a partial automatic rollback', { Undone: { Steps: [], Errors: ['x'] } }, 'rollback shop 2"'],
+  ['a first release', { Number: 1 }, '"natswarm deploy"'],
+])('%s ends with the command to run', async (_, release, command) => {
+  const Releases = [2, 1].map((Number) => ({ Number, Outcome: 'succeeded' }));
+  const history = [{ ID: 'shop', Drift: [], Releases }];
+  expect(await ending({ '/natswarm/releases': history }, release)).toContain(command);
+});
+
+function healthReport(Id: string, outputs: readonly unknown[]): Promise<string> {
+  const Log = outputs.map((Output) => ({ ExitCode: 1, Output }));
+  const status = { State: 'failed', Reason: 'unhealthy', ContainerStatus: { ContainerID: 'own' } };
+  const State = { Health: { FailingStreak: Log.length, Log } };
+  const responses = {
+    '/services': [web],
+    '/tasks': [task('new', status)],
+    '/containers/web.1/json': { Id, State, Config: { Healthcheck: { Retries: 1 } } },
+  };
+  return against(responses, (api) =>
+    failureReport(api, 'failed', [['web', { state: 'failed', text: '' }]]),
+  );
+}
+
+test('the quoted health check is the one that stopped the task', async () => {
+  expect(await healthReport('own', ['no database', 'stopping'])).toContain(':\n  no database\n');
+});
+
+test('health check output is bounded, and cannot control the terminal', async () => {
+  const report = await healthReport('own', [`\u001b[2J${'x'.repeat(2_000)}\n`.repeat(100)]);
+  expect(report.match(/^ {2}x{500}$/gm)).toHaveLength(10);
+  expect(report).not.toContain('\u001b');
+});
+
+test('the output of another container, or a malformed one, is not quoted', async () => {
+  expect(await healthReport('other', ['text'])).not.toContain('exit code');
+  expect(await healthReport('own', [{}])).not.toContain('exit code');
+});
