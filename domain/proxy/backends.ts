@@ -4,6 +4,7 @@ import type { NetworkAddress } from '../model/network.ts';
 import type { Service, Task } from '../model/objects.ts';
 import type { SiteRoute } from '../model/proxy.ts';
 import { isHere } from '../model/task-phase.ts';
+import { healthIn } from '../orchestrate/exits.ts';
 import { compact } from '../spec/compact.ts';
 import { drainLimitOf } from '../spec/drain-label.ts';
 import { idleMsOf, isAsleep, isCounted } from '../spec/scale-labels.ts';
@@ -14,8 +15,12 @@ import { expectedPorts, isListening, portOf, schemeOf } from './ports.ts';
 import { isUnproven } from './responses.ts';
 import { routesOfService, type ServiceRoute } from './routes.ts';
 
-/** Requests do not wait for a task that keeps failing. */
-const restartsMax = 2;
+/**
+ * Whether the task was created in a restart loop, so that requests should not wait for it. The present time plays no part, because
+ * proxies are only updated when the state changes.
+ */
+const isInRestartLoop = (task: Task): boolean =>
+  healthIn({ key: task.slot, tasks: [task] }, task.meta.createdAt).state === 'restart-loop';
 
 export interface RouteTasks {
   /** They are healthy, and listen on the route's port. */
@@ -57,7 +62,7 @@ export function tasksOf(view: View, route: ServiceRoute): RouteTasks {
     (task) =>
       (task.nodeId === '' ? mayBePlaced(view, task) : isUp(task)) &&
       !task.sockets?.isSettled &&
-      (task.restarts ?? 0) <= restartsMax,
+      !isInRestartLoop(task),
   );
   return { ready, leaving, unready, coming };
 }
