@@ -11,6 +11,7 @@ import type { View } from '../store/view.ts';
 import { contentOf, hasDrifted, servicesOf } from './content.ts';
 import { currentOf, isGood } from './history.ts';
 import { brokenServices, ranForMs, serviceStandings } from './standing.ts';
+import { isSwitchedOff } from './switched-off.ts';
 
 /** Keeps a stack's history true after its release has ended, so that a rollback finds the last version that ran well. */
 
@@ -65,7 +66,8 @@ export function markOf(
   // it may be superseded before its restart loop can show
   const crashing = crashingIn(view, stack, now, isSuperseded ? endedAt + earlyCrashMs : 0);
   if (crashing && isGood(release)) return loop ?? { service: crashing.spec.Name, at: now };
-  const isDown = loop && brokenServices(view, stack, now).some(({ name }) => name === loop.service);
+  if (loop === undefined || isSwitchedOff(view, loop.service)) return loop;
+  const isDown = brokenServices(view, stack, now).some(({ name }) => name === loop.service);
   return isDown ? loop : undefined;
 }
 

@@ -18,6 +18,7 @@ import { servicesOf } from './content.ts';
 import { progressOf, type ServiceProgress } from './progress.ts';
 import { slowStepOf } from './slow-step.ts';
 import { apiService, apiTask } from './stored-status.ts';
+import { hidesFault } from './switched-off.ts';
 
 /** How far a release is. */
 
@@ -78,6 +79,7 @@ export function ranForMs(view: View, stack: string, now: number): number | undef
   if (services.length === 0 || services.some(({ spec }) => broken.includes(spec.Name)))
     return undefined;
   if (siteStandings(view, stack, now).some(({ isPending }) => !isPending)) return undefined;
+  if (hidesFault(view, stack)) return undefined;
   return wellForMs(services.flatMap((service) => replicasIn(view, service, now)));
 }
 

@@ -77,6 +77,44 @@ describe('the default rollback', () => {
     expect(shop.running()).toEqual(['web:1']);
   });
 
+  describe('after the worker of release 2 was scaled to 0', () => {
+    const deploy = (image: string, worker: string) =>
+      shop.deploy([web(image), service('worker', worker)]);
+    function scale(Replicas: number, seconds: number): void {
+      shop.world.request(shop.service('worker').id, { Mode: { Replicated: { Replicas } } });
+      pass(seconds);
+    }
+    function restoredAfterFailure(): number | undefined {
+      deploy('broken:3', 'worker:3');
+      return shop.rollBack().restores;
+    }
+    beforeEach(() => void deploy('web:1', 'worker:1'));
+
+    test.each([
+      ['was in a restart loop', 90, 'worker:2', 1],
+      ['had failed the release', 90, 'crashing:2', 1],
+      ['had failed the release', 3_700, 'crashing:2', 1],
+      ['ran well', 90, 'steady:2', 2],
+    ])('and %s, %i s later with %s, restores release %i', (_, seconds, image, restored) => {
+      spoil('worker:2');
+      deploy('web:2', image);
+      pass(60);
+      scale(0, seconds);
+      expect(restoredAfterFailure()).toBe(restored);
+    });
+
+    test('restores release 2 once its worker runs well again', () => {
+      const usual = shop.world.fate;
+      spoil('worker:2');
+      deploy('web:2', 'worker:2');
+      pass(60);
+      scale(0, 90);
+      shop.world.fate = usual;
+      scale(1, 90);
+      expect(restoredAfterFailure()).toBe(2);
+    });
+  });
+
   test('skips a release that is replaced after its first crash', () => {
     shop.deploy([web('web:1')]);
     spoil('web:2');
