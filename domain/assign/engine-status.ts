@@ -64,6 +64,7 @@ function awayFields(node: Node, { error, graceMs }: EngineTrouble, now: number) 
   return {
     status: { ...node.status, state: 'down', message: error },
     engineAwaySince: node.engineAwaySince ?? now,
+    unreachableAt: undefined,
     ...absentFields(
       { ...before, reason: 'engine-away', until },
       isHeld ? Math.max(until, node.heldUntil ?? until) : undefined,

@@ -79,6 +79,7 @@ export function backFields(node: Node, now: number) {
     absence: undefined,
     stoppedAt: undefined,
     unansweredAt: undefined,
+    unreachableAt: undefined,
   };
 }
 

@@ -16,6 +16,8 @@ export interface TaskProbe {
   readonly url: string;
 }
 
+export const probeUrlOf = (address: string): string => `http://${address}:${probePort}/`;
+
 const servesElsewhere = (view: View, task: Task): boolean =>
   isHere(task) && mayServe(task) && !isDown(view.node(task.nodeId));
 
@@ -26,7 +28,7 @@ function probeOf(view: View, { addresses = [] }: Task, sibling: Task): readonly 
     // on its networks, only the proxy can connect
     const from = isProxyNetwork(view, networkId) ? proxy : sibling;
     const isThere = from?.addresses?.some((one) => one.networkId === networkId) === true;
-    return isThere ? { from, url: `http://${address}:${probePort}/` } : [];
+    return isThere ? { from, url: probeUrlOf(address) } : [];
   });
 }
 

@@ -49,6 +49,16 @@ export const isInStopGrace = (node: Node): boolean =>
 export const isUnanswering = ({ unansweredAt = -Infinity, stoppedAt = Infinity }: Node): boolean =>
   unansweredAt >= stoppedAt;
 
+/** Whether the node is down because its daemon is not heard, rather than because of its engine. */
+export const isSilent = (node: Node | undefined): boolean =>
+  node?.status.state === 'down' && node.engineAwaySince === undefined;
+
+/** Whether no probe reaches the node's host. A leader of an earlier version may have left the verdict of a former outage. */
+export const isUnreachable = (node: Node | undefined): boolean =>
+  node?.unreachableAt !== undefined &&
+  isSilent(node) &&
+  node.unreachableAt >= (absenceOf(node)?.since ?? 0);
+
 /** Whether clients may be sent to the node's tasks. */
 export const takesClients = (node: Node | undefined): boolean =>
   node !== undefined &&

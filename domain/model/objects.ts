@@ -194,6 +194,8 @@ export interface Node extends Stored {
   readonly stoppedAt?: number;
   /** Since when the host or the containers of its stopped daemon do not answer, ms. Earlier versions may leave that of a former stop. */
   readonly unansweredAt?: number;
+  /** Since when no probe reaches the host of this silent node, ms. Read it with `isUnreachable`. */
+  readonly unreachableAt?: number;
   /** When the next grace period of a task on this node ends, ms; absent once all have ended. */
   readonly heldUntil?: number;
   /** Read it with `absenceOf`. */

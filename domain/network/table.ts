@@ -1,4 +1,4 @@
-import { takesClients } from '../model/node-state.ts';
+import { isLostWith, isUnreachable, takesClients } from '../model/node-state.ts';
 import { shortIdOf } from '../model/container-id.ts';
 import { isEncrypted, mtuOption } from '../model/network.ts';
 import {
@@ -35,12 +35,19 @@ export const isServingHere = (task: Task | undefined): boolean => isHere(task) &
 export const serves = (view: View, task: Task): boolean =>
   isServingHere(task) && takesClients(view.node(task.nodeId));
 
-/** A task on a node that is down may still be reachable, so it keeps its clients unless they have another replica. */
-function getsClients(view: View, task: Task): boolean {
-  if (serves(view, task)) return true;
+/** Whether the task is on a node that is down, and its clients have no other replica. */
+export function isLastResort(view: View, task: Task): boolean {
   if (!mayServe(task) || isAttachment(task) || view.node(task.nodeId) === undefined) return false;
   for (const other of view.tasksOfService(task.serviceId)) if (serves(view, other)) return false;
   return true;
+}
+
+/** A last resort keeps its clients during its grace period, and afterwards while its host is reachable. */
+function getsClients(view: View, task: Task): boolean {
+  if (serves(view, task)) return true;
+  const node = view.node(task.nodeId);
+  if (isUnreachable(node) && isLostWith(node, task)) return false;
+  return isLastResort(view, task);
 }
 
 /** Only overlay networks have tables, since other networks are local to a node. */

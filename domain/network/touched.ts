@@ -1,4 +1,4 @@
-import { takesClients } from '../model/node-state.ts';
+import { isUnreachable, takesClients } from '../model/node-state.ts';
 import { entryIn } from '../maps.ts';
 import type { Node, Service, Task } from '../model/objects.ts';
 import { isHere } from '../model/task-phase.ts';
@@ -107,9 +107,13 @@ function touchNode(
   const id = after?.id ?? before?.id ?? '';
   if (isOtherNode(before, after))
     for (const networkId of networksOfNode(view, id)) touch(networkId, 'node', id);
-  // hostnames of tasks can be templates of the description
-  if (takesClients(before) === takesClients(after) && before?.description === after?.description)
-    return;
+  const affectsTasks =
+    takesClients(before) !== takesClients(after) ||
+    // any change of an unreachable node may end the grace period of a task
+    [before, after].some(isUnreachable) ||
+    // hostnames of tasks can be templates of the description
+    before?.description !== after?.description;
+  if (!affectsTasks) return;
   for (const task of view.tasksOfNode(id))
     if (isHere(task))
       for (const { networkId } of task.addresses ?? []) touch(networkId, 'task', task.id);

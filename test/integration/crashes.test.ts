@@ -109,6 +109,7 @@ const others = [
   'manager/leader/scheduler',
   'manager/leader/services/*',
   'manager/leader/stopped-hosts',
+  'manager/leader/silent-hosts',
   'manager/leader/update-checks',
   'manager/leader/volume-homes',
   'manager/leader/volume-sizes',

@@ -38,6 +38,7 @@ import { recoveryJobsOf } from './reconcile/recovery-jobs.ts';
 import { RecoveryState, type RecoveryStatePorts } from './reconcile/recovery-state.ts';
 import { ReleaseFetches } from './reconcile/release-fetches.ts';
 import { schedulerOf } from './reconcile/scheduler.ts';
+import { silentHostsOf } from './reconcile/silent-hosts.ts';
 import { stoppedHostsOf } from './reconcile/stopped-hosts.ts';
 import { nodePlans } from './reconcile/nodes.ts';
 import { objectReconcilers } from './reconcile/table.ts';
@@ -149,6 +150,7 @@ export class Leader {
         new ReleaseFetches({ ...shared, run: this.commands.run }),
         alertsOf(shared),
         stoppedHostsOf(shared),
+        silentHostsOf(shared),
         leases,
       ],
       supervision: (name) => this.#supervision(name, 'transient'),

@@ -3,7 +3,6 @@ import type { Executor } from '../../../actors/agent/ports/executor.ts';
 import type { VolumeStorage } from '../../../actors/agent/ports/storage.ts';
 import type { LeaderTermStore } from '../../../actors/agent/term-gate.ts';
 import { Manager } from '../../../actors/manager/manager.ts';
-import type { ProbeHost } from '../../../actors/manager/ports.ts';
 import type { PlacedEvent } from '../../../api/clients/event-feed.ts';
 import { isNewer, type LeaderTerm, membershipFrom } from '../../../bus/protocol.ts';
 import { subjects } from '../../../bus/subjects.ts';
@@ -31,6 +30,7 @@ import { SimNetplane } from './netplane.ts';
 import type { SimBus } from '../../../simulation/network.ts';
 import { guardImages, serveManagers } from './node-services.ts';
 import { simulatedCa, tlsOf } from './pki.ts';
+import { probeHost } from './probes.ts';
 import { type Rate, SimProcess } from '../../../simulation/process.ts';
 import { Random } from '../../../simulation/random.ts';
 
@@ -38,12 +38,6 @@ const stopLimitMs = 10_000;
 
 const randomOf = (seed: number, index: number): Random => new Random(seed, `host ${index}`);
 export const hostId = (seed: number, index: number): string => randomOf(seed, index).id();
-
-/** A host without its engine stands for one without power. */
-function probeHost({ hosts }: Cluster, addr: string): ReturnType<ProbeHost> {
-  const host = hosts.find((one) => one.addr === addr);
-  return Promise.resolve(host?.isUp ? 'daemon' : host?.engine.isUp ? 'host' : 'nothing');
-}
 
 /** One host: its engine and disk, which outlive the daemon, and the daemon's present incarnation, if it runs. */
 export class SimHost {
@@ -78,6 +72,10 @@ export class SimHost {
   managerBus: SimBus | undefined;
   /** Virtual time since which daemon, connection and engine have been well without a break. */
   wellSince = 0;
+  /** The hosts whose probes reach neither this host nor its containers. */
+  dropsProbesFrom: readonly SimHost[] = [];
+  /** False for a node of a version that cannot run probes. */
+  answersProbeRequests = true;
 
   constructor(cluster: Cluster, index: number, isManager: boolean) {
     const { seed, clockSkewMs, clockDrift } = cluster.options;
@@ -291,7 +289,10 @@ export class SimHost {
     const unheed = bus.subscribe(subjects.node(this.id, 'membership'), ({ body }) =>
       this.#heed(body),
     );
-    const unserve = serveManagers({ host: this, bus, process, images }, scope);
+    const unserve = serveManagers(
+      { cluster: this.#cluster, host: this, bus, process, images },
+      scope,
+    );
     agent.start();
     try {
       await end.reached;
@@ -342,7 +343,7 @@ export class SimHost {
       newId: () => this.#random.id(),
       newJoinToken: (role) => `SWMTKN-1-${role}-${this.#random.id()}`,
       newUnlockKey: () => `SWMKEY-1-${this.#random.id()}`,
-      probeHost: (addr) => process.guard(probeHost(cluster, addr)),
+      probeHost: (addr) => process.guard(probeHost(cluster, this, addr)),
       ca: { tools: simulatedCa(this.#random), ask: () => Promise.resolve(undefined) },
       sendAlert: (to, message) => process.guard(cluster.sendAlert(to, message)),
       checkpointEvery: cluster.options.checkpointEvery,

@@ -5,18 +5,24 @@ import { ProbeHandler } from '../../../actors/agent/probe-handler.ts';
 import { StorageHandler } from '../../../actors/agent/storage-handler.ts';
 import { prefetchAskFrom } from '../../../bus/image-bodies.ts';
 import { subjects } from '../../../bus/subjects.ts';
+import { Fault } from '../../../domain/errors.ts';
+import { limits } from '../../../domain/limits.ts';
+import { probePort } from '../../../domain/network/swarm-ports.ts';
 import { pause } from '../../../lib/clock.ts';
 import { statusOf } from '../workload/specs.ts';
+import type { Cluster } from './cluster.ts';
 import type { SimHost } from './daemon.ts';
 import { guardExecutor } from './guards.ts';
 import { simulatedExecutor } from '../../../simulation/executor.ts';
 import type { SimImages } from './images.ts';
+import { reachesTask } from './probes.ts';
 import type { SimBus } from '../../../simulation/network.ts';
 import type { SimProcess } from '../../../simulation/process.ts';
 
 const loadEveryMs = 10_000;
 
 interface NodeServices {
+  readonly cluster: Cluster;
   readonly host: SimHost;
   readonly bus: SimBus;
   readonly process: SimProcess;
@@ -25,13 +31,19 @@ interface NodeServices {
 
 /** Answers managers' requests for images and addresses, and reports the node's load, until `scope` ends. */
 export function serveManagers(
-  { host, bus, process, images }: NodeServices,
+  { cluster, host, bus, process, images }: NodeServices,
   scope: AbortSignal,
 ): () => void {
   const { id, engine } = host;
-  const prober = new ProbeHandler(async (taskId) => {
+  const prober = new ProbeHandler(async (taskId, { url }) => {
     const container = engine.get(taskId);
     if (container?.state !== 'running') throw new Error('connection refused');
+    if (url.endsWith(`:${probePort}/`)) {
+      if (reachesTask(cluster, host, new URL(url).hostname))
+        throw new Error('connect ECONNREFUSED');
+      await pause(process.clock, limits.probeMs, scope);
+      throw new Fault('Internal', 'no answer', 'manager', 'no-answer');
+    }
     return { status: statusOf(container.task.spec.ContainerSpec.Image), text: '' };
   });
   const handler = images && new ImageHandler(images, scope);
@@ -46,11 +58,13 @@ export function serveManagers(
   });
   const ends = [
     bus.subscribe(subjects.node(id, 'storage'), (message) => void storage.answer(message)),
-    bus.subscribe(subjects.node(id, 'probe'), (message) => void prober.answer(message)),
     bus.subscribe(
       subjects.node(id, 'image'),
       (message) => void (prefetchAskFrom(message.body) ? prefetcher : handler)?.answer(message),
     ),
+    bus.subscribe(subjects.node(id, 'probe'), (message) => {
+      if (host.answersProbeRequests) void prober.answer(message);
+    }),
   ];
   const report = async (): Promise<void> => {
     for (; !scope.aborted; await pause(process.clock, loadEveryMs, scope))

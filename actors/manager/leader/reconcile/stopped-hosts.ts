@@ -1,47 +1,16 @@
-import type { Bus } from '../../../../bus/ports.ts';
-import { probeReplyFrom } from '../../../../bus/probe-bodies.ts';
-import { subjects } from '../../../../bus/subjects.ts';
+import { nodeAnswered, taskProbes } from '../../../../domain/assign/stopped-node.ts';
 import { isInStopGrace, isUnanswering } from '../../../../domain/model/node-state.ts';
-import {
-  isAnswer,
-  nodeAnswered,
-  type TaskProbe,
-  taskProbes,
-} from '../../../../domain/assign/stopped-node.ts';
-import { limits } from '../../../../domain/limits.ts';
 import type { Node } from '../../../../domain/model/objects.ts';
-import type { ProbeHost } from '../../ports.ts';
+import { hostAnswers, type HostProbePorts, probeEveryMs, taskAnswers } from './host-probes.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
 
-interface StoppedHostsPorts extends ReconcilerPorts {
-  readonly bus: Pick<Bus, 'request'>;
-  readonly probeHost: ProbeHost;
-}
-
-const probeEveryMs = 2_000;
-const hostTries = 3;
-/** The node ends a probe earlier, ms. */
-const answerMs = limits.probeMs + 2_000;
-
 /** Watches nodes whose daemon was stopped. Their tasks get clients during the stop grace, but only while they answer. */
-export function stoppedHostsOf(ports: StoppedHostsPorts): ClusterReconciler {
-  const { view, bus, probeHost, now } = ports;
+export function stoppedHostsOf(ports: ReconcilerPorts & HostProbePorts): ClusterReconciler {
+  const { view, now } = ports;
   const name = 'stopped-hosts';
-  /** Undefined if the probe itself fails. */
-  const taskAnswers = async ({ from, url }: TaskProbe): Promise<boolean | undefined> => {
-    const reply = await bus
-      .request(subjects.node(from.nodeId, 'probe'), { taskId: from.id, url }, answerMs)
-      .then(probeReplyFrom, () => undefined);
-    return reply && (reply.ok || isAnswer(reply.error));
-  };
-  const hostAnswers = async ({ status }: Node): Promise<boolean> => {
-    for (let tries = 0; tries < hostTries; tries++)
-      if ((await probeHost(status.addr)) !== 'nothing') return true;
-    return false;
-  };
   const check = async (node: Node): Promise<void> => {
-    const results = (await hostAnswers(node))
-      ? await Promise.all(taskProbes(view, node).map(taskAnswers))
+    const results = (await hostAnswers(ports, node))
+      ? await Promise.all(taskProbes(view, node).map((probe) => taskAnswers(ports, probe)))
       : [false];
     const answers = !results.includes(false);
     if ((answers && results.includes(undefined)) || answers !== isUnanswering(node)) return;

@@ -148,6 +148,7 @@ function drawChange(random: Random, store: Store): Change {
       return put.node(node, {
         ...(random.chance(0.5) && { mesh: { index: random.int(1, 9), address: '' } }),
         ...(random.chance(0.5) && { stoppedAt: 1, heldUntil: 9, unansweredAt: random.int(0, 1) }),
+        ...(random.chance(0.5) && { unreachableAt: 1 }),
         description: { hostname: random.pick(['a', 'b']) } as NodeDescription,
         status: {
           state: random.pick(['ready', 'down'] as const),

@@ -1,0 +1,39 @@
+/** Probes of the hosts and containers of nodes that cannot report for themselves. */
+import type { Bus } from '../../../../bus/ports.ts';
+import { probeReplyFrom } from '../../../../bus/probe-bodies.ts';
+import { subjects } from '../../../../bus/subjects.ts';
+import { isAnswer, type TaskProbe } from '../../../../domain/assign/stopped-node.ts';
+import { limits } from '../../../../domain/limits.ts';
+import type { Node } from '../../../../domain/model/objects.ts';
+import type { ProbeHost } from '../../ports.ts';
+
+export interface HostProbePorts {
+  readonly bus: Pick<Bus, 'request'>;
+  readonly probeHost: ProbeHost;
+}
+
+export const probeEveryMs = 2_000;
+const hostTries = 3;
+/** The node ends a probe earlier, ms. */
+const answerMs = limits.probeMs + 2_000;
+
+/** Resolves with whether the probe's target answers, or with undefined if the probe itself fails. */
+export async function taskAnswers(
+  { bus }: HostProbePorts,
+  { from, url }: TaskProbe,
+): Promise<boolean | undefined> {
+  const reply = await bus
+    .request(subjects.node(from.nodeId, 'probe'), { taskId: from.id, url }, answerMs)
+    .then(probeReplyFrom, () => undefined);
+  return reply && (reply.ok || isAnswer(reply.error));
+}
+
+/** Resolves with whether the node's host accepts or refuses a connection from the leader. */
+export async function hostAnswers(
+  { probeHost }: HostProbePorts,
+  { status }: Node,
+): Promise<boolean> {
+  for (let tries = 0; tries < hostTries; tries++)
+    if ((await probeHost(status.addr)) !== 'nothing') return true;
+  return false;
+}

@@ -1,0 +1,70 @@
+import {
+  clientProbes,
+  hostProbed,
+  lastResortsOn,
+  silentTasksOf,
+} from '../../../../domain/assign/unreachable-node.ts';
+import { isSilent, isUnreachable } from '../../../../domain/model/node-state.ts';
+import type { Node } from '../../../../domain/model/objects.ts';
+import { hostAnswers, type HostProbePorts, probeEveryMs, taskAnswers } from './host-probes.ts';
+import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
+
+/** Each probe by a client starts a process, and an outage can last for days, so these probes are rarer than the leader's. */
+const clientsEveryMs = 20_000;
+/** The hosts that clients probe at the same time. Their nodes must have capacity left for the checks of updates. */
+const hostsPerRound = 4;
+
+/**
+ * Finds out whether the hosts of silent nodes are reachable, if they have the last replicas of a service. It runs apart from
+ * `stopped-hosts`, because the timeouts of a dead host would delay that one's probes.
+ */
+export function silentHostsOf(ports: ReconcilerPorts & HostProbePorts): ClusterReconciler {
+  const { view, now } = ports;
+  const name = 'silent-hosts';
+  /** When clients may next probe each host that does not answer the leader. */
+  let turns = new Map<string, number>();
+  const turnOf = ({ id }: Node): number => turns.get(id) ?? 0;
+
+  async function record(node: Node, isReachable: boolean): Promise<void> {
+    if (isReachable !== isUnreachable(node)) return;
+    await commitPlan(ports, { part: name }, (state, ctx) => ({
+      changes: hostProbed(state, node, isReachable, ctx.now),
+    }));
+  }
+
+  /** Resolves with the node if its host does not answer. A verdict that no task needs is withdrawn, so that it cannot become stale. */
+  async function probeFromLeader(node: Node): Promise<readonly Node[]> {
+    const isNeeded = lastResortsOn(view, node).length > 0;
+    if (isNeeded && !(await hostAnswers(ports, node))) return [node];
+    await record(node, true);
+    return [];
+  }
+
+  async function probeFromClients(node: Node): Promise<void> {
+    turns.set(node.id, now() + clientsEveryMs);
+    const answers = await Promise.all(
+      clientProbes(view, node).map((probe) => taskAnswers(ports, probe)),
+    );
+    if (answers.includes(true)) await record(node, true);
+    else if (!answers.includes(undefined)) await record(node, false);
+  }
+
+  return {
+    name,
+    observe: (applied) =>
+      applied.some(
+        ({ kind, before, after }) => kind === 'node' && isSilent(before) !== isSilent(after),
+      ),
+    async plan() {
+      const wakeAt = now() + probeEveryMs;
+      const nodes = [...view.list('node')].filter((node) => silentTasksOf(view, node).length > 0);
+      const suspects = (await Promise.all(nodes.map(probeFromLeader))).flat();
+      turns = new Map(suspects.map((node) => [node.id, turnOf(node)]));
+      const due = suspects
+        .filter((node) => turnOf(node) <= now())
+        .sort((a, b) => turnOf(a) - turnOf(b));
+      await Promise.all(due.slice(0, hostsPerRound).map(probeFromClients));
+      return { gone: false, idle: true, ...(nodes.length > 0 && { wakeAt }) };
+    },
+  };
+}
