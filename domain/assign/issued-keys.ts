@@ -1,7 +1,8 @@
 /** The keys for which a node got certificates, and with which it can rejoin (docs/internals/pki.md, "The way back"). */
 import { Fault } from '../errors.ts';
 import { limits } from '../limits.ts';
-import type { IssuedKey, Node } from '../model/objects.ts';
+import type { IssuedKey } from '../model/issued-key.ts';
+import type { Node } from '../model/objects.ts';
 
 /** For nodes of earlier versions the reported key is valid until the node has used another one. */
 export function issuedKeys({ keys, description }: Pick<Node, 'keys' | 'description'>) {

@@ -22,6 +22,7 @@ import type {
 import type { NodeCsiInfo, VolumeAttachment } from './csi.ts';
 import type { BackupTerms } from './backup-terms.ts';
 import type { LogLimit, LowDisk } from './disks.ts';
+import type { IssuedKey } from './issued-key.ts';
 import type { JobEnd } from './job-end.ts';
 import type { Absence, Outage } from './outage.ts';
 import type { ContainerStatus, TaskExit, TaskStatus } from './task-status.ts';
@@ -157,18 +158,6 @@ export interface ManagerPlace {
 }
 
 export type ManagerTold = Pick<ManagerPlace, 'addr' | 'bus' | 'route' | 'featureLevel'>;
-
-/** A key for which a node got a certificate. */
-export interface IssuedKey {
-  /** The public key, base64 of the DER. */
-  readonly key: string;
-  /** When it was last requested or used, ms. */
-  readonly seenAt: number;
-  /** The new key for which the node used this one to rejoin. It is valid for no other. */
-  readonly spentOn?: string;
-  /** Reported by the node to an earlier version, not recorded when it was issued. */
-  readonly isTold?: true;
-}
 
 /** Attributes that nodes report and that constraints treat as unique. */
 export type NodeName = 'hostname' | 'addr';

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { until, WEB_1 } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
-import { inside, untilPage } from '../support/network-hosts.ts';
+import { fetchFrom, inside, untilPage } from '../support/network-hosts.ts';
 import { join } from '../support/swarm-hosts.ts';
 
 /** Longer than the leader's probes and those of the clients take together. */
@@ -17,9 +17,9 @@ let manager: Host;
 let database: Host;
 let client: Host;
 
-/** Resolves with the page or the error, or with no text if the connection hangs. */
-const request = (url = 'http://db/'): Promise<string> =>
-  inside(client, 'client', 'sh', '-c', `timeout 3 wget -qO- ${url} 2>&1 || true`);
+/** Resolves with the page or the error, and gives up on a connection that hangs. */
+const request = (): Promise<string> =>
+  inside(client, 'client', 'sh', '-c', 'timeout 3 wget -qO- http://db/ 2>&1 || true');
 
 const untilResult = (result: RegExp): Promise<void> =>
   until(async () => result.test(await request()), 20_000, result.source);
@@ -53,11 +53,15 @@ beforeAll(async () => {
 afterAll(() => hosts?.down());
 
 test('connections to a dead host are refused, and are served again when it returns', async () => {
+  await untilPage(hosts, manager, 8080, served);
+  // without a backend, the host's firewall would drop connections to the published port
+  await manager.allow(8080);
   await database.powerOff();
   await until(isStranded, 20_000, 'the end of the grace period');
   await untilResult(refused);
   await expectThroughout(3_000, refused);
-  expect(await request(`http://${manager.ip}:8080/`)).toMatch(refused);
+  // curl fails with 7 if it cannot connect, and with 28 after a timeout
+  await expect(fetchFrom(hosts, manager, 8080)).rejects.toThrow('curl: (7)');
   await database.boot();
   await database.startDaemon();
   await untilResult(served);

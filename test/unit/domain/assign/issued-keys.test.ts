@@ -6,7 +6,8 @@ import {
   refuseFormer,
 } from '../../../../domain/assign/issued-keys.ts';
 import { limits } from '../../../../domain/limits.ts';
-import type { IssuedKey, Node } from '../../../../domain/model/objects.ts';
+import type { IssuedKey } from '../../../../domain/model/issued-key.ts';
+import type { Node } from '../../../../domain/model/objects.ts';
 
 const start = 1_700_000_000_000;
 const kept = limits.issuedKeyKeptMs;
