@@ -2,7 +2,6 @@ import { errorText } from '../errors.ts';
 import { compareText } from '../ids.ts';
 import { isJob } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
-import { domainsOf, errorsOf } from '../proxy/status.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
 import { hostOfNode } from '../store/lookups.ts';
@@ -12,6 +11,7 @@ import { clusterProblems } from './cluster.ts';
 import { consumerProblems } from './consumers.ts';
 import { diskProblems } from './disks.ts';
 import { dockerSocketNotices } from './docker-socket.ts';
+import { domainProblems } from './domains.ts';
 import { jobProblems, retriedJobProblems } from './jobs.ts';
 import { nodeProblems } from './nodes.ts';
 import { proxyNotices, recoveryNotices, volumeNotices } from './notices.ts';
@@ -79,29 +79,6 @@ function lookAt(view: View | undefined, id: string): string {
   if (view?.node(id)) return `docker node inspect --pretty ${hostOfNode(view, id)}`;
   const service = view?.service(id);
   return service ? `docker service ps --no-trunc ${service.spec.Name}` : 'natswarm doctor';
-}
-
-function domainProblems(view: View, now: number): readonly Found[] {
-  const proxyId = view.get('proxy', 'proxy')?.serviceId;
-  const causesOf = (serviceIds: readonly (string | undefined)[]): readonly string[] =>
-    serviceIds.flatMap((id = '') => [
-      `service/${id}`,
-      ...Array.from(view.tasksOfService(id), ({ nodeId }) => `node/${nodeId}`),
-    ]);
-  return domainsOf(view, now).flatMap((domain) =>
-    domain.Error
-      ? {
-          kind: 'domain-failing',
-          name: domain.ID,
-          what: 'has a problem',
-          why: `Cause: ${errorsOf(domain).join('. Also: ')}.`,
-          causes: causesOf([
-            proxyId,
-            ...(domain.Routes ?? []).map(({ Service }) => view.serviceByName(Service)?.id),
-          ]),
-        }
-      : [],
-  );
 }
 
 function ofServices(view: View, now: number): readonly Found[] {

@@ -54,6 +54,10 @@ export function silenceOf(
   return state === 'overdue' ? state : 'awaited';
 }
 
+/** Whether the task closes the probe's connection although this route has responded before, in any version of the service. */
+export const hasBegunToClose = (route: ServiceRoute, task: Task): boolean =>
+  hasResponded(route) && responseOf(route, task)?.isClosed === true;
+
 const responds = (route: ServiceRoute, task: Task): boolean =>
   responseOf(route, task)?.state === 'given';
 

@@ -6,6 +6,7 @@
 //   SERVER             https (with CERT and KEY), h2c, tcp for a server of another protocol, or mute for one that only accepts
 //   ADMIN              another port, on which it listens at once
 //   STALL              ms for which it ignores all requests; a request for /stall/MS does the same
+//   CLOSE              a path whose requests it answers by closing the connection
 //   DENY               an address whose requests get the status in DENIAL, or no response if that is none
 const { NAME, PORT = '3000', BIND = '0.0.0.0', DELAY = '0', SERVER = 'http' } = process.env;
 const { HOSTNAME, CERT: cert, KEY: key, GRACEFUL, ADMIN, DENY, DENIAL, STALL = '0' } = process.env;
@@ -16,6 +17,7 @@ let stalledUntil = Date.now() + Number(STALL);
 function respond(request, response) {
   const { url, headers } = request;
   process.stdout.write(`${request.method} ${url}\n`);
+  if (url === process.env.CLOSE) return request.socket.destroy();
   if (DENY && request.socket.remoteAddress === DENY)
     return DENIAL === 'none' || response.writeHead(Number(DENIAL)).end();
   if (url.endsWith('/never') || Date.now() < stalledUntil) return;

@@ -3,6 +3,7 @@ import { probeAskFrom } from '../../../../bus/probe-bodies.ts';
 import { socketsReportFrom } from '../../../../bus/proxy-bodies.ts';
 import type { Service, Task } from '../../../../domain/model/objects.ts';
 import type { PortResponse } from '../../../../domain/model/sockets.ts';
+import { problems } from '../../../../domain/problems/problems.ts';
 import { checkHttpLabels } from '../../../../domain/spec/http-labels.ts';
 import { sitesOf } from '../../../../domain/proxy/sites.ts';
 import { domainsOf } from '../../../../domain/proxy/status.ts';
@@ -37,6 +38,12 @@ function crashProxy(world: World): void {
     isServing: false,
   } as const;
   world.apply([{ op: 'patch', kind: 'task', id, fields }]);
+}
+
+function setProbeLabel(world: World, probe: string): void {
+  const { id, spec } = world.store.service('web') as Service;
+  const Labels = { ...spec.Labels, 'natswarm.http.probe': probe };
+  world.apply([{ op: 'patch', kind: 'service', id, fields: { spec: { ...spec, Labels } } }]);
 }
 
 function addNewVersion(world: World, id = 'update'): void {
@@ -254,6 +261,48 @@ test('a task that closes probes is replaced at once by another, but not by a sil
   expect(respond(world, silent).mustWait).toBe(true);
 });
 
+const siteProblems = ({ store: view, now }: World): readonly string[] =>
+  problems({ view }, now).flatMap(({ kind, why }) => (kind === 'domain-failing' ? why : []));
+const closingProblem = expect.stringMatching(/web .*HEAD \/app.*natswarm\.http\.probe/);
+
+test.each<[string, (world: World) => unknown]>([
+  ['it responds', (world) => respond(world, { state: 'given' })],
+  ['its probe label is none', (world) => setProbeLabel(world, 'none')],
+])('a route whose new version closes the probe is a problem until %s', (_, remedy) => {
+  const world = running({ state: 'given' });
+  const { id } = newest(world);
+  addNewVersion(world);
+  respond(world, closed);
+  // The old task still gets all visitors.
+  expect(siteProblems(world)).toEqual([]);
+  world.apply([{ op: 'delete', kind: 'task', id }]);
+  expect(siteProblems(world)).toEqual([closingProblem]);
+  remedy(world);
+  expect(siteProblems(world)).toEqual([]);
+});
+
+test('a route that closes the probe is no problem if it has never responded', () => {
+  expect(siteProblems(running(silent, closed))).toEqual([]);
+});
+
+test('a route that begins to close the path in its probe label is a problem', () => {
+  const world = running();
+  setProbeLabel(world, '/app/up');
+  respond(world, { state: 'given' });
+  respond(world, closed);
+  expect(siteProblems(world)).toEqual([closingProblem]);
+});
+
+test.each<Response>([{ state: 'given' }, silent, closed])(
+  'a replica that closes the probe beside one with %j is one problem',
+  (other) => {
+    const world = running({ state: 'given' }, other);
+    world.apply([{ op: 'put', kind: 'task', object: { ...newest(world), id: 'z', slot: 2 } }]);
+    respond(world, closed);
+    expect(siteProblems(world)).toEqual([closingProblem]);
+  },
+);
+
 test('the last replica of an update waits while the others respond', () => {
   const world = running({ state: 'given' });
   const { id } = newest(world);
@@ -276,9 +325,7 @@ test.each([
   ['none', { mustWait: false, probes: [] }],
 ])('with the probe label %s, a silent successor gets %j', (probe, verdict) => {
   const world = running({ state: 'given' });
-  const { id, spec } = world.store.service('web') as Service;
-  const Labels = { ...spec.Labels, 'natswarm.http.probe': probe };
-  world.apply([{ op: 'patch', kind: 'service', id, fields: { spec: { ...spec, Labels } } }]);
+  setProbeLabel(world, probe);
   addNewVersion(world);
   expect(respond(world, silent)).toMatchObject(verdict);
 });
