@@ -77,7 +77,7 @@ install_tool() (
     ssh) with_no_service_start from_apt openssh-client openssh-server sudo ;;
     pebble | openssl | sqlite3 | ufw) from_apt "$1" ;;
     cfssl) from_apt golang-cfssl ;;
-    prometheus) apt_get update && unpack_binary prometheus prometheus ;;
+    prometheus | docker-registry) apt_get update && unpack_binary "$1" "$1" ;;
     debian) test/support/bare-root.sh "${TMPDIR:-/tmp}" && lts_node ;;
     *) die "unknown tool $1" ;;
   esac

@@ -3,7 +3,12 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import type { Outcome, Results, Step } from '../support/applications/scenario.ts';
+import {
+  expectedCodeOf,
+  type Outcome,
+  type Results,
+  type Step,
+} from '../support/applications/scenario.ts';
 import { applications } from '../support/applications/table.ts';
 import { builtEntry } from '../support/daemon.ts';
 import { releasedProgram } from '../support/released-program.ts';
@@ -16,15 +21,17 @@ const systems = [...releases.slice(releases.indexOf('4b02f0cd')), 'natswarm'];
 const sum = (steps: readonly Step[], of: (step: Step) => number): number =>
   steps.reduce((total, step) => total + of(step), 0);
 const commandsOf = ({ steps }: Outcome): readonly Step[] =>
-  steps.filter(({ name }) => name !== 'idle');
+  steps.filter(({ name }) => name !== 'idle' && name !== 'alert');
 
 /** Lower is better in each. */
 const metrics: Readonly<Record<string, (outcome: Outcome) => number>> = {
-  FailedCommands: ({ steps }) => steps.filter(({ code }) => code !== 0).length,
+  FailedCommands: ({ steps }) => steps.filter((step) => step.code !== expectedCodeOf(step)).length,
   FailedRequests: ({ steps }) => sum(steps, ({ failures }) => failures.length),
   Restarts: ({ restarts }) => restarts,
   Warnings: ({ steps }) => sum(steps, ({ warnings }) => warnings.length),
-  Alerts: ({ alerts }) => alerts.length,
+  Alerts: ({ falseAlerts }) => falseAlerts.length,
+  MissedAlerts: ({ steps, trueAlerts }) =>
+    Number(steps.some(({ name }) => name === 'alert') && trueAlerts.length === 0),
   IdleSlowestMs: ({ steps }) =>
     sum(steps, ({ name, slowestMs }) => (name === 'idle' ? slowestMs : 0)),
   SlowestMs: ({ steps }) => Math.max(...steps.map(({ slowestMs }) => slowestMs)),
@@ -48,11 +55,11 @@ async function measure(system: string, names: readonly string[]): Promise<Result
   }
 }
 
-const transcriptOf = ({ steps, alerts }: Outcome): readonly string[] => [
+const transcriptOf = ({ steps, trueAlerts, falseAlerts }: Outcome): readonly string[] => [
   ...steps.map(({ name, output, failures }) =>
     [name, output, ...new Set(failures)].join('\n').trim(),
   ),
-  ...alerts.map((alert) => `alert: ${alert}`),
+  ...[...trueAlerts, ...falseAlerts].map((alert) => `alert: ${alert}`),
 ];
 
 /** The scenario of test/cluster/applications.test.ts, on one system after the other. */

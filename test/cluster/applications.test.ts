@@ -1,7 +1,9 @@
-// Deploys do no harm to healthy applications. The benchmark `applications` runs the same scenario on releases.
+// Deploys do no harm to running applications. The benchmark `applications` runs the same scenario on releases.
 
 import { beforeAll, describe, expect, test } from '@jest/globals';
+import { slowPullMs } from '../support/applications/faulty-registry.ts';
 import {
+  expectedCodeOf,
   type Outcome,
   type Results,
   runApplications,
@@ -21,7 +23,15 @@ const stepOf = (name: string, step: StepName): Step =>
 
 const visitorsWait = /visitors wait/i;
 
-for (const { name, title, client, kind, uncheckedIn = [] } of applications)
+for (const {
+  name,
+  title,
+  client,
+  kind,
+  badDeploy,
+  beginsToClose,
+  uncheckedIn = [],
+} of applications)
   describe(`${title}:`, () => {
     /** The distinct findings of each step, with its name. */
     const findings = (find: (step: Step) => readonly string[]): readonly string[] =>
@@ -30,22 +40,25 @@ for (const { name, title, client, kind, uncheckedIn = [] } of applications)
       );
     const unchecked = `Warning: ${name}.example.org is unchecked: `;
 
-    test('the deploy, the update and the rollback exit with 0', () => {
+    test('each command exits with 0, unless its image cannot be pulled', () => {
       expect(
-        findings(({ code, output }) => (code === 0 ? [] : [`exit ${code}\n${output}`])),
+        findings((step) =>
+          step.code === expectedCodeOf(step) ? [] : [`exit ${step.code}\n${step.output}`],
+        ),
       ).toEqual([]);
     });
 
     if (client)
-      test('no request fails', () => {
+      test('every request gets the response of the running version', () => {
         expect(findings(({ failures }) => failures)).toEqual([]);
-        for (const step of ['idle', 'update', 'rollback'] as const)
+        // A rollback that has nothing to change may end before the second request.
+        for (const step of ['idle', 'update', badDeploy ? 'badDeploy' : 'rollback'] as const)
           expect(stepOf(name, step).requests).toBeGreaterThan(1);
       });
 
     test('each version runs in turn, without an unexpected restart', () => {
-      // A rollback does not run jobs.
-      const versions = kind === 'job' ? ['1', '2'] : ['1', '2', '1'];
+      // A rollback does not run jobs, and has nothing to undo after a failed pull.
+      const versions = kind === 'job' || badDeploy ? ['1', '2'] : ['1', '2', '1'];
       expect(outcomeOf(name)).toMatchObject({ versions, restarts: 0 });
     });
 
@@ -65,14 +78,33 @@ for (const { name, title, client, kind, uncheckedIn = [] } of applications)
         );
       });
 
-    test('no alert is sent', () => {
-      expect(outcomeOf(name).alerts).toEqual([]);
+    if (badDeploy)
+      test('the failed deploy shows the registry’s error', () => {
+        expect(stepOf(name, 'badDeploy').output).toMatch(badDeploy.error);
+      });
+
+    if (beginsToClose)
+      test('one alert names the site and the probe’s label', () => {
+        expect(outcomeOf(name).trueAlerts).toEqual([
+          expect.stringMatching(`${name}\\.example\\.org.*natswarm\\.http\\.probe`),
+        ]);
+      });
+
+    test('no false alert is sent', () => {
+      expect(outcomeOf(name).falseAlerts).toEqual([]);
     });
   });
 
 test('a visitor of gunicorn’s only worker waits for at most one probe of its 8 s home page', () => {
   // Behind two probes, a visitor would wait for almost 16 s.
   expect(stepOf('slowhome', 'idle').slowestMs).toBeLessThan(12_000);
+});
+
+test('an update with a slow pull has the downtime of a plain restart', () => {
+  const update = stepOf('slowpull', 'update');
+  expect(update.durationMs).toBeGreaterThan(slowPullMs);
+  // The row nginx restarts the same server without a pull. The margin allows for a busy machine.
+  expect(update.slowestMs).toBeLessThan(stepOf('nginx', 'update').slowestMs + 15_000);
 });
 
 test('an update that drains long polls says that visitors wait, and names the remedies', () => {

@@ -66,8 +66,8 @@ export class SiteSwarm {
     this.pebble = new Pebble(hosts.dir, hosts.fabric);
   }
 
-  static async create(size: number): Promise<SiteSwarm> {
-    return new SiteSwarm(await startHosts(size));
+  static async create(size: number, engineArgs: readonly string[] = []): Promise<SiteSwarm> {
+    return new SiteSwarm(await startHosts(size, {}, () => ({ engineArgs })));
   }
 
   /** @param role of the other hosts */

@@ -12,24 +12,31 @@ interface AlertMessage {
   readonly status: string;
   readonly alerts: readonly {
     readonly id: string;
+    readonly kind: string;
     readonly title: string;
     readonly text: string;
   }[];
+}
+
+export interface Alert {
+  readonly kind: string;
+  readonly text: string;
 }
 
 /** By ID, because a message may be sent twice. The map grows until the signal is aborted. */
 export async function recordAlerts(
   { manager, visitorAddress }: SiteSwarm,
   signal: AbortSignal,
-): Promise<ReadonlyMap<string, string>> {
-  const fired = new Map<string, string>();
+): Promise<ReadonlyMap<string, Alert>> {
+  const fired = new Map<string, Alert>();
   const server = createServer((request, response) => {
     let body = '';
     request.setEncoding('utf8').on('data', (chunk: string) => (body += chunk));
     request.on('end', () => {
       const { status, alerts } = JSON.parse(body) as AlertMessage;
       if (status === 'firing')
-        for (const { id, title, text } of alerts) fired.set(id, `${title}: ${text}`);
+        for (const { id, kind, title, text } of alerts)
+          fired.set(id, { kind, text: `${title}: ${text}` });
       response.end();
     });
   });

@@ -8,7 +8,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type CommandResult, SLEEP } from '../engine.ts';
 import { SiteSwarm } from '../sites.ts';
 import type { Sessions } from './clients.ts';
-import { type Container, recordAlerts, recordContainers } from './observers.ts';
+import { type Alert, type Container, recordAlerts, recordContainers } from './observers.ts';
+import { type FaultyRegistry, insecureRegistries, startFaultyRegistry } from './faulty-registry.ts';
 import { type Application, runtime, type StepName } from './table.ts';
 
 /** Long enough for a second round of probes, and for three exits of the periodic worker. */
@@ -17,6 +18,9 @@ const idleMs = 90_000;
 const staggerMs = 3_000;
 const requestIntervalMs = 500;
 const deployTimeoutS = 180;
+/** An alert is due after a minute. Releases up to 0.3 send none for a closed probe. */
+const alertTimeoutMs = 150_000;
+const noCommand: CommandResult = { code: 0, stdout: '', stderr: '' };
 
 export interface Step {
   readonly name: StepName;
@@ -29,12 +33,16 @@ export interface Step {
   readonly durationMs: number;
 }
 
+export const expectedCodeOf = ({ name }: Step): number => (name === 'badDeploy' ? 1 : 0);
+
 export interface Outcome {
   readonly steps: readonly Step[];
   /** Of the containers that the engine has started, in order and without repetitions. */
   readonly versions: readonly string[];
   readonly restarts: number;
-  readonly alerts: readonly string[];
+  /** The alerts that the application's row gives no reason for. */
+  readonly falseAlerts: readonly string[];
+  readonly trueAlerts: readonly string[];
 }
 
 export interface Results {
@@ -44,10 +52,14 @@ export interface Results {
   readonly loggedErrors: readonly unknown[];
 }
 
-function projectOf({ name, command, client, labels, kind }: Application, version: string): object {
+function projectOf(
+  { name, command, client, labels, kind }: Application,
+  version: string,
+  image = SLEEP,
+): object {
   const app = {
     ...runtime,
-    image: SLEEP,
+    image,
     command: command(version),
     environment: { ...runtime.environment, VERSION: version },
     labels: { version, ...labels, ...(client && { 'natswarm.http.host': `${name}.example.org` }) },
@@ -88,8 +100,20 @@ function stepOf(
   };
 }
 
-async function runSteps(swarm: SiteSwarm, application: Application): Promise<readonly Step[]> {
-  const { name, client } = application;
+/** Waits for an alert. A missing one is a result to record, so the timeout is not an error. */
+async function waitForAlert(hasAlert: () => boolean): Promise<CommandResult> {
+  const deadline = performance.now() + alertTimeoutMs;
+  while (!hasAlert() && performance.now() < deadline) await sleep(requestIntervalMs);
+  return noCommand;
+}
+
+async function runSteps(
+  swarm: SiteSwarm,
+  application: Application,
+  registry: FaultyRegistry | undefined,
+  hasAlert: () => boolean,
+): Promise<readonly Step[]> {
+  const { name, client, badDeploy, brokenResponses } = application;
   // With a TLS handshake for each request, this process would fall behind on a busy machine.
   const agent = new Agent({ keepAlive: true });
   const target = { ...swarm.at(name, '/api'), agent };
@@ -101,18 +125,29 @@ async function runSteps(swarm: SiteSwarm, application: Application): Promise<rea
       `--timeout=${deployTimeoutS}s`,
       name,
     );
-  const deploy = (project: object): Promise<CommandResult> => {
+  const deploy = (project: object, ...flags: string[]): Promise<CommandResult> => {
     const file = join(swarm.hosts.dir, `${name}.yaml`);
     writeFileSync(file, JSON.stringify(project));
-    return natswarm('deploy', '-f', file, '--resolve-image=never');
+    return natswarm(
+      'deploy',
+      '-f',
+      file,
+      `--resolve-image=${registry ? 'always' : 'never'}`,
+      ...flags,
+    );
+  };
+  const deployVersion = (version: string, ...flags: string[]): Promise<CommandResult> => {
+    registry?.beforeDeploy(version);
+    return deploy(projectOf(application, version, registry?.imageOf(version)), ...flags);
   };
   const request = async (...versions: string[]): Promise<readonly Response[]> => {
     if (client === undefined) return [];
     const startedAt = performance.now();
     const result = await client(target).catch(String);
     const ms = performance.now() - startedAt;
+    const expected = versions.map((version) => brokenResponses?.[version] ?? version);
     return [
-      versions.includes(result) ? { ms } : { ms, failure: `unexpected response: ${result.trim()}` },
+      expected.includes(result) ? { ms } : { ms, failure: `unexpected response: ${result.trim()}` },
     ];
   };
 
@@ -144,11 +179,14 @@ async function runSteps(swarm: SiteSwarm, application: Application): Promise<rea
   try {
     if (application.kind === 'periodic')
       await step('history', undefined, '0', () => deploy(earlierProject));
-    await step('deploy', undefined, '1', () => deploy(projectOf(application, '1')));
+    await step('deploy', undefined, '1', () => deployVersion('1'));
     sessions = application.sessions?.(target);
-    await step('idle', '1', '1', () => sleep(idleMs, { code: 0, stdout: '', stderr: '' }));
-    await step('update', '1', '2', () => deploy(projectOf(application, '2')));
-    await step('rollback', '2', '1', () => natswarm('release', 'rollback'));
+    await step('idle', '1', '1', () => sleep(idleMs, noCommand));
+    await step('update', '1', '2', () => deployVersion('2'));
+    if (application.beginsToClose) await step('alert', '2', '2', () => waitForAlert(hasAlert));
+    if (badDeploy) await step('badDeploy', '2', '2', () => deployVersion('3', ...badDeploy.flags));
+    // Scripts run `deploy || release rollback`, which must keep the version that ran before the failed deploy.
+    await step('rollback', '2', badDeploy ? '2' : '1', () => natswarm('release', 'rollback'));
   } finally {
     sessions?.close();
     agent.destroy();
@@ -170,18 +208,39 @@ function startsOf(
   };
 }
 
-const mentions = (alert: string, name: string): boolean => alert.split(/[\W_]/).includes(name);
+const mentions = ({ text }: Alert, name: string): boolean => text.split(/[\W_]/).includes(name);
+
+function alertsOf(
+  { name, beginsToClose, badDeploy }: Application,
+  alerts: Iterable<Alert>,
+): Pick<Outcome, 'trueAlerts' | 'falseAlerts'> {
+  const own = [...alerts].filter((alert) => mentions(alert, name));
+  const isTrue = ({ kind }: Alert): boolean =>
+    (kind === 'domain-failing' && beginsToClose === true) ||
+    (kind === 'release-failed' && badDeploy !== undefined);
+  return {
+    trueAlerts: own.filter(isTrue).map(({ text }) => text),
+    falseAlerts: own.filter((alert) => !isTrue(alert)).map(({ text }) => text),
+  };
+}
 
 /** Each application is a stack on the worker of a new swarm, behind the manager's proxy. */
 export async function runApplications(applications: readonly Application[]): Promise<Results> {
-  const swarm = await SiteSwarm.create(2);
+  const swarm = await SiteSwarm.create(2, [insecureRegistries]);
   const end = new AbortController();
   try {
     await swarm.start();
+    const registries = new Map<string, FaultyRegistry>();
+    for (const { name, pullFault } of applications)
+      if (pullFault) registries.set(name, await startFaultyRegistry(swarm, pullFault, end.signal));
     const fired = await recordAlerts(swarm, end.signal);
     const containers = await recordContainers(swarm.hosts.host(2), end.signal);
     const steps = await Promise.all(
-      applications.map((one, index) => sleep(index * staggerMs).then(() => runSteps(swarm, one))),
+      applications.map(async (one, index) => {
+        const hasAlert = (): boolean => alertsOf(one, fired.values()).trueAlerts.length > 0;
+        await sleep(index * staggerMs);
+        return runSteps(swarm, one, registries.get(one.name), hasAlert);
+      }),
     );
     const alerts = [...fired.values()];
     const outcomes = applications.map((one, index): [string, Outcome] => [
@@ -189,14 +248,14 @@ export async function runApplications(applications: readonly Application[]): Pro
       {
         steps: steps[index] as readonly Step[],
         ...startsOf(one, containers.values()),
-        alerts: alerts.filter((alert) => mentions(alert, one.name)),
+        ...alertsOf(one, alerts),
       },
     ]);
     return {
       outcomes: Object.fromEntries(outcomes),
-      otherAlerts: alerts.filter(
-        (alert) => !applications.some(({ name }) => mentions(alert, name)),
-      ),
+      otherAlerts: alerts
+        .filter((alert) => !applications.some(({ name }) => mentions(alert, name)))
+        .map(({ text }) => text),
       loggedErrors: swarm.hosts.loggedErrors(),
     };
   } finally {

@@ -1,4 +1,5 @@
-// Healthy applications on the servers of deploy/test-tools.sh. They have default settings: one replica, stop-first, no health check.
+// Applications on the servers of deploy/test-tools.sh, and common faults of their deploys.
+// They have default settings: one replica, stop-first, no health check.
 
 import type { RequestOptions } from 'node:https';
 import { dirname, join } from 'node:path';
@@ -13,7 +14,17 @@ import {
   webSocketClient,
 } from './clients.ts';
 
-export type StepName = 'history' | 'deploy' | 'idle' | 'update' | 'rollback';
+/** The step `alert` waits for an alert about version 2. The step `badDeploy` deploys a version 3 that cannot be pulled. */
+export type StepName =
+  | 'history'
+  | 'deploy'
+  | 'idle'
+  | 'update'
+  | 'alert'
+  | 'badDeploy'
+  | 'rollback';
+
+export type PullFault = 'missing-tag' | 'refused-login' | 'slow';
 
 export interface Application {
   /** Of its stack and its site. */
@@ -28,6 +39,14 @@ export interface Application {
   readonly kind?: 'periodic' | 'job';
   /** The steps that end with a version that closes the probe's connection. */
   readonly uncheckedIn?: readonly StepName[];
+  /** Version 1 responds to the probe and version 2 closes it, which must raise an alert. */
+  readonly beginsToClose?: boolean;
+  /** What visitors get from each broken version, instead of its number. */
+  readonly brokenResponses?: Readonly<Record<string, string>>;
+  /** Its images are in a private registry. A slow pull affects version 2, and the other faults affect version 3. */
+  readonly pullFault?: PullFault;
+  /** The flags of the deploy of version 3, and the registry's error with which it must fail. */
+  readonly badDeploy?: { readonly flags: readonly string[]; readonly error: RegExp };
 }
 
 const servers = `${tools}/servers`;
@@ -51,6 +70,25 @@ function nginx(version: string, location = ''): readonly string[] {
   return ['sh', '-c', script];
 }
 
+/** Returns two rows whose third release cannot be pulled: one without and one with an automatic rollback. */
+function failedPulls(
+  name: string,
+  title: string,
+  pullFault: PullFault,
+  error: RegExp,
+): readonly Application[] {
+  const common = { command: nginx, client: httpClient, pullFault };
+  return [
+    { ...common, name, title, badDeploy: { flags: [], error } },
+    {
+      ...common,
+      name: `${name}auto`,
+      title: `${title}, with --rollback-on-failure`,
+      badDeploy: { flags: ['--rollback-on-failure'], error },
+    },
+  ];
+}
+
 export const applications: readonly Application[] = [
   {
     name: 'nginx',
@@ -64,6 +102,23 @@ export const applications: readonly Application[] = [
     command: (version) => nginx(version, version === '2' ? 'location / { return 444; }' : ''),
     client: httpClient,
     uncheckedIn: ['update'],
+    beginsToClose: true,
+  },
+  {
+    name: 'panic',
+    title: 'a server whose update closes every connection',
+    command: () => [process.execPath, 'panic.cjs'],
+    client: httpClient,
+    uncheckedIn: ['update'],
+    beginsToClose: true,
+    brokenResponses: { 2: '502 Bad Gateway' },
+  },
+  {
+    name: 'slowpull',
+    title: 'nginx, whose update takes 90 s to pull',
+    command: nginx,
+    client: httpClient,
+    pullFault: 'slow',
   },
   {
     name: 'express',
@@ -122,4 +177,6 @@ export const applications: readonly Application[] = [
     command: () => ['sleep', '2'],
     kind: 'job',
   },
+  ...failedPulls('missingtag', 'a missing tag', 'missing-tag', /manifest unknown/),
+  ...failedPulls('badlogin', 'a refused login', 'refused-login', /unauthorized/),
 ];
