@@ -1,6 +1,7 @@
 // Deploys applications side by side, leaves them alone, updates them and rolls them back, under requests. It only records the
 // results, so that the benchmark can also measure a release that fails.
 
+import { setMaxListeners } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { Agent } from 'node:https';
 import { join } from 'node:path';
@@ -228,6 +229,8 @@ function alertsOf(
 export async function runApplications(applications: readonly Application[]): Promise<Results> {
   const swarm = await SiteSwarm.create(2, [insecureRegistries]);
   const end = new AbortController();
+  // Each registry adds two listeners.
+  setMaxListeners(0, end.signal);
   try {
     await swarm.start();
     const registries = new Map<string, FaultyRegistry>();
