@@ -65,6 +65,7 @@ for (const {
     test('no false warning is printed', () => {
       const isTrue = (warning: string, step: StepName): boolean =>
         (warning.includes(unchecked) && uncheckedIn.includes(step)) ||
+        (warning.includes('release 3 has changed nothing') && badDeploy !== undefined) ||
         (visitorsWait.test(warning) && client !== undefined && step !== 'deploy');
       expect(findings((step) => step.warnings.filter((one) => !isTrue(one, step.name)))).toEqual(
         [],
