@@ -104,6 +104,8 @@ export interface ReleaseFetch {
 export interface ServiceNodes {
   readonly serviceId: string;
   readonly nodeIds: readonly string[];
+  /** The number of these nodes that suffices for its tasks. */
+  readonly needed: number;
 }
 
 /** How far one node is with one image. `unknown`: it could not find out, for example because its engine is away. */

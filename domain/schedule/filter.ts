@@ -224,16 +224,21 @@ function constraints(spec: TaskSpec): readonly Filter[] {
   return [onNode((node) => nodeMatches(parsed, node), 'scheduling constraints not satisfied on')];
 }
 
-function platforms(spec: TaskSpec): readonly Filter[] {
+/** Returns a test for the nodes that can run the spec's image; undefined if the spec names no platforms. */
+export function platformTest(spec: TaskSpec): ((node: Node) => boolean) | undefined {
   const wanted = (spec.Placement?.Platforms ?? []).map(normalized);
-  if (wanted.length === 0) return [];
-  const isSupported = ({ description }: Node): boolean => {
+  if (wanted.length === 0) return undefined;
+  return ({ description }) => {
     const found = description?.platform;
     if (found === undefined) return false;
     const { os, arch } = normalizedPlatform(found.os, found.architecture);
     return wanted.some((p) => (p.os === '' || p.os === os) && (p.arch === '' || p.arch === arch));
   };
-  return [onNode(isSupported, 'unsupported platform on')];
+}
+
+function platforms(spec: TaskSpec): readonly Filter[] {
+  const isSupported = platformTest(spec);
+  return isSupported ? [onNode(isSupported, 'unsupported platform on')] : [];
 }
 
 /** Refuse nodes whose owner has not allowed the devices and privileges that the task needs. */

@@ -4,14 +4,15 @@ import { isGlobal, isJob } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { runsPlugin } from '../model/plugin.ts';
 import type { ServiceNodes, StackContent } from '../model/release.ts';
-import type { TaskSpec } from '../model/spec.ts';
+import type { ServiceSpec, TaskSpec } from '../model/spec.ts';
 import { newTask } from '../orchestrate/new-task.ts';
 import { hasAffinity } from '../schedule/affinity.ts';
-import { filtersOf } from '../schedule/filter.ts';
+import { filtersOf, platformTest } from '../schedule/filter.ts';
 import { loadedNodeOf, loadedNodes, loadOf } from '../schedule/load.ts';
 import type { LoadedNode, NodeSet } from '../schedule/node-set.ts';
 import { pickHosts, rankingFor } from '../schedule/rank.ts';
 import { unknownUse } from '../schedule/real-use.ts';
+import { startsAfter } from '../spec/labels.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 
@@ -24,50 +25,62 @@ const imageOf = ({ ContainerSpec: { Image, LocalImages = [] } }: TaskSpec): stri
 const isRunning = ({ status, desired }: Task): boolean =>
   status.state === 'running' && isWanted(desired);
 
-/** Returns the running services to which this content gives another image. */
+/** Whether no node of the swarm has a platform of the image, as after a build on a laptop with another processor. */
+export function fitsNoPlatform(view: View, { TaskTemplate }: ServiceSpec): boolean {
+  const isSupported = platformTest(TaskTemplate);
+  return isSupported !== undefined && ![...view.list('node')].some(isSupported);
+}
+
+/** Returns the running services to which this content gives another image, and the new services that running ones will wait for. */
 export function servicesToFetch(
   view: View,
+  stack: string,
   { services }: StackContent,
   now: number,
 ): readonly ServiceNodes[] {
   if (levelOf(view.cluster()) < pullFirstLevel) return [];
+  const runningOf = (id: string): readonly Task[] => [...view.tasksOfService(id)].filter(isRunning);
+  const awaited = services
+    .filter(({ id }) => runningOf(id).length > 0)
+    .flatMap(({ spec }) => startsAfter(spec.Labels))
+    .flatMap((name) => [name, `${stack}_${name}`]);
+  const meta = { version: 0, createdAt: now, updatedAt: now };
   let hosts: NodeSet | undefined;
   return services.flatMap(({ id, spec }) => {
+    if (isJob({ spec }) || runsPlugin(spec.TaskTemplate) || spec.Mode.Replicated?.Replicas === 0)
+      return [];
     const present = view.service(id);
-    const runsContainers =
-      !isJob({ spec }) && !runsPlugin(spec.TaskTemplate) && spec.Mode.Replicated?.Replicas !== 0;
-    if (present === undefined || !runsContainers) return [];
-    const outdated = [...view.tasksOfService(id)].find(
-      (task) => isRunning(task) && imageOf(task.spec) !== imageOf(spec.TaskTemplate),
-    );
-    if (outdated === undefined) return [];
+    const isNeeded = present
+      ? runningOf(id).some((task) => imageOf(task.spec) !== imageOf(spec.TaskTemplate))
+      : awaited.includes(spec.Name);
+    if (!isNeeded) return [];
     hosts ??= loadedNodes(view);
-    const nodeIds = likelyNodes(view, hosts, { ...present, spec }, outdated, now);
-    return nodeIds.length > 0 ? { serviceId: id, nodeIds } : [];
+    const found = likelyNodes(view, hosts, { id, meta, specVersion: 0, ...present, spec }, now);
+    return found.nodeIds.length > 0 || fitsNoPlatform(view, spec) ? found : [];
   });
 }
 
 /** Rehearses the placement of the new tasks. They stay in `hosts`, so that the next service finds their load. */
-function likelyNodes(
-  view: View,
-  hosts: NodeSet,
-  service: Service,
-  outdated: Task,
-  now: number,
-): readonly string[] {
+function likelyNodes(view: View, hosts: NodeSet, service: Service, now: number): ServiceNodes {
   const tasks = [...view.tasksOfService(service.id)];
   for (const old of tasks) {
     const host = loadedNodeOf(hosts, old);
     if (host !== undefined) hosts.remove(host, loadOf(old));
   }
-  const task: Task = { ...outdated, ...newTask(service, outdated.slot, now, {}) };
+  const task: Task = {
+    id: '',
+    meta: service.meta,
+    ...newTask(service, tasks.find(isRunning)?.slot ?? 1, now, {}),
+  };
   const load = { ...loadOf(task), active: true };
   const ranking = rankingFor(task, filtersOf(task, view), now, unknownUse);
   const hostsOf = (some: readonly Task[]): LoadedNode[] =>
     some.flatMap(({ nodeId }) => hosts.host(nodeId) ?? []).filter(ranking.accepts);
-  const idsOf = (some: readonly LoadedNode[]): string[] => [
-    ...new Set(some.map(({ node }) => node.id)),
-  ];
+  const resultOf = (all: readonly LoadedNode[], needed = all): ServiceNodes => ({
+    serviceId: service.id,
+    nodeIds: [...new Set(all)].map(({ node }) => node.id),
+    needed: new Set(needed).size,
+  });
 
   const present = isGlobal(service)
     ? [...hosts.hosts()].filter(ranking.accepts)
@@ -75,7 +88,7 @@ function likelyNodes(
   const replicas = service.spec.Mode.Replicated?.Replicas ?? 1;
   if (isGlobal(service) || (hasAffinity(view, task) && present.length >= replicas)) {
     for (const host of present) hosts.add(host, load);
-    return idsOf(present);
+    return resultOf(present);
   }
   // While the registry is down, a rollback depends on the nodes that have run the image before.
   const earlier = hostsOf(
@@ -88,5 +101,14 @@ function likelyNodes(
     if (picked.push(host) === placesMax) break;
   }
   for (const host of picked.slice(replicas)) hosts.remove(host, load);
-  return idsOf([...present, ...earlier, ...picked]);
+  // In these cases, the scheduler may pass over the nodes that have the image.
+  const needsAll =
+    view.service(service.id) === undefined ||
+    hasAffinity(view, task) ||
+    ranking.usedOn !== undefined ||
+    Boolean(task.spec.Placement?.Preferences?.length);
+  return resultOf(
+    [...present, ...earlier, ...picked],
+    needsAll ? undefined : picked.slice(0, replicas),
+  );
 }

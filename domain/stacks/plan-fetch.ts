@@ -5,8 +5,10 @@ import type { FetchReport, Release, ReleaseFailure, ServiceNodes } from '../mode
 import type { ServiceSpec } from '../model/spec.ts';
 import { sameData } from '../same-data.ts';
 import { type Change, patchOf } from '../store/changes.ts';
+import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
-import { counted } from '../words.ts';
+import { counted, listed } from '../words.ts';
+import { fitsNoPlatform } from './likely-nodes.ts';
 import { ended, failureOf } from './plan-release.ts';
 import type { Standing } from './standing.ts';
 
@@ -51,7 +53,7 @@ export function planFetch(
   quietMs: number,
   now: number,
 ): FetchPlan {
-  const { id, fetch, content, isUnapplied, restores } = release;
+  const { id, fetch, content, isUnapplied } = release;
   if (fetch === undefined) return { changes: [] };
   // Somebody has removed the stack, and the release must not bring it back.
   if (!content.services.some((one) => view.service(one.id)))
@@ -59,14 +61,8 @@ export function planFetch(
 
   const fetches = fetchesOf(view, release);
   const isLate = now >= fetch.until || quietMs >= fetchTimeMs.stalled;
-  const progress = fetches.map(({ serviceId, spec, askedIds }) => {
-    const reports = askedIds.flatMap((nodeId) => reportOf(serviceId, nodeId) ?? []);
-    const unheard = isLate || quietMs >= fetchTimeMs.silent ? 0 : askedIds.length - reports.length;
-    const config = restores === undefined ? spec.UpdateConfig : spec.RollbackConfig;
-    // The rollback of a failed release has nothing to protect.
-    const isRequired = isUnapplied === true && config?.FailureAction !== 'continue';
-    return standingOf(spec, reports, unheard, isRequired);
-  });
+  const isQuiet = isLate || quietMs >= fetchTimeMs.silent;
+  const progress = fetches.map((one) => standingOf(view, release, one, reportOf, isQuiet));
 
   const failed = progress.filter(({ state }) => state === 'failed');
   if (failed.length > 0)
@@ -76,17 +72,15 @@ export function planFetch(
     return { changes: isKnown ? [] : [patchOf('release', id, { fetch: { ...fetch, progress } })] };
   }
 
-  const likelyNodes = fetches.map(({ serviceId, nodeIds }) => {
-    const usable = nodeIds.filter((nodeId) => !lacksImage(reportOf(serviceId, nodeId)));
-    return { serviceId, nodeIds: usable };
+  const likelyNodes = fetches.map(({ serviceId, nodeIds, askedIds, needed }) => {
+    const isUsable = (nodeId: string): boolean =>
+      !askedIds.includes(nodeId) || reportOf(serviceId, nodeId)?.state === 'here';
+    return { serviceId, nodeIds: nodeIds.filter(isUsable), needed };
   });
   if (!isUnapplied) return { changes: [patchOf('release', id, { likelyNodes, fetch: undefined })] };
   const isSame = sameData(likelyNodes, release.likelyNodes);
   return { changes: isSame ? [] : [patchOf('release', id, { likelyNodes })], isComplete: true };
 }
-
-const lacksImage = (report: FetchReport | undefined): boolean =>
-  report?.state === 'failed' || report?.state === 'fetching';
 
 export const failUnapplied = (
   release: Release,
@@ -97,27 +91,51 @@ export const failUnapplied = (
   ended(release, 'failed', now),
 ];
 
-/** @param unheard the number of nodes whose first report is still awaited */
+/** @param isQuiet no node has had news for a while, so those that have not responded are skipped */
 function standingOf(
-  { Name: name, TaskTemplate }: ServiceSpec,
-  reports: readonly FetchReport[],
-  unheard: number,
-  isRequired: boolean,
+  view: View,
+  { isUnapplied, restores }: Release,
+  { serviceId, spec, askedIds, needed }: ServiceFetch,
+  reportOf: ReportOf,
+  isQuiet: boolean,
 ): Standing {
+  const { Name: name, TaskTemplate } = spec;
   const image = TaskTemplate.ContainerSpec.Image.replace(/@.*/, '');
-  const inState = (wanted: FetchReport['state']): readonly FetchReport[] =>
+  const reports = askedIds.flatMap((nodeId) => {
+    const report = reportOf(serviceId, nodeId) ?? (isQuiet ? undefined : begun);
+    return report ? { ...report, host: hostOfNode(view, nodeId) } : [];
+  });
+  const inState = (wanted: FetchReport['state']): typeof reports =>
     reports.filter(({ state }) => state === wanted);
-  const [open, failed] = [inState('fetching'), inState('failed')];
-  const nodes = `${inState('here').length} of ${counted(reports.length + unheard, 'node')}`;
-  if (open.length + unheard > 0)
-    return {
-      name,
-      state: 'waiting',
-      text: `fetching ${image}: done on ${nodes}${amountText(open)}`,
-    };
-  if (isRequired && failed.length > 0 && failed.length === reports.length)
-    return { name, state: 'failed', text: `${image}: ${failed[0]?.error}` };
+  const [here, open, failed] = [inState('here'), inState('fetching'), inState('failed')];
+
+  // Spare nodes are awaited only while they make progress, and never in a rollback.
+  const isRollback = restores !== undefined || !isUnapplied;
+  const isEnough = here.length >= needed && (isQuiet || isRollback);
+  if (open.length > 0 && !isEnough) {
+    const hosts = listed(open.map(({ host }) => host).sort());
+    return { name, state: 'waiting', text: `fetching ${image} on ${hosts}${amountText(open)}` };
+  }
+
+  const error = fitsNoPlatform(view, spec)
+    ? platformText(spec)
+    : failed.length === reports.length && failed[0]?.error;
+  const config = isRollback ? spec.RollbackConfig : spec.UpdateConfig;
+  // The rollback of a failed release has nothing to protect.
+  if (error && isUnapplied && config?.FailureAction !== 'continue')
+    return { name, state: 'failed', text: `${image}: ${error}` };
+  const nodes = `${here.length} of ${counted(askedIds.length, 'node')}`;
   return { name, state: 'done', text: `fetched ${image} on ${nodes}` };
+}
+
+const begun: FetchReport = { state: 'fetching' };
+
+function platformText({ TaskTemplate: { Placement } }: ServiceSpec): string {
+  // Attestations are listed as images of an unknown platform.
+  const names = (Placement?.Platforms ?? []).flatMap(({ OS, Architecture }) =>
+    OS === 'unknown' ? [] : `${OS}/${Architecture}`,
+  );
+  return `it was built for ${listed(names)}, and no node has that platform`;
 }
 
 /** The amounts are rounded, because each new text is a record in the state log. */

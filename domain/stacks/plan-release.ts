@@ -159,7 +159,7 @@ function fail(
   const noted = patchOf('release', id, { failure: failureOf(what, causes) });
   // the earlier content is kept only if the user has asked for a rollback
   if (work?.before === undefined) return [noted, ended(release, 'failed', now)];
-  const likelyNodes = servicesToFetch(view, work.before, now);
+  const likelyNodes = servicesToFetch(view, release.stack, work.before, now);
   const phase = {
     ...(likelyNodes.length > 0
       ? { likelyNodes, fetch: { until: now + releaseTimeMs.undo, progress: [] } }

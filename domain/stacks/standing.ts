@@ -61,7 +61,11 @@ export function serviceStandings(view: View, release: Release, now: number): rea
     .filter((service) => !(isRollback && isJob(service)))
     .map((service) => {
       const isEarlier = (service.updateStatus?.startedAt ?? meta.createdAt) < meta.createdAt;
-      return standingOf(view, service, isRollback || isEarlier, now);
+      const standing = standingOf(view, service, isRollback || isEarlier, now);
+      const prepared = release.likelyNodes?.find(({ serviceId }) => serviceId === service.id);
+      return standing.state === 'waiting' && prepared?.nodeIds.length === 0
+        ? { ...standing, text: `${standing.text} (no node could fetch its image in advance)` }
+        : standing;
     });
   return isRollback ? [...own, ...stoppingNodes(view, stack)] : own;
 }

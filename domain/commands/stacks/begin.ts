@@ -65,7 +65,7 @@ export function begin(
 
   const release = add(draft, given, { ...own, deadline });
   const likelyNodes =
-    own.isRepeat || given.ignoreImages ? [] : servicesToFetch(view, own.content, ctx.now);
+    own.isRepeat || given.ignoreImages ? [] : servicesToFetch(view, given.id, own.content, ctx.now);
   if (likelyNodes.length === 0 || !surelyFits(draft.changes))
     return { changes: draft.changes, result: resultOf(release) };
 

@@ -1,9 +1,10 @@
 import { beforeEach, expect, test } from '@jest/globals';
 import { resumedBody } from '../../../../domain/commands/stacks/begin.ts';
 import { pullFirstLevel } from '../../../../domain/format/levels.ts';
-import type { FetchReport, ReleaseRequest } from '../../../../domain/model/release.ts';
+import type { FetchReport, Release, ReleaseRequest } from '../../../../domain/model/release.ts';
 import { releaseProblems } from '../../../../domain/problems/releases.ts';
 import { fetchingOf, listedOf } from '../../../../domain/stacks/history.ts';
+import { serviceStandings } from '../../../../domain/stacks/standing.ts';
 import { patchOf } from '../../../../domain/store/changes.ts';
 import { range } from '../../../support/tier.ts';
 import { replicas } from '../orchestrate/world.ts';
@@ -73,7 +74,7 @@ test('during a slow pull, the old task runs and other deploys wait; the time lim
   shop.step(90_000);
   expect(objects()).toEqual(before);
   expect(fetchingOf(shop.store, 'shop')?.fetch?.progress[0]?.text).toBe(
-    'fetching web:3: done on 0 of 2 nodes, about 20 MB received',
+    'fetching web:3 on n1 and n2, about 20 MB received',
   );
   expect(() => shop.submit(web('web:4'))).toThrow('is busy: release 3');
   shop.registry = usualRegistry;
@@ -162,6 +163,53 @@ test('the rollback of a failed release waits for its images too', () => {
   shop.registry = usualRegistry;
   expect(shop.finish(id).outcome).toBe('rolled-back');
   expect(shop.running()).toEqual(['api:1', 'web:2']);
+});
+
+test.each([
+  ['arm64', 'web:3: it was built for linux/arm64, and no node has that platform', 'web:2'],
+  ['amd64', undefined, 'web:3'],
+])('an image for %s is deployed only if a node has that platform', (Architecture, text, image) => {
+  const Placement = { Platforms: [{ OS: 'linux', Architecture }] };
+  const { failure } = shop.deploy(
+    web('', { TaskTemplate: { ContainerSpec: { Image: 'web:3' }, Placement } }),
+  );
+  expect([failure?.services[0]?.text, shop.running()]).toEqual([text, [image]]);
+});
+
+test.each([
+  ['missing:1', ['web:2']],
+  ['api:1', ['api:1', 'web:3']],
+])('the image %s of a new dependency is fetched first too', (image, running) => {
+  shop.deploy([
+    ...web('web:3', { Labels: { 'natswarm.start-after': 'api' } }),
+    service('api', image),
+  ]);
+  expect(shop.running()).toEqual(running);
+});
+
+test('a spare node that makes no progress delays a deploy by 10 s, and a rollback not at all', () => {
+  shop.registry = (_image, nodeId) => (nodeId === 'n1' ? here : slow);
+  const id = shop.submit(web('web:3'));
+  shop.step(9_000);
+  expect(fetchingOf(shop.store, 'shop')?.id).toBe(id);
+  shop.step(1_000);
+  expect(fetchingOf(shop.store, 'shop')).toBeUndefined();
+  expect([shop.finish(id).outcome, runningOn()]).toEqual(['succeeded', ['n1']]);
+  shop.world.send('release.rollback', { id: 'shop' });
+  shop.step(0);
+  expect(shop.service('web').spec.TaskTemplate.ContainerSpec.Image).toBe('web:2');
+});
+
+test('a release that continues without its image says so', () => {
+  shop.registry = () => slow;
+  const id = shop.submit(web('web:3'));
+  shop.step(60_000);
+  const [standing] = serviceStandings(
+    shop.store,
+    shop.store.get('release', id) as Release,
+    shop.world.now,
+  );
+  expect(standing?.text).toContain('no node could fetch its image in advance');
 });
 
 test('a rollback cancels a deploy that is still fetching, whose late request then does nothing', () => {
