@@ -61,6 +61,8 @@ export interface Release extends Stored {
   readonly undone?: { readonly steps: readonly string[]; readonly errors: readonly string[] };
   /** It has entered a restart loop after it had succeeded. */
   readonly loop?: { readonly service: string; readonly at: number };
+  /** A service that has crashed soon after its success, and has not recovered yet. Scaling it to 0 removes the tasks that show this. */
+  readonly suspect?: string;
   /** On the current release: the last changes by other commands that ran well, the oldest first. */
   readonly drifts?: readonly StackContent[];
   /** When its submitter last said that it still waits. */

@@ -62,20 +62,24 @@ export function markOf(
   now: number,
   isSuperseded = false,
 ): Release['loop'] {
-  const { stack, loop, endedAt = 0 } = release;
+  const { stack, loop, suspect, endedAt = 0 } = release;
   // it may be superseded before its restart loop can show
   const crashing = crashingIn(view, stack, now, isSuperseded ? endedAt + earlyCrashMs : 0);
   if (crashing && isGood(release)) return loop ?? { service: crashing.spec.Name, at: now };
+  if (suspect && isSwitchedOff(view, suspect)) return loop ?? { service: suspect, at: now };
   if (loop === undefined || isSwitchedOff(view, loop.service)) return loop;
   const isDown = brokenServices(view, stack, now).some(({ name }) => name === loop.service);
   return isDown ? loop : undefined;
 }
 
 function ofRelease(view: View, release: Release, now: number): Verdict {
-  const { stack, outcome, drifts } = release;
+  const { stack, outcome, drifts, endedAt = 0 } = release;
   const loop = markOf(view, release, now);
   if (loop !== release.loop) return { loop };
   if (loop) return 'open';
+  const early = isGood(release) ? crashingIn(view, stack, now, endedAt + earlyCrashMs) : undefined;
+  if (early?.spec.Name !== release.suspect) return { suspect: early?.spec.Name };
+  if (early) return 'open';
   const hasRun = (ms: number): boolean => (ranForMs(view, stack, now) ?? -1) >= ms;
   // it has only outlasted its timeout, for example behind a canary or an update window
   if (outcome === 'failed')

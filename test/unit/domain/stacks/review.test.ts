@@ -103,6 +103,22 @@ describe('the default rollback', () => {
       expect(restoredAfterFailure()).toBe(restored);
     });
 
+    test.each([
+      ['one crash', Infinity, 20, 1],
+      ['two crashes', Infinity, 42, 1],
+      ['a crash that it has outlived', 1, 90, 2],
+    ])('after %s', (_, crashes, seconds, restored) => {
+      const usual = shop.world.fate;
+      shop.world.fate = (task) =>
+        task.spec.ContainerSpec.Image === 'worker:2' && (task.exits?.length ?? 0) < crashes
+          ? { runsMs: 16_000, ends: 'failed' }
+          : usual(task);
+      deploy('web:2', 'worker:2');
+      pass(seconds);
+      scale(0, 90);
+      expect(restoredAfterFailure()).toBe(restored);
+    });
+
     test('restores release 2 once its worker runs well again', () => {
       const usual = shop.world.fate;
       spoil('worker:2');
