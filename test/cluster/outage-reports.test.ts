@@ -85,7 +85,9 @@ test('doctor advises only a removed node to leave', async () => {
   expect(manager.daemon.log()).not.toContain('join_refused');
   await manager.mustDocker('node', 'rm', '--force', worker.name);
   expect(await failedChecks(worker)).toEqual([
-    expect.stringContaining('docker swarm leave --force'),
+    expect.stringContaining(
+      `DOCKER_HOST=unix://${worker.daemon.socket} docker swarm leave --force`,
+    ),
   ]);
   await worker.mustDocker('swarm', 'leave', '--force');
   await join(worker, manager, 'worker');
