@@ -95,7 +95,7 @@ test('dead routes fail their deploys, a rollout keeps the old task, an upload of
   ]);
   expect([first.code, next.code, local.code, other.code]).toEqual([1, 1, 1, 1]);
   expect(local.output).toContain('the route needs 0.0.0.0:3000; make it listen on 0.0.0.0');
-  expect(first.output).not.toContain('https://');
+  expect(first.output.match(/.*https:.*/g)).toEqual(['  Failing: https://dead.example.org/']);
   const reason = 'dead_web listens on 127.0.0.1:3000, but the route needs 0.0.0.0:80';
   for (const output of [
     first.output,
