@@ -1,6 +1,6 @@
 import type { TreeOfNode } from '../../api/routes/tree.ts';
 import { getJson } from '../../client/client.ts';
-import { defaultHost } from '../../client/host.ts';
+import { defaultHost, hostFrom } from '../../client/host.ts';
 import { renewThrough } from '../../daemon/node/join-cluster.ts';
 import { NodeFiles } from '../../daemon/node/node-files.ts';
 import { tlsOf } from '../../daemon/wiring.ts';
@@ -46,6 +46,6 @@ export async function removalFinding(
     verdict: 'bad',
     said: 'this node was removed from the swarm',
     // The node's own docker CLI may connect to the engine, which is in no swarm.
-    todo: `run "DOCKER_HOST=${host ?? defaultHost} docker swarm leave --force" on this node, which stops its tasks and keeps its volumes; it can then join again`,
+    todo: `run "DOCKER_HOST=${hostFrom(host ?? defaultHost).url} docker swarm leave --force" on this node, which stops its tasks and keeps its volumes; it can then join again`,
   };
 }
