@@ -16,14 +16,15 @@ export interface PeerChecks {
 export const peerFindings = (all: readonly PeerChecks[]): readonly Finding[] =>
   [...groupBy(all, ({ node }) => node).values()].flatMap((checks): readonly Finding[] => {
     const findings = checks.flatMap((one) => one.findings);
-    const hasFailed = findings.some(({ verdict }) => verdict === 'bad');
-    if (!hasFailed || !checks.every(({ isSilent }) => isSilent)) return findings;
+    const failed = checks.find((one) => one.findings.some(({ verdict }) => verdict === 'bad'));
+    if (!failed || !checks.every(({ isSilent }) => isSilent)) return findings;
     return [
       {
         id: 'node-unreachable',
-        of: `node ${[...new Set(checks.map(({ name }) => name))].join(', ')}`,
+        // `node add` and `recovery restore` of every version recognize a node that is down by this address.
+        of: failed.name,
         verdict: 'bad',
-        said: 'does not respond on any port',
+        said: `node ${checks[0]?.name} does not respond on any port`,
         todo: 'check that the server is switched on and connected; if it is, allow the cluster ports between the two machines',
       },
     ];
