@@ -3,16 +3,23 @@ import { join } from 'node:path';
 import { builtEntry } from '../support/daemon.ts';
 import { loadImages, run, SLEEP } from '../support/engine.ts';
 import { type OneManager, startManager } from '../support/one-manager.ts';
+import { lastRelease } from '../support/outages/systems.ts';
 import { releasedProgram } from '../support/released-program.ts';
 import { median, timed } from './statistics.ts';
 
 const rounds = 5;
 
-/** Of 50 services, which all change, three have a task. */
-async function deploy({ daemon, dir }: OneManager, entry: string, round: number): Promise<number> {
+/** Of 50 services, whose image changes, three have a task. */
+async function deploy(
+  { daemon, engine, dir }: OneManager,
+  entry: string,
+  round: number,
+): Promise<number> {
+  const image = `bench:${round}`;
+  await engine.mustDocker('tag', SLEEP, image);
   const services = Array.from({ length: 50 }, (_, n) => [
     `s${n}`,
-    { image: SLEEP, stop_grace_period: '0s', environment: { round }, scale: n < 3 ? 1 : 0 },
+    { image, stop_grace_period: '0s', environment: { round }, scale: n < 3 ? 1 : 0 },
   ]);
   const file = join(dir, 'compose.yaml');
   await writeFile(file, JSON.stringify({ services: Object.fromEntries(services) as object }));
@@ -30,7 +37,7 @@ async function deploy({ daemon, dir }: OneManager, entry: string, round: number)
   });
 }
 
-/** `natswarm deploy` with the command and the daemon of this tree, and by turns with those of 60a07b41. */
+/** `natswarm deploy` with the command and the daemon of this tree, and by turns with those of the last release. */
 export async function bench(progress: (line: string) => void): Promise<Record<string, number>> {
   const dir = await mkdtemp('/dev/shm/natswarm-bench-');
   const sides: {
@@ -39,7 +46,7 @@ export async function bench(progress: (line: string) => void): Promise<Record<st
     readonly times: number[];
   }[] = [];
   try {
-    for (const entry of [releasedProgram('60a07b41', dir), builtEntry]) {
+    for (const entry of [releasedProgram(lastRelease, dir), builtEntry]) {
       const manager = await startManager(`deploy${sides.length}`, { entry });
       sides.push({ manager, entry, times: [] });
       await loadImages(manager.engine);
