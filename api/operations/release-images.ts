@@ -1,5 +1,6 @@
 import { daemonFault, errorText } from '../../domain/errors.ts';
 import { loginFor } from '../../domain/images/credentials.ts';
+import { imageIdentity } from '../../domain/images/in-use.ts';
 import { runsPlugin } from '../../domain/model/plugin.ts';
 import type { StackContent } from '../../domain/model/release.ts';
 import type { ContainerSpec } from '../../domain/model/spec.ts';
@@ -22,7 +23,7 @@ const imagesOf = ({ services }: StackContent): ReadonlyMap<string, ContainerSpec
     services
       .filter(({ spec }) => !runsPlugin(spec.TaskTemplate))
       .map(({ spec }) => spec.TaskTemplate.ContainerSpec)
-      .map((one) => [[one.Image, ...(one.LocalImages ?? []).map(({ key }) => key)].join(), one]),
+      .map((one) => [imageIdentity(one), one]),
   );
 
 /** Throws if an image that a rollback needs is gone. Resolves with warnings about those that could not be checked. */

@@ -1,7 +1,7 @@
 import { Narrator } from '../../compose/narrator.ts';
 import { printableLine } from '../../domain/printable.ts';
 import { followFetch, hasEnded, type ReleaseCall, type ReleaseView } from '../../sdk/release.ts';
-import { say } from './follow.ts';
+import { outcomeText, progressOf, say } from './follow.ts';
 
 /** Shows how the nodes fetch the images of a release. Rejects if the release ends before it has changed the stack. */
 export async function untilApplied(
@@ -15,15 +15,13 @@ export async function untilApplied(
     if (!release.Unapplied) return;
     if (hasEnded(release))
       throw new Error(failureLines(stack, release).map(printableLine).join('\n'));
-    narrator.show(
-      release.Progress.map(({ Name, State: state, Text: text }) => [Name, { state, text }]),
-    );
+    narrator.show(progressOf(release));
   }
 }
 
-function failureLines(stack: string, { Number: number, Outcome, Failure }: ReleaseView): string[] {
-  if (Failure === undefined)
-    return [`release ${number} was ${Outcome}; see "natswarm release ls ${stack}"`];
+function failureLines(stack: string, release: ReleaseView): string[] {
+  const { Number: number, Failure } = release;
+  if (Failure === undefined) return [outcomeText(stack, release)];
   return [
     ...Failure.Services.map(({ Name, Text }) => `${Name} ${Failure.What}: ${Text}`),
     `Release ${number} has failed, and nothing was changed: ${stack} runs as before.`,

@@ -44,12 +44,18 @@ function reportOf(api: StackApi, { What, Services }: NonNullable<ReleaseView['Fa
   return failureReport(api, What, named);
 }
 
+export const progressOf = ({ Progress }: ReleaseView): readonly Named[] =>
+  Progress.map(({ Name, State: state, Text: text }) => [Name, { state, text }]);
+
+export const outcomeText = (stack: string, { Number: number, Outcome }: ReleaseView): string =>
+  `release ${number} was ${Outcome}; see "natswarm release ls ${stack}"`;
+
 /** Shows the progress of a release. Rejects unless it succeeds. */
 export async function untilEnded(api: StackApi, call: ReleaseCall, id: string): Promise<void> {
   const narrator = new Narrator(say);
   let [report, stepsShown] = ['', 0];
   for await (const release of followRelease(call, id)) {
-    const { Outcome, Number: number, Progress, Failure, Undone } = release;
+    const { Outcome, Failure, Undone } = release;
     const failure = async (summary: string): Promise<Error> =>
       new Error([summary, ...(await aftermathOf(api, release))].join('\n'));
     if (Failure && report === '') {
@@ -59,13 +65,13 @@ export async function untilEnded(api: StackApi, call: ReleaseCall, id: string): 
     }
     for (const step of Undone?.Steps.slice(stepsShown) ?? []) say(step);
     stepsShown = Undone?.Steps.length ?? 0;
-    narrator.show(Progress.map(({ Name, State: state, Text: text }) => [Name, { state, text }]));
+    narrator.show(progressOf(release));
     if (Outcome === 'rolled-back') throw await failure(`${api.stack} was rolled back`);
     if (Outcome === 'failed')
       throw await failure(
         [`${api.stack} was only partly rolled back:`, ...(Undone?.Errors ?? [])].join('\n  '),
       );
     if (Outcome === 'replaced' || Outcome === 'cancelled')
-      throw new Error(`release ${number} was ${Outcome}; see "natswarm release ls ${api.stack}"`);
+      throw new Error(outcomeText(api.stack, release));
   }
 }

@@ -4,6 +4,10 @@ import { retainedContents } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { aliasOf } from './offer.ts';
 
+/** Returns a text that differs between two images, also between two local builds with one name. */
+export const imageIdentity = ({ Image, LocalImages = [] }: ContainerSpec): string =>
+  [Image, ...LocalImages.map(({ key }) => key)].join();
+
 /** What services run, or would run after a rollback. */
 function containersIn(view: Pick<View, 'list'>): readonly ContainerSpec[] {
   const templates = new Set([

@@ -1,5 +1,6 @@
 /** Which images a release fetches before it changes anything, and on which nodes. */
 import { levelOf, pullFirstLevel } from '../format/levels.ts';
+import { imageIdentity } from '../images/in-use.ts';
 import { isGlobal, isJob } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { runsPlugin } from '../model/plugin.ts';
@@ -19,8 +20,7 @@ import { isWanted } from '../task-state.ts';
 /** A start-first update needs a place beside the old task, and a node may fail meanwhile. */
 const sparePlaces = 2;
 
-const imageOf = ({ ContainerSpec: { Image, LocalImages = [] } }: TaskSpec): string =>
-  [Image, ...LocalImages.map(({ key }) => key)].join();
+const imageOf = ({ ContainerSpec }: TaskSpec): string => imageIdentity(ContainerSpec);
 
 const isRunning = ({ status, desired }: Task): boolean =>
   status.state === 'running' && isWanted(desired);

@@ -98,7 +98,8 @@ export const nameSource = (
     const inRunDir = textOf(join(dir, taskId));
     const ofTask = inRunDir || textOf(join(standaloneDir, taskId));
     const machine = settingsIn(textOf(ofMachine));
-    const options = ofTask === '' ? machine.options : settingsIn(ofTask).options;
+    const task = settingsIn(ofTask);
+    const { options } = ofTask === '' ? machine : task;
     const timeoutMs = timeoutIn(options);
     if (!names.mayAskOutside(client)) return { servers: [], timeoutMs };
     const own = ownServersIn(ofTask);
@@ -108,7 +109,7 @@ export const nameSource = (
     // The gateway takes one place in the engine's list, so only the daemon can ask a third server.
     const isLeftToEngine = inRunDir === '' && own.length > 0 && own.length < engineServersMax;
     const mayEngineKnowMore =
-      nameserversIn(ofTask).includes(engineResolver) &&
+      task.nameservers.includes(engineResolver) &&
       (reachable.length < own.length || own.some(isOwnLoopback));
     const first = options.includes('rotate') ? Math.floor(random() * servers.length) : 0;
     return {
