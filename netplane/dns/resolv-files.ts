@@ -1,3 +1,4 @@
+import { type FSWatcher, watch } from 'node:fs';
 import {
   chmod,
   chown,
@@ -39,11 +40,13 @@ export const recordOf = (path: string): string =>
 
 /** The copies are in the host's memory, and containers can write to them. */
 const copyBytesMax = 65_536;
+const trimPauseMs = 100;
 
 /** Each container's `resolv.conf`: a record for the name server, and a copy that the container may edit. */
 export class ResolvFiles {
   readonly #dir: string;
   readonly #standaloneDir: string;
+  #watcher: FSWatcher | undefined;
 
   constructor({ resolvDir, standaloneDir = resolvDir }: ResolvDirs) {
     this.#dir = resolvDir;
@@ -79,6 +82,7 @@ export class ResolvFiles {
     // independent of the umask: programs of every user in the container read it
     await chmod(copy, 0o644);
     if (root?.uid) await chown(copy, root.uid, root.gid);
+    this.#watch();
     const options = withHiddenNdots(Options.length > 0 ? Options : optionsIn(ofMachine));
     return { resolvConf: copy, engineDns: { servers: engineServers(gateway, own), options } };
   }
@@ -96,14 +100,34 @@ export class ResolvFiles {
 
   /** Truncates the copies that have grown beyond any sensible size. Never rejects. */
   async trim(): Promise<void> {
+    this.#watch();
     const names = await readdir(this.#dir).catch(() => []);
     await Promise.allSettled(
       names
         .filter((name) => name.endsWith(copySuffix))
         .map(async (name) => {
           const file = join(this.#dir, name);
-          if ((await stat(file)).size > copyBytesMax) await truncate(file, copyBytesMax);
+          const { size, blocks } = await stat(file);
+          // `fallocate` can take space without changing the size.
+          if (Math.max(size, blocks * 512) > copyBytesMax)
+            await truncate(file, Math.min(size, copyBytesMax));
         }),
     );
+  }
+
+  /** Trims shortly after the next write. Nothing is watched until then, so that a container cannot flood the daemon with events. */
+  #watch(): void {
+    const onWrite = (): void => {
+      this.#watcher?.close();
+      setTimeout(() => {
+        this.#watcher = undefined;
+        void this.trim();
+      }, trimPauseMs).unref();
+    };
+    try {
+      this.#watcher ??= watch(this.#dir, { persistent: false }, onWrite).on('error', onWrite);
+    } catch {
+      // The folder is missing, or the host has no inotify watches left. The periodic check still trims.
+    }
   }
 }
