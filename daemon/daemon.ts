@@ -26,6 +26,7 @@ import { type EngineFacts, engineFacts } from '../engine/engine-facts.ts';
 import { readExitRecord } from './exit-record.ts';
 import { apiSockets, takeInheritedSockets, withMovedEngine } from './inherited-sockets.ts';
 import { actorLog, createLogger, type Logger } from './log.ts';
+import { GatewayBypass } from './dns/gateway-bypass.ts';
 import { NameServer } from './dns/name-server.ts';
 import { storedList } from '../storage/stored-list.ts';
 import { nodeApi, serveApi } from './serve-api.ts';
@@ -100,6 +101,8 @@ async function serve(
   pointToState(config.stateDir, report);
   const executor = await connectEngine(config, parts, files, logger, scope);
   if (executor === undefined) return;
+  const bypass = new GatewayBypass(new EngineClient(config.engineSocket), report);
+  if (parts.executor === undefined) background(bypass.follow(scope), report, 'dns_bypass_not_set');
   const { registry = new Registry() } = parts;
   let escalate: (reason: unknown) => void = () => undefined;
   const escalated = new Promise<never>((_, reject) => {
@@ -147,7 +150,7 @@ async function serve(
   // first: what follows takes longer than clients of the other managers should wait
   await Promise.all([node.handOver(), closeApi()]);
   await supervisor.stopAll();
-  await nameServer.drain();
+  await Promise.all([nameServer.drain(), bypass.beforeStop()]);
 }
 
 /** Resolves with undefined if the scope ends before the engine responds. */

@@ -1,5 +1,6 @@
 import type { ChosenEndpoint, ContainerPlace } from '../../actors/agent/ports/networks.ts';
 import type { AttachAsk } from '../../domain/network/attachable.ts';
+import { dnsGatewayLabel, ownServersAmong } from '../../domain/network/container-dns.ts';
 import { attachmentLabel } from '../../domain/network/stand-in.ts';
 import { fieldsByName } from '../http/body.ts';
 import type { KnownNetwork } from './known-networks.ts';
@@ -88,12 +89,17 @@ export function createContainerBody(
   const { engineDns } = place;
   const given = Object.values(place.endpoints);
   const [first] = given;
+  const [gateway = '', ...servers] = engineDns?.servers ?? [];
+  const labels = {
+    // nothing else tells whose container is on a network where the engine gives the addresses
+    ...(given.includes(undefined) && { [attachmentLabel]: place.id }),
+    ...(ownServersAmong(servers, gateway).length > 0 && { [dnsGatewayLabel]: gateway }),
+  };
   return {
     ...fields,
     ...(first !== undefined && isBefore(version, firstWithAddresses) && { macaddress: first.mac }),
-    // nothing else tells whose container is on a network where the engine gives the addresses
-    ...(given.includes(undefined) && {
-      labels: { ...(fields['labels'] as object | null), [attachmentLabel]: place.id },
+    ...(Object.keys(labels).length > 0 && {
+      labels: { ...(fields['labels'] as object | null), ...labels },
     }),
     hostconfig: {
       ...host,

@@ -9,6 +9,9 @@ export const engineResolver = '127.0.0.11';
  */
 export const heldDns = { address: '169.254.80.53', port: 7_950 } as const;
 
+/** Label of a standalone container with its own servers, with the gateway that is asked before them. */
+export const dnsGatewayLabel = 'natswarm.network.dns-gateway';
+
 /** The engine's resolver ignores further servers. */
 export const engineServersMax = 3;
 

@@ -20,3 +20,27 @@ export const heldDnsRules = (bridges: string, hasZones = false): string => `
     ip daddr ${heldDns.address} drop
     ${hasZones ? `iifname "${bridges}" ip daddr @gateways udp dport 53 ${dnsZone}` : ''}
   }`;
+
+/** Queries wait this long for a restart of the daemon. glibc gives up after the same time. */
+const restartS = 10;
+
+/**
+ * Rules for a container's own network namespace. They refuse its queries for the gateway once it is disconnected from that network, and
+ * after the daemon has stopped for longer than a restart takes.
+ */
+export const bypassRules = (gateway: string, daemon: 'running' | 'stopping'): string => `
+add table ip natswarm_dns
+delete table ip natswarm_dns
+table ip natswarm_dns {
+  set answering {
+    type ipv4_addr; flags timeout;
+    elements = { ${gateway} ${daemon === 'stopping' ? `timeout ${restartS}s` : ''} }
+  }
+  chain queries {
+    type filter hook output priority filter; policy accept;
+    ip daddr != ${gateway} accept
+    rt ip nexthop @answering accept
+    udp dport 53 reject
+    tcp dport 53 reject with tcp reset
+  }
+}`;

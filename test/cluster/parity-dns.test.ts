@@ -105,6 +105,50 @@ test('a standalone container with --dns or ndots has the names of services', asy
   });
 });
 
+/** Enough lookups to exceed the kernel's rate limit for ICMP errors, each with a timeout of 1 s. */
+const quickLookups = (container: string): string =>
+  `exec ${container} sh -ec 'for i in $(seq 10); do for way in "" use-vc; do
+    RES_OPTIONS=$way timeout 1 /usr/bin/getent ahostsv4 public.test; done; done'`;
+
+test('a disconnected container asks its own --dns server without delay', async () => {
+  await on(
+    s1,
+    `docker network create --driver overlay --attachable brief; docker network create plain
+    docker run --detach --name moved --network plain --network brief --dns ${s1.ip} ${programs} ${SLEEP}
+    docker network disconnect brief moved`,
+  );
+  await untilOn(s1, 'docker network rm brief');
+  const atOnce = await succeeds(s1, `docker ${quickLookups('moved')}`);
+  await on(s1, 'docker restart -t 0 moved');
+  await untilOn(s1, `docker ${quickLookups('moved')}`);
+  expectParity('disconnected', { atOnce });
+});
+
+natswarmTest(
+  'a container with --dns keeps its external names while the daemon is stopped',
+  async () => {
+    const engine = 'docker -H unix:///run/docker-engine.sock';
+    const lookup = `${engine} exec stays /usr/bin/getent hosts web`;
+    await on(s1, `docker run -d --name stays --network net --dns ${s1.ip} ${programs} ${SLEEP}`);
+    await on(s1, `${lookup}; systemctl restart natswarm; ${lookup}`);
+    await untilOn(s1, 'docker service ls');
+    await on(s1, 'systemctl stop natswarm');
+    await untilOn(s1, `${engine} ${quickLookups('stays')}`);
+    await on(s1, 'systemctl start natswarm');
+    await untilOn(s1, `${lookup} && docker service ls`);
+    expect(await resolved('stays', names)).toBe('web www tasks.web public.test');
+  },
+);
+
+natswarmTest("a task cannot keep the host's /run filled through its resolv.conf", async () => {
+  const inTask = `docker exec ${containerOf('client')}`;
+  for (const fill of ['dd if=/dev/zero bs=1M count=4 of=', '/usr/bin/fallocate -n -l 4M ']) {
+    await on(s1, `${inTask} ${fill}/etc/resolv.conf`);
+    const trimmed = 'until [ $(stat -c %b /etc/resolv.conf) -le 128 ]; do sleep 0.1; done';
+    expect(await succeeds(s1, `${inTask} timeout 5 sh -c '${trimmed}'`)).toBe(true);
+  }
+});
+
 const richStack = `
 services:
   app:
