@@ -63,6 +63,14 @@ export function dnsIn(body: unknown): AttachAsk['dns'] {
   return Nameservers.length + Options.length > 0 ? { Nameservers, Options } : undefined;
 }
 
+/** The servers that an existing container has behind its gateway. They must still apply when it is connected again. */
+export function ownDnsOf(container: unknown): Pick<AttachAsk, 'dns'> {
+  const gateway = lowered(lowered(lowered(container)['config'])['labels'])[dnsGatewayLabel];
+  const dns = dnsIn(container);
+  if (typeof gateway !== 'string' || dns === undefined) return {};
+  return { dns: { Nameservers: ownServersAmong(dns.Nameservers ?? [], gateway), Options: [] } };
+}
+
 /** The first API version in which a container has a hardware address for each network instead of one for all. */
 export const firstWithAddresses = '1.44';
 

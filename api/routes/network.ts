@@ -11,6 +11,7 @@ import {
   aliasesIn,
   connectBody,
   firstWithAddresses,
+  ownDnsOf,
 } from '../networks/attached-body.ts';
 import {
   checkContentType,
@@ -329,6 +330,7 @@ async function connect(deps: Deps, call: RouteCall): Promise<undefined> {
     networks: [network.id],
     names: [nameOf(container), ...aliasesIn(json), container.Id.slice(0, shortIdLength)],
     addresses: addressesIn(json, [network]),
+    ...ownDnsOf(container),
   });
   // a stopped container exchanges its old addresses for the new ones
   if (former !== undefined) await disconnectContainer(deps.engine, container.Id, former);

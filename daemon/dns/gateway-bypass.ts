@@ -1,6 +1,5 @@
-import { isIPv4 } from 'node:net';
-import type { ContainerInspectInfo } from 'dockerode';
 import { dnsGatewayLabel } from '../../domain/network/container-dns.ts';
+import { dnsGateways } from '../../engine/dns-gateways.ts';
 import { followEvents } from '../../engine/engine-changes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import { Rounds } from '../../lib/async.ts';
@@ -10,13 +9,7 @@ import { bypassRules } from '../../netplane/firewall/dns-rules.ts';
 import { run } from '../../netplane/run.ts';
 
 const engineLimitMs = 10_000;
-
-/** Returns the gateway that natswarm has put before a container's own servers. Users can set or copy the label, so it is checked. */
-export function gatewayOf({ Config, HostConfig }: ContainerInspectInfo): string | undefined {
-  const gateway = Config.Labels[dnsGatewayLabel] ?? '';
-  const isShared = /^(?:host$|container:)/.test(HostConfig.NetworkMode ?? '');
-  return isIPv4(gateway) && gateway === HostConfig.Dns?.[0] && !isShared ? gateway : undefined;
-}
+const stopLimitMs = 1_000;
 
 /**
  * Lets standalone containers use their own `--dns` servers without delay when natswarm cannot answer. The engine asks the gateway first,
@@ -26,8 +19,8 @@ export class GatewayBypass {
   readonly #engine: EngineClient;
   readonly #report: Report;
   readonly #rounds = new Rounds(() => this.#refresh());
-  /** The gateway of each network namespace that has the rules. A container gets a new namespace when it starts. */
-  #gateways: ReadonlyMap<string, string> = new Map();
+  /** The network namespaces that have the rules. A container gets a new one when it starts. */
+  #prepared: ReadonlySet<string> = new Set();
 
   constructor(engine: EngineClient, report: Report) {
     this.#engine = engine;
@@ -40,35 +33,25 @@ export class GatewayBypass {
     return followEvents(this.#engine, starts, refresh, scope);
   }
 
-  /** Makes the containers skip the gateway unless another daemon starts soon. Never rejects, because containers may have ended. */
+  /** Makes the containers skip the gateway unless another daemon starts soon. Never rejects, because the engine may be gone. */
   async beforeStop(): Promise<void> {
-    await Promise.allSettled(
-      Array.from(this.#gateways, ([namespace, gateway]) =>
-        load(namespace, bypassRules(gateway, 'stopping')),
-      ),
-    );
+    if (this.#prepared.size === 0) return;
+    const gateways = await dnsGateways(this.#engine, timeoutSignal(stopLimitMs)).catch(() => []);
+    for (const [namespace, gateway] of gateways)
+      await this.#load(namespace, bypassRules(gateway, 'stopping'));
   }
 
   async #refresh(): Promise<void> {
-    const { docker } = this.#engine;
-    const abortSignal = timeoutSignal(engineLimitMs);
-    const gateways = new Map<string, string>();
-    const prepare = async (id: string): Promise<void> => {
-      const container = await docker.getContainer(id).inspect({ abortSignal });
-      const namespace = container.NetworkSettings.SandboxKey;
-      const gateway = gatewayOf(container);
-      if (gateway === undefined || namespace === '') return;
-      if (!this.#gateways.has(namespace)) await load(namespace, bypassRules(gateway, 'running'));
-      gateways.set(namespace, gateway);
-    };
-    const filters = { label: [dnsGatewayLabel] };
-    for (const { Id } of await docker.listContainers({ filters, abortSignal }))
-      await prepare(Id).catch((error: unknown) =>
-        this.#report('dns_bypass_not_set', { container: Id, error }),
-      );
-    this.#gateways = gateways;
+    const gateways = await dnsGateways(this.#engine, timeoutSignal(engineLimitMs));
+    for (const [namespace, gateway] of gateways)
+      if (!this.#prepared.has(namespace))
+        await this.#load(namespace, bypassRules(gateway, 'running'));
+    this.#prepared = new Set(gateways.keys());
+  }
+
+  async #load(namespace: string, rules: string): Promise<void> {
+    await run(['nsenter', `--net=${namespace}`, 'nft', '-f', '-'], rules).catch((error: unknown) =>
+      this.#report('dns_bypass_not_set', { namespace, error }),
+    );
   }
 }
-
-const load = (namespace: string, rules: string): Promise<string> =>
-  run(['nsenter', `--net=${namespace}`, 'nft', '-f', '-'], rules);

@@ -121,7 +121,7 @@ export class ResolvFiles {
       this.#watcher?.close();
       setTimeout(() => {
         this.#watcher = undefined;
-        void this.trim();
+        this.trim().catch(() => undefined);
       }, trimPauseMs).unref();
     };
     try {

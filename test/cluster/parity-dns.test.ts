@@ -105,6 +105,11 @@ test('a standalone container with --dns or ndots has the names of services', asy
   });
 });
 
+test('a reconnected container keeps its own --dns server', async () => {
+  await on(s1, 'docker network disconnect net own; docker network connect net own');
+  expectParity('reconnected', { own: await resolved('own', names) });
+});
+
 /** Enough lookups to exceed the kernel's rate limit for ICMP errors, each with a timeout of 1 s. */
 const quickLookups = (container: string): string =>
   `exec ${container} sh -ec 'for i in $(seq 10); do for way in "" use-vc; do
@@ -113,7 +118,8 @@ const quickLookups = (container: string): string =>
 test('a disconnected container asks its own --dns server without delay', async () => {
   await on(
     s1,
-    `docker network create --driver overlay --attachable brief; docker network create plain
+    `iptables -A INPUT -i br-+ -d ${s1.ip} -j ACCEPT
+    docker network create --driver overlay --attachable brief; docker network create plain
     docker run --detach --name moved --network plain --network brief --dns ${s1.ip} ${programs} ${SLEEP}
     docker network disconnect brief moved`,
   );

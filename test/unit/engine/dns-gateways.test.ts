@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import type { ContainerInspectInfo } from 'dockerode';
-import { gatewayOf } from '../../../daemon/dns/gateway-bypass.ts';
+import { gatewayOf } from '../../../engine/dns-gateways.ts';
 import { dnsGatewayLabel } from '../../../domain/network/container-dns.ts';
 
 const gateway = '10.0.1.1';

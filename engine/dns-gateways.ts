@@ -1,0 +1,33 @@
+import { isIPv4 } from 'node:net';
+import type { ContainerInspectInfo } from 'dockerode';
+import { dnsGatewayLabel } from '../domain/network/container-dns.ts';
+import type { EngineClient } from './engine-client.ts';
+
+/** Returns the gateway that natswarm has put before a container's own servers. Users can set or copy the label, so it is checked. */
+export function gatewayOf({ Config, HostConfig }: ContainerInspectInfo): string | undefined {
+  const gateway = Config.Labels[dnsGatewayLabel] ?? '';
+  const isShared = /^(?:host$|container:)/.test(HostConfig.NetworkMode ?? '');
+  return isIPv4(gateway) && gateway === HostConfig.Dns?.[0] && !isShared ? gateway : undefined;
+}
+
+/** Returns those gateways for all running containers, by the path of their network namespace. */
+export async function dnsGateways(
+  { docker }: EngineClient,
+  abortSignal: AbortSignal,
+): Promise<ReadonlyMap<string, string>> {
+  const listed = await docker.listContainers({
+    filters: { label: [dnsGatewayLabel] },
+    abortSignal,
+  });
+  const inspections = listed.map(({ Id }) => docker.getContainer(Id).inspect({ abortSignal }));
+  const gateways = new Map<string, string>();
+  for (const inspection of await Promise.allSettled(inspections)) {
+    // A container may have ended meanwhile.
+    if (inspection.status === 'rejected') continue;
+    const gateway = gatewayOf(inspection.value);
+    // The engine's own mount of the namespace may be invisible in the daemon's mount namespace.
+    const { Pid } = inspection.value.State;
+    if (gateway !== undefined && Pid > 0) gateways.set(`/proc/${Pid}/ns/net`, gateway);
+  }
+  return gateways;
+}
