@@ -5,6 +5,7 @@ import type { DaemonHost } from '../client/host.ts';
 import { rawLines } from '../dashboard/server/logs.ts';
 import { compareText } from '../domain/ids.ts';
 import { jobLabels } from '../domain/spec/job-labels.ts';
+import { isJobTemplate } from '../domain/spec/job-template.ts';
 import { stackLabel } from '../domain/spec/stack-label.ts';
 import { timeoutSignal } from '../lib/clock.ts';
 
@@ -23,8 +24,10 @@ export class StackApi extends Client {
     const label = [`${stackLabel}=${this.stack}`];
     const path = `${filtered(`/${noun}`, { label })}&status=true`;
     const all = await this.get<readonly (T & { Spec?: Partial<ServiceSpec> })[]>(path);
-    // in a stack, only the one-off jobs of its programs have this label
-    return all.filter(({ Spec }) => Spec?.Labels?.[jobLabels.retain] === undefined);
+    // in a stack, only templates and the one-off jobs of its programs have this label
+    return all.filter(
+      ({ Spec = {} }) => Spec.Labels?.[jobLabels.retain] === undefined || isJobTemplate(Spec),
+    );
   }
 
   /** The newest log lines across these tasks of a service. */

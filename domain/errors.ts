@@ -39,6 +39,7 @@ export const faultReasons = [
   'several-addresses',
   'join-continues',
   'plugin-missing',
+  'too-many-jobs',
 ] as const;
 export type FaultReason = (typeof faultReasons)[number];
 

@@ -105,6 +105,12 @@ export const limits = {
   requestsRememberedMax: 10_000,
   requestsRememberedMs: 24 * 3_600_000,
   idempotencyKeyLengthMax: 200,
+  /** The jobs of one template: those that wait or run, and all of them. Each is a stored service. */
+  unfinishedJobsMax: 1_000,
+  templateJobsMax: 3_000,
+  jobParametersMax: 64,
+  jobValuesBytesMax: 16 * KiB,
+  jobKeyLengthMax: 256,
   /** Plugins: how long one may take to be found, ms; a response, bytes; and its error, characters. */
   pluginFindMs: 5_000,
   pluginAnswerBytesMax: MiB,

@@ -1,11 +1,13 @@
 import { mayMiss, requireRight } from '../../domain/clients/rights.ts';
 import { Fault } from '../../domain/errors.ts';
+import { isId } from '../../domain/ids.ts';
 import type { Client } from '../../domain/model/client.ts';
 import type { Service } from '../../domain/model/objects.ts';
 import type { Definition } from '../../domain/operations/definition.ts';
 import type { Given } from '../../domain/operations/request.ts';
 import { decode } from '../../domain/model/decode.ts';
 import { serviceType } from '../../domain/spec/service.ts';
+import { jobTemplateNamed } from '../../domain/store/lookups.ts';
 import type { View } from '../../domain/store/view.ts';
 import type { ClientsManager } from './ports.ts';
 
@@ -33,11 +35,17 @@ export async function judged(
     return asked;
   }
   const word = String(asked['id']);
+  if ('key' in definition.request && asked['key'] !== undefined) {
+    requireRight(client, operation, definition, templateOf(await manager.read(), word), word);
+    return asked;
+  }
   // another manager may have made it just now
   const found = serviceOf(manager.view(), word) ?? serviceOf(await manager.read(), word);
-  if (found === undefined && mayMiss(client, word))
+  // A dispatcher knows its job only by its ID. IDs cannot be guessed, so their absence is no secret.
+  const isJobId = definition.isForDispatchers && permission === 'service' && isId(word);
+  if (found === undefined && (mayMiss(client, word) || isJobId))
     throw new Fault('NotFound', `service ${word} not found`);
-  requireRight(client, operation, definition, found?.spec);
+  requireRight(client, operation, definition, found?.spec, found?.dispatch?.template);
   return found === undefined ? asked : { ...asked, id: found.id };
 }
 
@@ -47,6 +55,12 @@ function networkIdOf(view: View, word: string): string {
   const found = view.get('network', word) ?? named;
   if (found !== undefined) return found.id;
   throw new Fault('NotFound', `network ${word} not found`);
+}
+
+/** The jobs of a template that was removed still show its stack. */
+function templateOf(view: View, Name: string): Pick<Service['spec'], 'Name' | 'Labels'> {
+  const [job] = view.where('service', 'template', Name);
+  return { Name, Labels: (jobTemplateNamed(view, Name) ?? job)?.spec.Labels ?? {} };
 }
 
 function serviceOf(view: View, word: string): Service | undefined {

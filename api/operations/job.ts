@@ -6,7 +6,7 @@ import { jobEndOf, jobResultView, jobRunOf } from '../../domain/model/mode.ts';
 import { jobWaitMsMax } from '../../domain/operations/job.ts';
 import { hasFinalLogs } from '../../domain/orchestrate/job-end.ts';
 import { isRecord } from '../../domain/same-data.ts';
-import { hasJobLabels, jobLabels } from '../../domain/spec/job-labels.ts';
+import { hasOutcome, jobLabels } from '../../domain/spec/job-labels.ts';
 import { ignoredFields } from '../../domain/spec/ignored-fields.ts';
 import { serviceType } from '../../domain/spec/service.ts';
 import type { View } from '../../domain/store/view.ts';
@@ -97,7 +97,7 @@ async function readAtEnd({ swarm, closing }: Deps, id: string, waitMs: number): 
   try {
     const view = await swarm.read();
     const job = required('service', id, view.service(id));
-    if (!hasJobLabels(job.spec))
+    if (!hasOutcome(job))
       throw new Fault(
         'FailedPrecondition',
         `service ${job.spec.Name} is not a job with the label ${jobLabels.timeout} or ${jobLabels.retain}`,

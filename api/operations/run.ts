@@ -5,6 +5,7 @@ import { isRecord } from '../../domain/same-data.ts';
 import type { Caller, Deps, ListRequest, ObjectActions } from '../call.ts';
 import { alertHandlers } from './alert.ts';
 import { clientHandlers } from './client.ts';
+import { dispatchHandlers } from './dispatch.ts';
 import { forward, type Handlers } from './handler.ts';
 import { imageHandlers } from './image.ts';
 import { jobHandlers } from './job.ts';
@@ -23,6 +24,7 @@ export const handlers: Handlers = {
   ...objectHandlers,
   ...serviceHandlers,
   ...jobHandlers,
+  ...dispatchHandlers,
   'service.rebalance': rebalance,
   ...releaseHandlers,
   ...volumeHandlers,

@@ -89,7 +89,7 @@ export function serviceView(
   withDefaults = false,
   networks: Networks = noNetworks,
 ) {
-  const { previousSpec, updateStatus } = service;
+  const { previousSpec, updateStatus, dispatch } = service;
   const spec = readServiceSpec(service.spec);
   return {
     ...metaOf(service),
@@ -103,6 +103,9 @@ export function serviceView(
         ...(service.executedAt !== undefined && { LastExecution: goTime(service.executedAt) }),
         ...(service.nextRunAt !== undefined && { NextExecution: goTime(service.nextRunAt) }),
         ...jobResultView(service),
+        ...(dispatch && {
+          Dispatch: { Template: dispatch.template, Key: dispatch.key, Stage: dispatch.stage },
+        }),
       },
     }),
   };

@@ -17,6 +17,7 @@ import { stackOf } from '../spec/stack-label.ts';
  * - `logs`: read the logs of all services;
  * - `actors`: send events to the actors that other programs run, and follow their states;
  * - `service.scale` or another operation: this operation on all objects; `service.scale:NAME`: on that service;
+ * - `service.dispatch:NAME`: dispatch jobs from that template, wait for them, read their logs and cancel them;
  * - `events:KIND`: receive events of this kind of object;
  * - `admin`: everything that the bus has for clients.
  * Clients that may change the spec of any one service are root on the nodes.
@@ -29,6 +30,7 @@ export const rightsThereAre =
 
 const actors = 'actors';
 const logs = 'logs';
+const dispatch = 'service.dispatch';
 
 const operationsWhere = (
   test: (definition: Definition, name: string) => boolean,
@@ -88,15 +90,21 @@ export const mayReachActors = ({ spec: { Allow } }: Client): boolean =>
 /**
  * Throws `PermissionDenied` with the missing permission.
  * @param service the one that the operation concerns or creates
+ * @param template the name of the template, if the operation concerns one of its jobs
  */
 export function requireRight(
   { spec: { Name, Allow } }: Client,
   operation: string,
   definition: Definition,
   service?: Pick<ServiceSpec, 'Name' | 'Labels'>,
+  template?: string,
 ): void {
   if (definition.permission === 'any') return;
-  const granting = rightsFor(operation, definition, service);
+  const ofTemplate =
+    definition.isForDispatchers && template !== undefined
+      ? [dispatch, `${dispatch}:${template}`, `service:${template}`]
+      : [];
+  const granting = [...rightsFor(operation, definition, service), ...ofTemplate];
   if (Allow.some((word) => granting.includes(word))) return;
   throw new Fault(
     'PermissionDenied',
@@ -124,7 +132,9 @@ function rightsFor(
     ...[operation, ...partOf].map((one) => `${one}:${service.Name}`),
     stack && `stack:${stack}`,
   ];
-  return [...sufficient, 'admin', operation, ...partOf, ...(ofService ?? [])];
+  // A refusal names the first one, which should not be root-equivalent here.
+  const least = operation === dispatch && service ? [`${dispatch}:${service.Name}`] : [];
+  return [...least, ...sufficient, 'admin', operation, ...partOf, ...(ofService ?? [])];
 }
 
 /** The wider permissions that include one which is not an operation, beside `admin`. */

@@ -7,6 +7,7 @@ import { createOf, removeOf, updateOf } from './dependency.ts';
 import * as homeBackup from './home-backup.ts';
 import * as homeTransfer from './home-transfer.ts';
 import * as home from './home.ts';
+import * as job from './job.ts';
 import * as join from './join.ts';
 import * as keys from './keys.ts';
 import * as lease from './lease.ts';
@@ -30,6 +31,7 @@ const modules: readonly object[] = [
   home,
   homeBackup,
   homeTransfer,
+  job,
   join,
   keys,
   lease,

@@ -10,6 +10,7 @@ import { fileWarning, passwordWarning, recoveryUsing } from '../recovery/reposit
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { checkData, dependencySpecFrom, referencesOf } from '../spec/dependency.ts';
 import { invalid } from '../spec/faults.ts';
+import { isJobTemplate } from '../spec/job-template.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import { retainedContents } from '../store/lookups.ts';
@@ -22,7 +23,7 @@ import { requireFeature } from './feature.ts';
 
 /**
  * Adds a new version of a secret or config under its name. Services that use it are updated by
- * their own rules, so `docker service rollback` restores the previous version. Jobs without a schedule are not updated, because that
+ * their own rules, so `docker service rollback` restores the previous version. Jobs are not updated if that
  * would run them. Unused versions are deleted. Only name and data of the spec are used.
  * `keep` retains the replaced version even if it is unused. `restore` is the ID of a retained version that gets the name back.
  * @param cause releases keep the secrets that a deploy replaces, but not those that a rotation does
@@ -51,7 +52,9 @@ export const renewOf = (kind: DependencyKind, cause: 'rotation' | 'deploy' = 'ro
         ? []
         : [...view.list('service')].filter(
             (service) =>
-              (!isJob(service) || scheduleOf(service.spec) !== undefined) &&
+              (!isJob(service) ||
+                isJobTemplate(service.spec) ||
+                scheduleOf(service.spec) !== undefined) &&
               usesOther(service.spec, kind, known.spec.Name, id),
           );
       const made: Change = restore

@@ -3,7 +3,7 @@ import { decode } from '../model/decode.ts';
 import type { DependencyKind } from '../model/dependency.ts';
 import type { FileTarget } from '../model/spec.ts';
 import { invalid } from '../spec/faults.ts';
-import { jobLabels } from '../spec/job-labels.ts';
+import { defaultRetention } from '../spec/job-labels.ts';
 import { serviceType } from '../spec/service.ts';
 import type { View } from '../store/view.ts';
 
@@ -29,7 +29,7 @@ export function oneOffSpec(view: View, input: unknown): object {
   };
   return {
     ...spec,
-    Labels: { [jobLabels.retain]: '1h', ...spec.Labels },
+    Labels: { ...defaultRetention, ...spec.Labels },
     Mode: { ReplicatedJob },
     // the virtual IPs of retained jobs would exhaust a subnet
     EndpointSpec: spec.EndpointSpec ?? { Mode: 'dnsrr' },

@@ -6,7 +6,6 @@ import {
   copiesLevel,
   directoriesLevel,
   homesLevel,
-  jobResultsLevel,
   jobsLevel,
   movesLevel,
   pluginsLevel,
@@ -30,7 +29,7 @@ import { backupPlanOf, checkBackupLabels } from '../spec/backup-labels.ts';
 import { checkComposeLabels } from '../spec/compose-labels.ts';
 import { checkEngineLabels } from '../spec/engine-labels.ts';
 import { envSecretsOf } from '../spec/env-secrets.ts';
-import { checkJobLabels } from '../spec/job-labels.ts';
+import { isJobTemplate } from '../spec/job-template.ts';
 import { checkServiceLabelNames } from '../spec/known-labels.ts';
 import { newServiceName } from '../spec/name.ts';
 import { portBindingsIn } from '../spec/publish-labels.ts';
@@ -60,6 +59,7 @@ import {
 import { checkDependencies } from './dependency.ts';
 import { checkSpecVersion, existing, objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
+import { checkDispatchedUpdate, checkJob } from './job-checks.ts';
 import { withLocalImages } from './local-images.ts';
 import { oneOffSpec } from './one-off-job.ts';
 import { checkConnections, networkIdOf } from './service-networks.ts';
@@ -106,11 +106,6 @@ function checkFeatures(view: View, spec: ServiceSpec, before?: ServiceSpec): voi
     requireFeature(view, controllersLevel, 'bus credentials for services');
 }
 
-function checkJob(view: View, spec: ServiceSpec, jobDigest = ''): void {
-  if (checkJobLabels(spec, jobDigest !== ''))
-    requireFeature(view, jobResultsLevel, 'deadlines and retention of jobs');
-}
-
 function warningsOf(view: View, spec: ServiceSpec, before?: ServiceSpec): readonly string[] | null {
   const warnings = [
     ...startFirstWarnings(view, { spec }),
@@ -142,12 +137,12 @@ export const serviceCreate: Command = command(
     const spec = withLocalImages(view, whole, undefined, body.images);
     checkServiceSpec(spec);
     checkServiceLabelNames(spec);
+    checkJob(view, spec, jobDigest !== '');
     checkConnections(view, spec, undefined);
     const claims = claimRoutes(view, ctx, spec);
     checkDependencies(view, spec);
     if (isJob({ spec })) requireFeature(view, jobsLevel, 'jobs');
     checkFeatures(view, spec);
-    checkJob(view, spec, jobDigest);
     checkSchedule(spec, ctx.now, ctx.nextRun);
     checkUpdateWindows(spec, ctx.now, ctx.nextRun);
     checkVolumeSettings(view, ctx, spec);
@@ -237,7 +232,9 @@ export function restoredTo(
   const restoredVersion = service.specVersion + 1;
   const change = withFields(service, { ...fields, restoredVersion }, ctx.now);
   const run = { runVersion: jobRunOf(service), executedAt: service.executedAt };
-  return isJob(service) ? { ...change, fields: { ...change.fields, ...run } } : change;
+  return isJob(service) && !isJobTemplate(previousSpec)
+    ? { ...change, fields: { ...change.fields, ...run } }
+    : change;
 }
 
 /** Brings a removed service back under its ID, to which its anonymous volumes belong. A job does not run. */
@@ -278,11 +275,12 @@ export const serviceUpdate: Command = command('service.update', updateFields, (v
   const rollback = isRollback(body);
   checkServiceSpec(spec, service.spec);
   checkServiceLabelNames(spec, service.spec, service.previousSpec);
+  checkJob(view, spec, service.jobDigest !== undefined);
+  checkDispatchedUpdate(service, spec);
   checkConnections(view, spec, service);
   const claims = claimRoutes(view, ctx, spec, service);
   checkDependencies(view, spec);
   checkFeatures(view, spec, service.spec);
-  checkJob(view, spec, service.jobDigest);
   checkSchedule(spec, ctx.now, ctx.nextRun);
   checkUpdateWindows(spec, ctx.now, ctx.nextRun);
   checkVolumeSettings(view, ctx, spec, service.spec);

@@ -28,6 +28,7 @@ export const controllersLevel = 24;
 export const directoriesLevel = controllersLevel;
 export const jobResultsLevel = 25;
 export const pullFirstLevel = 26;
+export const jobTemplatesLevel = pullFirstLevel;
 
 /**
  * The feature levels of a cluster, and what each adds. A cluster reaches a level when all of its managers support it; decisions
@@ -77,7 +78,10 @@ export const featureLevels: readonly { readonly level: number; readonly adds: st
     adds: 'durable consumers, standby actors, bus credentials for services, tracked directories, backups with the method live, options of tmpfs mounts, and checks of releases',
   },
   { level: jobResultsLevel, adds: 'outcomes, deadlines and retention of jobs' },
-  { level: pullFirstLevel, adds: 'releases that fetch their images first' },
+  {
+    level: pullFirstLevel,
+    adds: 'releases that fetch their images first, job templates, and cancellations of jobs',
+  },
 ];
 export const newestLevel = Math.max(...featureLevels.map(({ level }) => level));
 

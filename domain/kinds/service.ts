@@ -25,6 +25,9 @@ export const serviceKind = kindRow<Service>()({
     owner: ({ spec }) => ownerNameOf(spec.TaskTemplate)?.toLowerCase(),
     /** Backup jobs, by their volumes. */
     backup: ({ spec }) => volumesSavedBy(spec.TaskTemplate),
+    /** Dispatched jobs, by the name of their template. */
+    template: ({ dispatch }) => dispatch?.template,
+    unfinished: ({ dispatch }) => (dispatch?.stage === 'finished' ? undefined : dispatch?.template),
     client: ({ spec }) => (hasClientLabel(spec.Labels) ? 'client' : undefined),
     routed: ({ spec }) => httpRoutesOf(spec.Labels) && 'routed',
     mesh: ({ endpoint }) => (portsIn(endpoint?.ports).some(isMeshPort) ? 'mesh' : undefined),

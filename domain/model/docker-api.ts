@@ -95,6 +95,7 @@ export interface ApiService extends Versioned {
   readonly JobStatus?: Pick<ApiTask, 'JobIteration'> & {
     readonly LastExecution?: string;
     readonly Result?: { readonly Outcome: string };
+    readonly Dispatch?: { readonly Template: string; readonly Key: string; readonly Stage: string };
   };
   readonly UpdateStatus?: {
     readonly State: string;

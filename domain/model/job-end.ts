@@ -10,4 +10,5 @@ export interface JobEnd {
   readonly outcome: JobOutcome;
   readonly cause: string;
   readonly exitCode?: number;
+  readonly isCancelled?: true;
 }

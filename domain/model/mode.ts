@@ -31,5 +31,8 @@ export const jobEndOf = (job: Service): JobEnd | undefined =>
 export function jobResultView(job: Service) {
   const end = jobEndOf(job);
   const exit = end?.exitCode !== undefined && { ExitCode: end.exitCode };
-  return { ...(end && { Result: { Outcome: end.outcome, Cause: end.cause, ...exit } }) };
+  const cancelled = end?.isCancelled && { Cancelled: true };
+  return {
+    ...(end && { Result: { Outcome: end.outcome, Cause: end.cause, ...exit, ...cancelled } }),
+  };
 }

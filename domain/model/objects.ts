@@ -1,3 +1,4 @@
+import type { JobDispatch } from './job-dispatch.ts';
 import type { FoundPort, TaskSockets } from './sockets.ts';
 import type { DesiredState } from '../task-state.ts';
 import type {
@@ -269,12 +270,13 @@ export interface Service extends Stored {
   readonly moving?: readonly string[];
   /** When the last run of a job began, ms. */
   readonly executedAt?: number;
-  /** The `specVersion` with which the last run of a scheduled job began, or 0 before the first run. Other jobs run with each version. */
+  /** The `specVersion` with which the last run of a scheduled job began, or 0 before the first run. Without it, each version is a run. */
   readonly runVersion?: number;
   /** Read it with `jobEndOf`. */
   readonly jobEnd?: JobEnd;
-  /** Marks a one-off job of `service.run`: the digest of the spec that its caller wrote. */
+  /** Marks a one-off job: the digest of the spec that its caller wrote, or of the values that it passed to a template. */
   readonly jobDigest?: string;
+  readonly dispatch?: JobDispatch;
   /** The first failure of the runs that their successors have replaced while they were retried, ms. */
   readonly failingSince?: number;
   /** When the next scheduled run is due, ms; absent until it is computed. */

@@ -10,6 +10,7 @@ const texts = {
   'restart-policy': 'not restarted by its restart policy',
   'old-task-stopping': 'waiting for the old task to stop',
   'earlier-run-stopping': 'waiting for the previous run to stop',
+  'job-queued': 'waiting for earlier jobs of its template',
   'schedule-finished': 'schedule finished',
   'scaled-by-load': ({ scaling }: { readonly scaling: Scaling }) => scalingText(scaling),
   sleeping: ({ since }: Since) =>

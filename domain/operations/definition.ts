@@ -16,6 +16,8 @@ export interface Definition {
   readonly permission: 'read' | 'service' | 'logs' | 'admin' | 'any' | 'socket';
   /** The permission for one of these operations includes it. */
   readonly partOf?: readonly string[];
+  /** A client that may dispatch a template may also call it for that template's jobs. */
+  readonly isForDispatchers?: true;
   /** It lets a client run its own programs, or promote a node. */
   readonly isRoot?: true;
   /** `destroy` is a change that can delete or replace data or tasks. */

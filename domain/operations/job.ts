@@ -1,7 +1,16 @@
 import * as v from 'valibot';
-import { jobResultsLevel } from '../format/levels.ts';
+import { jobResultsLevel, jobTemplatesLevel } from '../format/levels.ts';
 import { jobOutcomes } from '../model/job-end.ts';
-import { changed, type Definitions, id, needs, objectOf, takes, whole } from './definition.ts';
+import {
+  changed,
+  type Definitions,
+  id,
+  needs,
+  objectOf,
+  takes,
+  text,
+  whole,
+} from './definition.ts';
 
 export const jobWaitMsMax = 5_000;
 
@@ -19,10 +28,36 @@ export const jobOperations = {
     },
     response: changed,
   },
+  'service.dispatch': {
+    summary: 'create a job from a template, or find the one with this key and these values',
+    permission: 'service',
+    effect: 'change',
+    feature: [jobTemplatesLevel, 'job templates'],
+    request: {
+      id: needs(text, 'the name of the template'),
+      key: needs(text, 'identifies the job among those of the template'),
+      env: takes(objectOf<Record<string, string>>(), 'the values of the template’s parameters'),
+    },
+    response: changed,
+  },
+  'service.cancel': {
+    summary: 'stop a one-off job, and retain its result',
+    permission: 'service',
+    partOf: ['service.run'],
+    isForDispatchers: true,
+    effect: 'destroy',
+    feature: [jobTemplatesLevel, 'cancellations of jobs'],
+    request: {
+      id: needs(text, 'ID or name of the job; with `key`, the name of its template'),
+      key: takes(text, 'the key of a dispatched job'),
+    },
+    response: changed,
+  },
   'service.wait': {
     summary: 'a job’s `Result`, once it has ended',
     permission: 'service',
     partOf: ['service.run'],
+    isForDispatchers: true,
     effect: 'read',
     request: {
       id,
@@ -37,6 +72,7 @@ export const jobOperations = {
           Outcome: v.picklist(jobOutcomes),
           Cause: v.string(),
           ExitCode: v.exactOptional(v.number()),
+          Cancelled: v.exactOptional(v.boolean()),
         }),
       ),
       /** All tasks have stopped, and none is pruned or on a lost node. */

@@ -6,7 +6,8 @@ import { jobEndOf, jobRunOf } from '../model/mode.ts';
 import { isDown } from '../model/node-state.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { printableLine } from '../printable.ts';
-import { hasJobLabels, jobDurationIn, removalObstacle } from '../spec/job-labels.ts';
+import { hasOutcome, jobDurationIn, removalObstacle } from '../spec/job-labels.ts';
+import { scheduleOf } from '../spec/schedule-labels.ts';
 import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isFailure, isTerminal } from '../task-state.ts';
@@ -26,11 +27,11 @@ export function expiryOf(job: Service): number {
 export function concludeJob(builder: ServicePlanBuilder): void {
   const { service, view, now } = builder;
   if (jobEndOf(service) === undefined) {
-    if (!hasJobLabels(service.spec) || levelOf(view.cluster()) < jobResultsLevel) return;
+    if (!hasOutcome(service) || levelOf(view.cluster()) < jobResultsLevel) return;
     const verdict = verdictOfTasks(builder) ?? verdictOfDeadline(builder);
     if (verdict === undefined) return;
     // it may quote a node
-    const cause = printableLine(verdict.cause.slice(0, limits.clientEventTextMax));
+    const cause = printableLine(causeFor(service, verdict).slice(0, limits.clientEventTextMax));
     builder.patchService({ jobEnd: { ...verdict, cause, run: jobRunOf(service), at: now } });
   }
   for (const slot of builder.slots.values())
@@ -38,6 +39,25 @@ export function concludeJob(builder: ServicePlanBuilder): void {
       if (task.status.state !== 'complete') builder.shutdown(slot, task);
   builder.wake(expiryOf(builder.service));
 }
+
+/** The engine's errors quote images, paths and commands, which the caller of a template may not see. */
+function causeFor({ dispatch, spec }: Service, { outcome, cause, exitCode }: Verdict): string {
+  if (dispatch === undefined || outcome === 'succeeded' || outcome === 'lost') return cause;
+  const summary = {
+    failed: exitCode === undefined ? 'failed' : `exited with code ${exitCode}`,
+    'not-started': 'did not start',
+    'timed-out': 'did not finish by its deadline',
+  }[outcome];
+  return `${summary}; see "docker service ps --no-trunc ${spec.Name}"`;
+}
+
+export function cancellationOf(view: View, job: Service, at: number): JobEnd {
+  const outcome = mayAnyHaveRun(tasksOfRun(view, job)) ? 'failed' : 'not-started';
+  return { run: jobRunOf(job), at, outcome, cause: 'cancelled', isCancelled: true };
+}
+
+const tasksOfRun = (view: View, job: Service): readonly Task[] =>
+  [...view.tasksOfService(job.id)].filter(({ run }) => run === jobRunOf(job));
 
 function verdictOfTasks({ service, slots, view }: ServicePlanBuilder): Verdict | undefined {
   const total = service.spec.Mode.ReplicatedJob?.TotalCompletions ?? 0;
@@ -52,9 +72,13 @@ function verdictOfTasks({ service, slots, view }: ServicePlanBuilder): Verdict |
   return hasOtherRun ? { ...first, outcome: 'failed' } : first;
 }
 
-/** Nodes of all versions send no code for the engine's refusal, only Swarm's fixed words. Any other failure may follow a start. */
-const isStartFailure = ({ state, err = '' }: Task['status']): boolean =>
-  state === 'rejected' || (state === 'failed' && err.startsWith('starting container failed'));
+/**
+ * Nodes of all versions send no code for the engine's refusal, only Swarm's fixed words. Any other failure may follow a start. So may a
+ * rejection with an exit code: a daemon that stopped before it had reported the start finds the container's exit afterwards.
+ */
+const isStartFailure = ({ state, err = '', container }: Task['status']): boolean =>
+  (state === 'rejected' && !container?.exitCode) ||
+  (state === 'failed' && err.startsWith('starting container failed'));
 
 /** A short task may never be reported as running, so only its failure can show that it did not start. */
 const mayHaveRun = ({ nodeId, runningAt, status }: Task): boolean =>
@@ -81,10 +105,10 @@ function lossOf(view: View, { nodeId, displaced }: Task): string {
 }
 
 function verdictOfDeadline(builder: ServicePlanBuilder): Verdict | undefined {
-  const { spec, executedAt, meta, runVersion } = builder.service;
+  const { spec, executedAt, meta } = builder.service;
   const timeoutMs = jobDurationIn(spec.Labels, 'timeout') ?? Infinity;
   // scheduled runs begin by the wall clock
-  const now = runVersion === undefined ? builder.now : builder.wallNow;
+  const now = scheduleOf(spec) === undefined ? builder.now : builder.wallNow;
   const leftMs = (executedAt ?? meta.createdAt) + timeoutMs - now;
   if (leftMs > 0) {
     builder.wake(builder.now + leftMs);
@@ -105,7 +129,9 @@ function isPruned(tasks: readonly Task[]): boolean {
 
 /** Whether every task of the present run has stopped writing, and is still on a node that can be asked for its log. */
 export function hasFinalLogs(view: View, job: Service): boolean {
-  const tasks = [...view.tasksOfService(job.id)].filter(({ run }) => run === jobRunOf(job));
+  const tasks = tasksOfRun(view, job);
+  // It was cancelled in its queue.
+  if (job.executedAt === undefined && jobEndOf(job)?.isCancelled) return true;
   const isReadable = ({ nodeId, status }: Task): boolean =>
     isTerminal(status.state) &&
     status.container !== undefined &&

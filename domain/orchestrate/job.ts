@@ -1,13 +1,16 @@
 import { limits } from '../limits.ts';
 import { jobEndOf, jobRunOf } from '../model/mode.ts';
+import { isDown } from '../model/node-state.ts';
 import type { Task } from '../model/objects.ts';
 import type { ReplicatedJob } from '../model/spec.ts';
+import { isJobTemplate } from '../spec/job-template.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
 import { isWanted, taskStateRank } from '../task-state.ts';
 import { exitsIn } from './exits.ts';
 import { reconcileGlobal } from './global.ts';
 import { historyLimit } from './history.ts';
 import { concludeJob } from './job-end.ts';
+import { nextInQueue } from './job-queue.ts';
 import { repairSlot } from './restart.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { completionOf, isIdle, type Slot } from './slot.ts';
@@ -18,11 +21,44 @@ import { completionOf, isIdle, type Slot } from './slot.ts';
  * at its times only, and a change of its service applies to tasks that have not begun.
  */
 export function reconcileJob(builder: ServicePlanBuilder): void {
-  if (followSchedule(builder) || jobRunOf(builder.service) === 0) return;
+  if (isJobTemplate(builder.service.spec)) {
+    // It may have been an ordinary job before.
+    stopFormerRuns(builder);
+    return;
+  }
+  if (followSchedule(builder) || jobRunOf(builder.service) === 0 || !leaveQueue(builder)) return;
   if (!stopFormerRuns(builder) && builder.slots.size === 0)
     builder.note({ kind: 'earlier-run-stopping' });
   else if (jobEndOf(builder.service) === undefined) advanceRun(builder);
   concludeJob(builder);
+  freePlace(builder);
+}
+
+/** Starts a dispatched job and its deadline when it is its turn. Returns false while it has to wait. */
+function leaveQueue(builder: ServicePlanBuilder): boolean {
+  const { service, view, now } = builder;
+  const { dispatch } = service;
+  if (dispatch?.stage !== 'queued' || jobEndOf(service) !== undefined) return true;
+  const isNext = nextInQueue(view, dispatch.template).includes(service.id);
+  if (isNext) builder.patchService({ dispatch: { ...dispatch, stage: 'active' }, executedAt: now });
+  else builder.note({ kind: 'job-queued' });
+  return isNext;
+}
+
+/** Lets the template's next job start when this one's containers have stopped, or should have, or their node is down. */
+function freePlace(builder: ServicePlanBuilder): void {
+  const { dispatch, spec } = builder.service;
+  const end = jobEndOf(builder.service);
+  if (dispatch === undefined || dispatch.stage === 'finished' || end === undefined) return;
+  const isStopping = (task: Task): boolean =>
+    task.nodeId !== '' && builder.mayStillRun(task) && !isDown(builder.nodeOf(task));
+  const waitsUntil = end.at + stopMsOf(spec.TaskTemplate);
+  if (
+    builder.now < waitsUntil &&
+    [...builder.slots.values()].some(({ tasks }) => tasks.some(isStopping))
+  )
+    builder.wake(waitsUntil);
+  else builder.patchService({ dispatch: { ...dispatch, stage: 'finished' } });
 }
 
 function advanceRun(builder: ServicePlanBuilder): void {
@@ -110,7 +146,8 @@ function stopFormerRuns(builder: ServicePlanBuilder): boolean {
         builder.shutdown(slot, task);
       else builder.remove(slot, task);
     for (const task of slot.tasks)
-      if (builder.mayStillRun(task)) waitsUntil = Math.max(waitsUntil, stoppedBy(task));
+      if (builder.mayStillRun(task))
+        waitsUntil = Math.max(waitsUntil, task.meta.updatedAt + stopMsOf(task.spec));
   }
   if (waitsUntil <= builder.now) return true;
   builder.wake(waitsUntil);
@@ -122,9 +159,9 @@ const endOfRun = (tasks: readonly Task[], run: number | undefined): Task | undef
   tasks.find((task) => task.run === run && task.status.state === 'complete') ??
   tasks.findLast((task) => task.run === run);
 
-/** Until when to wait for a task that should stop, ms. */
-const stoppedBy = ({ meta, spec }: Task): number =>
-  meta.updatedAt + (spec.ContainerSpec.StopGracePeriod ?? 0) / 1e6 + limits.taskStopWaitMs;
+/** How long to wait for a task that should stop. */
+const stopMsOf = (spec: Task['spec']): number =>
+  (spec.ContainerSpec.StopGracePeriod ?? 0) / 1e6 + limits.taskStopWaitMs;
 
 /** Fills as many slots as may run at the same time, the lowest numbers first. Returns the active ones. */
 function slotsAtWork(

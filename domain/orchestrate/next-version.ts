@@ -1,16 +1,47 @@
-import { isJob } from '../model/mode.ts';
+import { isJob, jobRunOf } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import type { ServiceSpec } from '../model/spec.ts';
+import { templateFrom } from '../model/template.ts';
+import { sameData } from '../same-data.ts';
+import { jobLabels } from '../spec/job-labels.ts';
+import { isJobTemplate } from '../spec/job-template.ts';
+import { outageGraceLabel } from '../spec/outage-label.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
+import { stackOf } from '../spec/stack-label.ts';
 import type { Change } from '../store/changes.ts';
+import { specDifference } from './dirty.ts';
 import { updatedTo } from './gates.ts';
 
+/** These labels take effect without a new run. */
+export const presentRunLabels: readonly string[] = [...Object.values(jobLabels), outageGraceLabel];
+
+const otherLabels = ({ Labels }: ServiceSpec): object =>
+  Object.fromEntries(Object.entries(Labels).filter(([name]) => !presentRunLabels.includes(name)));
+
 /**
- * A job runs when it is created or changed; one with a schedule runs only at its times, or by force.
+ * Whether an update only adjusts the job's present run. Unless it is a one-off job, it still runs again as in Swarm if nothing has
+ * changed, or if it belongs to a stack, whose deploy expects that.
+ */
+export function keepsRun(job: Service, spec: ServiceSpec): boolean {
+  const isRepeat = stackOf(spec.Labels) !== undefined || sameData(spec.Labels, job.spec.Labels);
+  if (job.jobDigest === undefined && isRepeat) return false;
+  const { rest, placement } = specDifference({ spec }, templateFrom(job));
+  return (
+    !rest &&
+    !placement &&
+    sameData(spec.Mode, job.spec.Mode) &&
+    sameData(otherLabels(spec), otherLabels(job.spec))
+  );
+}
+
+/**
+ * A job runs when it is created or changed; one with a schedule runs only at its times, or by force. A template never runs.
  * @param before the present service; undefined for a new one
  */
 export function runFields(spec: ServiceSpec, before: Service | undefined, now: number) {
   if (!isJob({ spec })) return {};
+  if (isJobTemplate(spec)) return { runVersion: 0 };
+  if (before !== undefined && keepsRun(before, spec)) return { runVersion: jobRunOf(before) };
   const isForced = before !== undefined && forcing(spec) > forcing(before.spec);
   if (scheduleOf(spec) === undefined) return { executedAt: now };
   if (isForced) return { executedAt: now, runVersion: before.specVersion + 1 };

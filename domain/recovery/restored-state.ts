@@ -10,7 +10,7 @@ import { backupPlanOf } from '../spec/backup-labels.ts';
 import { compact } from '../spec/compact.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
 import { homesOf } from '../store/homes.ts';
-import { hasJobLabels } from '../spec/job-labels.ts';
+import { hasOutcome } from '../spec/job-labels.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
 import { hostOfCopy } from '../volumes/copies.ts';
@@ -112,7 +112,7 @@ function restoredService(view: View, service: Service, { restore, now }: Restore
  */
 function interruptedJob(job: Service, at: number): Pick<Service, 'jobEnd'> {
   const awaitsOutcome =
-    hasJobLabels(job.spec) && scheduleOf(job.spec) === undefined && jobEndOf(job) === undefined;
+    hasOutcome(job) && scheduleOf(job.spec) === undefined && jobEndOf(job) === undefined;
   if (job.jobDigest === undefined && !awaitsOutcome) return {};
   const cause = 'the swarm was restored from a backup';
   return { jobEnd: { run: jobRunOf(job), outcome: 'lost', cause, ...jobEndOf(job), at } };

@@ -1,7 +1,9 @@
 /** A job's deadline and retention. The leader records the outcome of a job that has one of them. */
 import { durationWithin } from '../duration.ts';
+import type { Service } from '../model/objects.ts';
 import type { Labels, ServiceSpec } from '../model/spec.ts';
 import { invalid } from './faults.ts';
+import { isJobTemplate } from './job-template.ts';
 import { labelOf } from './labels.ts';
 import { scheduleOf } from './schedule-labels.ts';
 import { stackOf } from './stack-label.ts';
@@ -10,6 +12,7 @@ export const jobLabels = {
   timeout: 'natswarm.job.timeout',
   retain: 'natswarm.job.retain',
 } as const;
+export const defaultRetention = { [jobLabels.retain]: '1h' } as const;
 type Setting = keyof typeof jobLabels;
 const settings = ['timeout', 'retain'] as const;
 
@@ -21,13 +24,16 @@ const mostMs = 365 * 86_400_000;
 export const jobDurationIn = (labels: Labels, setting: Setting): number | undefined =>
   durationWithin(labelOf(labels, jobLabels[setting]) ?? '', leastMs[setting], mostMs);
 
-export const hasJobLabels = ({ Labels: labels, Mode }: ServiceSpec): boolean =>
-  Mode.ReplicatedJob !== undefined &&
-  settings.some((setting) => jobDurationIn(labels, setting) !== undefined);
+/** Whether the leader records the outcome of the service's runs. A template only passes its labels on. */
+export const hasOutcome = ({ spec, jobDigest }: Pick<Service, 'spec' | 'jobDigest'>): boolean =>
+  spec.Mode.ReplicatedJob !== undefined &&
+  !isJobTemplate(spec) &&
+  (jobDigest !== undefined ||
+    settings.some((setting) => jobDurationIn(spec.Labels, setting) !== undefined));
 
 /**
  * Why the leader must not remove this job.
- * @param isOneOff `service.run` has created it, so no stack file has it
+ * @param isOneOff a program has created it, so no stack file has it
  */
 export function removalObstacle(spec: ServiceSpec, isOneOff: boolean): string | undefined {
   if (scheduleOf(spec) !== undefined) return 'removing a scheduled job would end its schedule';

@@ -12,6 +12,7 @@ import { drainLabel } from './drain-label.ts';
 import { engineLabels } from './engine-labels.ts';
 import { envSecretsLabel } from './env-secrets.ts';
 import { invalid } from './faults.ts';
+import { jobTemplateLabels } from './job-template.ts';
 import { outageGraceLabel } from './outage-label.ts';
 import { httpLabels, labelsBeside, withoutRouteName } from './http-labels.ts';
 import { jobLabels } from './job-labels.ts';
@@ -31,6 +32,7 @@ export const knownLabels = {
   service: [
     ...scheduleLabels,
     ...Object.values(jobLabels),
+    ...Object.values(jobTemplateLabels),
     ...windowLabels,
     ...canaryLabels,
     ...publishLabels,

@@ -21,7 +21,16 @@ export const labelDescriptions = {
   'natswarm.job.retain': {
     value: 'duration, at least `1s`',
     description:
-      'Removes a replicated job this long after its end. Refused for scheduled jobs and in stack files.',
+      'Removes a replicated job this long after its end. On a template, it applies to its jobs. Otherwise it is refused for scheduled jobs and in stack files.',
+  },
+  'natswarm.job.parameters': {
+    value: 'list of variables, which may be empty',
+    description:
+      'Makes a replicated job a [template](job-templates.md), and names the variables that programs may set.',
+  },
+  'natswarm.job.concurrency': {
+    value: 'number from 1 to 1000',
+    description: 'How many jobs of a template run at a time. The others wait in order.',
   },
   'natswarm.update-window': {
     value: 'cron expression',

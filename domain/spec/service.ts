@@ -26,6 +26,7 @@ import {
 } from '../model/decode.ts';
 import { checkDns } from './dns.ts';
 import { badRequest, invalid } from './faults.ts';
+import { isJobTemplate, templateMode } from './job-template.ts';
 import { checkPlacementLabel, checkPriorityLabel, checkStartLabel } from './labels.ts';
 import { checkName } from './name.ts';
 import { checkNetworks, networksFrom, networksType } from './networks.ts';
@@ -157,7 +158,8 @@ export function convertServiceSpec(input: unknown, options: SpecOptions): Servic
   const EndpointSpec = wire.EndpointSpec && endpointSpecFrom(wire.EndpointSpec);
   // a plugin is on all nodes that its service may use
   const wireMode = runsPlugin(TaskTemplate) ? { ...wire.Mode, Global: {} } : wire.Mode;
-  const Mode = modeFrom(wireMode, options.replicas ?? (() => 1));
+  const mode = modeFrom(wireMode, options.replicas ?? (() => 1));
+  const Mode = isJobTemplate(wire) ? templateMode(mode) : mode;
   const Name = wire.Name ?? options.newName();
   const { Labels } = wire;
   return compact({ Name, Labels, TaskTemplate, Mode, UpdateConfig, RollbackConfig, EndpointSpec });

@@ -6,6 +6,7 @@ import { recoveryOf } from '../model/recovery.ts';
 import type { StackContent } from '../model/release.ts';
 import type { Labels } from '../model/spec.ts';
 import { isHere } from '../model/task-phase.ts';
+import { isJobTemplate } from '../spec/job-template.ts';
 import { stackOf } from '../spec/stack-label.ts';
 import type { View } from './view.ts';
 
@@ -46,3 +47,9 @@ export const retainedContents = (view: Pick<View, 'list'>): readonly StackConten
     ...drifts,
     ...(work?.before ? [work.before] : []),
   ]);
+
+/** The name must match in case too, as it does in permissions. */
+export function jobTemplateNamed(view: View, name: string): Service | undefined {
+  const found = view.serviceByName(name);
+  return found?.spec.Name === name && isJobTemplate(found.spec) ? found : undefined;
+}

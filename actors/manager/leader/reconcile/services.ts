@@ -1,6 +1,7 @@
 import { isGlobal } from '../../../../domain/model/mode.ts';
 import { isDown } from '../../../../domain/model/node-state.ts';
 import type { Node } from '../../../../domain/model/objects.ts';
+import { nextInQueue } from '../../../../domain/orchestrate/job-queue.ts';
 import { planService } from '../../../../domain/orchestrate/plan-service.ts';
 import { servicePhase } from '../../../../domain/orchestrate/service-phase.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
@@ -25,6 +26,7 @@ export const services: ObjectReconciler = {
       else if (change.kind === 'task') yield* ofTask(view, change);
       else if (change.kind === 'node' && nodeMattersToPlans(change))
         for (const { serviceId } of view.tasksOfNode(change.id)) yield serviceId;
+    for (const name of new Set(applied.flatMap(queueOf))) yield* nextInQueue(view, name);
     if (!applied.some((change) => change.kind === 'node' && nodeMattersToPlans(change))) return;
     for (const service of view.list('service')) if (isGlobal(service)) yield service.id;
     // another node may be able to run a stranded task now
@@ -58,6 +60,12 @@ function ofTask(view: View, { before, after }: TaskChange): readonly string[] {
   return matters ? [serviceId, ...sidecarsOf(view, task.serviceName).map(({ id }) => id)] : [];
 }
 type TaskChange = Extract<Applied, { kind: 'task' }>;
+
+/** Returns the template whose queue may advance with this change. Any service may be one. */
+function queueOf(change: Applied): readonly string[] {
+  const service = change.kind === 'service' ? (change.after ?? change.before) : undefined;
+  return service ? [service.dispatch?.template ?? service.spec.Name] : [];
+}
 
 function hasTasks(view: View, serviceId: string): boolean {
   for (const _ of view.tasksOfService(serviceId)) return true;

@@ -1,0 +1,44 @@
+import { createHash } from 'node:crypto';
+import { dispatchedJob } from '../../domain/commands/job.ts';
+import { Fault } from '../../domain/errors.ts';
+import { compareText } from '../../domain/ids.ts';
+import { limits } from '../../domain/limits.ts';
+import { type Handlers, responseOf } from './handler.ts';
+
+const hashLength = 24;
+
+const digestOf = (value: unknown): string =>
+  createHash('sha256').update(JSON.stringify(value)).digest('hex');
+
+/** The hash keeps a key from choosing a name, such as that of another service. */
+export function jobNameOf(template: string, key: string): string {
+  if (key.length > limits.jobKeyLengthMax)
+    throw new Fault('InvalidArgument', `a job's key may have ${limits.jobKeyLengthMax} characters`);
+  const prefix = template.slice(0, limits.nameLengthMax - hashLength - 1);
+  return `${prefix}-${digestOf([template, key]).slice(0, hashLength)}`;
+}
+
+export const dispatchHandlers: Handlers = {
+  async 'service.dispatch'({ swarm }, { id: template, key, env = {} }, caller) {
+    const values = Object.entries(env).sort(([a], [b]) => compareText(a, b));
+    const [name] = values.find(([, value]) => typeof value !== 'string') ?? [];
+    if (name !== undefined)
+      throw new Fault('InvalidArgument', `the value of ${name.slice(0, 100)} must be a string`);
+    const identity = { template, name: jobNameOf(template, key), jobDigest: digestOf(values) };
+    // Attaching writes nothing to the log.
+    const known = dispatchedJob(await swarm.read(), identity);
+    if (known !== undefined) return { ID: known.id };
+    return responseOf(
+      await swarm.command('service.dispatch', { ...identity, key, env, ...caller }),
+    );
+  },
+
+  async 'service.cancel'({ swarm }, { id, key }, caller) {
+    if (key === undefined)
+      return responseOf(await swarm.command('service.cancel', { id, ...caller }));
+    const job = (await swarm.read()).serviceByName(jobNameOf(id, key));
+    if (job?.dispatch?.template !== id)
+      throw new Fault('NotFound', `job template ${id} has no job with this key`);
+    return responseOf(await swarm.command('service.cancel', { id: job.id, ...caller }));
+  },
+};

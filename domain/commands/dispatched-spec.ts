@@ -1,0 +1,69 @@
+/** The spec of a job that is dispatched from a template. The values come from an untrusted program. */
+import { limits } from '../limits.ts';
+import type { ServiceSpec } from '../model/spec.ts';
+import { invalid } from '../spec/faults.ts';
+import { quote } from '../spec/go-text.ts';
+import { defaultRetention } from '../spec/job-labels.ts';
+import { jobTemplateLabels, parametersIn } from '../spec/job-template.ts';
+import { isTemplate } from '../spec/template/template.ts';
+import { volumeLabels } from '../spec/volume-labels.ts';
+
+type Values = Readonly<Record<string, unknown>>;
+
+/** Anonymous volumes are not kept, because no later task would use them. */
+const omittedLabels: readonly string[] = [
+  ...Object.values(jobTemplateLabels),
+  volumeLabels.anonymous,
+];
+
+/** Throws `InvalidArgument` for values that the template does not accept. */
+export function dispatchedSpec(template: ServiceSpec, Name: string, values: Values): ServiceSpec {
+  const { Labels, Mode, TaskTemplate } = template;
+  const { ContainerSpec, RestartPolicy } = TaskTemplate;
+  const defaults = (ContainerSpec.Env ?? []).filter(
+    (entry) => !Object.hasOwn(values, entry.split('=', 1)[0] ?? ''),
+  );
+  const Env = [...defaults, ...variablesFrom(template, values)];
+  const labels = Object.entries(Labels).filter(([name]) => !omittedLabels.includes(name));
+  const replicas = Mode.ReplicatedJob?.MaxConcurrent || 1;
+  const { MaxAttempts = 0, Condition } = RestartPolicy ?? {};
+  return {
+    Name,
+    Labels: { ...defaultRetention, ...Object.fromEntries(labels) },
+    Mode: { ReplicatedJob: { MaxConcurrent: replicas, TotalCompletions: replicas } },
+    // The virtual IPs of retained jobs would exhaust a subnet.
+    EndpointSpec: { Mode: 'dnsrr' },
+    TaskTemplate: {
+      ...TaskTemplate,
+      ContainerSpec: { ...ContainerSpec, ...(Env.length > 0 && { Env }) },
+      RestartPolicy: {
+        ...RestartPolicy,
+        MaxAttempts,
+        Condition: MaxAttempts > 0 && Condition !== 'none' ? 'on-failure' : 'none',
+      },
+    },
+  };
+}
+
+function variablesFrom({ Name, Labels }: ServiceSpec, values: Values): readonly string[] {
+  const parameters = parametersIn(Labels);
+  let bytes = 0;
+  return Object.entries(values).map(([name, value]) => {
+    if (!parameters.includes(name))
+      throw invalid(
+        `job template ${Name} has no parameter ${quote(name.slice(0, 100))}; it has ${parameters.join(', ') || 'none'}`,
+      );
+    if (typeof value !== 'string' || value.includes('\0') || /\p{Surrogate}/u.test(value))
+      throw invalid(
+        `the value of ${name} must be a string of valid Unicode, without NUL characters`,
+      );
+    bytes += new TextEncoder().encode(value).length;
+    if (bytes > limits.jobValuesBytesMax)
+      throw invalid(`the values of a job may have ${limits.jobValuesBytesMax} bytes together`);
+    return `${name}=${asText(value)}`;
+  });
+}
+
+/** Nodes of every version expand Go templates in variables. A string constant expands to itself. */
+const asText = (value: string): string =>
+  isTemplate(value) ? `{{${JSON.stringify(value)}}}` : value;
