@@ -1,7 +1,7 @@
 import { hasReason } from '../domain/fault-reasons.ts';
 import type { JobOutcome } from '../domain/model/job-end.ts';
 import { jobWaitMsMax } from '../domain/operations/job.ts';
-import { Queue, within } from '../lib/async.ts';
+import { KeyedQueue, Queue, within } from '../lib/async.ts';
 import { pause, systemClock } from '../lib/clock.ts';
 import { inScope } from '../lib/scopes.ts';
 import { hasCode, SwarmError } from './errors.ts';
@@ -23,23 +23,56 @@ export interface JobOptions extends CallOptions {
   readonly onLog?: ((line: LogLine) => unknown) | undefined;
 }
 
+export interface DispatchOptions extends Pick<JobOptions, 'onLog' | 'signal'> {
+  /** Identifies the job among those of its template, such as an order's ID. */
+  readonly key: string | number;
+  /** Values for the variables in the template's label `natswarm.job.parameters`. */
+  readonly env?: Readonly<Record<string, string | undefined>> | undefined;
+}
+
+export interface CancelOptions extends CallOptions {
+  /** The key of a dispatched job. The name is then that of its template. */
+  readonly key?: string | number | undefined;
+}
+
 export interface JobResult {
   readonly outcome: JobOutcome;
   /** An explanation for people. */
   readonly cause: string;
   /** 0 only if the job has succeeded. */
   readonly exitCode: number | undefined;
+  /** Present if the job was cancelled. Its outcome is then `failed`, or `not-started` if it cannot have run. */
+  readonly cancelled?: boolean;
   /** At most the last 10,000 lines, and 4 million characters. */
   readonly logs: LogLine[];
   readonly logsComplete: boolean;
 }
 
 interface JobClient {
+  request(operation: string, body: object, options: CallOptions): Promise<unknown>;
   askUntil(operation: string, body: object, signal: AbortSignal): Promise<{ result: unknown }>;
   withLeader<T>(attempt: () => Promise<T>, signal: AbortSignal): Promise<T>;
 }
 
-const optionNames = ['spec', 'timeoutMs', 'retainMs', 'onLog', 'signal'];
+/** A job that exists. */
+interface Created {
+  readonly id: string;
+  /** What `service.wait` is asked for. */
+  readonly reference: string;
+}
+
+const runOptions = ['spec', 'timeoutMs', 'retainMs', 'onLog', 'signal'];
+const dispatchOptions = ['key', 'env', 'onLog', 'signal'];
+
+/** Anything else, such as a missing key or NaN, is left for the managers to refuse. */
+const keyText = (key: unknown): unknown => (Number.isFinite(key) ? String(key) : key);
+
+/** A rejection handler for operations that managers of 0.3 lack. */
+function askForUpgrade(error: unknown): never {
+  if (!hasCode(error, 'Unimplemented')) throw error;
+  const text = 'the managers cannot dispatch or cancel jobs: upgrade natswarm on all managers';
+  throw new SwarmError('FailedPrecondition', text);
+}
 
 /** A connection has at most 32 open requests. However many jobs there are, they leave some to the rest of the program. */
 const longPollsMax = 20;
@@ -54,6 +87,8 @@ export class Jobs {
   readonly #swarm: JobClient;
   readonly #warn: (message: string) => void;
   readonly #turns = new Queue(otherRequestsMax);
+  /** One request at a time for each template, so that the managers get dispatches and cancellations in the order of the calls. */
+  readonly #dispatches = new KeyedQueue();
   #longPolls = 0;
   #count = 0;
 
@@ -62,28 +97,70 @@ export class Jobs {
     this.#warn = warn;
   }
 
-  async run(name: string, options: JobOptions): Promise<JobResult> {
+  run(name: string, options: JobOptions): Promise<JobResult> {
+    return this.#run(name, options, async (signal) => ({
+      id: await this.#create(name, options, signal),
+      // Managers of 0.3 do not tell a client with narrow permissions that an ID is gone.
+      reference: name,
+    }));
+  }
+
+  async dispatch(template: string, options: DispatchOptions): Promise<JobResult> {
+    const { key, env } = options;
+    const name = `${key} of ${template}`;
+    this.#warnOfUnknown(name, options, dispatchOptions);
+    const request = { id: template, key: keyText(key), env, idempotencyKey: crypto.randomUUID() };
+    return this.#run(name, options, async (signal) => {
+      const send = () => this.#inTurn('service.dispatch', request, signal);
+      const { ID } = await this.#dispatches.run(template, send, signal).catch(askForUpgrade);
+      return { id: ID, reference: ID };
+    });
+  }
+
+  async cancel(name: string, { key, signal }: CancelOptions): Promise<void> {
+    const send = () =>
+      this.#swarm.request('service.cancel', { id: name, key: keyText(key) }, { signal });
+    await this.#dispatches.run(name, send, signal).catch(askForUpgrade);
+  }
+
+  #warnOfUnknown(name: string, options: object, known: readonly string[]): void {
+    const unknown = Object.keys(options).filter((key) => !known.includes(key));
+    if (unknown.length > 0)
+      this.#warn(`job ${name}: ignored unknown options: ${unknown.join(', ')}`);
+  }
+
+  async #run(
+    name: string,
+    options: Pick<JobOptions, 'onLog' | 'signal'>,
+    create: (signal: AbortSignal) => Promise<Created>,
+  ): Promise<JobResult> {
     options.signal?.throwIfAborted();
     this.#count += 1;
     return inScope(options.signal ? [options.signal] : [], (scope) =>
-      within(scope, this.#run(name, options, scope)),
+      within(
+        scope,
+        create(scope).then((job) => this.#resultOf(name, job, options.onLog, scope)),
+      ),
     ).finally(() => (this.#count -= 1));
   }
 
-  async #run(name: string, options: JobOptions, signal: AbortSignal): Promise<JobResult> {
-    const { onLog } = options;
-    const id = await this.#create(name, options, signal);
+  async #resultOf(
+    name: string,
+    { id, reference }: Created,
+    onLog: JobOptions['onLog'],
+    signal: AbortSignal,
+  ): Promise<JobResult> {
     const log = new JobLog((from) => this.#inTurn('service.logs', { id, ...from }, signal), onLog);
     for (;;) {
       const nextAt = systemClock.now() + Math.max(pollMs, pollMsPerJob * this.#count);
-      // by name, because a client with narrow permissions is not told that an ID is gone
-      const status = await ifFound(this.#wait(name, onLog ? logPollMs : jobWaitMsMax, signal));
+      const status = await ifFound(this.#wait(reference, onLog ? logPollMs : jobWaitMsMax, signal));
       if (status?.ID !== id) throw new SwarmError('NotFound', `job ${name} was removed`);
       if (status.Run !== 1)
         throw new SwarmError('Aborted', `job ${name} was updated, which has started another run`);
       if (status.Result !== undefined) {
-        const { Outcome: outcome, Cause: cause, ExitCode: exitCode } = status.Result;
-        return { outcome, cause, exitCode, ...(await log.finish(status.HasFinalLogs, signal)) };
+        const { Outcome: outcome, Cause: cause, ExitCode: exitCode, Cancelled } = status.Result;
+        const output = await log.finish(status.HasFinalLogs, signal);
+        return { outcome, cause, exitCode, ...(Cancelled && { cancelled: true }), ...output };
       }
       const isBehind = onLog !== undefined && (await log.readSome());
       if (!isBehind) await pause(systemClock, Math.max(0, nextAt - systemClock.now()), signal);
@@ -92,9 +169,7 @@ export class Jobs {
 
   async #create(name: string, options: JobOptions, signal: AbortSignal): Promise<string> {
     const { spec } = options;
-    const unknown = Object.keys(options).filter((key) => !optionNames.includes(key));
-    if (unknown.length > 0)
-      this.#warn(`job ${name}: ignored unknown options: ${unknown.join(', ')}`);
+    this.#warnOfUnknown(name, options, runOptions);
     const [timeoutMs, retainMs] = [options.timeoutMs, options.retainMs].map(
       (ms) => ms && Math.ceil(ms),
     );
@@ -157,4 +232,4 @@ export class Jobs {
   }
 }
 
-type Operation = 'service.run' | 'service.wait' | 'service.logs';
+type Operation = 'service.run' | 'service.dispatch' | 'service.wait' | 'service.logs';

@@ -10,7 +10,13 @@ import { type ConsumeOptions, Consumer, type EventHandler } from './consumer.ts'
 import { isOutage, SwarmError } from './errors.ts';
 import { type EventOptions, followEvents } from './events.ts';
 import { followPush, type NodePush, type PushOptions } from './image-push.ts';
-import { type JobOptions, type JobResult, Jobs } from './job.ts';
+import {
+  type CancelOptions,
+  type DispatchOptions,
+  type JobOptions,
+  type JobResult,
+  Jobs,
+} from './job.ts';
 import { type BusAnswer, type ClientLink, untold } from './link.ts';
 import { HttpsProxy } from './proxy.ts';
 import { RemoteActor } from './remote-actor.ts';
@@ -158,6 +164,22 @@ export class AnySwarm {
    */
   runJob(name: string, options: JobOptions): Promise<JobResult> {
     return this.#jobs.run(name, options);
+  }
+
+  /**
+   * Like `runJob`, for a job template of a stack. It attaches to the retained job with this key and these values, even if the template
+   * has changed since. Requires the permission `service.dispatch:TEMPLATE`.
+   */
+  dispatch(template: string, options: DispatchOptions): Promise<JobResult> {
+    return this.#jobs.dispatch(template, options);
+  }
+
+  /**
+   * Stops a job of `runJob`, or with `key`, a job of the template with this name. Its callers get a result with `cancelled`, which is
+   * retained like any other. A job that has already ended keeps its result.
+   */
+  cancelJob(name: string, options: CancelOptions = {}): Promise<void> {
+    return this.#jobs.cancel(name, options);
   }
 
   stack(name: string): Stack {

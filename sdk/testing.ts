@@ -1,5 +1,6 @@
 /** `natswarm/sdk/testing`: a swarm in the test's process, with natswarm's own manager and agents and simulated containers. */
 import type { Manager } from '../actors/manager/manager.ts';
+import { jobNameOf } from '../api/operations/dispatch.ts';
 import { nodeGivenUp, nodesSilent } from '../domain/assign/node-status.ts';
 import { Fault } from '../domain/errors.ts';
 import type { Client } from '../domain/model/client.ts';
@@ -26,6 +27,8 @@ export interface TestClient extends ConnectOptions {
 }
 
 export interface TestJobOutput {
+  /** The key of a dispatched job. The name is then that of its template. */
+  readonly key?: string | number | undefined;
   /** Lines of standard output. */
   readonly logs?: readonly string[] | undefined;
 }
@@ -94,17 +97,17 @@ export class TestSwarm {
   }
 
   /** Makes a task of the job print the lines and exit with code 0. Waits up to 15 s for the job to be created and to run. */
-  async completeJob(name: string, { logs }: TestJobOutput = {}): Promise<void> {
-    await this.#exit(name, 0, logs);
+  async completeJob(name: string, { key, logs }: TestJobOutput = {}): Promise<void> {
+    await this.#exit(jobName(name, key), 0, logs);
   }
 
   /** Like `completeJob`, with another exit code: 1 by default. */
   async failJob(
     name: string,
-    { exitCode = 1, logs }: TestJobOutput & { readonly exitCode?: number | undefined } = {},
+    { key, exitCode = 1, logs }: TestJobOutput & { readonly exitCode?: number | undefined } = {},
   ): Promise<void> {
     checkFailureCode(exitCode);
-    await this.#exit(name, exitCode, logs);
+    await this.#exit(jobName(name, key), exitCode, logs);
   }
 
   async #exit(target: string, exitCode: number, logs: readonly string[] = []): Promise<string> {
@@ -202,6 +205,9 @@ export class TestSwarm {
       throw new SwarmError('Internal', `the testing swarm has crashed: ${failure}`);
   }
 }
+
+const jobName = (name: string, key: TestJobOutput['key']): string =>
+  key === undefined ? name : jobNameOf(name, String(key));
 
 function checkFailureCode(exitCode: number): void {
   if (!Number.isInteger(exitCode) || exitCode < 1 || exitCode > 255)
