@@ -45,7 +45,7 @@ const attemptsOf = (builder: ServicePlanBuilder): number =>
   builder.service.spec.TaskTemplate.RestartPolicy?.MaxAttempts ?? 0;
 
 const countsAsAttempt = (builder: ServicePlanBuilder, task: Task): boolean =>
-  attemptsOf(builder) > 0 && task.specVersion === builder.service.specVersion && endedItself(task);
+  attemptsOf(builder) > 0 && builder.isCurrent(task) && endedItself(task);
 
 /** How many tasks of a slot are kept, the current one included. */
 function retention(builder: ServicePlanBuilder): number {

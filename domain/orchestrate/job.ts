@@ -115,11 +115,10 @@ function isAtWork({ service, slots }: ServicePlanBuilder): boolean {
 
 /** Replaces outdated tasks that still wait for a node or for their restart delay. */
 function replaceUnbegun(builder: ServicePlanBuilder, slot: Slot): void {
-  const { service } = builder;
   for (const task of slot.tasks) {
     const hasBegun =
       task.desired !== 'ready' && taskStateRank[task.status.state] >= taskStateRank.assigned;
-    if (!isWanted(task.desired) || hasBegun || task.specVersion === service.specVersion) continue;
+    if (!isWanted(task.desired) || hasBegun || builder.isCurrent(task)) continue;
     builder.create(slot, { replaces: task.id });
     builder.shutdown(slot, task);
   }

@@ -164,9 +164,9 @@ function mayRestart(builder: ServicePlanBuilder, task: Task, slot: Slot): boolea
   if (MaxAttempts === 0 || !endedItself(task)) return true;
   if (Window === 0) return (task.restarts ?? 0) < MaxAttempts;
   const since = task.meta.updatedAt - Window / nsPerMs;
-  const ends = slot.tasks.filter(
-    (t) => t.specVersion === task.specVersion && endedItself(t) && t.meta.updatedAt > since,
-  );
+  const isAlike = (other: Task): boolean =>
+    other.specVersion === task.specVersion || (builder.isCurrent(other) && builder.isCurrent(task));
+  const ends = slot.tasks.filter((t) => isAlike(t) && endedItself(t) && t.meta.updatedAt > since);
   return ends.length <= MaxAttempts;
 }
 
@@ -174,7 +174,7 @@ function mayRestart(builder: ServicePlanBuilder, task: Task, slot: Slot): boolea
 function respawn(builder: ServicePlanBuilder, slot: Slot, last: Task): void {
   const { service, now } = builder;
   const held = heldTemplate(builder, slot);
-  const sameVersion = held !== undefined || last.specVersion === service.specVersion;
+  const sameVersion = held !== undefined || builder.isCurrent(last);
   const updated = isOvertaken(builder, slot, last);
   const unfinished =
     held === undefined &&

@@ -1,6 +1,7 @@
 import { isLostWith } from '../model/node-state.ts';
 import { areTasksWhole } from '../assign/whole-tasks.ts';
 import { limits } from '../limits.ts';
+import { scheduleOf } from '../spec/schedule-labels.ts';
 import { nodeToAwait } from '../volumes/bound-data.ts';
 import { entryIn } from '../maps.ts';
 import { isJob, jobRunOf } from '../model/mode.ts';
@@ -92,6 +93,13 @@ export class ServicePlanBuilder {
     return (
       task.specVersion !== this.#service.specVersion && this.#dirty.isDirty(task, this.nodeOf(task))
     );
+  }
+
+  /** Whether the task belongs to the service's present version. A job's new deadline or retention does not count as a new one. */
+  isCurrent(task: Task): boolean {
+    const { spec, specVersion } = this.#service;
+    if (task.specVersion === specVersion) return true;
+    return isJob({ spec }) && scheduleOf(spec) === undefined && !this.isDirty(task);
   }
 
   /** Since when a task has waited without success for a node or an address, ms; infinity if none does. */
