@@ -7,7 +7,7 @@ export interface JobHarness {
   readonly container: { readonly Image: string };
   readonly brokenImage: string;
   /** For containers that run nothing: does what the job's command would do. */
-  endJob?(name: string, exitCode: number, logs: readonly string[]): Promise<void>;
+  endJob?(name: string, exitCode: number, logs: readonly string[], key?: string): Promise<void>;
 }
 
 /** The part of the SDK's contract for one-off jobs. */
@@ -64,6 +64,89 @@ export function jobContract(
     const spec = { TaskTemplate: { Networks, ContainerSpec } };
     expect(await swarm.runJob('files', { spec })).toEqual(result);
     expect((await swarm.service('files').get()).JobStatus?.Result?.Outcome).toBe('succeeded');
+  });
+
+  const templateOf = (Name: string, script: string, more: object) => ({
+    ...specOf(script, more),
+    Name,
+    Labels: { 'natswarm.job.parameters': 'FILE', 'natswarm.job.concurrency': '1' },
+    Mode: { ReplicatedJob: {} },
+  });
+
+  test('a dispatched job gets its values as text and the rotated secret, and outlives its template', async () => {
+    const admin = await connect('admin', 'admin');
+    const swarm = await connect('runner', 'service.dispatch:render');
+    const secret = await admin.call('secret.create', {
+      spec: { Name: 'token', Data: btoa('old\n') },
+    });
+    const File = { Name: 'token', UID: '0', GID: '0', Mode: 0o444 };
+    const Secrets = [{ SecretID: secret.ID, SecretName: 'token', File }];
+    await admin.call('service.create', {
+      spec: templateOf('render', 'echo "$FILE"; cat /run/secrets/token', { Secrets }),
+    });
+    const rotated = await admin.call('secret.rotate', {
+      spec: { Name: 'token', Data: btoa('new\n') },
+    });
+    expect(JSON.stringify((await admin.service('render').get()).Spec)).toContain(rotated.ID);
+    const env = { FILE: '{{.Node.ID}} "$(id)"' };
+    const [first, second] = await Promise.all([
+      swarm.dispatch('render', { key: 7, env }),
+      admin.dispatch('render', { key: '7', env }),
+      harness().endJob?.('render', 0, [env.FILE, 'new'], '7'),
+    ]);
+    expect(first).toMatchObject({
+      outcome: 'succeeded',
+      logs: [{ text: env.FILE }, { text: 'new' }],
+    });
+    await admin.service('render').remove();
+    await swarm.cancelJob('render', { key: 7 });
+    const input = { swarm, template: 'render', key: 7, env };
+    expect([second, await toPromise(createActor(jobActor, { input }).start())]).toEqual([
+      first,
+      first,
+    ]);
+    await expect(swarm.dispatch('render', { key: 7 })).rejects.toMatchObject({
+      code: 'AlreadyExists',
+    });
+    await expect(swarm.dispatch('render', { key: 8 })).rejects.toMatchObject({ code: 'NotFound' });
+  });
+
+  test('a cancelled job keeps its result, and a cancelled or removed one lets the next start', async () => {
+    const admin = await connect('admin', 'admin');
+    const swarm = await connect('queue', 'service.dispatch:queue');
+    const spec = templateOf('queue', 'sleep ${FILE:-99}', { StopGracePeriod: 0 });
+    await admin.call('service.create', { spec });
+    const untilRunning = async (key: string): Promise<string> => {
+      const { ID } = await swarm.call('service.dispatch', { id: 'queue', key });
+      const tasks = async () => (await admin.list('task', { service: [ID] })).items;
+      await until(async () => (await tasks())[0]?.Status.State === 'running', 15_000, key);
+      return ID;
+    };
+    const results = Promise.all([
+      swarm.dispatch('queue', { key: 'running' }),
+      swarm.dispatch('queue', { key: 'queued' }),
+      swarm.dispatch('queue', { key: 'removed' }).catch((error: unknown) => error),
+      swarm.dispatch('queue', { key: 'last', env: { FILE: '0' } }),
+    ]);
+    await swarm.cancelJob('queue', { key: 'queued' });
+    await swarm.cancelJob(await untilRunning('running'));
+    await admin.service(await untilRunning('removed')).remove();
+    await harness().endJob?.('queue', 0, [], 'last');
+    expect([...(await results), await swarm.dispatch('queue', { key: 'running' })]).toMatchObject([
+      { outcome: 'failed', cancelled: true },
+      { outcome: 'not-started', cancelled: true, logsComplete: true },
+      { code: 'NotFound' },
+      { outcome: 'succeeded' },
+      { outcome: 'failed', cancelled: true, logsComplete: true },
+    ]);
+  });
+
+  test('a job of runJob is cancelled by its name', async () => {
+    const swarm = await connect('stopped', 'service.run:stopped');
+    const spec = specOf('sleep 99', { StopGracePeriod: 0 });
+    await swarm.call('service.run', { spec: { ...spec, Name: 'stopped' } });
+    await swarm.cancelJob('stopped');
+    expect(await swarm.runJob('stopped', { spec })).toMatchObject({ cancelled: true });
   });
 
   test('jobs that cannot start or finish have an outcome, and are removed after their retention', async () => {

@@ -259,7 +259,14 @@ test('the other responses match their schemas', async () => {
     timeoutMs: 1,
   });
   expect(await bus('service.wait', { id: job.ID, waitMs: 5_000 })).toHaveProperty('Result');
-  await bus('service.remove', { id: job.ID });
+  const { Spec: ofJob } = await bus('service.get', { id: job.ID });
+  const Labels = { 'natswarm.job.parameters': '' };
+  const template = await bus('service.create', {
+    spec: { ...(ofJob as object), Name: 'template', Labels },
+  });
+  const dispatched = await bus('service.dispatch', { id: 'template', key: '1' });
+  expect(await bus('service.cancel', { id: 'template', key: '1' })).toEqual(dispatched);
+  for (const { ID } of [job, template, dispatched]) await bus('service.remove', { id: ID });
   const { Spec, Version } = await bus('service.get', { id });
   await bus('service.update', {
     id,

@@ -4,6 +4,7 @@ import type { Service, Task } from '../../../domain/model/objects.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { Random } from '../../../simulation/random.ts';
 import type { World } from '../../unit/domain/orchestrate/world.ts';
+import { DispatchedJobs } from './dispatched-jobs.ts';
 
 const timeoutMs = 60_000;
 const retainMs = 120_000;
@@ -14,13 +15,16 @@ export class OneOffJobs {
   readonly #random: Random;
   readonly #tasks = new Map<string, Task>();
   readonly #ids = new Set<string>();
+  readonly #dispatched: DispatchedJobs;
 
   constructor(world: World, seed: number) {
     this.#world = world;
     this.#random = new Random(seed, 'jobs');
+    this.#dispatched = new DispatchedJobs(world, seed);
   }
 
   step(): void {
+    this.#dispatched.step();
     if (!this.#random.chance(0.3)) return;
     const Image = `${this.#random.pick(['finishing', 'late', 'broken', 'good'])}:job`;
     const spec = {
@@ -33,6 +37,7 @@ export class OneOffJobs {
   }
 
   observe(applied: readonly Applied[]): void {
+    this.#dispatched.observe(applied);
     for (const { kind, id, before, after } of applied) {
       if (kind === 'task' && after && this.#ids.has(after.serviceId)) {
         assert.equal(this.#tasks.get(after.serviceId)?.id ?? id, id, 'a job has a second task');
@@ -43,6 +48,7 @@ export class OneOffJobs {
   }
 
   conclude(): void {
+    this.#dispatched.conclude();
     const world = this.#world;
     const left = [...this.#ids].filter((id) => world.store.service(id) ?? world.tasks(id)[0]);
     assert.deepEqual(left, [], 'jobs are left after their retention');

@@ -101,8 +101,13 @@ test('another service is not taken for a job', async () => {
 
 test('a manager of an earlier version is refused', async () => {
   const askUntil = () => Promise.reject(new SwarmError('Unimplemented', 'unknown operation'));
-  const jobs = new Jobs({ askUntil, withLeader: (attempt) => attempt() }, () => undefined);
+  const jobs = new Jobs(
+    { askUntil, request: askUntil, withLeader: (attempt) => attempt() },
+    () => undefined,
+  );
   await expect(jobs.run('job', { spec })).rejects.toThrow('upgrade natswarm on all managers');
+  await expect(jobs.dispatch('job', { key: 1 })).rejects.toThrow('upgrade natswarm');
+  await expect(jobs.cancel('job', {})).rejects.toThrow('upgrade natswarm');
 });
 
 test.each([

@@ -9,8 +9,10 @@ sdkContract('the SDK with the testing swarm', async () => {
     brokenImage: 'web:broken',
     connect: (name, allow, onWarning) => swarm.connect({ name, allow, onWarning }),
     failTask: (service, exitCode) => swarm.failTask(service, exitCode),
-    endJob: (name, exitCode, logs) =>
-      exitCode === 0 ? swarm.completeJob(name, { logs }) : swarm.failJob(name, { exitCode, logs }),
+    endJob: (name, exitCode, logs, key) =>
+      exitCode === 0
+        ? swarm.completeJob(name, { key, logs })
+        : swarm.failJob(name, { key, exitCode, logs }),
     loseWorker: () => swarm.loseNode('node-2'),
     close: () => swarm.close(),
   };

@@ -171,3 +171,75 @@ test('the labels are refused while a manager could not enforce them', () => {
   world.store.apply({ index: 3, at: 0, changes: [{ op: 'put', kind: 'cluster', object }] });
   expect(() => start({ [timeout]: '1m' }, {}, '', world)).toThrow('upgrade natswarm on all');
 });
+
+test('a job has failed if its daemon stopped before reporting the start, and then finds the exit', () => {
+  const world = start();
+  world.plan('job');
+  const exit = { container: { id: 'c', pid: 0, exitCode: 3 } };
+  const last = endStatus(
+    { state: 'preparing', message: '' },
+    { exit, failure: undefined, stopped: false },
+  )!;
+  world.apply([patchOf('task', taskOf(world).id, { nodeId: 'n1', status: { ...last, at: 0 } })]);
+  world.plan('job');
+  expect(endOf(world)).toMatchObject({ outcome: 'failed', exitCode: 3 });
+});
+
+function addLabel(world: World, label: string, value: string): void {
+  const { spec, meta } = world.service('job');
+  const Labels = { ...spec.Labels, [label]: value };
+  world.send('service.update', { id: 'job', version: meta.version, spec: { ...spec, Labels } });
+}
+
+test.each(
+  [timeout, retain, 'natswarm.outage.grace'].flatMap(
+    (label) =>
+      [
+        [label, 'digest', 'complete'],
+        [label, 'digest', 'failed'],
+        [label, '', 'complete'],
+      ] as const,
+  ),
+)(
+  'a new %s does not repeat a job with the digest "%s", while it runs or after it is %s',
+  (label, digest, ends) => {
+    const world = start({ [retain]: '1h' }, {}, digest);
+    world.fate = () => ({ runsMs: 15_000, ends });
+    for (const value of ['2h', '3h', '4h']) {
+      world.run(10_000);
+      addLabel(world, label, value);
+    }
+    world.run(60_000);
+    expect([endOf(world)?.run, world.tasks('job').map(({ status }) => status.state)]).toEqual([
+      1,
+      [ends],
+    ]);
+  },
+);
+
+test('a new deadline counts from the start of the run, and a new retention from its end', () => {
+  const world = start({ [timeout]: '1m' });
+  const at = world.now + 120_000;
+  world.run(50_000);
+  for (const _repeat of [1, 2]) addLabel(world, timeout, '2m');
+  world.run(100_000);
+  expect(endOf(world)).toMatchObject({ outcome: 'timed-out', at });
+  addLabel(world, retain, '40s');
+  world.run(10_000);
+  expect(world.store.service('job')).toBeUndefined();
+});
+
+test.each([0, 3_600e9])(
+  'a new label gives a job no more attempts, with the window %i',
+  (Window) => {
+    const world = start({}, { RestartPolicy: { MaxAttempts: 2, Window } });
+    world.fate = () => ({ runsMs: 100, ends: 'failed' });
+    let runs = 0;
+    world.onReport = (_, state) => (runs += Number(state === 'failed'));
+    for (let hours = 2; hours < 30; hours++) {
+      world.run(1_000);
+      addLabel(world, retain, `${hours}h`);
+    }
+    expect([endOf(world)?.outcome, runs]).toEqual(['failed', 3]);
+  },
+);
