@@ -26,6 +26,18 @@ function countBy<T>(
   return Object.fromEntries(words.map((word) => [word, groups.get(word)?.length ?? 0]));
 }
 
+type Volume = ReturnType<typeof localVolumeView>;
+
+/** Replaces dispatched jobs among a volume's users with their template. The users are a label, so each job would start a new series. */
+function withTemplateNames(view: View, volume: Volume): Volume {
+  const nameOf = (user: string): string => view.serviceByName(user)?.dispatch?.template ?? user;
+  const Copies = volume.Copies.map((copy) => ({
+    ...copy,
+    Users: [...new Set(copy.Users.map(nameOf))],
+  }));
+  return { ...volume, Copies };
+}
+
 /**
  * Counts what a manager's copy of the state holds.
  * @param now wall clock, ms
@@ -52,7 +64,7 @@ export function countState(view: View, now: number, figures: NodeFigures = {}) {
     missingTasks: missing.reduce((sum, count) => sum + count, 0),
     updates: countBy(updateStates, services, ({ updateStatus }) => updateStatus?.state),
     troubles: countBy(problemKinds, troubled, (kind) => kind),
-    volumes: listedHomes(view).map((home) => localVolumeView(view, home)),
+    volumes: listedHomes(view).map((home) => withTemplateNames(view, localVolumeView(view, home))),
     domains: domainsOf(view, now),
     networks: view.count('network'),
     secrets: view.count('secret'),

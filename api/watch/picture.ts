@@ -8,16 +8,24 @@ import { cellsOf, placesOf } from './cells.ts';
 import { countsTasks, networkRow, nodeRow, serviceRow } from './row-of.ts';
 import { type RowChange, RowTable } from './row-table.ts';
 import type { Changes, PageNetwork, PageNode, PageService, Whole } from './rows.ts';
+import { templateDrawing, templateNameOf } from './templates.ts';
 import type { Numbered } from './troubles.ts';
 
 type Drawn = 'nodes' | 'services' | 'networks' | 'cells';
 /** What an update has changed. */
 export type Drawing = Pick<Changes, Drawn>;
 
+interface ServiceChanges {
+  readonly row?: RowChange<PageService> | undefined;
+  readonly cells: readonly CellChange[];
+}
+
 /** Objects that have changed since the last update. */
 class Noted {
   readonly nodes = new Set<string>();
   readonly services = new Set<string>();
+  /** Names of the job templates whose rows may have changed. */
+  readonly templates = new Set<string>();
   /** By service: slots whose tasks have changed. */
   readonly places = new Map<string, Set<SlotKey>>();
   /** Nodes that went down or came back, which changes their tasks' cells. */
@@ -30,8 +38,11 @@ class Noted {
 
   add(change: Applied): void {
     const { kind, id } = change;
-    if (kind === 'service') this.services.add(id);
-    else if (kind === 'network') this.hasNetworks = true;
+    if (kind === 'service') {
+      this.services.add(id);
+      const template = templateNameOf(change.before);
+      if (template !== undefined) this.templates.add(template);
+    } else if (kind === 'network') this.hasNetworks = true;
     else if (kind === 'node') {
       this.nodes.add(id);
       if (change.before?.status.state !== change.after?.status.state) this.moved.add(id);
@@ -104,15 +115,21 @@ export class Picture {
       await rest();
     }
     for (const id of noted.moved) for (const task of view.tasksOfNode(id)) noted.addTask(task);
-    const services: RowChange<PageService>[] = [];
-    const cells: CellChange[] = [];
+    const drawn: ServiceChanges[] = [];
     for (const id of new Set([...noted.services, ...noted.places.keys()])) {
       const places = noted.services.has(id) ? undefined : noted.places.get(id);
-      const found = this.#draw(id, places, view);
-      if (found.row !== undefined) services.push(found.row);
-      for (const cell of found.cells) cells.push(cell);
+      const template = templateNameOf(view.service(id));
+      if (template !== undefined) noted.templates.add(template);
+      // An ordinary job that becomes a template loses its former row.
+      drawn.push(template === undefined ? this.#draw(id, places, view) : this.#erase(id));
       await rest();
     }
+    for (const name of noted.templates) {
+      drawn.push(this.#drawTemplate(name, view));
+      await rest();
+    }
+    const services = drawn.map(({ row }) => row).filter((row) => row !== undefined);
+    const cells = drawn.flatMap((one) => one.cells);
     return {
       ...(noted.hasNetworks && { networks: this.#networks }),
       ...(nodes.length > 0 && { nodes }),
@@ -121,19 +138,28 @@ export class Picture {
     };
   }
 
+  #erase(key: string): ServiceChanges {
+    const number = this.#services.numberOf(key);
+    if (number === undefined) return { cells: [] };
+    const cells = this.#cells.put(number, new Map(), () => undefined);
+    return { row: this.#services.remove(key), cells };
+  }
+
+  #drawTemplate(name: string, view: View): ServiceChanges {
+    // The key is not the template's ID, because its jobs outlive it.
+    const key = `template/${name}`;
+    const drawing = templateDrawing(view, name);
+    if (drawing === undefined) return this.#erase(key);
+    const row = this.#services.put(drawing.row, key);
+    const number = this.#services.numberOf(key) ?? -1;
+    return { row, cells: this.#cells.put(number, drawing.cells, this.numbers.node) };
+  }
+
   /** @param places slots that have changed; undefined: the service has */
-  #draw(
-    id: string,
-    places: ReadonlySet<SlotKey> | undefined,
-    view: View,
-  ): { readonly row?: RowChange<PageService> | undefined; readonly cells: readonly CellChange[] } {
+  #draw(id: string, places: ReadonlySet<SlotKey> | undefined, view: View): ServiceChanges {
     const service = view.service(id);
     const before = this.#services.numberOf(id);
-    if (service === undefined) {
-      if (before === undefined) return { cells: [] };
-      const cells = this.#cells.put(before, new Map(), () => undefined);
-      return { row: this.#services.remove(id), cells };
-    }
+    if (service === undefined) return this.#erase(id);
     const isDrawn = before !== undefined && places !== undefined && !countsTasks(service);
     const row = isDrawn ? undefined : this.#services.put(serviceRow(service, view));
     const number = this.#services.numberOf(id) ?? -1;

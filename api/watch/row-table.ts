@@ -18,11 +18,11 @@ export class RowTable<Row extends { readonly id: string }> {
   }
 
   /** Undefined if the row is unchanged. */
-  put(row: Row): RowChange<Row> | undefined {
-    const known = this.#places.get(row.id);
+  put(row: Row, key: string = row.id): RowChange<Row> | undefined {
+    const known = this.#places.get(key);
     if (known !== undefined && sameData(this.#rows[known], row)) return undefined;
     const number = known ?? this.#numbers.take();
-    this.#places.set(row.id, number);
+    this.#places.set(key, number);
     this.#rows[number] = row;
     return [number, row];
   }

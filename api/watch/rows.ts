@@ -114,7 +114,19 @@ export interface PageService {
   /** For jobs: when the last run began, and when the next one is due. */
   readonly lastRunAt?: number;
   readonly nextRunAt?: number;
+  /**
+   * Present for a job template, whose row also stands for its dispatched jobs. Earlier clients show it as an ordinary job: `wanted`
+   * counts the tasks of its running jobs, and `done` the jobs that have succeeded.
+   */
+  readonly jobs?: JobCounts;
+  /** The template was removed, but some of its jobs remain. The row has the ID and settings of the newest one. */
+  readonly isRemoved?: true;
 }
+
+/** A job counts as running from when it leaves the queue. Finished jobs count for as long as they are retained. */
+export type JobCounts = Readonly<
+  Record<'queued' | 'running' | 'succeeded' | 'failed' | 'cancelled', number>
+>;
 
 export interface UpdateRow {
   readonly state: UpdateState;

@@ -27,6 +27,8 @@ const codes: Readonly<Record<Colour, string>> = { bold: '1', dim: '2', red: '31'
 const gap = '  ';
 /** Minimum width of the column of names, if the terminal is wide enough. */
 const nameWidthMin = 12;
+/** The last column takes at most this width from the names, so that a template's job counts are cut off first. */
+const lastWidthMax = 20;
 const empty: Line = { text: '' };
 
 /** The lines of the screen: troubles, nodes, services, and with `look` the keys. */
@@ -103,7 +105,8 @@ function table(
   const cells = [titles, ...shown.map((row) => row.cells)];
   const widths = titles.map((_, i) => Math.max(...cells.map((row) => widthOf(row[i] ?? ''))));
   const [first = 0, ...others] = widths;
-  const needed = others.reduce((sum, width) => sum + gap.length + width, 0);
+  const excess = Math.max(0, (others.at(-1) ?? 0) - lastWidthMax);
+  const needed = others.reduce((sum, width) => sum + gap.length + width, 0) - excess;
   widths[0] = Math.min(first, Math.max(nameWidthMin, columns - needed));
   const line = (row: readonly string[]): string =>
     row.map((cell, i) => inColumn(cell, widths[i] ?? 0, isNumber(titles[i]))).join(gap);

@@ -1,6 +1,12 @@
 import type { State } from '../../dashboard/model/state.ts';
-import { countRunning, doesRun, isJob, isUpdating } from '../../dashboard/model/tally.ts';
-import { bytes, percent, tagOf } from '../../dashboard/model/words.ts';
+import {
+  countRunning,
+  doesRun,
+  isJob,
+  isUpdating,
+  templateTitle,
+} from '../../dashboard/model/tally.ts';
+import { bytes, jobCountWords, percent, tagOf } from '../../dashboard/model/words.ts';
 import { cellState, type PageNode, type PageService } from '../../dashboard/model/protocol.ts';
 import type { Sort } from './look.ts';
 import { clean } from './text.ts';
@@ -98,6 +104,7 @@ function reserved(cpu: number, memory: number): string {
 }
 
 function progressOf(service: PageService): string {
+  if (service.jobs) return `${templateTitle(service)}: ${jobCountWords(service.jobs).join(', ')}`;
   if (isJob(service)) return `job, ${service.done ?? 0} done`;
   const { state } = service.update ?? {};
   return state === undefined || state === 'completed' ? '' : state.replace('_', ' ');

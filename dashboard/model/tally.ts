@@ -39,6 +39,9 @@ export const isUpdating = ({ update }: PageService): boolean => isUpdateActive(u
 export const isJob = ({ mode }: PageService): boolean =>
   mode === 'replicated-job' || mode === 'global-job';
 
+export const templateTitle = ({ isRemoved }: PageService): string =>
+  isRemoved ? 'removed template' : 'template';
+
 /** Without the name of its stack. */
 export const shortName = ({ name, stack }: Pick<PageService, 'name' | 'stack'>): string =>
   stack !== undefined && name.startsWith(`${stack}_`) ? name.slice(stack.length + 1) : name;

@@ -2,7 +2,7 @@
 
 import type { ResponseOf } from '../../domain/operations/mod.ts';
 import { listed } from '../../domain/words.ts';
-import { cellState, type LabelRow } from './protocol.ts';
+import { cellState, type JobCounts, type LabelRow } from './protocol.ts';
 
 const SECOND = 1000;
 const MINUTE = 60 * SECOND;
@@ -44,6 +44,14 @@ export const figure = (value: number): string =>
 /** `1 task`, `3 tasks`. */
 export const many = (count: number, what: string): string =>
   `${figure(count)} ${what}${count === 1 ? '' : 's'}`;
+
+/** Returns the counts that are not zero, such as `2 running`. The most important come first, because a narrow terminal cuts off the rest. */
+export function jobCountWords(jobs: JobCounts): readonly string[] {
+  const words = (['running', 'queued', 'failed', 'succeeded', 'cancelled'] as const)
+    .filter((state) => jobs[state] > 0)
+    .map((state) => `${figure(jobs[state])} ${state}`);
+  return words.length > 0 ? words : ['no jobs'];
+}
 
 /** `disk=ssd, team`: some labels have no value here. */
 export const labelText = (labels: readonly LabelRow[]): string =>

@@ -1,4 +1,5 @@
 import type { PastPage } from '../../api/watch/past.ts';
+import { withoutDispatchedJobs } from './job-events.ts';
 import type { DaemonApi } from './ports.ts';
 
 type Event = PastPage['events'][number];
@@ -64,7 +65,7 @@ export class EventCache {
     for (let isMore = true; isMore; ) {
       const query = new URLSearchParams({ since: String(since), after: next, only });
       const page = await this.#daemon.get<PastPage>(`/natswarm/events?${query.toString()}`);
-      const all = [...events, ...page.events];
+      const all = [...events, ...withoutDispatchedJobs(page.events)];
       hasGap ||= !page.isWhole || all.length > newestMax;
       events = all.slice(-newestMax);
       next = placeText(page.next);

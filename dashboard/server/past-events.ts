@@ -4,13 +4,14 @@ import { imageName } from '../../api/watch/row-of.ts';
 import { printableLine } from '../../domain/printable.ts';
 import type { Texts } from './details.ts';
 import { type Newest, placeText } from './event-cache.ts';
+import { withoutDispatchedJobs } from './job-events.ts';
 import type { PastEvent, PastEvents } from '../model/protocol.ts';
 
 export const pastEvents = (
   { events, next, isMore, isWhole }: PastPage,
   texts: Texts,
 ): PastEvents => ({
-  events: events.map((event) => pastEvent(event, texts)),
+  events: withoutDispatchedJobs(events).map((event) => pastEvent(event, texts)),
   ...(isMore && { next: placeText(next) }),
   ...(!isWhole && { hasGap: true }),
 });

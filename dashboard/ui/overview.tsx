@@ -5,9 +5,17 @@ import { Age, Columns, signOfTrouble } from './parts.tsx';
 import { Recent } from './past/recent.tsx';
 import { Sign } from './sign.tsx';
 import type { State } from '../model/state.ts';
-import { cellName, cellsOf, inOrder, isJob, isUpdating, shortName } from '../model/tally.ts';
+import {
+  cellName,
+  cellsOf,
+  inOrder,
+  isJob,
+  isUpdating,
+  shortName,
+  templateTitle,
+} from '../model/tally.ts';
 import type { Sign as Kind } from '../model/verdict.ts';
-import { clock, DAY, figure, many, moment, tagOf } from '../model/words.ts';
+import { clock, DAY, figure, jobCountWords, many, moment, tagOf } from '../model/words.ts';
 import { Domains } from './domains.tsx';
 import { Releases } from './releases.tsx';
 import { Volumes } from './volumes.tsx';
@@ -192,14 +200,18 @@ function Service(props: {
       <td class="stack">{isFirst ? service.stack : ''}</td>
       <td>
         <a href={href}>{shortName(service)}</a>
+        {service.jobs && <div class="quiet">{templateTitle(service)}</div>}
       </td>
       <td class={isShort ? 'count short' : 'count'}>
         {sign && <Sign kind={sign} />}
-        {isJob(service)
-          ? jobWords(service, count)
-          : isShort
-            ? `${figure(count)} of ${figure(service.wanted)}`
-            : figure(count)}
+        {service.jobs
+          ? !isPast.value &&
+            jobCountWords(service.jobs).map((words) => <div key={words}>{words}</div>)
+          : isJob(service)
+            ? jobWords(service, count)
+            : isShort
+              ? `${figure(count)} of ${figure(service.wanted)}`
+              : figure(count)}
       </td>
       <td class="tag">{tagOf(service.image)}</td>
       <td class="when">

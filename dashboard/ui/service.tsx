@@ -1,5 +1,10 @@
 import { useSignal } from '@preact/signals';
-import { cellState, type ServiceDetails, type PageService } from '../model/protocol.ts';
+import {
+  cellState,
+  type JobCounts,
+  type ServiceDetails,
+  type PageService,
+} from '../model/protocol.ts';
 import { ServiceActions } from './act/buttons.tsx';
 import { useAnswer } from './answer.ts';
 import { LastLines } from './logs.tsx';
@@ -9,9 +14,9 @@ import { Age, Back, Columns, Facts, Gone, Reasons, ShowMore, Title, Wrong } from
 import { Sign } from './sign.tsx';
 import { lastFailed, type SlotRow, slotRows } from './slots.ts';
 import { numberOf, type State } from '../model/state.ts';
-import { cellsOf, isJob, isUpdating, shortName } from '../model/tally.ts';
+import { cellsOf, isJob, isUpdating, shortName, templateTitle } from '../model/tally.ts';
 import { WhyPending } from './why.tsx';
-import { bytes, duration, figure, labelText, many, moment } from '../model/words.ts';
+import { bytes, duration, figure, jobCountWords, labelText, many, moment } from '../model/words.ts';
 
 /** A service: troubles, actions, last log lines, tasks, settings. */
 export function Service({ id }: { readonly id: string }) {
@@ -24,7 +29,9 @@ export function Service({ id }: { readonly id: string }) {
   if (!state) return null;
   if (!service) return <Gone what="service" />;
   const wrong = troubles.value.filter(({ services }) => services?.includes(number));
-  const rows = slotRows(state, number, details);
+  // A template's cells are the tasks of its jobs, which its details do not describe.
+  const taskDetails = service.jobs ? undefined : details;
+  const rows = slotRows(state, number, taskDetails);
   const pending = rows.find(({ sign, task }) => sign === 'waits' && task !== undefined);
   const failed = details && lastFailed(details.tasks);
   return (
@@ -42,20 +49,34 @@ export function Service({ id }: { readonly id: string }) {
           <Progress number={number} state={state} />
         </div>
       )}
-      {!isPast.value && <ServiceActions service={service} details={details} />}
+      {!isPast.value && !service.isRemoved && (
+        <ServiceActions service={service} details={details} />
+      )}
       {error !== undefined && <p class="error">{error}</p>}
-      {details && details.reasons.length > 0 && wrong.length === 0 && (
-        <Reasons reasons={details.reasons} />
+      {taskDetails && taskDetails.reasons.length > 0 && wrong.length === 0 && (
+        <Reasons reasons={taskDetails.reasons} />
       )}
       {pending?.task !== undefined && <WhyPending task={pending.task} revision={revision} />}
-      {!isPast.value && (
+      {!isPast.value && service.jobs && <Jobs jobs={service.jobs} />}
+      {!isPast.value && !service.jobs && (
         <LastLines service={service} task={wrong.length > 0 ? failed : undefined} />
       )}
-      <Slots rows={rows} state={state} hasDetails={details !== undefined} />
+      <Slots rows={rows} state={state} hasDetails={taskDetails !== undefined} />
       {details && <Settings service={service} details={details} state={state} />}
     </>
   );
 }
+
+const Jobs = ({ jobs }: { readonly jobs: JobCounts }) => (
+  <section>
+    <h3>Jobs</h3>
+    <p>{jobCountWords(jobs).join(', ')}</p>
+    <p class="quiet">
+      List jobs with <code>docker service ls -f mode=replicated-job</code>, and read their output
+      with <code>docker service logs JOB</code>.
+    </p>
+  </section>
+);
 
 /** Changes when the details may have changed. */
 function revisionOf({ cells }: State, number: number, service: PageService): string {
@@ -71,7 +92,7 @@ function subtitle(service: PageService, { cells }: State, number: number): strin
       ? `global (one task per node), ${figure(service.wanted)} in total`
       : many(service.wanted, 'task');
   const stack = service.stack === undefined ? '' : `stack ${service.stack}, `;
-  return `${stack}${kind}. Changed ${moment(service.changedAt, shownAt.value)}`;
+  return `${stack}${service.jobs ? templateTitle(service) : kind}. Changed ${moment(service.changedAt, shownAt.value)}`;
 }
 
 const SHOWN = 40;

@@ -46,12 +46,13 @@ export function slotRows(
     const [newest, ...older] = tasks.get(slot > 0 ? String(slot) : (nodes[node]?.id ?? '')) ?? [];
     const old = of === cellState.last ? service.update?.from : undefined;
     return {
-      key: `${slot}@${slot > 0 && of !== cellState.lost ? '' : node}`,
+      key: service.jobs ? String(cell) : `${slot}@${slot > 0 && of !== cellState.lost ? '' : node}`,
       name: slot > 0 ? `${shortName(service)}.${slot}` : (nodes[node]?.name ?? shortName(service)),
       sign: signOf[of] ?? 'runs',
       words: words[of] ?? '',
       node,
-      tag: tagOf(newest?.image ?? old ?? service.image),
+      // A job may have an earlier image than its template.
+      tag: service.jobs ? '' : tagOf(newest?.image ?? old ?? service.image),
       since: (cells.since[cell] ?? 0) * 1000,
       ...(newest && { task: newest.id }),
       ...(newest?.error !== undefined && { error: newest.error }),

@@ -1,3 +1,4 @@
+import { listed } from '../../domain/words.ts';
 import type { LocalVolume } from '../../domain/operations/local-volume.ts';
 import { bytes, moment } from '../model/words.ts';
 import { useAnswer } from './answer.ts';
@@ -24,7 +25,7 @@ export function Volumes() {
                 {ID}
                 <div class="quiet">
                   {State === 'live'
-                    ? Users.length > 0 && `used by ${Users.join(', ')}`
+                    ? Users.length > 0 && `used by ${listed(Users, 5)}`
                     : State === 'missing'
                       ? 'missing on its node'
                       : `leftover copy (${State})`}

@@ -89,8 +89,10 @@ interface Then {
 
 function settle({ present, nodes, services, at }: Then, all: readonly Cell[]): State {
   const list = all
-    .filter(({ service, slot }) => {
+    .filter(({ service, slot, since }) => {
       const owner = services[service];
+      // The history has no events of dispatched jobs, so only their present tasks are known.
+      if (owner?.jobs) return since * 1000 <= at;
       return owner && (owner.mode !== 'replicated' || slot <= owner.wanted);
     })
     .map((cell) => {

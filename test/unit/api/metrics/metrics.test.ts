@@ -5,6 +5,7 @@ import { countState } from '../../../../api/metrics/state.ts';
 import { stopwatches } from '../../../../lib/stopwatch.ts';
 import { aNode, aService, aTask, FakeSwarm, spec } from '../../../support/api.ts';
 import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
+import { dispatch, templateWorld } from '../watch/template-world.ts';
 
 const threeReplicas = spec({
   Name: 'web',
@@ -92,4 +93,14 @@ test('durations count from the first answer on, of what fails, too', async () =>
   expect(text).toContain('swarm_raft_transaction_latency_seconds_count 2');
   expect(text).toContain('natswarm_plan_seconds_count{reconciler="services"} 1');
   expect(text.endsWith('# EOF\n')).toBe(true);
+});
+
+test('dispatched jobs appear in no label, and queued or failed ones raise no metric that an alert rule watches', () => {
+  const world = templateWorld();
+  for (const key of ['good', 'bad', 'a', 'b', 'queued']) dispatch(world, key);
+  world.run(300_000);
+  const state = countState(world.store, world.now);
+  expect(state.volumes).toMatchObject([{ Copies: [{ Users: ['render'] }] }]);
+  expect(state).toMatchObject({ shortServices: 0, tasks: { pending: 0, running: 2, failed: 1 } });
+  expect(Object.entries(state.troubles).filter(([, count]) => count > 0)).toEqual([]);
 });

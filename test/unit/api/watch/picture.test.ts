@@ -1,9 +1,11 @@
 // The lines that readers get, held against the state: after all changes a reader has what a new one gets.
 
-import { expect, test } from '@jest/globals';
+import { expect, jest, test } from '@jest/globals';
 import { Picture } from '../../../../api/watch/picture.ts';
 import { type CellState, cellState, type Whole } from '../../../../api/watch/rows.ts';
 import { fromWhole, toWhole, withChanges } from '../../../../dashboard/model/state.ts';
+import { serviceRows } from '../../../../cmd/top/rows.ts';
+import { createTemplate, dispatch, templateWorld } from './template-world.ts';
 import { randomOf, replicas, seconds, World } from '../../domain/orchestrate/world.ts';
 
 const atOnce = (): undefined => undefined;
@@ -136,3 +138,57 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
     expect(cellsIn(whole).length).toBeGreaterThan(0);
   },
 );
+
+test('a template has one row with the counts of its jobs, which stays until the template and its jobs are gone', async () => {
+  const { world, look } = await reader(templateWorld());
+  const top = async (): Promise<readonly string[]> =>
+    serviceRows(fromWhole(await look())).map(({ cells }) => `${cells[0]} ${cells[1]} ${cells[4]}`);
+  const remove = (id = ''): void => world.apply([{ op: 'delete', kind: 'service', id }]);
+  expect(await top()).toEqual(['render 0/0 template: no jobs']);
+
+  const jobs = ['good', 'bad', 'a', 'b', 'c', 'd'].map((key) => dispatch(world, key));
+  expect(await top()).toEqual(['render 0/0 template: 6 queued']);
+  world.send('service.cancel', { id: jobs.at(-1) });
+  world.run(1_000);
+  const counts = '2 running, 1 queued, 1 failed, 1 succeeded, 1 cancelled';
+  expect(await top()).toEqual([`render 2/2 template: ${counts}`]);
+  // Earlier clients read only these fields.
+  expect((await look()).services).toMatchObject([{ mode: 'replicated-job', wanted: 2, done: 1 }]);
+
+  remove(world.store.serviceByName('render')?.id);
+  expect(await top()).toEqual([`render 2/2 removed template: ${counts}`]);
+  expect(cellsIn(await look())).toEqual(['render.3@n1: runs', 'render.4@n1: runs']);
+
+  const template = createTemplate(world);
+  expect(await top()).toEqual([`render 2/2 template: ${counts}`]);
+  for (const id of [template, ...jobs]) remove(id);
+  expect(await top()).toEqual([]);
+  expect(cellsIn(await look())).toEqual([]);
+});
+
+test('an ordinary job that becomes a template still has one row', async () => {
+  const { world, look } = await reader(new World(1));
+  world.create('job', { Mode: { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } } });
+  await look();
+  world.update('job', { Labels: { 'natswarm.job.parameters': '' } });
+  expect((await look()).services).toMatchObject([{ id: 'job', jobs: { running: 0 } }]);
+});
+
+test('with 3,000 jobs, an update sends one row and reads no tasks of finished jobs', async () => {
+  const world = templateWorld();
+  const first = dispatch(world, 'good');
+  world.run(1_000);
+  const job = world.service(first);
+  for (let i = 2; i < 3_000; i++) {
+    const object = { ...job, id: `job${i}`, spec: { ...job.spec, Name: `render-${i}` } };
+    world.apply([{ op: 'put', kind: 'service', object }]);
+  }
+  const picture = new Picture(world.store);
+  await picture.update(world.store, atOnce);
+  world.onApplied = (applied) => picture.note(applied);
+  dispatch(world, 'last');
+  const reads = jest.spyOn(world.store, 'tasksOfService');
+  const { services } = await picture.update(world.store, atOnce);
+  expect(services).toMatchObject([[0, { jobs: { queued: 1, succeeded: 2_999 } }]]);
+  expect(reads).toHaveBeenCalledTimes(1);
+});
