@@ -25,7 +25,7 @@ export interface ConnectionPorts {
   readonly clock: Clock;
   readonly warn: (message: string) => void;
   /** Finds out why no manager accepts a connection: `Unauthenticated` or `Unavailable`. Undefined if one does. Never rejects. */
-  readonly diagnose?: (downMs: number) => Promise<SwarmError | undefined>;
+  readonly diagnose?: (downMs: number, signal: AbortSignal) => Promise<SwarmError | undefined>;
 }
 
 const diagnoses = { firstMs: 1_000, maxMs: 10_000, factor: 1.5 } as const;
@@ -94,7 +94,7 @@ export class ConnectionMonitor implements Connection {
     let [wasRefused, hasWarned] = [false, false];
     for (let round = 1; ; round++) {
       await pause(clock, backoffMs(diagnoses, round), outage);
-      const error = outage.aborted ? undefined : await diagnose?.(clock.now() - since);
+      const error = outage.aborted ? undefined : await diagnose?.(clock.now() - since, outage);
       if (outage.aborted) return;
       const isRefused = error?.code === 'Unauthenticated';
       // once is not enough: a manager may be a moment behind the others

@@ -1,7 +1,9 @@
 import { randomUUID, X509Certificate } from 'node:crypto';
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { inScope } from '../lib/scopes.ts';
 import { SwarmError } from './errors.ts';
+import type { ClientTls } from './handshake.ts';
 import { probe, type ProbeResult } from './probe.ts';
 import type { ClientCertificate, Grant } from './renewal.ts';
 
@@ -26,8 +28,6 @@ const servername = 'swarm-manager';
 /** A directory that `natswarm client create` or a task's node has written. Each use reads the files, which may have been renewed. */
 export class Credentials implements ClientCertificate {
   readonly id: string;
-  /** Called with `servers()` when they may have changed. */
-  onServers: (servers: string[]) => void = () => undefined;
   readonly #dir: string;
   readonly #isOfTask: boolean;
   /** The addresses that the managers have named last. */
@@ -45,12 +45,8 @@ export class Credentials implements ClientCertificate {
     this.#isOfTask = renewedBy === 'node';
   }
 
-  /** For the NATS client, which passes `servername` on, though its types omit it. */
-  get tls(): object {
-    const [certFile, keyFile, caFile] = ['cert', 'key', 'ca'].map((name) =>
-      join(this.#dir, `${name}.pem`),
-    );
-    return { certFile, keyFile, caFile, servername };
+  tls(): ClientTls {
+    return { cert: this.#read('cert.pem'), key: this.key(), ca: this.#read('ca.pem'), servername };
   }
 
   /** Without former managers. Addresses that only the file has stay, because the user may reach a manager through them. */
@@ -63,7 +59,6 @@ export class Credentials implements ClientCertificate {
     if (reported.length === 0) return;
     this.#reported = reported;
     for (const server of reported) this.#everReported.add(server);
-    this.onServers(this.servers());
     try {
       if (!this.#isOfTask) this.#saveServers();
     } catch {
@@ -103,17 +98,13 @@ export class Credentials implements ClientCertificate {
   }
 
   /** Why no manager accepts a connection; undefined if one does. Never rejects. */
-  async diagnose(downMs = 0): Promise<SwarmError | undefined> {
+  async diagnose(downMs: number, signal: AbortSignal): Promise<SwarmError | undefined> {
     try {
       this.#listed = this.#identity().servers;
-      this.onServers(this.servers());
-      const tls = {
-        cert: this.#read('cert.pem'),
-        key: this.key(),
-        ca: this.#read('ca.pem'),
-        servername,
-      };
-      const results = await Promise.all(this.servers().map((one) => probe(one, this.id, tls)));
+      const tls = this.tls();
+      const results = await Promise.all(
+        this.servers().map((one) => inScope([signal], (scope) => probe(one, this.id, tls, scope))),
+      );
       return this.#errorFor(results, downMs);
     } catch (error) {
       return new SwarmError('Unavailable', `cannot read the credentials: ${String(error)}`);

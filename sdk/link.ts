@@ -64,7 +64,7 @@ const retryMs = 500;
 const inFlightMax = 32;
 const { signal: never } = new AbortController();
 
-/** The manager that was just lost comes last: if it is silent, an attempt takes 20 s. Ties keep the pool's random order. */
+/** In a browser, the manager that was just lost comes last: if it is silent, an attempt takes 20 s. Ties keep the pool's random order. */
 const leastRecentlyDialed = <Server extends { readonly lastConnect: number }>(
   pool: readonly Server[],
 ): Server | null => [...pool].sort((a, b) => a.lastConnect - b.lastConnect)[0] ?? null;
