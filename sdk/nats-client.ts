@@ -27,7 +27,7 @@ export async function openConnection(
   const protocol = new DialingProtocol(connection, dialer);
   connection.protocol = protocol;
   await protocol.open(signal);
-  return connection;
+  return connection as NatsConnection;
 }
 
 class DialingProtocol extends ProtocolHandler {
@@ -63,7 +63,6 @@ class DialingProtocol extends ProtocolHandler {
     socket.resume();
     this.connected = true;
     this.sendSubscriptions();
-    this.flushPending();
     this.heartbeats.start();
     background(this.#read(transport), () => transport.disconnect(), 'connection_not_read');
     background(this.#reconnectAfter(transport), () => undefined, 'not_reconnected');
