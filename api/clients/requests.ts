@@ -22,6 +22,7 @@ import { replyAgain } from '../idempotency.ts';
 import { tooOld } from '../older-node.ts';
 import { grantClient } from '../operations/client.ts';
 import { runList, runOperation, withWarnings } from '../operations/run.ts';
+import { LogCursors } from '../logs/cursors.ts';
 import type { ConsumerOperation, Consumers } from './consumers.ts';
 import { describeApi } from './description.ts';
 import type { Discovery } from './discovery.ts';
@@ -64,6 +65,7 @@ export class ClientRequests {
   readonly #consumers: Consumers;
   readonly #descriptions: TokenBucket;
   readonly #senders = new Map<string, Sender>();
+  readonly #logCursors: LogCursors;
   #described: object | undefined;
 
   constructor(
@@ -76,6 +78,7 @@ export class ClientRequests {
     this.#options = options;
     this.#missed = missed;
     this.#discovery = discovery;
+    this.#logCursors = new LogCursors(options.clock, options.api.closing);
     this.#descriptions = new TokenBucket(descriptions, options.clock.now());
   }
 
@@ -273,7 +276,7 @@ export class ClientRequests {
     const older = (nodeId: string): string | undefined => tooOld(view, nodeId, 'logs');
     const { swarm, readers, logTurns } = api;
     const reportsRemoved = view.service(service)?.jobDigest !== undefined;
-    const source = { swarm, readers, logTurns, older, reportsRemoved };
+    const source = { swarm, readers, logTurns, older, reportsRemoved, cursors: this.#logCursors };
     return { result: await readLogPage(source, view.tasksOfService(service), request) };
   }
 

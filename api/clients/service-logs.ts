@@ -1,27 +1,31 @@
-import { createHash } from 'node:crypto';
-import { StringDecoder } from 'node:string_decoder';
 import { daemonFault, Fault } from '../../domain/errors.ts';
 import { hasReason } from '../../domain/fault-reasons.ts';
 import { limits } from '../../domain/limits.ts';
-import type { LogChunk } from '../../domain/logs/frames.ts';
 import type { LogQuery } from '../../domain/logs/options.ts';
-import { LogPage, type LogPlace, type ReadLine, type TaskLine } from '../../domain/logs/page.ts';
-import { timeOf } from '../../domain/logs/place.ts';
+import { LogPage, type LogPlace, type ReadLine } from '../../domain/logs/page.ts';
 import { LogTail } from '../../domain/logs/tail.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { RequestOf, ResponseOf } from '../../domain/operations/mod.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import type { Deps } from '../call.ts';
+import type { LogCursor, LogCursors } from '../logs/cursors.ts';
 import { type LogFailure, logFailureOf } from '../logs/failure.ts';
+import { LineDecoder } from '../logs/line-decoder.ts';
+import { OpenLog } from '../logs/open-log.ts';
 
 type Asked = Omit<RequestOf<'service.logs'>, 'id'>;
 type Omission = NonNullable<ResponseOf<'service.logs'>['omitted']>[number];
 
 interface TaskPage {
-  readonly lines: readonly TaskLine[];
+  readonly page: LogPage;
   readonly isMore: boolean;
   readonly next: LogPlace | undefined;
   readonly omitted: readonly Omission[];
+}
+
+interface Collector {
+  add(line: ReadLine): boolean;
+  interrupt?(): void;
 }
 
 /** The newest tasks are read for one page. */
@@ -41,6 +45,7 @@ const gapCauses = {
 } as const;
 
 interface LogSource extends Pick<Deps, 'swarm' | 'readers' | 'logTurns'> {
+  readonly cursors: LogCursors;
   /** Why a node cannot read logs; undefined if it can. */
   readonly older: (nodeId: string) => string | undefined;
   /** Whether a removed container is an omission. For most services it is routine. */
@@ -61,19 +66,22 @@ export async function readLogPage(source: LogSource, tasks: Iterable<Task>, aske
       const place = time === undefined ? undefined : { time, mark: asked.marks?.[task.id] };
       const isNew = place === undefined && asked.places === undefined;
       const tail = isNew ? (asked.tail ?? tailUsual) : Number.POSITIVE_INFINITY;
+      const cursor = place && source.cursors.take(task.id, place);
       // A tail of 0 reads the last line too, because the next page continues behind it.
-      const page = await pageOf(source, task, { place, tail: Math.max(1, tail) }, room);
-      return { ...page, lines: tail === 0 ? [] : page.lines, task };
+      const found = await (cursor === undefined
+        ? searchPage(source, task, { place, tail: Math.max(1, tail) }, room)
+        : continuePage(source, task, cursor, room));
+      const { lines, state } = decodePage(found.page, task, asked.marks?.[decoderKey(task)]);
+      return { ...found, lines: tail === 0 ? [] : lines, state, task };
     }),
   );
-  const lines = pages.flatMap(({ task, lines: own }) =>
-    own.map(({ time, stream, text }) => ({ time, stream, text, task: task.id, node: task.nodeId })),
-  );
+  const lines = pages.flatMap((page) => page.lines);
   const places: Record<string, string> = {};
   const marks: Record<string, string> = {};
-  for (const { task, next } of pages) {
+  for (const { task, next, state } of pages) {
     if (next !== undefined) places[task.id] = next.time;
     if (next?.mark !== undefined) marks[task.id] = next.mark;
+    if (state !== undefined) marks[decoderKey(task)] = state;
   }
   const omitted = pages.flatMap((page) => page.omitted);
   if (started.length > tasksMax)
@@ -90,9 +98,34 @@ export async function readLogPage(source: LogSource, tasks: Iterable<Task>, aske
   };
 }
 
-function optionsFor(place: LogPlace | undefined, tail: number): LogQuery {
+/** The key in `marks` for a character that is split between pages. Clients send it back, and managers before 0.4 ignore it. */
+const decoderKey = (task: Task): string => `${task.id}.utf8`;
+
+function decodePage(
+  page: LogPage,
+  task: Task,
+  state: unknown,
+): { lines: ResponseOf<'service.logs'>['lines']; state: string | undefined } {
+  const decoder = new LineDecoder(page.gap === undefined ? state : undefined);
+  if (decoder.state === undefined) for (const line of page.earlier) decoder.decode(line);
+  const lines = page.lines.map((line) => ({
+    time: line.time,
+    stream: line.stream,
+    text: decoder.decode(line),
+    task: task.id,
+    node: task.nodeId,
+  }));
+  return { lines, state: decoder.state };
+}
+
+function openLog(
+  { swarm, readers }: LogSource,
+  task: Task,
+  place: LogPlace | undefined,
+  tail: number | 'all',
+): OpenLog {
   const stamp = place?.mark === undefined ? stampBehind : stampAt;
-  return {
+  const options: LogQuery = {
     stdout: true,
     stderr: true,
     follow: false,
@@ -101,10 +134,42 @@ function optionsFor(place: LogPlace | undefined, tail: number): LogQuery {
     tail: String(tail),
     since: place === undefined ? '' : stamp(place.time),
   };
+  return new OpenLog(swarm, { task, options, share: () => readers.logTasks });
+}
+
+/** Keeps the log open if the next page can continue in it, and closes it otherwise. Returns the next page's place. */
+function release(
+  { cursors }: LogSource,
+  task: Task,
+  log: OpenLog,
+  { next, overflow }: LogPage,
+): LogPlace | undefined {
+  log.putBack(overflow);
+  if (next === undefined || overflow.length === 0 || log.isClosed) log.close();
+  else cursors.keep({ taskId: task.id, place: next, log });
+  return next;
+}
+
+/** Reads from the log that the previous page has left open. */
+async function continuePage(
+  source: LogSource,
+  task: Task,
+  { place, log }: LogCursor,
+  room: number,
+): Promise<TaskPage> {
+  const page = new LogPage(place, room);
+  const failure = await fill(page, source, task, log, timeoutSignal(patienceMs));
+  return {
+    page,
+    // Only a new search finds the lines that were written after the log was opened.
+    isMore: page.isMore || !log.isFinal,
+    next: release(source, task, log, page),
+    omitted: failure === undefined ? [] : [{ ...failure, task: task.id }],
+  };
 }
 
 /** Reads from the last `linesBehindMax` lines of a log, and reports it if wanted lines may be missing. */
-async function pageOf(
+async function searchPage(
   source: LogSource,
   task: Task,
   { place, tail }: { readonly place: LogPlace | undefined; readonly tail: number },
@@ -113,14 +178,25 @@ async function pageOf(
   const scope = timeoutSignal(patienceMs);
   // The reader's last line is read again.
   const searched = Math.min(tail, linesBehindMax) + (place?.mark === undefined ? 0 : 1);
+  const log = openLog(source, task, place, searched);
+  const fillOnce = (
+    target: Collector,
+    from: LogPlace | undefined,
+    count: number | 'all',
+  ): Promise<LogFailure | undefined> => {
+    const other = openLog(source, task, from, count);
+    return fill(target, source, task, other, scope).finally(() => other.close());
+  };
   let page = new LogPage(place, room);
-  let failure = await fill(page, source, task, optionsFor(place, searched), scope);
+  let failure = await fill(page, source, task, log, scope);
   if (failure === undefined && tail === searched && page.isWithinLine) {
+    log.close();
     const whole = new LogTail(tail, room);
-    failure = await fill(whole, source, task, optionsFor(page.next, whole.searched), scope);
+    failure = await fillOnce(whole, page.next, whole.searched);
     if (failure === undefined) page = whole.firstPage();
   }
-  const { lines, isMore, next, gap } = page;
+  const { lines, isMore, gap } = page;
+  const next = release(source, task, log, page);
   const omitted: Omission[] = failure === undefined ? [] : [{ ...failure, task: task.id }];
   const note = (reason: Omission['reason'], why: string): void => {
     omitted.push({
@@ -135,65 +211,42 @@ async function pageOf(
   const isLong = isMore || lines.length >= linesBehindMax / 2;
   if (place?.mark === undefined && tail > searched && isLong) {
     const longer = new LogPage(place, 0);
-    await fill(longer, source, task, optionsFor(place, 2 * searched), scope);
+    // The engine finds the start of a log without a scan.
+    await fillOnce(longer, place, place === undefined ? 'all' : 2 * searched);
     if (longer.lines[0]?.time !== lines[0]?.time)
       note('too-many-lines', `because only the last ${linesBehindMax} lines are read`);
   }
-  return { lines, isMore, next, omitted };
+  return { page, isMore, next, omitted };
 }
 
 /** Reads until the page is full or the log ends. */
 async function fill(
-  page: { add(line: ReadLine): boolean; interrupt?(): void },
-  { swarm, readers, logTurns, older, reportsRemoved }: LogSource,
+  page: Collector,
+  { readers, logTurns, older, reportsRemoved }: LogSource,
   task: Task,
-  options: LogQuery,
+  log: OpenLog,
   scope: AbortSignal,
 ): Promise<LogFailure | undefined> {
   const failed = (error: unknown): LogFailure | undefined => {
+    log.close();
     page.interrupt?.();
     if (reportsRemoved && hasReason(error, 'no-container'))
       return { reason: 'unreadable', message: `the container of task ${task.id} was removed` };
     return logFailureOf(task, error, older(task.nodeId));
   };
-  const lineIn = lineParser();
   if (readers.logTasks >= limits.logTasksReadMax)
     return failed(new Error('the manager is reading too many logs'));
   readers.logTasks += 1;
   try {
-    await logTurns.next(scope);
-    const share = (): number => readers.logTasks;
-    for await (const item of swarm.taskLogs({ task, options, share, scope })) {
-      if ('away' in item) continue;
-      for (const chunk of item) {
-        const line = lineIn(chunk);
-        if (line !== undefined && !page.add(line)) return undefined;
-      }
-    }
+    // Only opening a log is expensive enough to be paced.
+    if (!log.isStarted) await logTurns.next(scope);
+    await log.read((line) => page.add(line), scope);
   } catch (error) {
     if (!scope.aborted) return failed(error);
   } finally {
     readers.logTasks -= 1;
   }
   return scope.aborted ? failed(new Fault('Unavailable', 'timeout')) : undefined;
-}
-
-/** Each stream has a decoder, because the engine may split a long line within a character. */
-function lineParser(): (chunk: LogChunk) => ReadLine | undefined {
-  const decoders = { stdout: new StringDecoder(), stderr: new StringDecoder() };
-  // Data without a time counts for the next line, because a line keeps the node's whole response in memory.
-  let uncounted = 0;
-  return ({ stream, data }) => {
-    uncounted += data.length;
-    const time = timeOf(data) ?? '';
-    // It becomes a place, and an invalid one would fail the next page of all tasks.
-    if (Number.isNaN(Date.parse(time))) return undefined;
-    const text = decoders[stream].write(data.subarray(time.length + 1)).replace(/\r?\n?$/, '');
-    const digest = (): string => createHash('sha256').update(data).digest('hex').slice(0, 16);
-    const bytes = uncounted;
-    uncounted = 0;
-    return { time, stream, text, bytes, digest };
-  };
 }
 
 const nanosPerS = 1_000_000_000n;

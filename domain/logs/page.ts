@@ -1,13 +1,10 @@
+import type { LogChunk } from './frames.ts';
 import { pieceBytes } from './place.ts';
 
-export interface TaskLine {
+/** A line or a piece of a long one. Its `data` has no timestamp. */
+export interface ReadLine extends LogChunk {
   /** Time with nanoseconds. */
   readonly time: string;
-  readonly stream: 'stdout' | 'stderr';
-  readonly text: string;
-}
-
-export interface ReadLine extends TaskLine {
   readonly bytes: number;
   /** Of its time and text. Few lines need one, so it is computed on demand. */
   readonly digest: () => string;
@@ -22,9 +19,11 @@ export interface LogPlace {
   readonly time: string;
   /** Identifies the reader's last line. Without it, the reader continues at the first newer line. */
   readonly mark: string | undefined;
+  /** How often each digest has occurred since `time`. Only a log that stays open has it, and then the next page needs no search. */
+  readonly counts?: ReadonlyMap<string, number>;
 }
 
-/** Each page reads the earlier pieces of a long line again. This many are 4 MiB. */
+/** A search reads the earlier pieces of a long line again. This many are 4 MiB. */
 export const piecesMax = 256;
 
 /** Collects one page of a task's log, from the lines that the engine sends for a place. */
@@ -50,7 +49,17 @@ export class LogPage {
     this.#room = room;
   }
 
-  get lines(): readonly TaskLine[] {
+  /** The lines that were read before the page's first one. */
+  get earlier(): readonly ReadLine[] {
+    return this.#read.slice(0, this.#start);
+  }
+
+  /** The lines that were read, but did not fit. */
+  get overflow(): readonly ReadLine[] {
+    return this.isMore ? this.#read.slice(this.#end) : [];
+  }
+
+  get lines(): readonly ReadLine[] {
     return this.#read.slice(this.#start, this.#end);
   }
 
@@ -75,8 +84,13 @@ export class LogPage {
   get next(): LogPlace | undefined {
     if (this.#from && this.#isTooLong) return { time: this.#from.time, mark: undefined };
     const known = this.#read.slice(0, this.#end);
-    const again = known.slice(newestIn(known));
-    return again[0] ? { time: again[0].time, mark: again.map(marker()).at(-1) } : this.#from;
+    const newest = newestIn(known);
+    const time = known[newest]?.time;
+    const from = this.#from;
+    if (time === undefined) return from;
+    if (from?.counts !== undefined && time <= from.time)
+      return placeAfter(known, from.time, new Map(from.counts));
+    return placeAfter(known.slice(newest), time, new Map());
   }
 
   /** Returns whether the page needs more lines. */
@@ -108,13 +122,20 @@ export class LogPage {
   }
 
   get #isSearching(): boolean {
-    return this.#from?.mark !== undefined && this.#start === 0;
+    return this.#from?.mark !== undefined && this.#from.counts === undefined && this.#start === 0;
   }
 }
 
+function placeAfter(
+  lines: readonly ReadLine[],
+  time: string,
+  counts: Map<string, number>,
+): LogPlace {
+  return { time, mark: lines.map(marker(counts)).at(-1), counts };
+}
+
 /** Gives each line of a sequence its mark. Pieces of a long line may be equal, so these are numbered. */
-function marker(): (line: ReadLine) => string {
-  const counts = new Map<string, number>();
+function marker(counts = new Map<string, number>()): (line: ReadLine) => string {
   return (line) => {
     const digest = line.digest();
     const count = (counts.get(digest) ?? 0) + 1;
@@ -124,5 +145,5 @@ function marker(): (line: ReadLine) => string {
 }
 
 /** Index of the first line with the newest time, which need not be the last line. */
-const newestIn = (lines: readonly TaskLine[]): number =>
+const newestIn = (lines: readonly ReadLine[]): number =>
   lines.reduce((newest, { time }, n) => (time > (lines[newest]?.time ?? '') ? n : newest), 0);

@@ -8,6 +8,7 @@ import { SLEEP } from '../support/engine.ts';
 import { startHosts } from '../support/hosts.ts';
 import { startSystem, type System } from '../support/outages/systems.ts';
 import { untilManagers } from '../support/swarm-hosts.ts';
+import { measureOutput } from './job-output.ts';
 import { median, timed } from './statistics.ts';
 import { Cluster } from './swarm/cluster.ts';
 import { steps } from './swarm/steps.ts';
@@ -36,6 +37,7 @@ export async function bench(progress: Progress): Promise<Record<string, number>>
     batchMs: ours.batch,
     swarmBatchMs: theirs.batch,
     batchRatio: ours.batch / theirs.batch,
+    outputRatio: await measureOutput(progress),
   };
 }
 

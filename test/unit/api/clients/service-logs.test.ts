@@ -1,10 +1,12 @@
 import { expect, test } from '@jest/globals';
 import type { LogReading } from '../../../../actors/manager/remote/task-logs.ts';
 import { readLogPage, stampBehind } from '../../../../api/clients/service-logs.ts';
+import { cursorLimits, LogCursors } from '../../../../api/logs/cursors.ts';
 import { Fault } from '../../../../domain/errors.ts';
 import { limits } from '../../../../domain/limits.ts';
 import type { LogChunk } from '../../../../domain/logs/frames.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 
 const time = (n: number): string => `2026-12-24T18:00:00.${String(n).padStart(9, '0')}Z`;
 
@@ -28,14 +30,25 @@ class Logs {
     );
   }
 
+  readonly clock = new VirtualClock();
+  readonly closing = new AbortController();
+  /** The scope of each read so far. */
+  readonly reads: AbortSignal[] = [];
+
+  get openReads(): number {
+    return this.reads.filter(({ aborted }) => !aborted).length;
+  }
+
   readonly source = {
+    cursors: new LogCursors(this.clock, this.closing.signal),
     readers: { logTasks: 0 },
     older: () => undefined,
     logTurns: { next: () => Promise.resolve() },
     swarm: { taskLogs: (reading: LogReading) => this.#read(reading) },
   } as unknown as Parameters<typeof readLogPage>[0];
 
-  async *#read({ task, options }: LogReading): AsyncGenerator<readonly LogChunk[]> {
+  async *#read({ task, options, scope }: LogReading): AsyncGenerator<readonly LogChunk[]> {
+    this.reads.push(scope);
     const since = Number(options.since.split('.')[1] ?? 0);
     const written = (this.#written[task.id] ?? []).slice(-Number(options.tail));
     // like Docker's: everything from the first such line on
@@ -233,7 +246,7 @@ test('after a tail of 0, only new lines follow', async () => {
 
 type Written = readonly (readonly [time: number, text: string])[];
 
-/** Follows one task with marks, as the SDK does, while its log goes through these states. */
+/** Follows one task with marks, as the SDK does, while its log goes through these states. Each page comes from another manager. */
 async function follow(
   start: object,
   ...states: readonly Written[]
@@ -242,8 +255,8 @@ async function follow(
   const reasons: string[] = [];
   let asked = start;
   for (const a of states) {
-    const { source, tasks } = new Logs({ a });
     for (let isMore = true; isMore; ) {
+      const { source, tasks } = new Logs({ a });
       const page = await readLogPage(source, tasks, asked);
       texts.push(...page.lines.map(({ text }) => text.trim()));
       reasons.push(...(page.omitted ?? []).map(({ reason }) => reason));
@@ -353,3 +366,127 @@ test.each([
     reasons: [],
   });
 });
+
+/** Reads all pages from one manager, and calls `afterPage` with each page's number. */
+async function readPages(
+  { source, tasks }: Pick<Logs, 'source' | 'tasks'>,
+  afterPage?: (count: number) => void,
+): Promise<string[]> {
+  const texts: string[] = [];
+  let asked: object = { places: {} };
+  for (let count = 1; ; count++) {
+    const { lines, places, marks, isMore, omitted } = await readLogPage(source, tasks, asked);
+    expect(omitted).toBeUndefined();
+    texts.push(...lines.map(({ text }) => text.trim()));
+    if (!isMore) return texts;
+    asked = { places, marks };
+    afterPage?.(count);
+  }
+}
+
+const large = many(300, ' '.repeat(10_000));
+const textsOf = (written: Written): string[] => written.map(([, text]) => text.trim());
+const equalPieces: Written = Array.from({ length: 200 }, (_, n) => [1, `${n % 3}`.padEnd(16_384)]);
+
+test.each([
+  ['many lines', large],
+  ['one long line', equalPieces],
+])(
+  'a log of %s is not reopened for each page, and survives the loss of its cursor',
+  async (_, a) => {
+    const logs = new Logs({ a });
+    expect(await readPages(logs)).toEqual(textsOf(a));
+    // The pages, the check for earlier lines, and the check for later ones.
+    expect([logs.reads.length, logs.openReads]).toEqual([3, 0]);
+    const expire = (count: number): void =>
+      logs.clock.advance(count === 3 ? cursorLimits.idleMs : 0);
+    expect(await readPages(logs, expire)).toEqual(textsOf(a));
+    expect([logs.reads.length, logs.openReads]).toEqual([7, 0]);
+  },
+);
+
+test('lines that are written while a log is kept open are read too', async () => {
+  const a = [...large];
+  const texts = await readPages(new Logs({ a }), (count) => count === 1 && a.push([999, 'late ']));
+  expect(texts).toEqual([...textsOf(large), 'late']);
+});
+
+test('a repeated request gets the same page', async () => {
+  const { source, tasks } = new Logs({ a: large });
+  const { places, marks } = await readLogPage(source, tasks, { places: {} });
+  const page = await readLogPage(source, tasks, { places, marks });
+  expect(await readLogPage(source, tasks, { places, marks })).toEqual(page);
+});
+
+test.each([
+  ['they are idle', (logs: Logs) => logs.clock.advance(cursorLimits.idleMs)],
+  ['the manager stops', (logs: Logs) => logs.closing.abort()],
+])('the number of open logs is limited, and they are closed when %s', async (_, end) => {
+  const logs = new Logs({ a: large });
+  for (let n = 0; n < cursorLimits.count + 5; n++) await readLogPage(logs.source, logs.tasks, {});
+  expect(logs.openReads).toBe(cursorLimits.count);
+  end(logs);
+  expect(logs.openReads).toBe(0);
+});
+
+const chunkAt = (
+  at: number,
+  data: Uint8Array | string,
+  stream: LogChunk['stream'] = 'stdout',
+): LogChunk => ({
+  stream,
+  data: Buffer.concat([Buffer.from(`${time(at)} `), Buffer.from(data)]),
+});
+
+function logsFrom(
+  taskLogs: (reading: LogReading) => AsyncGenerator<readonly LogChunk[]>,
+): Pick<Logs, 'source' | 'tasks'> {
+  const { source, tasks } = new Logs({ a: [] });
+  return { source: { ...source, swarm: { ...source.swarm, taskLogs } }, tasks };
+}
+
+test('a node that sends endless lines with the same time loses its cursor', async () => {
+  const { source, tasks } = logsFrom(async function* () {
+    for (let n = 0; ; n++) yield [chunkAt(1, String(n).padEnd(50))];
+  });
+  const first = await readLogPage(source, tasks, {});
+  const second = await readLogPage(source, tasks, first);
+  expect(first.lines.length + second.lines.length).toBeGreaterThan(cursorLimits.digests);
+  expect(source.cursors.take('a', { time: time(1), mark: second.marks['a'] })).toBeUndefined();
+});
+
+test('the failure of a log that was kept open is reported', async () => {
+  const { source, tasks } = logsFrom(async function* () {
+    yield large.slice(0, 60).map(([at, text]) => chunkAt(at, text));
+    throw new Fault('Unavailable', 'away');
+  });
+  const page = await readLogPage(source, tasks, await readLogPage(source, tasks, {}));
+  expect(page).toMatchObject({ places: { a: time(60) }, omitted: [{ reason: 'no-answer' }] });
+});
+
+test.each([1, 2, 3])(
+  'a character that is split after byte %i survives the other stream and a change of manager',
+  async (at) => {
+    const bytes = Buffer.from('😀\n');
+    const between = chunkAt(2, 'error\n', 'stderr');
+    const one = logsFrom(async function* () {
+      yield [chunkAt(1, bytes.subarray(0, at)), between];
+    });
+    const other = logsFrom(async function* () {
+      yield [between, chunkAt(1, bytes.subarray(at))];
+    });
+    const first = await readLogPage(one.source, one.tasks, {});
+    const { lines } = await readLogPage(other.source, other.tasks, first);
+    expect([...first.lines, ...lines].map(({ text }) => text)).toEqual(['', 'error', '😀']);
+  },
+);
+
+test.each([7, null, {}, 'zz.', 'e2e2e2e2.'])(
+  'the invalid decoder state %j is ignored',
+  async (state) => {
+    expect(await follow({ marks: { 'a.utf8': state } }, logOf('1a'))).toEqual({
+      texts: ['a'],
+      reasons: [],
+    });
+  },
+);
