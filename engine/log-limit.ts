@@ -1,6 +1,7 @@
 import type Docker from 'dockerode';
 import { containerName, type Task } from '../domain/model/objects.ts';
 import { defaultLogLimit } from '../domain/spec/cluster-labels.ts';
+import { jobDurationIn } from '../domain/spec/job-labels.ts';
 import { asBody } from './engine-client.ts';
 
 /** Limits the logs of containers for which neither their service nor the engine configures logging. */
@@ -38,9 +39,19 @@ export class LogLimits {
       if (this.#isEngineConfigured) return made;
       await made.remove({ v: true });
     }
+    const Type = driverFor(task);
     // After each read of a log, the engine keeps its rotated files open, and so on the disk, until it collects garbage.
-    const compression = files > 1 && { compress: 'true' };
+    // The driver `local` compresses by default, and refuses to do so with a single file.
+    const compression = (files > 1 || Type === 'local') && { compress: String(files > 1) };
     const Config = { 'max-size': `${megabytes}m`, 'max-file': `${files}`, ...compression };
-    return create({ LogConfig: { Type: 'json-file', Config } });
+    return create({ LogConfig: { Type, Config } });
   }
+}
+
+/**
+ * Returns `local` for jobs with a retention, which every one-off job has. Programs read their output, and `json-file` destroys a character
+ * at which the engine splits a long line. Other tasks keep `json-file`, whose files log collectors read.
+ */
+function driverFor({ serviceLabels }: Task): 'local' | 'json-file' {
+  return jobDurationIn(serviceLabels, 'retain') === undefined ? 'json-file' : 'local';
 }
