@@ -7,19 +7,24 @@
 export type Castable<Item> = readonly Item[] | (readonly Item[] & never[]);
 
 /**
- * What a fake of a method may return besides the exact type. In a call, `Fake` is `never`, and so is this type. When TypeScript compares a
- * fake with an overloaded method, it replaces type parameters with `any`. The method therefore needs two signatures.
+ * What a fake of a method may return besides the exact type. `Fake` is a type parameter of the method.
+ *
+ * - Where the real method is called, passed or assigned, `Fake` is `never`, and so is this type.
+ * - Where a fake is assigned to the method, `Fake` is unresolved. TypeScript then accepts the `value` of either branch.
+ * - Where one side has overloads, TypeScript replaces `Fake` with `any`. The method itself must therefore have a single signature.
  */
-export type Faked<Fake, Loose> = Fake extends unknown ? Loose : never;
+export type Faked<Fake, Loose> =
+  | Fake
+  | ([Fake] extends [never] ? { value: never } : { value: Loose })['value'];
 
 /**
- * `Expected`, except that values of the type `unknown` are left for the managers to check. The first case applies where nothing is
- * inferred, as in a fake's parameter.
+ * `Expected`, except that values of the type `unknown` are left for the managers to check. The value must still match `Base`.
+ * Where nothing is inferred, as in `Parameters` or a fake's parameter, this type is exactly `Expected`.
  */
-export type WithUnknowns<Given, Expected> = Given extends unknown
+export type WithUnknowns<Given, Expected, Base = unknown> = Given extends unknown
   ? keyof Given extends never
     ? Expected
-    : Given & Checked<Given, Expected>
+    : Base & Given & Checked<Given, Expected>
   : never;
 
 type Checked<Given, Expected> = unknown extends Given

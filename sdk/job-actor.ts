@@ -10,23 +10,39 @@ export interface JobInput extends JobOptions {
 }
 
 export interface DispatchInput extends DispatchOptions {
-  readonly swarm: Pick<AnySwarm, 'dispatch'>;
+  readonly swarm: Pick<AnySwarm, 'runJob' | 'dispatch'>;
   readonly template: string;
 }
 
-function start(input: JobInput | DispatchInput): Promise<JobResult> {
-  if ('spec' in input) {
-    const { swarm, name, ...options } = input;
-    requireConnection(swarm, 'runJob');
-    return swarm.runJob(name, options);
-  }
-  const { swarm, template, ...options } = input;
-  requireConnection(swarm, 'dispatch');
-  return swarm.dispatch(template, options);
+/**
+ * Returns the input with which `jobActor` dispatches a template. Programs rely on every input having a `name` and a `spec`, so this one
+ * gets the template's name and an empty spec.
+ */
+export function dispatchInput(input: DispatchInput): JobInput & DispatchInput {
+  return { name: input.template, spec: {}, ...input };
 }
 
-/** `runJob` or `dispatch` for `invoke`: `onDone` receives every outcome, and `onError` a rejection. Stopping the actor does not stop the job. */
-export const jobActor: PromiseActorLogic<JobResult, JobInput | DispatchInput> = fromPromise(
+/** An input with both a template and a spec runs the spec, and `runJob` warns about the unknown option. */
+function isDispatch(input: JobInput): input is JobInput & DispatchInput {
+  return 'template' in input && Object.keys(input.spec ?? {}).length === 0;
+}
+
+function start(input: JobInput): Promise<JobResult> {
+  if (isDispatch(input)) {
+    const { swarm, template, name: _name, spec: _spec, ...options } = input;
+    requireConnection(swarm, 'dispatch');
+    return swarm.dispatch(template, options);
+  }
+  const { swarm, name, ...options } = input;
+  requireConnection(swarm, 'runJob');
+  return swarm.runJob(name, options);
+}
+
+/**
+ * `runJob` for `invoke`, or `dispatch` with an input from `dispatchInput`. `onDone` receives every outcome, and `onError` a rejection.
+ * Stopping the actor does not stop the job.
+ */
+export const jobActor: PromiseActorLogic<JobResult, JobInput> = fromPromise(
   async ({ input, signal: stopped }) => {
     // a signal that was persisted as JSON is an empty object
     const scopes = input.signal instanceof AbortSignal ? [stopped, input.signal] : [stopped];

@@ -20,7 +20,7 @@ export interface NodeEvent {
   readonly type: 'activate' | 'pause' | 'drain' | 'remove';
 }
 
-interface Input {
+export interface NodeInput {
   readonly swarm: AnySwarm;
   /** The node's hostname or ID. */
   readonly name: string;
@@ -30,7 +30,7 @@ type State = (typeof states)[number];
 
 const availabilities = { activate: 'active', pause: 'pause', drain: 'drain' } as const;
 
-async function read({ swarm, name }: Input, signal: AbortSignal): Promise<Reading<NodeView>> {
+async function read({ swarm, name }: NodeInput, signal: AbortSignal): Promise<Reading<NodeView>> {
   const { result, index } = await swarm.askUntil('node.get', { id: name }, signal);
   const { ID: id, Spec, Description, Status } = result as ApiNode;
   const isDrained = Spec.Availability === 'drain';
@@ -54,7 +54,7 @@ async function read({ swarm, name }: Input, signal: AbortSignal): Promise<Readin
   };
 }
 
-async function send({ swarm, name }: Input, { type }: NodeEvent): Promise<unknown> {
+async function send({ swarm, name }: NodeInput, { type }: NodeEvent): Promise<unknown> {
   if (type === 'remove') return swarm.request('node.remove', { id: name });
   const { ID, Version, Spec } = (await swarm.request('node.get', { id: name })) as ApiNode;
   const spec = { ...Spec, Availability: availabilities[type] };
@@ -76,7 +76,7 @@ function outcomeOf(view: NodeView, command: NodeEvent | undefined): Outcome {
 }
 
 /** Tracks a node. `drain` has succeeded when the node's tasks have stopped, and `activate` when the node is ready. */
-export const nodeActor = objectActor<Input, NodeView, State, NodeEvent>({
+export const nodeActor = objectActor<NodeInput, NodeView, State, NodeEvent>({
   id: 'node',
   states,
   commands: { activate: undefined, pause: undefined, drain: undefined, remove: undefined },

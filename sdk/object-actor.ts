@@ -100,7 +100,7 @@ export type ObjectActor<
   { readonly states: Record<State | 'unknown' | 'gone', object> }
 >;
 
-type Report =
+export type Report =
   | {
       readonly type: 'seen';
       readonly state: string;

@@ -4,12 +4,15 @@ import { type Outcome, objectActor } from './object-actor.ts';
 import { hasEnded, type ReleaseView } from './release.ts';
 import type { AnySwarm } from './swarm.ts';
 
-interface Input {
+export interface ReleaseInput {
   readonly swarm: AnySwarm;
   readonly id: string;
 }
 
-async function read({ swarm, id }: Input, signal: AbortSignal): Promise<Reading<ReleaseView>> {
+async function read(
+  { swarm, id }: ReleaseInput,
+  signal: AbortSignal,
+): Promise<Reading<ReleaseView>> {
   const { result, index } = await swarm.askUntil('release.get', { id }, signal);
   const view = result as ReleaseView;
   // its progress has no events
@@ -23,7 +26,7 @@ function outcomeOf(view: ReleaseView): Outcome {
 }
 
 /** Tracks a release, such as one from `stack.deploy({ detach: true })`. Its state is the release's `Outcome`. */
-export const releaseActor = objectActor<Input, ReleaseView, ReleaseView['Outcome'], never>({
+export const releaseActor = objectActor<ReleaseInput, ReleaseView, ReleaseView['Outcome'], never>({
   id: 'release',
   states: outcomes,
   commands: {},

@@ -1,10 +1,7 @@
 import { within } from '../lib/async.ts';
 import { SwarmError } from './errors.ts';
 import type { BusAnswer, ClientLink } from './link.ts';
-
-interface Abortable {
-  readonly signal?: AbortSignal | undefined;
-}
+import type { CallOptions } from './types.ts';
 
 /** An xstate event, sent over the bus as JSON. */
 export interface ActorEvent {
@@ -39,10 +36,10 @@ export class RemoteActor {
   }
 
   /** Sends an event and resolves on delivery. Rejects with `NotFound` if the actor is not running. */
-  async send(event: ActorEvent, { signal }: Abortable = {}): Promise<void> {
+  async send(event: ActorEvent, { signal }: CallOptions = {}): Promise<void> {
     await this.#request('send', event, signal);
   }
-  async view({ signal }: Abortable = {}): Promise<ActorView> {
+  async view({ signal }: CallOptions = {}): Promise<ActorView> {
     return (await this.#request('get', {}, signal)).result as ActorView;
   }
 

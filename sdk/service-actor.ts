@@ -16,11 +16,11 @@ export type ServiceEvent =
   | { readonly type: 'rollback' }
   | { readonly type: 'remove' };
 
-interface Input {
+export interface ServiceInput {
   readonly swarm: AnySwarm;
   readonly name: string;
 }
-type State = 'converging' | 'converged' | 'stopped';
+export type ServiceState = 'converging' | 'converged' | 'stopped';
 
 const outcomes: Partial<Record<ServiceReason, Outcome>> = {
   running: 'succeeded',
@@ -45,7 +45,7 @@ function outcomeOf(
   return (reason && outcomes[reason]) ?? 'pending';
 }
 
-async function patch({ swarm, name }: Input, changes: object): Promise<void> {
+async function patch({ swarm, name }: ServiceInput, changes: object): Promise<void> {
   const response = await swarm.call('service.patch', { id: name, patch: changes });
   // older managers, and the response to a repeated request, do not list them
   const { Ignored = ignoredFields(serviceType, changes) } = response;
@@ -55,14 +55,14 @@ async function patch({ swarm, name }: Input, changes: object): Promise<void> {
 }
 
 async function specsOf(
-  { swarm, name }: Input,
+  { swarm, name }: ServiceInput,
   signal: AbortSignal,
 ): Promise<{ readonly Spec: ServiceSpec; readonly PreviousSpec?: ServiceSpec }> {
   return (await swarm.askUntil('service.get', { id: name }, signal)).result as never;
 }
 
 async function send(
-  input: Input,
+  input: ServiceInput,
   event: ServiceEvent,
   asked: AskedSpec | undefined,
   signal: AbortSignal,
@@ -93,7 +93,11 @@ async function send(
   }
 }
 
-async function isIntact(input: Input, asked: AskedSpec, signal: AbortSignal): Promise<boolean> {
+async function isIntact(
+  input: ServiceInput,
+  asked: AskedSpec,
+  signal: AbortSignal,
+): Promise<boolean> {
   const idOf = async (id: string): Promise<string> => {
     const answer = await ifFound(input.swarm.askUntil('network.get', { id }, signal));
     return (answer?.result as { readonly Id: string } | undefined)?.Id ?? id;
@@ -106,7 +110,13 @@ async function isIntact(input: Input, asked: AskedSpec, signal: AbortSignal): Pr
  * between `converging`, `converged` and `stopped` (update paused), and reaches the final state `gone` when the service is removed. A
  * service also converges after a rejected command or a rollback: `context.outcome` and `succeeded` tell whether a change has succeeded.
  */
-export const serviceActor = objectActor<Input, ServiceView, State, ServiceEvent, AskedSpec>({
+export const serviceActor = objectActor<
+  ServiceInput,
+  ServiceView,
+  ServiceState,
+  ServiceEvent,
+  AskedSpec
+>({
   id: 'service',
   states: ['converging', 'converged', 'stopped'],
   commands: { scale: 'converging', patch: 'converging', rollback: 'converging', remove: undefined },

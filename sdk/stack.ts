@@ -37,7 +37,7 @@ export class Stack {
 
   /** Waits for its turn, for its images, and then for the outcome, unless `detach` is set. Rejects with `Aborted` if the release does not succeed. */
   async deploy<Given extends object = object>(
-    given: DeployOptions | ({ readonly services: object } & WithUnknowns<Given, DeployOptions>),
+    given: DeployOptions | WithUnknowns<Given, DeployOptions, { readonly services: object }>,
   ): Promise<ReleaseView> {
     const options = given as DeployOptions;
     const call = callOf(this.#swarm, options);

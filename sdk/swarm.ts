@@ -48,12 +48,12 @@ export interface Listed<Item = Shown> {
   readonly index: number;
 }
 
-type Filters = Readonly<Record<string, readonly string[]>>;
-type CallRequest<Name extends BusOperation> = RequestOf<Name> & {
+export type Filters = Readonly<Record<string, readonly string[]>>;
+export type CallRequest<Name extends BusOperation> = RequestOf<Name> & {
   readonly idempotencyKey?: string;
 };
 type KindOf<Name> = Name extends `${infer Kind}.list` ? Kind : never;
-type ListedKind = KindOf<BusOperation>;
+export type ListedKind = KindOf<BusOperation>;
 
 const patienceMs = 60_000;
 const closeMs = 10_000;
@@ -88,7 +88,7 @@ export class AnySwarm {
    */
   async call<Name extends BusOperation, Given extends object = object>(
     operation: Name,
-    request: CallRequest<Name> | (UntypedRequest<Name> & WithUnknowns<Given, CallRequest<Name>>),
+    request: CallRequest<Name> | WithUnknowns<Given, CallRequest<Name>, UntypedRequest<Name>>,
     options?: CallOptions,
   ): Promise<ResponseOf<Name>> {
     return (await this.request(operation, request, options)) as ResponseOf<Name>;
@@ -219,12 +219,8 @@ export class AnySwarm {
 
   /** Streams cluster events in order and without duplicates, until the signal aborts. Throws if the managers refuse the client. */
   events<Selector extends TypeSelector = TypeSelector, Fake extends never = never>(
-    options?: EventOptions<Selector>,
-  ): AsyncGenerator<SwarmEvent<Selector> | Faked<Fake, ChangeEvent>, void>;
-  events<Selector extends TypeSelector = TypeSelector, Fake extends never = never>(
-    options?: EventOptions<Selector>,
-  ): AsyncGenerator<SwarmEvent<Selector> | Faked<Fake, ChangeEvent>, void>;
-  events(options: EventOptions = {}): AsyncGenerator<ChangeEvent, void> {
+    options: EventOptions<Selector> = {},
+  ): AsyncGenerator<SwarmEvent<Selector> | Faked<Fake, ChangeEvent>, void> {
     return followEvents(this.#link, options);
   }
 
@@ -330,11 +326,7 @@ export class Service {
   }
   get<Fake extends never = never>(
     options?: CallOptions,
-  ): Promise<ServiceObject | Faked<Fake, Shown>>;
-  get<Fake extends never = never>(
-    options?: CallOptions,
-  ): Promise<ServiceObject | Faked<Fake, Shown>>;
-  get(options?: CallOptions): Promise<ServiceObject> {
+  ): Promise<ServiceObject | Faked<Fake, Shown>> {
     return this.#swarm.call('service.get', { id: this.name }, options);
   }
   async scale(replicas: number, options?: CallOptions): Promise<void> {

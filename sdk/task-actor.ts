@@ -20,7 +20,7 @@ export interface TaskView {
   readonly isLost?: true;
 }
 
-interface Input {
+export interface TaskInput {
   readonly swarm: AnySwarm;
   readonly id: string;
 }
@@ -37,7 +37,7 @@ async function isNodeDown(swarm: AnySwarm, id: string, signal: AbortSignal): Pro
   }
 }
 
-async function read({ swarm, id }: Input, signal: AbortSignal): Promise<Reading<TaskView>> {
+async function read({ swarm, id }: TaskInput, signal: AbortSignal): Promise<Reading<TaskView>> {
   const { result, index } = await swarm.askUntil('task.get', { id }, signal);
   const {
     ID,
@@ -86,7 +86,7 @@ function outcomeOf({ state, isLost }: TaskView): Outcome {
 }
 
 /** Tracks a task. It has succeeded when it has exited with code 0, and has failed when it has ended in any other way. */
-export const taskActor = objectActor<Input, TaskView, State, never>({
+export const taskActor = objectActor<TaskInput, TaskView, State, never>({
   id: 'task',
   states,
   commands: {},

@@ -104,7 +104,7 @@ export interface ChangeEvent {
   readonly data: Readonly<Record<string, unknown>>;
 }
 
-interface TypedEvent<Type extends string, Data> extends ChangeEvent {
+export interface TypedEvent<Type extends string, Data> extends ChangeEvent {
   readonly type: Type;
   /** Later versions may add fields. */
   readonly data: Data & ChangeEvent['data'];
@@ -118,7 +118,9 @@ type EventOf<Type extends EventType> =
 /** Events were lost, because no manager retains them: list the objects again. Its ID is `generation.index.gap`, and its data is empty. */
 export type GapEvent = TypedEvent<'natswarm.gap', unknown>;
 
-type TypesOf<Selector> = Selector extends `${infer Prefix}*` ? `${Prefix}${string}` : Selector;
+export type TypesOf<Selector> = Selector extends `${infer Prefix}*`
+  ? `${Prefix}${string}`
+  : Selector;
 
 /** All events, or those that a filter's `types` select. Comparing `type` narrows `data`. */
 export type SwarmEvent<Selector extends TypeSelector = TypeSelector> = Extract<

@@ -7,6 +7,9 @@ import type { TypeOf } from '../model/decode.ts';
 import type { serviceType } from '../spec/service.ts';
 import { taskStates } from '../task-state.ts';
 
+/** The same structure without the names of the decoder's types, which the SDK would otherwise have to export. */
+type Plain<T> = T extends object ? { [Key in keyof T]: Plain<T[Key]> } : T;
+
 const text = v.string();
 const taskState = v.picklist(taskStates);
 const nodeStates = ['unknown', 'down', 'ready', 'disconnected'] as const;
@@ -40,7 +43,7 @@ export const eventKinds = {
     stack,
     version: needs(whole, 'version of the spec'),
     image: needs(text, 'the image in the spec'),
-    mode: needs(objectOf<TypeOf<typeof serviceType>['Mode']>(), 'the `Mode` in the spec'),
+    mode: needs(objectOf<Plain<TypeOf<typeof serviceType>['Mode']>>(), 'the `Mode` in the spec'),
     update: takes(objectOf<UpdateStatus>(), '`state` and `message` of the latest update'),
     previousImage: takes(text, 'set if the image changed'),
     previousReplicas: takes(whole, 'set if the replica count changed'),

@@ -7,7 +7,14 @@ import {
   toPromise,
   waitFor,
 } from 'xstate';
-import { jobActor, type Swarm, SwarmError, serviceActor, succeeded } from '../../../sdk/mod.ts';
+import {
+  dispatchInput,
+  jobActor,
+  type Swarm,
+  SwarmError,
+  serviceActor,
+  succeeded,
+} from '../../../sdk/mod.ts';
 import { TestSwarm } from '../../../sdk/testing.ts';
 
 let cluster: TestSwarm;
@@ -111,4 +118,21 @@ test('a restored job actor attaches to its job', async () => {
     toPromise(createActor(jobActor, { input, snapshot: from }).start());
   await expect(resultOf(snapshot)).rejects.toThrow('swarm.restore(snapshot)');
   expect(await resultOf(swarm.restore(snapshot))).toMatchObject({ outcome: 'failed', exitCode: 3 });
+});
+
+test('a restored job actor attaches to the job that it dispatched', async () => {
+  const spec = {
+    Name: 'render',
+    Labels: { 'natswarm.job.parameters': 'FILE' },
+    Mode: { ReplicatedJob: {} },
+    TaskTemplate: { ContainerSpec: { Image: 'render:1' } },
+  };
+  await swarm.call('service.create', { spec });
+  const input = dispatchInput({ swarm, template: 'render', key: 7, env: { FILE: 'a' } });
+  const first = createActor(jobActor, { input }).start();
+  const stored = JSON.parse(JSON.stringify(first.getPersistedSnapshot())) as Snapshot<unknown>;
+  await cluster.failJob('render', { key: 7, exitCode: 3 });
+  first.stop();
+  const restored = createActor(jobActor, { input, snapshot: swarm.restore(stored) }).start();
+  expect(await toPromise(restored)).toMatchObject({ outcome: 'failed', exitCode: 3 });
 });
