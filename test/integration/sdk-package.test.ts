@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { run } from '../support/engine.ts';
 import { npmInstall, packBuild } from '../support/install-sdk.ts';
 import { projectRoot, readProjectFile } from '../support/project-files.ts';
+import { compilePrograms } from '../support/sdk-programs.ts';
 
 const imports = `
   import { serviceActor, Swarm, SwarmError } from 'natswarm/sdk';
@@ -101,6 +102,7 @@ describe('a CommonJS project with the tools of NestJS, and no xstate of its own'
   const tool = (name: string): string => join(project, 'node_modules/.bin', name);
   beforeAll(async () => {
     project = await projectWith({
+      '@types/dockerode': '4.0.2',
       '@types/node': '20.19.43',
       jest: '30.5.2',
       'ts-jest': '29.4.16',
@@ -123,6 +125,13 @@ describe('a CommonJS project with the tools of NestJS, and no xstate of its own'
     );
     expect(await run([process.execPath, ...flags, join(project, 'main.js')])).toEqual(passed);
   });
+
+  test.each(['commonjs', 'node16'])(
+    'compiles the recorded programs with declarations, with --module %s',
+    async (module) => {
+      expect(await compilePrograms(project, tool('tsc'), module)).toEqual(silent);
+    },
+  );
 
   test('passes a test in jest’s default mode', async () => {
     await write(
