@@ -5,7 +5,8 @@ import { compareText } from '../../domain/ids.ts';
 import { limits } from '../../domain/limits.ts';
 import { type Handlers, responseOf } from './handler.ts';
 
-const hashLength = 24;
+/** No common ID has this length, so the dashboard can tell these names from those that programs choose. */
+const hashLength = 26;
 
 const digestOf = (value: unknown): string =>
   createHash('sha256').update(JSON.stringify(value)).digest('hex');

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { createActor, toPromise } from 'xstate';
-import { jobActor, type Swarm } from '../../sdk/mod.ts';
+import { dispatchInput, jobActor, type Swarm } from '../../sdk/mod.ts';
 import { until } from '../support/engine.ts';
 
 export interface JobHarness {
@@ -100,7 +100,7 @@ export function jobContract(
     });
     await admin.service('render').remove();
     await swarm.cancelJob('render', { key: 7 });
-    const input = { swarm, template: 'render', key: 7, env };
+    const input = dispatchInput({ swarm, template: 'render', key: 7, env });
     expect([second, await toPromise(createActor(jobActor, { input }).start())]).toEqual([
       first,
       first,
