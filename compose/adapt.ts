@@ -15,6 +15,7 @@ import type { ReadProject } from './compose.ts';
 import { requireStorable, withExecutableConfigs } from './content-files.ts';
 import { refuseDependencyCycle } from './dependency-cycle.ts';
 import { untrackedWarnings, withDirectoriesListed } from './directories.ts';
+import { refuseTemplateDependencies } from './job-templates.ts';
 import { mapped } from './kept-fields.ts';
 import { withFieldsLabelled } from './labelled-fields.ts';
 import { leftBehindWarnings } from './left-behind.ts';
@@ -62,6 +63,7 @@ export async function adaptProject(
 ): Promise<Pick<Portable, 'project' | 'volumes'>> {
   const { nodes, isLocal, tracked, allowUnsafe, warn } = options;
   const { stack } = api;
+  refuseTemplateDependencies(read.services ?? {});
   refuseDependencyCycle(read.services ?? {});
   const given = withSwarmNames(read, stack);
   requireStorable(given);

@@ -11,6 +11,10 @@ import { timeoutSignal } from '../lib/clock.ts';
 
 const logsTimeoutMs = 5_000;
 
+/** Whether a stack's service is a job that a program has started. Apart from templates, only those can have a retention in a stack. */
+export const isOneOffJob = (spec: Partial<Pick<ServiceSpec, 'Labels'>> = {}): boolean =>
+  spec.Labels?.[jobLabels.retain] !== undefined && !isJobTemplate(spec);
+
 /** A client with the queries for one stack. */
 export class StackApi extends Client {
   readonly stack: string;
@@ -24,10 +28,7 @@ export class StackApi extends Client {
     const label = [`${stackLabel}=${this.stack}`];
     const path = `${filtered(`/${noun}`, { label })}&status=true`;
     const all = await this.get<readonly (T & { Spec?: Partial<ServiceSpec> })[]>(path);
-    // in a stack, only templates and the one-off jobs of its programs have this label
-    return all.filter(
-      ({ Spec = {} }) => Spec.Labels?.[jobLabels.retain] === undefined || isJobTemplate(Spec),
-    );
+    return all.filter(({ Spec }) => !isOneOffJob(Spec));
   }
 
   /** The newest log lines across these tasks of a service. */

@@ -96,7 +96,12 @@ export async function deploy(given: string | undefined, options: DeployOptions):
     rehearsedSubmission(stack, (await rehearse(host, stack, planned)).steps);
   if (tracked) await prepareVolumes(data, volumes, submission, { dryRun, tempDir: dir });
   if (dryRun)
-    return plan(stack, { ...planned, renewsContents: true, showsPlacement: tracked !== undefined });
+    return plan(stack, {
+      ...planned,
+      renewsContents: true,
+      keepsJobs: true,
+      showsPlacement: tracked !== undefined,
+    });
 
   if (isLocal) createBindSources(project);
   if (isLocal) await followPins(data);

@@ -4,6 +4,7 @@ import type { ApiObject } from '../../domain/model/docker-api.ts';
 import { askHost, findHost } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { columns } from '../../lib/columns.ts';
+import { isOneOffJob } from '../../compose/stack-api.ts';
 import type { StackDeployOptions } from '../../compose/stack-deploy.ts';
 import { type PlanRow, planRow } from '../../compose/plan/plan.ts';
 import type { RehearsedCall } from '../../compose/plan/rehearsal.ts';
@@ -15,6 +16,8 @@ export interface PlanOptions extends StackDeployOptions {
   readonly host?: string;
   /** Secrets and configs get new content under their names. */
   readonly renewsContents?: boolean;
+  /** Unlike Docker's, this deploy's `--prune` does not remove one-off jobs. */
+  readonly keepsJobs?: boolean;
   readonly showsPlacement?: boolean;
 }
 
@@ -22,7 +25,7 @@ export interface PlanOptions extends StackDeployOptions {
 export async function plan(stack: string, options: PlanOptions): Promise<string> {
   const daemon = await findHost(options.host);
   const { steps, said } = await rehearse(daemon, stack, options);
-  const rows = await rowsOf(daemon, steps, options.renewsContents);
+  const rows = await rowsOf(daemon, steps, options);
   const request = { ...rehearsedSubmission(stack, steps), prune: options.prune };
   const { refusal, warnings } = await checkRelease(daemon, request);
   showWarnings(said, warnings);
@@ -63,7 +66,7 @@ async function placementLines(
 async function rowsOf(
   daemon: DaemonHost,
   steps: readonly RehearsedCall[],
-  renewsContents?: boolean,
+  { renewsContents, keepsJobs }: PlanOptions,
 ): Promise<PlanRow[]> {
   const look = async (path: string): Promise<unknown> => {
     const { status, body } = await askHost(daemon, { method: 'GET', path });
@@ -74,7 +77,9 @@ async function rowsOf(
   const rows: PlanRow[] = [];
   for (const step of steps) {
     const found = step.word === '' ? undefined : await look(`/${step.noun}s/${step.word}`);
-    const row = planRow(step, found as ApiObject | undefined, networks, renewsContents);
+    const object = found as ApiObject | undefined;
+    if (keepsJobs && step.verb === 'remove' && isOneOffJob(object?.Spec)) continue;
+    const row = planRow(step, object, networks, renewsContents);
     if (row !== undefined) rows.push(row);
   }
   // the CLI sends them in a random order

@@ -2,6 +2,7 @@ import { changedFields } from '../../api/view/spec-diff.ts';
 import { isJob } from '../../domain/model/mode.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
 import { specDifference } from '../../domain/orchestrate/dirty.ts';
+import { isJobTemplate } from '../../domain/spec/job-template.ts';
 import { scheduleOf } from '../../domain/spec/schedule-labels.ts';
 
 export interface ServiceChange {
@@ -22,10 +23,12 @@ export function serviceChange(
   return isNothing ? undefined : { effect: effectOf(before, after), fields };
 }
 
-/** As in Swarm, every deploy runs a job again, changed or not, unless it has a schedule. */
-const runsAnew = (spec: ServiceSpec): boolean => isJob({ spec }) && scheduleOf(spec) === undefined;
+/** As in Swarm, every deploy runs a job again, changed or not, unless it has a schedule or is a template. */
+const runsAnew = (spec: ServiceSpec): boolean =>
+  isJob({ spec }) && !isJobTemplate(spec) && scheduleOf(spec) === undefined;
 
 function effectOf(before: ServiceSpec, after: ServiceSpec): string {
+  if (isJobTemplate(after)) return 'applies to new jobs';
   if (isJob({ spec: after }))
     return runsAnew(after) ? 'the job runs again' : 'takes effect on the next scheduled run';
   const { TaskTemplate: spec, EndpointSpec: endpoint, Labels: serviceLabels } = before;

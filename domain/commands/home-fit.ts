@@ -59,6 +59,8 @@ export function requireFit(
     const stored = view.service(serviceId);
     const service = stored && movesPins ? repinned(view, stored, nodeId) : stored;
     if (host === undefined || service === undefined || isGlobal(service)) continue;
+    // Jobs can wait for each other, so it is enough that their template fits.
+    if (service.dispatch !== undefined) continue;
     const task = { ...newTask(service, slot, now, {}), id: '', meta: service.meta };
     const refusal = explainRefusal(filtersOf(task, view), host);
     const paths = repinned(view, service, nodeId) === service ? [] : pinningPaths(service);

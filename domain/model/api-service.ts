@@ -12,6 +12,8 @@ export const serviceStatusSchema = v.object({
   Exited: v.number(),
   /** Tasks that were lost with their nodes and are not replaced, if any. */
   Lost: v.exactOptional(v.number()),
+  /** It is a job template, which needs no tasks. */
+  IsTemplate: v.exactOptional(v.boolean()),
   Error: v.exactOptional(v.string()),
   MonitorMs: v.exactOptional(v.number()),
   /** The state of its last update. */

@@ -47,6 +47,7 @@ export function progressOf(
   const { replicas = replicasFrom(service, tasks, context.now) } = context;
   const status = serviceStatusOf(service, tasks, { ...context, replicas });
   const { Reason, TaskReason, Running, Desired, Exited } = status;
+  if (status.IsTemplate) return { state: 'done', text: 'job template' };
   // its next run may be days away
   if (Reason === 'scheduled') return { state: 'done', text: 'scheduled' };
   const cause = aside(status.Error);

@@ -13,6 +13,7 @@ import type { TaskExit } from '../model/objects.ts';
 import { type Health, healthOf, isWell, restartDelayMs } from '../orchestrate/health.ts';
 import { sameData } from '../same-data.ts';
 import { mayFinish } from '../spec/compose-labels.ts';
+import { isJobTemplate } from '../spec/job-template.ts';
 
 export interface ServiceStatus {
   readonly Reason: ServiceReason;
@@ -23,6 +24,8 @@ export interface ServiceStatus {
   readonly Desired: number;
   /** Slots whose last task has exited with code 0. */
   readonly Exited: number;
+  /** It is a job template, which needs no tasks. */
+  readonly IsTemplate?: boolean;
   /** What a task waits for, or why its predecessor failed. */
   readonly Error?: string;
   /** The time until its newest task has run for the update's monitor period, and an exit would be known, ms. Absent afterwards. */
@@ -73,6 +76,7 @@ export function serviceStatusOf(
     Running: running,
     Desired: desired,
     Exited: exited,
+    ...(isJobTemplate(service.Spec) && { IsTemplate: true }),
     ...(error !== undefined && { Error: error }),
     ...(MonitorMs > 0 && { MonitorMs }),
   };
@@ -106,6 +110,8 @@ function taskReasonOf(
   hasLoop: boolean,
 ): TaskReason {
   const { Spec: spec } = service;
+  // A template is like a service with 0 replicas. A code of its own would break programs that handle every code.
+  if (isJobTemplate(spec)) return 'running';
   if (spec.Labels?.['natswarm.schedule'] !== undefined) return 'scheduled';
   if ((service.JobStatus?.Result?.Outcome ?? 'succeeded') !== 'succeeded') return 'failed';
   const { running, desired } = taskCounts(service);

@@ -6,6 +6,7 @@ import { planService } from '../orchestrate/plan-service.ts';
 import { Scheduler } from '../schedule/schedule.ts';
 import { sidecarLabel } from '../spec/compose-labels.ts';
 import { engineLabels } from '../spec/engine-labels.ts';
+import { isJobTemplate, jobTemplateLabels } from '../spec/job-template.ts';
 import { startLabel } from '../spec/labels.ts';
 import type { Change } from '../store/changes.ts';
 import { hostOfNode } from '../store/lookups.ts';
@@ -70,9 +71,9 @@ export function forecastPlacement(
   });
 }
 
-/** Leaves out what a task would wait for first: addresses, other services and its schedule. */
+/** Leaves out what a task would wait for first: addresses, other services and its schedule. A template counts as one of its jobs. */
 function startingAtOnce(spec: ServiceSpec): ServiceSpec {
-  const { [startLabel]: _, ...labels } = spec.Labels;
+  const { [startLabel]: _, [jobTemplateLabels.parameters]: _parameters, ...labels } = spec.Labels;
   const {
     [sidecarLabel]: _owner,
     [engineLabels.volumesFrom]: _sources,
@@ -82,6 +83,9 @@ function startingAtOnce(spec: ServiceSpec): ServiceSpec {
   const TaskTemplate = { ...spec.TaskTemplate, ContainerSpec, Networks: [] };
   return {
     ...spec,
+    ...(isJobTemplate(spec) && {
+      Mode: { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } },
+    }),
     Labels: labels,
     TaskTemplate,
     EndpointSpec: { Ports: hostPorts(spec.EndpointSpec) },

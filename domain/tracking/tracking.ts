@@ -1,6 +1,6 @@
 import { limits } from '../limits.ts';
 import { isGlobal, isJob } from '../model/mode.ts';
-import type { Service, Task } from '../model/objects.ts';
+import type { Task } from '../model/objects.ts';
 import { isHere, isWaiting } from '../model/task-phase.ts';
 import { lacksSourceVolume } from '../schedule/volumes-from.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
@@ -24,6 +24,8 @@ import {
   sidecarsOf,
   slotNameOf,
   tasksUsing,
+  userNameOf,
+  userSince,
   volumeNamesOf,
   volumePolicyOf,
 } from '../volumes/claims.ts';
@@ -56,7 +58,7 @@ export function planHomes(view: View, tasks: readonly Task[], now: number): read
   const assigned = tasks
     .filter(({ nodeId }) => nodeId !== '')
     .toSorted((a, b) => a.meta.createdAt - b.meta.createdAt);
-  const newest = new Map(assigned.map((task) => [slotNameOf(task), task]));
+  const newest = new Map(assigned.map((task) => [userNameOf(view, task), task]));
   for (const task of assigned) {
     const service = view.service(task.serviceId);
     if (service === undefined) continue;
@@ -65,8 +67,8 @@ export function planHomes(view: View, tasks: readonly Task[], now: number): read
     if (runsEverywhere && isHere(task) && lacksSourceVolume(view, task)) stopped.push(task);
     if (volumePolicyOf(view, service) === 'any') noteUntracked(homes, task);
     else if (backup === undefined) {
-      if (newest.get(slotNameOf(task)) === task) adopt(view, homes, task);
-      if (hasStarted(task)) confirm(view, homes, task, service, now);
+      if (newest.get(userNameOf(view, task)) === task) adopt(view, homes, task);
+      if (hasStarted(task)) confirm(view, homes, task, now);
     } else if (stopsUsers(task))
       stopped.push(
         ...tasksUsing(view, backup.volume, task.nodeId).filter(({ spec }) => !backupPlanOf(spec)),
@@ -109,7 +111,7 @@ function adopt(view: View, homes: HomeDrafts, task: Task): void {
     for (const claim of ownClaimsOf(view, task)) homes.bind(claim, task.nodeId);
 }
 
-function confirm(view: View, homes: HomeDrafts, task: Task, { meta }: Service, now: number): void {
+function confirm(view: View, homes: HomeDrafts, task: Task, now: number): void {
   for (const { name } of ownClaimsOf(view, task)) {
     const home = homes.get(name);
     const copy = copyOn(home, task.nodeId);
@@ -117,7 +119,7 @@ function confirm(view: View, homes: HomeDrafts, task: Task, { meta }: Service, n
     if (
       home &&
       copy?.state === 'live' &&
-      (copy.confirmedAt ?? -1) < meta.createdAt &&
+      (copy.confirmedAt ?? -1) < userSince(view, task.serviceId) &&
       isWanted(task.desired)
     )
       homes.set(confirmed(home, copy, now));

@@ -1,7 +1,9 @@
+import { jobRunOf } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
+import type { ServiceSpec } from '../model/spec.ts';
 import { withSpec } from '../orchestrate/next-version.ts';
 import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
-import type { Change } from '../store/changes.ts';
+import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
 import { slotsMounting } from '../volumes/claims.ts';
@@ -42,9 +44,25 @@ export const pinsFollowing = (
   (isDirectory(name) ? slotsMounting(view, name) : []).flatMap(({ serviceId }) => {
     const service = view.service(serviceId) as Service;
     const next = repinned(view, service, nodeId);
+    if (next === service) return [];
+    if (service.dispatch) return repinnedJob(view, service, next.spec);
     // a new spec would run a one-off job again
-    return next === service || service.jobDigest ? [] : withSpec(service, next.spec, now);
+    return service.jobDigest ? [] : withSpec(service, next.spec, now);
   });
+
+/** Repins a dispatched job within its present run, unless it has reached a node. With the old pin, it would block its queue forever. */
+function repinnedJob(view: View, job: Service, spec: ServiceSpec): readonly Change[] {
+  const tasks = [...view.tasksOfService(job.id)];
+  if (tasks.some(({ nodeId }) => nodeId !== '')) return [];
+  return [
+    patchOf('service', job.id, {
+      spec,
+      specVersion: job.specVersion + 1,
+      runVersion: jobRunOf(job),
+    }),
+    ...tasks.map(({ id }): Change => ({ op: 'delete', kind: 'task', id })),
+  ];
+}
 
 /** Why a service with bind mounts cannot follow its volumes, with the remedy. */
 export function bindObstacle(service: Service, paths: readonly string[]): string {

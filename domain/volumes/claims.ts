@@ -20,6 +20,7 @@ import {
 } from '../spec/volume-labels.ts';
 import type { Change } from '../store/changes.ts';
 import type { Home } from '../store/homes.ts';
+import { jobTemplateNamed } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { directoryNamesOf } from './directories.ts';
@@ -39,6 +40,22 @@ export type Claimant = Template & Pick<Task, 'slot'>;
 export const tracksVolumes = (view: View): boolean => levelOf(view.cluster()) >= homesLevel;
 
 export const slotNameOf = ({ serviceName, slot }: Claimant): string => `${serviceName}.${slot}`;
+
+/** Returns the name under which volumes record the slot. A template stands for its jobs, which would otherwise fill the record. */
+export function userNameOf(view: View, task: Claimant): string {
+  const template = view.service(task.serviceId)?.dispatch?.template;
+  return template === undefined ? slotNameOf(task) : `${template}.${task.slot}`;
+}
+
+/** Returns since when the service has relied on its volumes, ms. A dispatched job relies on the data of its template's earlier jobs. */
+export function userSince(view: View, serviceId: string): number {
+  const service = view.service(serviceId);
+  const template = service?.dispatch && jobTemplateNamed(view, service.dispatch.template);
+  return (template ?? service)?.meta.createdAt ?? 0;
+}
+
+/** Whether the service is a dispatched job that is only retained for its result, and will never mount anything again. */
+export const isFinishedJob = ({ dispatch }: Service): boolean => dispatch?.stage === 'finished';
 
 /** The slot that every service of this mode has. */
 export const firstSlotOf = (service: Omit<Service, 'meta'>): Claimant => ({
@@ -106,7 +123,7 @@ function sourceClaimsOf(view: View, task: Claimant | Task): readonly VolumeClaim
   // a source may have gained a volume since the task was placed
   const isMounted = ({ id }: Home): boolean =>
     !('status' in task) || isWaiting(task) || mountsFromSource(task, id);
-  const user = slotNameOf(task);
+  const user = userNameOf(view, task);
   return sources
     .flatMap(({ name }) => view.serviceByName(name) ?? [])
     .map(firstSlotOf)
@@ -136,7 +153,7 @@ export function ownClaimsOf(view: View, task: Claimant): readonly VolumeClaim[] 
   if (named.length + directories.length + anonymous.length === 0) return fromSources;
   const policy = policyOfSlot(view, task);
   if (policy === 'any') return fromSources;
-  const user = slotNameOf(task);
+  const user = userNameOf(view, task);
   const terms = isSourceSlot(view, task) ? { isPinned: true, owner: user } : { isPinned: false };
   return [
     ...named.map((name) => ({ name, user, isPinned: policy === 'pinned' })),
@@ -208,6 +225,7 @@ export const presentUsers = (
 /** The slots that mount the volume under any policy. */
 export const slotsMounting = (view: View, name: string): readonly Claimant[] =>
   [...view.list('service')].flatMap((service) => {
+    if (isFinishedJob(service)) return [];
     if (directoriesOf(view, firstSlotOf(service)).includes(name)) return [firstSlotOf(service)];
     const sources = localMountsOf(service.spec.TaskTemplate).map(({ Source = '' }) => Source);
     const isTemplated = sources.some(isTemplate);

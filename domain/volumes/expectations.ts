@@ -5,7 +5,7 @@ import { compact } from '../spec/compact.ts';
 import type { Home } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 import { backupTermsOf } from './backup-terms.ts';
-import { slotNameOf, type VolumeClaim } from './claims.ts';
+import { userNameOf, userSince, type VolumeClaim } from './claims.ts';
 import { copyOn, mayKnow } from './copies.ts';
 import { isDirectory } from './directories.ts';
 
@@ -18,7 +18,7 @@ export const isRequired = (
   { serviceId }: Pick<Task, 'serviceId'>,
   { isPinned }: VolumeClaim,
   { confirmedAt = -1 }: VolumeCopy,
-): boolean => isPinned && confirmedAt >= (view.service(serviceId)?.meta.createdAt ?? 0);
+): boolean => isPinned && confirmedAt >= userSince(view, serviceId);
 
 export function expectationsOf(
   view: View,
@@ -28,7 +28,7 @@ export function expectationsOf(
 ): Expectations {
   const localVolumes = needs.flatMap((need) => {
     const copy = copyOn(need.home, nodeId);
-    if (need.user !== slotNameOf(task) || !mayKnow(view, nodeId, need.name)) return [];
+    if (need.user !== userNameOf(view, task) || !mayKnow(view, nodeId, need.name)) return [];
     // the node creates a new directory, or warns of a deleted volume, only if it is told of it
     if (copy?.confirmedAt === undefined)
       return isDirectory(need.name) || need.home.wasDeleted

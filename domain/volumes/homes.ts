@@ -17,6 +17,7 @@ import {
   presentUsers,
   slotNameOf,
   tasksUsing,
+  userNameOf,
   type VolumeClaim,
 } from './claims.ts';
 import { copiesIn, copyOn, isUnfinished, hostOfCopy } from './copies.ts';
@@ -147,7 +148,8 @@ export function lockOn(view: View, task: Task, home: Home): Wait | undefined {
   if (homesOf(home).some(({ isLost }) => isLost))
     return { err: `volume ${volumeWord(id)} was lost with its node: ${waysToReplace(view, id)}` };
   for (const { nodeId, users } of live) {
-    if (!isNodeUp(view, nodeId) || (live.length > 1 && !users.includes(slotNameOf(task)))) continue;
+    if (!isNodeUp(view, nodeId) || (live.length > 1 && !users.includes(userNameOf(view, task))))
+      continue;
     const others = tasksUsing(view, id, nodeId);
     if (others.some(stopsUsers)) return { err: `waiting for the backup of volume ${id}` };
     if (others.some((other) => !isWanted(other.desired) && slotNameOf(other) === slotNameOf(task)))

@@ -12,6 +12,7 @@ import {
   type Claimant,
   claimantsOf,
   firstSlotOf,
+  isFinishedJob,
   localMountsOf,
   slotNameOf,
   stableName,
@@ -31,7 +32,7 @@ export function volumeUses(view: View): VolumeUses {
   const uses = new Map<string, VolumeUse[]>();
   for (const service of view.list('service')) {
     const { TaskTemplate } = service.spec;
-    if (isGlobal(service) || backupPlanOf(TaskTemplate)) continue;
+    if (isGlobal(service) || isFinishedJob(service) || backupPlanOf(TaskTemplate)) continue;
     const mounts = [...localMountsOf(TaskTemplate), ...keptMountsOf(view, service)];
     for (const [name, mount] of directoryMountsOf(service))
       entryIn(uses, name, () => []).push({ service, slot: firstSlotOf(service), mount });

@@ -1,6 +1,8 @@
 import { limits } from '../../limits.ts';
 import type { Release, ReleaseWork, StackContent } from '../../model/release.ts';
 import type { Plan } from '../../orchestrate/plan.ts';
+import { referencesOf } from '../../spec/dependency.ts';
+import { clusterNetworks } from '../../spec/networks.ts';
 import { newestOf } from '../../stacks/content.ts';
 import { Draft, inAnyOrder } from './draft.ts';
 import { planExpiry } from '../../stacks/expiry.ts';
@@ -82,11 +84,27 @@ function watchUndo(view: View, release: Release, ctx: Context): readonly Change[
   ];
 }
 
+/** Returns the IDs of the networks, secrets and configs of one-off jobs, which outlive a rollback. */
+function usedByJobs(view: View): ReadonlySet<string> {
+  const jobs = [...view.list('service')].filter(({ jobDigest }) => jobDigest !== undefined);
+  return new Set(
+    jobs.flatMap(({ spec: { TaskTemplate } }) => [
+      ...clusterNetworks(TaskTemplate),
+      ...referencesOf(TaskTemplate.ContainerSpec).map(({ id }) => id),
+    ]),
+  );
+}
+
 function removeCreated(draft: Draft, created: ReleaseWork['created']) {
   const steps: string[] = [];
+  const used = usedByJobs(draft.view);
   const removals = created.flatMap(({ kind, id: own }) => {
     const name = draft.view.get(kind, own)?.spec.Name;
     if (name === undefined) return [];
+    if (used.has(own)) {
+      steps.push(`${name}: kept, because jobs use it`);
+      return [];
+    }
     const run = (): void => {
       if (kind === 'network') draft.run(networkRemove, { id: own });
       else draft.run(removeOf(kind), { id: newestOf(draft.view, kind, name)?.id });

@@ -1,0 +1,119 @@
+import { beforeEach, describe, expect, test } from '@jest/globals';
+import { serviceChange } from '../../../../compose/plan/service-change.ts';
+import { jobEndOf, jobRunOf } from '../../../../domain/model/mode.ts';
+import type { Service } from '../../../../domain/model/objects.ts';
+import { serviceStandings } from '../../../../domain/stacks/standing.ts';
+import { storedStatusOf } from '../../../../domain/stacks/stored-status.ts';
+import { forecastPlacement } from '../../../../domain/tracking/forecast.ts';
+import { pinsFollowing } from '../../../../domain/transfers/pins.ts';
+import { directoryName } from '../../../../domain/volumes/directories.ts';
+import { volumeUses } from '../../../../domain/volumes/mounts.ts';
+import { groupOf } from '../../../../domain/commands/home-fit.ts';
+import { file, service, Shop, withFiles } from './world.ts';
+
+let shop: Shop;
+beforeEach(() => {
+  shop = new Shop();
+});
+
+const web = service('web', 'web:1');
+const template = (ContainerSpec: object, task: object = {}, labels: object = {}) => ({
+  spec: {
+    Name: 'shop_render',
+    Labels: { 'natswarm.job.parameters': '', 'natswarm.job.concurrency': '1', ...labels },
+    Mode: { ReplicatedJob: {} },
+    TaskTemplate: { ContainerSpec, ...task },
+  },
+});
+
+function dispatch(...keys: readonly string[]): void {
+  for (const key of keys) {
+    const identity = { template: 'shop_render', name: `shop_${key}`, jobDigest: 'digest' };
+    shop.world.send('service.dispatch', { ...identity, key, env: {} });
+    shop.step(3_000);
+  }
+}
+const tasksOf = (key: string) => shop.world.tasks(shop.service(key).id);
+
+test('a release, the status and a plan describe a template as one', () => {
+  const release = shop.deploy([template({ Image: 'render:1' })]);
+  const { store, world } = shop;
+  expect([release.outcome, store.count('task')]).toEqual(['succeeded', 0]);
+  expect(serviceStandings(store, release, world.now)).toMatchObject([{ text: 'job template' }]);
+  const { spec } = shop.service('render');
+  const status = storedStatusOf(store, shop.service('render'), world.now);
+  expect(status).toMatchObject({ Reason: 'running', Desired: 0, IsTemplate: true, Reasons: [] });
+  expect(serviceChange(spec, spec)).toBeUndefined();
+  shop.deploy([template({ Image: 'render:2' })]);
+  expect(serviceChange(spec, shop.service('render').spec)?.effect).toBe('applies to new jobs');
+});
+
+test('an automatic rollback keeps the new network, secret and config that jobs use', () => {
+  shop.deploy([web]);
+  const added = template(
+    { Image: 'render:1', ...withFiles },
+    { Networks: [{ Target: 'shop_net' }] },
+  );
+  const id = shop.submit([web, service('api', 'broken'), added], {
+    rollbackOnFailure: true,
+    networks: [{ Name: 'shop_net', Driver: 'overlay' }],
+    secrets: [file('key', 'key1'), file('unused', 'text')],
+    configs: [file('page', 'page1')],
+  });
+  dispatch('a', 'b');
+  expect(shop.finish(id)).toMatchObject({ outcome: 'rolled-back', undone: { errors: [] } });
+  expect(shop.running()).toEqual(['render:1 key1 page1', 'web:1']);
+  expect([shop.service('b').dispatch?.stage, shop.store.count('secret')]).toEqual(['queued', 1]);
+});
+
+describe('a template with a volume', () => {
+  const Mounts = [{ Type: 'volume', Source: 'data', Target: '/data' }];
+  beforeEach(() => {
+    shop.deploy([template({ Image: 'job', Mounts }, {}, { 'natswarm.volumes': 'pinned' })]);
+    dispatch('a', 'b', 'c');
+  });
+
+  test('stands for its jobs in the volume’s record, in moves and in backups', () => {
+    const { store } = shop;
+    const { nodeId } = tasksOf('c')[0]!;
+    expect(store.get('home', 'data')?.copies).toMatchObject([{ nodeId, users: ['shop_render.0'] }]);
+    expect(groupOf(store, 'data', nodeId).users).toMatchObject([{ serviceName: 'shop_render' }]);
+    expect(volumeUses(store).get('data')).toHaveLength(1);
+  });
+
+  test('does not let a later job start without the data', () => {
+    expect(tasksOf('c')).toMatchObject([{ localVolumes: [{ name: 'data', isRequired: true }] }]);
+  });
+
+  test('is in the placement forecast, by which a deploy fills new volumes', () => {
+    const { spec } = shop.service('render');
+    expect(forecastPlacement(shop.store, [spec], new Map(), shop.world.now)).toMatchObject([
+      { task: 'shop_render.0', reason: 'existing volume data' },
+    ]);
+  });
+});
+
+test('waiting jobs follow a directory to another node, and finished ones do not run again', () => {
+  const Mounts = [{ Type: 'bind', Source: '/srv/files', Target: '/files' }];
+  const pin = { Placement: { Constraints: ['node.id==n1'] } };
+  const labels = { 'natswarm.directories': '/srv/files', 'natswarm.volumes': 'any' };
+  shop.deploy([template({ Image: 'job', Mounts }, pin, labels)]);
+  dispatch('finished');
+  const { store, world } = shop;
+  const spec = { ...store.node('n1')!.spec, Availability: 'pause' } as const;
+  world.apply([{ op: 'patch', kind: 'node', id: 'n1', fields: { spec } }]);
+  dispatch('pending', 'queued');
+  world.apply(pinsFollowing(store, directoryName('/srv/files'), 'n2', world.now));
+  shop.step(10_000);
+  const summaryOf = (job: Service): string =>
+    [
+      jobRunOf(job),
+      jobEndOf(job)?.outcome,
+      ...world.tasks(job.id).map((task) => task.nodeId),
+    ].join();
+  expect(['finished', 'pending', 'queued'].map((key) => summaryOf(shop.service(key)))).toEqual([
+    '1,succeeded,n1',
+    '1,succeeded,n2',
+    '1,succeeded,n2',
+  ]);
+});
