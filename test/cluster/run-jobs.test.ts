@@ -1,4 +1,5 @@
-// The example deploy/examples/jobs runs 200 jobs through faults. Its results are compared with what the containers wrote to shared storage.
+// The example deploy/examples/jobs runs 200 jobs through faults: first with `runJob`, and then as the guide's stack with a template.
+// Its results are compared with what the containers wrote to shared storage.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -6,7 +7,7 @@ import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { cp, mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { jetstream, jetstreamManager } from '@nats-io/jetstream';
 import { filtered } from '../../domain/model/docker-api.ts';
 import { letIn } from '../support/bus-clients.ts';
@@ -21,8 +22,8 @@ interface Result {
   readonly id: number;
   readonly outcome: string;
   readonly exitCode?: number | null;
-  readonly logs: readonly { readonly text: string }[];
-  readonly logsComplete: boolean;
+  readonly output: string;
+  readonly outputComplete: boolean;
 }
 
 const ordersPerFault = 50;
@@ -37,6 +38,17 @@ while [ -e /files/hold ]; do touch /files/${id}.held; sleep 1; done
 echo end $run
 exit ${exitCodeOf(id)}
 `;
+
+/** Replaces the example's render.js. */
+const renderWithRunJob = `
+const { IMAGE, FILES, RETAIN_MS } = process.env;
+const Mounts = [{ Type: 'bind', Source: FILES, Target: '/files' }];
+export const render = (swarm, { id, file }) =>
+  swarm.runJob('render-' + id, {
+    spec: { TaskTemplate: { ContainerSpec: { Image: IMAGE, Args: [file], Mounts } } },
+    timeoutMs: 600_000,
+    retainMs: Number(RETAIN_MS),
+  });`;
 
 let hosts: Hosts;
 let company: PlainNats;
@@ -73,6 +85,7 @@ function startProgram(): void {
 
 async function killProgram(): Promise<void> {
   if (program?.kill('SIGKILL')) await once(program, 'exit');
+  program = undefined;
 }
 
 beforeAll(async () => {
@@ -86,8 +99,10 @@ beforeAll(async () => {
     '@nats-io/transport-node@3.4.0',
   );
   await cp(join(projectRoot, 'deploy/examples/jobs'), project, { recursive: true });
+  await writeFile(join(project, 'render.js'), renderWithRunJob);
   await mkdir(shared());
-  company = await startPlainNats(hosts.dir, '127.0.0.1', {
+  await hosts.connectMachine(`nst${randomBytes(4).toString('hex')}`);
+  company = await startPlainNats(hosts.dir, hosts.host(1).ip.replace(/\d+$/, '253'), {
     name: 'ORDERS',
     subjects: ['orders.*'],
   });
@@ -104,14 +119,12 @@ beforeAll(async () => {
       results.push(message.json<Result>());
     },
   });
-  await hosts.connectMachine(`nst${randomBytes(4).toString('hex')}`);
   await hosts.loadImage();
   await hosts.startDaemons();
   managers = hosts.all.slice(0, 3);
   await swarm.swarmOfManagers(managers);
   await swarm.join(hosts.host(4), hosts.host(1), 'worker');
   identity = await letIn(hosts.host(1).daemon.socket, hosts.dir, 'render', 'services');
-  startProgram();
 });
 afterAll(async () => {
   await killProgram();
@@ -121,17 +134,19 @@ afterAll(async () => {
 
 /** Like `until`, but fails as soon as the program exits, and reports the state of the orders. */
 async function waitFor(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
+  const hasExited = (): boolean => program !== undefined && program.exitCode !== null;
   try {
-    await until(() => program?.exitCode !== null || condition(), 30_000, what);
-    if (program?.exitCode !== null) throw new Error(`the program exited before ${what}`);
+    await until(() => hasExited() || condition(), 30_000, what);
+    if (hasExited()) throw new Error(`the program exited before ${what}`);
   } catch (error) {
     const names = unfinished()
       .slice(0, 20)
       .map((id) => `render-${id}`);
+    const query = program ? ['ps', '--no-trunc', ...names] : ['logs', '--tail=20', 'shop_runner'];
     const report = [
       String(error),
       `unfinished orders: ${unfinished().join()}`,
-      swarm.said(await hosts.host(2).docker('service', 'ps', '--no-trunc', ...names)),
+      swarm.said(await hosts.host(2).docker('service', ...query)),
       `last results: ${JSON.stringify(results.slice(-3))}`,
       `stderr: ${stderr.slice(-3_000)}`,
     ];
@@ -139,14 +154,18 @@ async function waitFor(what: string, condition: () => boolean | Promise<boolean>
   }
 }
 
+async function sendOrder(script: string): Promise<number> {
+  const id = orders.length;
+  orders.push(id);
+  await writeFile(shared(`${id}.sh`), script, { mode: 0o755 });
+  const order = { id, file: `/files/${id}.sh` };
+  await jetstream(company.bus).publish('orders.new', JSON.stringify(order));
+  return id;
+}
+
 /** Sends more orders, and waits for the first results, so that a fault meets jobs in every phase. */
 async function sendOrders(): Promise<void> {
-  for (let n = 0; n < ordersPerFault; n++) {
-    const id = orders.length;
-    orders.push(id);
-    await writeFile(shared(`${id}.sh`), scriptOf(id), { mode: 0o755 });
-    await jetstream(company.bus).publish('orders.new', JSON.stringify({ id, file: `${id}.sh` }));
-  }
+  for (let n = 0; n < ordersPerFault; n++) await sendOrder(scriptOf(orders.length));
   await waitFor('ten more results', () => unfinished().length <= ordersPerFault - 10);
 }
 
@@ -207,16 +226,19 @@ async function unplugWorker(): Promise<readonly number[]> {
   return held;
 }
 
-function isCorrect({ id, outcome, exitCode, logs, logsComplete }: Result): boolean {
-  const written = runsOf(id).flatMap((run) => [`start ${run}`, `end ${run}`]);
-  if (logs.some(({ text }, n) => text !== written[n])) return false;
-  if (logsComplete ? logs.length !== written.length : !disrupted.has(id)) return false;
+function isCorrect({ id, outcome, exitCode, output, outputComplete }: Result): boolean {
+  const written = runsOf(id)
+    .map((run) => `start ${run}\nend ${run}\n`)
+    .join('');
+  if (!written.startsWith(output)) return false;
+  if (outputComplete ? output !== written : !disrupted.has(id)) return false;
   if (outcome === 'lost') return disrupted.has(id) && exitCode !== 0;
   const expected = exitCodeOf(id) === 0 ? 'succeeded' : 'failed';
   return written.length > 0 && outcome === expected && exitCode === exitCodeOf(id);
 }
 
 test('200 jobs end while the program is killed twice, the leader is killed and a worker is unplugged', async () => {
+  startProgram();
   await restartProgram();
   await restartProgram();
   await killLeader();
@@ -259,4 +281,90 @@ test('each result has the outcome, exit code and output of its container', () =>
 
 test('no fault made runJob reject', () => {
   expect(stderr.match(/^message \d+: .*/gm)).toBeNull();
+});
+
+describe('the guide’s stack', () => {
+  const stackFile = (name = ''): string => join(hosts.host(1).dir, 'shop', name);
+  const versionOf = (id: number): string => readFileSync(shared(`${id}.sh.version`), 'utf8').trim();
+
+  /** Both images are new, because the runner's build context contains the job's. */
+  async function deploy(version: number): Promise<void> {
+    const command = ['sh', '-c', `echo ${version} >$FILE.version; exec $FILE`];
+    await writeFile(
+      stackFile('render/Dockerfile'),
+      `FROM ${SLEEP}\nCMD ${JSON.stringify(command)}`,
+    );
+    const files = ['-f', stackFile('compose.yaml'), '-f', stackFile('test.json')];
+    const deployed = await hosts.host(1).daemon.natswarm({}, 'deploy', '--prune', ...files);
+    expect(swarm.said(deployed)).toContain('Stack shop is running.');
+  }
+
+  /** Some jobs run throughout the deploy, and others are queued. */
+  async function redeploy(version: number): Promise<void> {
+    const runner = (): Promise<string> =>
+      hosts.host(1).mustDocker('service', 'ps', '-q', '-f', 'desired-state=running', 'shop_runner');
+    const before = await runner();
+    await sendOrders();
+    await writeFile(shared('hold'), '');
+    await waitFor('a running job', () =>
+      unfinished().some((id) => existsSync(shared(`${id}.held`))),
+    );
+    await deploy(version);
+    expect(await runner()).not.toBe(before);
+    await rm(shared('hold'));
+  }
+
+  beforeAll(async () => {
+    await cp(join(projectRoot, 'deploy/examples/jobs'), stackFile(), { recursive: true });
+    // Node.js and the packages come from this machine, because there is no registry.
+    await hosts.host(1).engine.mustDocker('tag', SLEEP, 'node:22-slim');
+    const volumes = [
+      `${process.execPath}:/bin/node:ro`,
+      '/lib:/lib:ro',
+      '/lib64:/lib64:ro',
+      `${hosts.dir}/project/node_modules:/node_modules:ro`,
+    ];
+    const render = {
+      volumes: [`${shared()}:/files`],
+      deploy: { labels: { 'natswarm.volumes': 'any' } },
+    };
+    await writeFile(
+      stackFile('test.json'),
+      JSON.stringify({ services: { render, runner: { volumes } } }),
+    );
+    await writeFile(stackFile('package.json'), '{ "type": "module" }');
+    await writeFile(stackFile('.env'), `NATS_URL=${company.url}`);
+    await deploy(1);
+  });
+
+  test('each of 200 jobs runs once and has its result published, while runner and template are redeployed and the leader is killed', async () => {
+    const first = orders.length;
+    await redeploy(2);
+    await killLeader();
+    await swarm.untilManagers(managers);
+    await redeploy(3);
+    await sendOrders();
+    await waitFor('all results', () => unfinished().length === 0);
+
+    const sent = orders.slice(first);
+    const published = results.filter(({ id }) => id >= first);
+    expect(new Set(published.map(({ id }) => id)).size).toBe(200);
+    expect(sent.filter((id) => runsOf(id).length !== 1)).toEqual([]);
+    expect(published.filter((result) => !isCorrect(result))).toEqual([]);
+    expect(new Set(sent.map(versionOf))).toEqual(new Set(['1', '2', '3']));
+  });
+
+  test.each([
+    ['many lines', 'busybox seq 9000', '8999\n9000\n'],
+    ['a long line that JSON escapes', 'busybox head -c 400000 /dev/zero; echo end', '\0end\n'],
+  ])(
+    'the result of a job that prints %s is published, with the end of its output',
+    async (_, command, end) => {
+      const id = await sendOrder(`#!/bin/sh\n${command}`);
+      await waitFor('the result', () => !unfinished().includes(id));
+      const result = results.find((one) => one.id === id);
+      expect(result).toMatchObject({ outcome: 'succeeded', outputComplete: false });
+      expect(result?.output.slice(-end.length)).toBe(end);
+    },
+  );
 });

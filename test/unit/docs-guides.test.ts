@@ -50,6 +50,9 @@ test('the guide’s job is the example’s, which run-jobs.test.ts runs', () => 
   expect(programs('docs/guides/run-jobs.md', 'js')).toEqual([
     readProjectFile('deploy/examples/jobs/render.js'),
   ]);
+  expect(programs('docs/guides/run-jobs.md', 'yaml')).toEqual([
+    readProjectFile('deploy/examples/jobs/compose.yaml'),
+  ]);
 });
 
 test('the README quotes ratios from the comparison in docs/performance.md', () => {

@@ -1,0 +1,2 @@
+FROM busybox
+CMD ["sh", "-c", "echo \"rendered $FILE\""]
