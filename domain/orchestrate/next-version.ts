@@ -1,8 +1,10 @@
+import { compareText } from '../ids.ts';
 import { isJob, jobRunOf } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { templateFrom } from '../model/template.ts';
 import { sameData } from '../same-data.ts';
+import { compact } from '../spec/compact.ts';
 import { jobLabels } from '../spec/job-labels.ts';
 import { isJobTemplate } from '../spec/job-template.ts';
 import { outageGraceLabel } from '../spec/outage-label.ts';
@@ -18,6 +20,17 @@ export const presentRunLabels: readonly string[] = [...Object.values(jobLabels),
 const otherLabels = ({ Labels }: ServiceSpec): object =>
   Object.fromEntries(Object.entries(Labels).filter(([name]) => !presentRunLabels.includes(name)));
 
+/** `docker service update` sorts these lists even if no flag changes them. Their order has no effect. */
+function withSortedLists(spec: ServiceSpec): ServiceSpec {
+  const { ContainerSpec: container } = spec.TaskTemplate;
+  const ContainerSpec = compact({
+    ...container,
+    Mounts: container.Mounts?.toSorted((a, b) => compareText(a.Target ?? '', b.Target ?? '')),
+    Ulimits: container.Ulimits?.toSorted((a, b) => compareText(a.Name, b.Name)),
+  });
+  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec } };
+}
+
 /**
  * Whether an update only adjusts the job's present run. Unless it is a one-off job, it still runs again as in Swarm if nothing has
  * changed, or if it belongs to a stack, whose deploy expects that.
@@ -25,7 +38,10 @@ const otherLabels = ({ Labels }: ServiceSpec): object =>
 export function keepsRun(job: Service, spec: ServiceSpec): boolean {
   const isRepeat = stackOf(spec.Labels) !== undefined || sameData(spec.Labels, job.spec.Labels);
   if (job.jobDigest === undefined && isRepeat) return false;
-  const { rest, placement } = specDifference({ spec }, templateFrom(job));
+  const { rest, placement } = specDifference(
+    { spec: withSortedLists(spec) },
+    templateFrom({ ...job, spec: withSortedLists(job.spec) }),
+  );
   return (
     !rest &&
     !placement &&
