@@ -1,6 +1,6 @@
 import { Client } from '../client/client.ts';
 import { filtered } from '../domain/model/docker-api.ts';
-import type { ServiceSpec } from '../domain/model/spec.ts';
+import type { Labels, ServiceSpec } from '../domain/model/spec.ts';
 import type { DaemonHost } from '../client/host.ts';
 import { rawLines } from '../dashboard/server/logs.ts';
 import { compareText } from '../domain/ids.ts';
@@ -12,7 +12,7 @@ import { timeoutSignal } from '../lib/clock.ts';
 const logsTimeoutMs = 5_000;
 
 /** Whether a stack's service is a job that a program has started. Apart from templates, only those can have a retention in a stack. */
-export const isOneOffJob = (spec: Partial<Pick<ServiceSpec, 'Labels'>> = {}): boolean =>
+export const isOneOffJob = (spec: { readonly Labels?: Labels | null } = {}): boolean =>
   spec.Labels?.[jobLabels.retain] !== undefined && !isJobTemplate(spec);
 
 /** A client with the queries for one stack. */

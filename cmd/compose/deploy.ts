@@ -95,13 +95,8 @@ export async function deploy(given: string | undefined, options: DeployOptions):
   const submission = async () =>
     rehearsedSubmission(stack, (await rehearse(host, stack, planned)).steps);
   if (tracked) await prepareVolumes(data, volumes, submission, { dryRun, tempDir: dir });
-  if (dryRun)
-    return plan(stack, {
-      ...planned,
-      renewsContents: true,
-      keepsJobs: true,
-      showsPlacement: tracked !== undefined,
-    });
+  const differences = { renewsContents: true, keepsJobs: true, showsPlacement: Boolean(tracked) };
+  if (dryRun) return plan(stack, { ...planned, ...differences });
 
   if (isLocal) createBindSources(project);
   if (isLocal) await followPins(data);
