@@ -46,6 +46,7 @@
  * | `natswarm.v1.manager.<node>.command` | request | managers | a command, to the manager that is thought to lead |
  * | `natswarm.v1.manager.<node>.index` | request | managers | how far the state is, asked of the leader |
  * | `natswarm.v1.manager.<node>.missed` | request | managers | what a client has missed, where the manager that it asked does not know it |
+ * | `natswarm.v1.manager.<node>.logs` | request | managers | a client's `service.logs` request, forwarded to the manager that keeps the log open |
  *
  * Only managers may publish below `natswarm.v1.manager`: no certificate of a worker reaches there.
  */
@@ -201,4 +202,5 @@ export type ManagerVerb =
   | 'present'
   | 'command'
   | 'index'
-  | 'missed';
+  | 'missed'
+  | 'logs';

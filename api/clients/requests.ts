@@ -19,17 +19,15 @@ import type { Caller } from '../call.ts';
 import { clientFault, describeError } from '../http/errors.ts';
 import { Filters } from '../http/filters.ts';
 import { replyAgain } from '../idempotency.ts';
-import { tooOld } from '../older-node.ts';
 import { grantClient } from '../operations/client.ts';
 import { runList, runOperation, withWarnings } from '../operations/run.ts';
-import { LogCursors } from '../logs/cursors.ts';
 import type { ConsumerOperation, Consumers } from './consumers.ts';
 import { describeApi } from './description.ts';
 import type { Discovery } from './discovery.ts';
 import { judged } from './judged.ts';
+import type { LogRequests } from './log-requests.ts';
 import type { MissedEvents } from './missed.ts';
 import type { ClientFrontOptions } from './ports.ts';
-import { readLogPage } from './service-logs.ts';
 import { subjectsHeardBy } from './subjects.ts';
 
 /** Limit for the states that a client's actors keep, bytes. */
@@ -65,7 +63,7 @@ export class ClientRequests {
   readonly #consumers: Consumers;
   readonly #descriptions: TokenBucket;
   readonly #senders = new Map<string, Sender>();
-  readonly #logCursors: LogCursors;
+  readonly #logs: LogRequests;
   #described: object | undefined;
 
   constructor(
@@ -73,12 +71,13 @@ export class ClientRequests {
     missed: MissedEvents,
     discovery: Discovery,
     consumers: Consumers,
+    logs: LogRequests,
   ) {
     this.#consumers = consumers;
     this.#options = options;
     this.#missed = missed;
     this.#discovery = discovery;
-    this.#logCursors = new LogCursors(options.clock, options.api.closing);
+    this.#logs = logs;
     this.#descriptions = new TokenBucket(descriptions, options.clock.now());
   }
 
@@ -251,7 +250,8 @@ export class ClientRequests {
       return { result: { ...client.spec, Events: subjectsHeardBy(client) } };
     if (name === 'client.renew') return this.#renew(certified, request);
     if (name === 'event.missed') return this.#missed.answer(client, request, expensive);
-    if (name === 'service.logs') return expensive.run(() => this.#logs(id, request));
+    if (name === 'service.logs')
+      return expensive.run(async () => ({ result: await this.#logs.answer({ ...request, id }) }));
     if (name === 'actor.keep') return this.#keep(client.id, sender, { ...request, id });
     if (name === 'actor.kept') return this.#kept(client.id, id);
     if (name === 'api.describe') return { result: this.#description() };
@@ -266,18 +266,6 @@ export class ClientRequests {
     return this.#consumers
       .answer(name as ConsumerOperation, { client, certified, reads: expensive }, request)
       .then((result) => ({ result }));
-  }
-
-  async #logs(service: string, request: Given): Promise<Answer> {
-    const { manager, api } = this.#options;
-    const view = manager.view();
-    if (view.service(service) === undefined)
-      throw new Fault('NotFound', `service ${service} not found`);
-    const older = (nodeId: string): string | undefined => tooOld(view, nodeId, 'logs');
-    const { swarm, readers, logTurns } = api;
-    const reportsRemoved = view.service(service)?.jobDigest !== undefined;
-    const source = { swarm, readers, logTurns, older, reportsRemoved, cursors: this.#logCursors };
-    return { result: await readLogPage(source, view.tasksOfService(service), request) };
   }
 
   async #kept(client: string, name: string): Promise<Answer> {

@@ -10,6 +10,7 @@ import { watchConsumers } from './consumer-watch.ts';
 import { Consumers } from './consumers.ts';
 import { Discovery } from './discovery.ts';
 import { EventNotifier } from './event-notifier.ts';
+import { LogRequests } from './log-requests.ts';
 import { MissedEvents } from './missed.ts';
 import type { ClientFrontOptions } from './ports.ts';
 import { ClientRequests } from './requests.ts';
@@ -33,7 +34,8 @@ export function serveClients(options: ClientFrontOptions): Unsubscribe {
   const startedAt = new Date(wallNow());
   const discovery = new Discovery({ nodeId, version, queue, startedAt });
   const consumers = new Consumers(options, missed);
-  const requests = new ClientRequests(options, missed, discovery, consumers);
+  const logs = new LogRequests(options);
+  const requests = new ClientRequests(options, missed, discovery, consumers, logs);
   background(watchConsumers(options, missed, scope.signal), log, 'consumers_not_watched');
   const cutOff = (id: string): void => {
     const client = clientOf(manager.view(), id)?.spec.Name ?? id;
@@ -55,6 +57,9 @@ export function serveClients(options: ClientFrontOptions): Unsubscribe {
       missed
         .answerManager(message)
         .catch((error: unknown) => log('manager_not_answered', { error }, 'warn'));
+    }),
+    bus.subscribe(subjects.manager(nodeId, 'logs'), (message) => {
+      background(logs.answerManager(message), log, 'manager_not_answered');
     }),
     bus.subscribe(subjects.services, (message) => discovery.answer(message), {
       bytesMax: lookBytesMax,

@@ -18,8 +18,8 @@ export const cursorLimits = {
 } as const;
 
 /**
- * Keeps logs open between pages, because the engine scans a log whenever it is opened. This is only a cache: without a cursor, as on
- * another manager or for a repeated request, a page is found by its place.
+ * Keeps logs open between pages, because the engine scans a log whenever it is opened. This is only a cache: without a cursor, as after
+ * the loss of a manager or for a repeated request, a page is found by its place.
  */
 export class LogCursors {
   readonly #clock: Clock;

@@ -17,7 +17,11 @@ export class OpenLog {
 
   constructor(swarm: Swarm, reading: Omit<LogReading, 'scope'>) {
     this.isFinal = ['complete', 'failed'].includes(reading.task.status.state);
-    this.#batches = batchesOf(swarm, { ...reading, scope: this.#closing.signal });
+    this.#batches = batchesOf(swarm, {
+      ...reading,
+      isContiguous: true,
+      scope: this.#closing.signal,
+    });
   }
 
   get isStarted(): boolean {

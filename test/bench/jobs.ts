@@ -5,7 +5,7 @@ import type { ApiTask } from '../../domain/model/docker-api.ts';
 import { Swarm } from '../../sdk/mod.ts';
 import { letIn } from '../support/bus-clients.ts';
 import { SLEEP } from '../support/engine.ts';
-import { startHosts } from '../support/hosts.ts';
+import { type Hosts, startHosts } from '../support/hosts.ts';
 import { startSystem, type System } from '../support/outages/systems.ts';
 import { untilManagers } from '../support/swarm-hosts.ts';
 import { measureOutput } from './job-output.ts';
@@ -25,8 +25,8 @@ const containerOf = (name: string): { Image: string; Args: string[] } => ({
 });
 
 export async function bench(progress: Progress): Promise<Record<string, number>> {
-  const ours = await measure('natswarm', (line) => progress(`natswarm: ${line}`));
-  const theirs = await measure('swarm', (line) => progress(`swarm: ${line}`));
+  const ours = await measureNatswarm((line) => progress(`natswarm: ${line}`));
+  const theirs = await measureSwarm((line) => progress(`swarm: ${line}`));
   const engine = await measureEngines((line) => progress(`engines: ${line}`));
   return {
     oneMs: ours.one,
@@ -37,26 +37,45 @@ export async function bench(progress: Progress): Promise<Record<string, number>>
     batchMs: ours.batch,
     swarmBatchMs: theirs.batch,
     batchRatio: ours.batch / theirs.batch,
-    outputRatio: await measureOutput(progress),
+    outputRatio: ours.outputRatio,
   };
 }
 
-async function measure(system: System, progress: Progress): Promise<Times> {
+/** Starts three managers and one worker for the duration of `use`. */
+async function withCluster<T>(
+  system: System,
+  progress: Progress,
+  use: (hosts: Hosts) => Promise<T>,
+): Promise<T> {
   const hosts = await startHosts(4);
-  let swarm: Swarm | undefined;
   try {
     await Promise.all([hosts.loadImage(), ...hosts.all.map((host) => startSystem(system, host))]);
     await steps['form']?.(new Cluster(hosts, system), progress);
-    const { engine, daemon } = hosts.host(1);
-    if (system === 'swarm') return await timeJobs(withDockerode(engine.socket, progress), progress);
-    await untilManagers(hosts.all.slice(0, 3));
-    await hosts.connectMachine(`nst${randomBytes(4).toString('hex')}`);
-    swarm = await Swarm.connect(await letIn(daemon.socket, hosts.dir, 'bench', 'services'));
-    return await timeJobs(withSdk(swarm), progress);
+    return await use(hosts);
   } finally {
-    await swarm?.close();
     await hosts.down();
   }
+}
+
+function measureSwarm(progress: Progress): Promise<Times> {
+  return withCluster('swarm', progress, (hosts) =>
+    timeJobs(withDockerode(hosts.host(1).engine.socket, progress), progress),
+  );
+}
+
+function measureNatswarm(progress: Progress): Promise<Times & { outputRatio: number }> {
+  return withCluster('natswarm', progress, async (hosts) => {
+    const { socket } = hosts.host(1).daemon;
+    await untilManagers(hosts.all.slice(0, 3));
+    await hosts.connectMachine(`nst${randomBytes(4).toString('hex')}`);
+    const swarm = await Swarm.connect(await letIn(socket, hosts.dir, 'bench', 'services'));
+    try {
+      const times = await timeJobs(withSdk(swarm), progress);
+      return { ...times, outputRatio: await measureOutput(swarm, socket, progress) };
+    } finally {
+      await swarm.close();
+    }
+  });
 }
 
 /** The same containers without an orchestrator, which no system can beat. */

@@ -36,6 +36,8 @@ export interface LogReading {
   /** Number of logs that the same client reads now: they share its buffer limit. */
   readonly share: () => number;
   readonly scope: AbortSignal;
+  /** Fail with `Unavailable` instead of reopening the log after some lines, which would skip rotated lines unnoticed. */
+  readonly isContiguous?: boolean;
 }
 
 const lateMs = 3_000;
@@ -102,6 +104,7 @@ class Reader {
   /** The node's name for this reading; '' before a new one is opened. */
   #stream = '';
   #isOpen = false;
+  #hasLines = false;
   #seq = 0;
   /** Whether the last response was small because this reader is faster than the node's engine. */
   #isAhead = false;
@@ -142,6 +145,8 @@ class Reader {
   }
 
   async #open(): Promise<Lines> {
+    if (this.#hasLines && this.#reading.isContiguous)
+      throw new Fault('Unavailable', 'the node has closed the log');
     if (this.#stream === '') this.#stream = this.#ports.newId();
     const { id: taskId } = this.#reading.task;
     const options = this.#place.begin();
@@ -179,6 +184,7 @@ class Reader {
   /** Yields the lines, and renews the lease on the node while their reader is slow. */
   *#lines(frames: Uint8Array): Generator<LogItem> {
     if (frames.length === 0) return;
+    this.#hasLines = true;
     const chunks = chunksIn(frames);
     if (chunks === undefined) throw new Fault('Internal', 'the node sent invalid log data');
     const { clock } = this.#ports;

@@ -4,6 +4,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { Discovery } from '../../../../api/clients/discovery.ts';
 import { EventFeed } from '../../../../api/clients/event-feed.ts';
+import { LogRequests } from '../../../../api/clients/log-requests.ts';
 import { MissedEvents } from '../../../../api/clients/missed.ts';
 import type { ClientFrontOptions } from '../../../../api/clients/ports.ts';
 import { ClientRequests } from '../../../../api/clients/requests.ts';
@@ -93,7 +94,13 @@ const discovery = new Discovery({
   startedAt: new Date(0),
 });
 const missed = new MissedEvents(options, new EventFeed(1, 0));
-const requests = new ClientRequests(options, missed, discovery, new Consumers(options, missed));
+const requests = new ClientRequests(
+  options,
+  missed,
+  discovery,
+  new Consumers(options, missed),
+  new LogRequests(options),
+);
 
 const answerTo = (client: string, operation: string, body: object): Promise<unknown> =>
   new Promise((reply) => {

@@ -1,0 +1,73 @@
+import type { BusMessage } from '../../bus/ports.ts';
+import { subjects } from '../../bus/subjects.ts';
+import { Fault } from '../../domain/errors.ts';
+import type { RequestOf, ResponseOf } from '../../domain/operations/mod.ts';
+import { isRecord } from '../../domain/same-data.ts';
+import { LogCursors } from '../logs/cursors.ts';
+import { tooOld } from '../older-node.ts';
+import type { ClientFrontOptions } from './ports.ts';
+import { readLogPage } from './service-logs.ts';
+
+type PageRequest = RequestOf<'service.logs'>;
+type Page = ResponseOf<'service.logs'>;
+
+/** The key in `marks` for the manager that keeps the logs open. Clients send it back, and managers before 0.4 ignore it. */
+const managerKey = 'manager';
+export const forwardTimeoutMs = 1_000;
+
+/**
+ * Answers `service.logs`. Each request reaches a random manager, which forwards it to the one that has the cursors. That only saves time:
+ * if it fails for any reason, this manager searches the log for the same page, and keeps the cursors from then on.
+ */
+export class LogRequests {
+  readonly #options: ClientFrontOptions;
+  readonly #cursors: LogCursors;
+
+  constructor(options: ClientFrontOptions) {
+    this.#options = options;
+    this.#cursors = new LogCursors(options.clock, options.api.closing);
+  }
+
+  /** Returns a page. The caller must have checked the client's permissions. */
+  async answer(request: PageRequest): Promise<Page> {
+    return (await this.#forward(request)) ?? this.#read(request);
+  }
+
+  /** Responds to a forwarded request with a page, or with null so that its sender reads the page itself. */
+  async answerManager({ body, reply }: BusMessage): Promise<void> {
+    reply?.(await this.#readForwarded(body).catch(() => null));
+  }
+
+  async #forward(request: PageRequest): Promise<Page | undefined> {
+    const { bus, manager, nodeId } = this.#options;
+    const view = manager.view();
+    // The mark comes from the client, so it must not become part of a subject unchecked.
+    const owner = [...view.managers()].find(({ id }) => id === request.marks?.[managerKey]);
+    if (owner?.manager?.reachability !== 'reachable' || owner.id === nodeId) return undefined;
+    const page = await bus
+      .request(subjects.manager(owner.id, 'logs'), { request, index: view.index }, forwardTimeoutMs)
+      .catch(() => undefined);
+    return isRecord(page) && Array.isArray(page['lines']) ? (page as Page) : undefined;
+  }
+
+  async #readForwarded(body: unknown): Promise<Page | null> {
+    if (!isRecord(body) || !isRecord(body['request'])) return null;
+    const { manager } = this.#options;
+    // An older state than the sender's could lack a task.
+    if (manager.view().index < Number(body['index'])) await manager.read();
+    return this.#read(body['request'] as PageRequest);
+  }
+
+  async #read({ id, ...request }: PageRequest): Promise<Page> {
+    const { manager, api, nodeId } = this.#options;
+    const view = manager.view();
+    const service = view.service(id);
+    if (service === undefined) throw new Fault('NotFound', `service ${id} not found`);
+    const older = (node: string): string | undefined => tooOld(view, node, 'logs');
+    const { swarm, readers, logTurns } = api;
+    const reportsRemoved = service.jobDigest !== undefined;
+    const source = { swarm, readers, logTurns, older, reportsRemoved, cursors: this.#cursors };
+    const page = await readLogPage(source, view.tasksOfService(id), request);
+    return page.isMore ? { ...page, marks: { ...page.marks, [managerKey]: nodeId } } : page;
+  }
+}
