@@ -7,15 +7,33 @@
 export type Castable<Item> = readonly Item[] | (readonly Item[] & never[]);
 
 /**
- * What a fake of a method may return besides the exact type. `Fake` is a type parameter of the method.
+ * The result of a method whose fakes may return less exact types. `Fake` is a type parameter of the method, with the default `never`.
  *
- * - Where the real method is called, passed or assigned, `Fake` is `never`, and so is this type.
- * - Where a fake is assigned to the method, `Fake` is unresolved. TypeScript then accepts the `value` of either branch.
- * - Where one side has overloads, TypeScript replaces `Fake` with `any`. The method itself must therefore have a single signature.
+ * - Where the real method is called, passed or assigned, `Fake` is `never`, and this type is `Exact`.
+ * - Where a fake is assigned to the method, `Fake` is unresolved. TypeScript then accepts the `value` of either branch, and so `Loose`.
+ * - In `ReturnType`, from which mock libraries take their types, `Fake` is `unknown`, and this type is `Derived`.
  */
-export type Faked<Fake, Loose> =
-  | Fake
-  | ([Fake] extends [never] ? { value: never } : { value: Loose })['value'];
+export type Faked<Fake, Exact, Loose, Derived> =
+  | (unknown extends Fake ? Derived : Exact)
+  | ([Fake] extends [unknown] ? { value: never } : { value: Loose })['value'];
+
+/** A mock's result, which may be partial although programs read it as the exact type. Only `any` allows both. */
+// oxlint-disable-next-line typescript/no-explicit-any
+export type MockedResult = any;
+
+/** A stream from which programs read and infer `Item`, but to which they can assign a generator of any items. */
+export interface MockedStream<Item> extends AsyncGenerator<Item, void> {
+  next: MockedStep<Item, [] | [MockedResult]>;
+  return: MockedStep<Item, [value: void | PromiseLike<void>]>;
+  throw: MockedStep<Item, [error: unknown]>;
+  [Symbol.asyncIterator](): MockedStream<Item>;
+}
+
+/** The signature is repeated because TypeScript replaces `Fake` with `any` when it checks an assignment to overloads. */
+export interface MockedStep<Item, Args extends unknown[]> {
+  <Fake extends never = never>(...args: Args): Promise<IteratorResult<Item | Fake, void>>;
+  <Fake extends never = never>(...args: Args): Promise<IteratorResult<Item | Fake, void>>;
+}
 
 /**
  * `Expected`, except that values of the type `unknown` are left for the managers to check. The value must still match `Base`.

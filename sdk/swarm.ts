@@ -4,7 +4,13 @@ import { pause } from '../lib/clock.ts';
 import { background } from '../lib/report.ts';
 import { inScope, sharedScope, untilDone } from '../lib/scopes.ts';
 import { OwnActors, type RunOptions } from './actors.ts';
-import type { Castable, Faked, WithUnknowns } from './compatible-types.ts';
+import type {
+  Castable,
+  Faked,
+  MockedResult,
+  MockedStream,
+  WithUnknowns,
+} from './compatible-types.ts';
 import type { Connection } from './connection.ts';
 import { type ConsumeOptions, Consumer, type EventHandler } from './consumer.ts';
 import { isOutage, SwarmError } from './errors.ts';
@@ -218,9 +224,14 @@ export class AnySwarm {
   }
 
   /** Streams cluster events in order and without duplicates, until the signal aborts. Throws if the managers refuse the client. */
-  events<Selector extends TypeSelector = TypeSelector, Fake extends never = never>(
+  events<Selector extends TypeSelector = TypeSelector, Fake = never>(
     options: EventOptions<Selector> = {},
-  ): AsyncGenerator<SwarmEvent<Selector> | Faked<Fake, ChangeEvent>, void> {
+  ): Faked<
+    Fake,
+    AsyncGenerator<SwarmEvent<Selector>, void>,
+    AsyncGenerator<ChangeEvent, void>,
+    MockedStream<SwarmEvent<Selector>>
+  > {
     return followEvents(this.#link, options);
   }
 
@@ -324,9 +335,9 @@ export class Service {
   logs(options: LogOptions = {}): AsyncGenerator<LogLine, void> {
     return readServiceLogs(this.#swarm, this.name, options, this.#warn);
   }
-  get<Fake extends never = never>(
+  get<Fake = never>(
     options?: CallOptions,
-  ): Promise<ServiceObject | Faked<Fake, Shown>> {
+  ): Promise<Faked<Fake, ServiceObject, Shown, MockedResult>> {
     return this.#swarm.call('service.get', { id: this.name }, options);
   }
   async scale(replicas: number, options?: CallOptions): Promise<void> {

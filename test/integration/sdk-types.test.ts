@@ -20,7 +20,14 @@ beforeAll(async () => {
     await cp(join(projectRoot, path), join(project, 'node_modules/natswarm', path), {
       recursive: true,
     });
-  for (const name of ['@types', 'valibot', 'xstate'])
+  for (const name of [
+    '@types',
+    '@jest/globals',
+    '@jest/environment',
+    'jest-mock',
+    'valibot',
+    'xstate',
+  ])
     await cp(join(projectRoot, 'node_modules', name), join(project, 'node_modules', name), {
       recursive: true,
     });
