@@ -31,8 +31,8 @@ export interface MockedStream<Item> extends AsyncGenerator<Item, void> {
 
 /** The signature is repeated because TypeScript replaces `Fake` with `any` when it checks an assignment to overloads. */
 export interface MockedStep<Item, Args extends unknown[]> {
-  <Fake extends never = never>(...args: Args): Promise<IteratorResult<Item | Fake, void>>;
-  <Fake extends never = never>(...args: Args): Promise<IteratorResult<Item | Fake, void>>;
+  <Fake extends never = never>(...args: Args): Promise<IteratorResult<Item, void> | Fake>;
+  <Fake extends never = never>(...args: Args): Promise<IteratorResult<Item, void> | Fake>;
 }
 
 /**
