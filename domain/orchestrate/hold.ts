@@ -105,6 +105,7 @@ function holdsUpUpdate(service: Service, node: Node, task: Task): boolean {
 /** Only its own label lets such a job delay an update or a deploy for long. */
 const isAwaitedJob = (view: View, job: Service): boolean =>
   isJob(job) &&
+  job.jobDigest === undefined &&
   outageGraceIn(job.spec.Labels) === undefined &&
   ([...view.list('service')].some((one) => one.updateProgress?.job?.id === job.id) ||
     [...view.list('release')].some(
