@@ -57,7 +57,7 @@ export function checkDispatchedUpdate(job: Service, spec: ServiceSpec): void {
   if (!keepsRun(job, spec))
     throw new Fault(
       'FailedPrecondition',
-      `job ${job.spec.Name} was dispatched from ${job.dispatch.template}, so only these labels can change: ${presentRunLabels.join(', ')}`,
+      `job ${job.spec.Name} was dispatched from ${job.dispatch.template}, so only these labels can change: ${presentRunLabels.join(', ')}. To run it with the template's present spec and image, remove it with "docker service rm" and dispatch it again`,
     );
   if (jobDurationIn(spec.Labels, 'retain') === undefined)
     throw invalid(`a dispatched job needs the label ${jobLabels.retain}`);

@@ -31,7 +31,7 @@ export function concludeJob(builder: ServicePlanBuilder): void {
     const verdict = verdictOfTasks(builder) ?? verdictOfDeadline(builder);
     if (verdict === undefined) return;
     // it may quote a node
-    const cause = printableLine(causeFor(service, verdict).slice(0, limits.clientEventTextMax));
+    const cause = printableLine(causeFor(builder, verdict).slice(0, limits.clientEventTextMax));
     builder.patchService({ jobEnd: { ...verdict, cause, run: jobRunOf(service), at: now } });
   }
   for (const slot of builder.slots.values())
@@ -41,14 +41,19 @@ export function concludeJob(builder: ServicePlanBuilder): void {
 }
 
 /** The engine's errors quote images, paths and commands, which the caller of a template may not see. */
-function causeFor({ dispatch, spec }: Service, { outcome, cause, exitCode }: Verdict): string {
+function causeFor(
+  { service, view }: ServicePlanBuilder,
+  { outcome, cause, exitCode }: Verdict,
+): string {
+  const { dispatch, spec } = service;
   if (dispatch === undefined || outcome === 'succeeded' || outcome === 'lost') return cause;
   const summary = {
     failed: exitCode === undefined ? 'failed' : `exited with code ${exitCode}`,
     'not-started': 'did not start',
     'timed-out': 'did not finish by its deadline',
   }[outcome];
-  return `${summary}; see "docker service ps --no-trunc ${spec.Name}"`;
+  const { reason } = tasksOfRun(view, service).at(-1)?.status ?? {};
+  return `${summary}${reason ? ` (${reason})` : ''}; see "docker service ps --no-trunc ${spec.Name}"`;
 }
 
 export function cancellationOf(view: View, job: Service, at: number): JobEnd {

@@ -148,6 +148,22 @@ test.each([
   expect(containerBody(world.tasks('a')[0]!, node).Env).toEqual(['NODE=host', `FILE=${FILE}`]);
 });
 
+test('the cause names a failed health check, but not its output', () => {
+  const world = withTemplate();
+  dispatch(world, 'a');
+  world.run(1_000);
+  const status = {
+    state: 'failed',
+    message: '',
+    err: 'private',
+    reason: 'unhealthy',
+    at: 0,
+  } as const;
+  world.apply([patchOf('task', world.tasks('a')[0]!.id, { status })]);
+  world.plan('a');
+  expect(endOf(world, 'a')?.cause).toBe('failed (unhealthy); see "docker service ps --no-trunc a"');
+});
+
 test('half of a surrogate pair is refused, because no node could expand it', () => {
   expect(() => dispatch(withTemplate(), 'a', { FILE: '{{\ud800' })).toThrow('valid Unicode');
 });
