@@ -40,9 +40,9 @@ const questions = [...busOperations].flatMap(([operation, definition]) => {
 
 const look =
   /^((service|task|node|volume)\.(list|get)|service\.(status|wait)|proxy\.list|recovery\.status|alert\.list|node\.disks|release\.(list|get|diff))$/;
-/** As released, plus `status`, `wait` and `run`, which do little more than `get` and `create`. No later change belongs to these permissions. */
+/** As released, plus `status` and the operations on jobs, which do little more than `get`, `create` and `remove`. No later change belongs to these permissions. */
 const onService =
-  /^service\.(get|status|wait|run|create|update|remove|patch|scale|load|rollback|logs)$/;
+  /^service\.(get|status|wait|run|dispatch|cancel|create|update|remove|patch|scale|load|rollback|logs)$/;
 
 /** What each right is for, in other words than the code's. */
 const allowed: Readonly<Record<string, (operation: string, service?: string) => boolean>> = {
