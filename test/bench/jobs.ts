@@ -15,7 +15,7 @@ import { steps } from './swarm/steps.ts';
 
 type Progress = (line: string) => void;
 /** Runs a job that prints its name, and returns its logs. Neither system removes the job. */
-type RunJob = (name: string) => Promise<string>;
+export type RunJob = (name: string) => Promise<string>;
 type Times = Readonly<Record<'one' | 'batch', number>>;
 
 const timeoutMs = 120_000;
@@ -120,7 +120,7 @@ async function timeJobs(runJob: RunJob, progress: Progress): Promise<Times> {
   return { one: median(singles), batch };
 }
 
-function withSdk(swarm: Swarm): RunJob {
+export function withSdk(swarm: Swarm): RunJob {
   return async (name) => {
     const spec = { TaskTemplate: { ContainerSpec: containerOf(name) } };
     const result = await swarm.runJob(name, { spec, timeoutMs });
@@ -130,7 +130,7 @@ function withSdk(swarm: Swarm): RunJob {
   };
 }
 
-function withDockerode(socketPath: string, progress: Progress): RunJob {
+export function withDockerode(socketPath: string, progress: Progress): RunJob {
   // The empty host overrides DOCKER_HOST.
   const docker = new Docker({ socketPath, host: '', version: 'v1.47' });
   return async (name) => {

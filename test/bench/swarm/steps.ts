@@ -15,11 +15,11 @@ export type Rows = Record<string, number>;
 type Progress = (line: string) => void;
 
 /** Nine times the output of `seq 20`, with a header of 8 bytes per line. Swarm's response stalls with 1,000 lines per task. */
-const logBytes = 9 * (51 + 8 * 20);
+export const logBytes = 9 * (51 + 8 * 20);
 const lineBytes = 100;
 const bulkLines = 100e6 / lineBytes;
 
-async function medianOf(
+export async function medianOf(
   times: number,
   work: () => Promise<unknown>,
   cleanUp?: () => Promise<void>,
@@ -33,7 +33,7 @@ async function medianOf(
 }
 
 /** The time until so many bytes of a service's logs have arrived; NaN if they do not. */
-const logsMs = (
+export const logsMs = (
   cluster: Cluster,
   service: string,
   bytes: number,
@@ -56,7 +56,7 @@ const logsMs = (
   });
 
 /** CPU in percent of a core, and memory in MB: the mean of the managers, and the worker. */
-async function idleUse(
+export async function idleUse(
   { hosts }: Cluster,
   ms: number,
   progress: Progress,
@@ -83,6 +83,26 @@ async function idleUse(
     return [sum(perHost.slice(0, 3)) / 3, sum(perHost.slice(3))];
   };
   return { cpu: total('cpu'), memory: total('memory') };
+}
+
+/** Starts the service `web`, whose nine tasks print `logBytes` together. */
+export async function startTalkers(cluster: Cluster): Promise<void> {
+  await cluster.create('web', 9, { Command: ['sh', '-c', 'seq 20; exec start-sleep'] });
+  await cluster.untilRunning(9);
+  await sleep(1_000);
+}
+
+/** Deploys ten services on an overlay network, and waits until they run. */
+export async function deployStack(cluster: Cluster, name: string, replicas = 1): Promise<void> {
+  const file = `${cluster.hosts.dir}/stack.json`;
+  // Swarm's virtual IPs need IPVS, which not every kernel has
+  const service = { image: SLEEP, deploy: { replicas, endpoint_mode: 'dnsrr' } };
+  const services = Object.fromEntries(range(0, 10).map((n) => [`s${n}`, service]));
+  writeFileSync(file, JSON.stringify({ services }));
+  await cluster
+    .endpoint()
+    .mustDocker('stack', 'deploy', '--detach', '--resolve-image=never', '-c', file, name);
+  await cluster.untilRunning(10 * replicas);
 }
 
 async function loseWorker(cluster: Cluster): Promise<Rows> {
@@ -191,9 +211,7 @@ export const steps: Readonly<
       'Create until one task runs, ms': await medianOf(5, start(1), () => cluster.clear()),
       'Create until 30 tasks run, ms': await medianOf(1, start(30), () => cluster.clear()),
     };
-    await cluster.create('web', 9, { Command: ['sh', '-c', 'seq 20; exec start-sleep'] });
-    await cluster.untilRunning(9);
-    await sleep(1_000);
+    await startTalkers(cluster);
     const logs = await logsMs(cluster, 'web', logBytes, 5, progress);
     const TaskTemplate = { ContainerSpec: { Image: SLEEP } };
     const rolling = await timed(async () => {
@@ -238,19 +256,7 @@ export const steps: Readonly<
   },
 
   async deploy(cluster, progress) {
-    const file = `${cluster.hosts.dir}/stack.json`;
-    // Swarm's virtual IPs need IPVS, which not every kernel has
-    const services = range(0, 10).map((n) => [
-      `s${n}`,
-      { image: SLEEP, deploy: { endpoint_mode: 'dnsrr' } },
-    ]);
-    writeFileSync(file, JSON.stringify({ services: Object.fromEntries(services) }));
-    const ms = await timed(async () => {
-      await cluster
-        .endpoint()
-        .mustDocker('stack', 'deploy', '--detach', '--resolve-image=never', '-c', file, 'shop');
-      await cluster.untilRunning(10);
-    });
+    const ms = await timed(() => deployStack(cluster, 'shop'));
     await sleep(3_000);
     const { cpu } = await idleUse(cluster, 12_000, progress);
     await cluster.clear();
