@@ -35,7 +35,7 @@ export type Child = ChildProcessWithoutNullStreams & {
   readonly ended: Promise<Exit>;
 };
 
-const outputMax = 64 * 2 ** 20;
+export const outputMax = 64 * 2 ** 20;
 
 /** Appends to a text of which only the end is kept. */
 export function tailWith(tail: string, piece: string, max = 1_000): string {

@@ -14,7 +14,7 @@ import { HostFirewall } from './firewall/host-firewall.ts';
 import { monitorChanges } from './monitor.ts';
 import type { Machine, NetworkDevice, Opening, Routing, Way } from './ports.ts';
 import { routingMarks, type RoutingRule, routingTable } from './links/routing.ts';
-import { run } from './run.ts';
+import { runTool as run } from './run.ts';
 
 /** A line in a chain, other than its declaration. */
 const hasRule = /^\tchain .*\n(?:\t\ttype .*\n)?\t\t(?!type )/m;

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { follow, run } from './run.ts';
+import { follow, runTool } from './run.ts';
 
 /** `port`: of a bridge's port, as when a container starts. `flush`: the engine's table is gone, as after `nft flush ruleset`. */
 export type Change = 'port' | 'flush' | 'other';
@@ -47,7 +47,7 @@ export const monitorChanges: Monitor = ({ onChange, onFailure }, scope) => {
   ];
   // iptables-legacy reports no changes
   let seesIptables = false;
-  run(['iptables', '--version']).then(
+  runTool(['iptables', '--version']).then(
     (version) => (seesIptables = version.includes('nf_tables')),
     ({ message }: Error) => (seesIptables = message.includes('ENOENT')),
   );

@@ -1,4 +1,5 @@
 import { createInterface } from 'node:readline';
+import { launch } from '../lib/launcher.ts';
 import { type Exit, failureOf, runProcess, startProcess } from '../lib/process.ts';
 
 /** Timeout of a program, ms: they change the kernel's tables and end at once. */
@@ -10,14 +11,21 @@ export type RunProgram = (
   input?: string,
 ) => Promise<string>;
 
-export const run: RunProgram = async (command, input) => {
-  const [program] = command;
-  const { stdout, ...exit } = await runProcess(command, { input, timeoutMs: limitMs }).catch(
-    (cause: Error) => Promise.reject(new Error(`${program}: ${cause.message}`, { cause })),
-  );
-  if (exit.code === 0 && !exit.isTimedOut) return stdout;
-  throw new Error(`${program}: ${failureOf(exit)}`, { cause: exit });
-};
+const runner =
+  (start: typeof launch): RunProgram =>
+  async (command, input) => {
+    const [program] = command;
+    const { stdout, ...exit } = await start(command, { input, timeoutMs: limitMs }).catch(
+      (cause: Error) => Promise.reject(new Error(`${program}: ${cause.message}`, { cause })),
+    );
+    if (exit.code === 0 && !exit.isTimedOut) return stdout;
+    throw new Error(`${program}: ${failureOf(exit)}`, { cause: exit });
+  };
+
+export const run: RunProgram = runner(runProcess);
+
+/** For the programs that each change of a network starts. They leave no process behind, and get no secrets. */
+export const runTool: RunProgram = runner(launch);
 
 /** Follows both outputs of a program until the scope or this process ends. Returns its PID. */
 export function follow(
