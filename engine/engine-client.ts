@@ -44,6 +44,8 @@ interface Buffered {
 type AgentOptions = ConstructorParameters<typeof Agent>[0] & Buffered;
 type ConnectOptions = NetConnectOpts & Buffered;
 
+const tooLarge = new EngineError("the engine's response is too large", false);
+
 /** The Docker Engine behind a Unix socket. Every rejection is an `EngineError`. */
 export class EngineClient {
   readonly socketPath: string;
@@ -166,7 +168,6 @@ export class EngineClient {
 
   /** The whole body of a response, at most `limits.engineAnswerBytesMax`. */
   async read(answer: IncomingMessage, signal?: AbortSignal): Promise<Buffer> {
-    const tooLarge = new EngineError("the engine's response is too large", false);
     try {
       return await readAtMost(answer, limits.engineAnswerBytesMax, tooLarge);
     } catch (error) {

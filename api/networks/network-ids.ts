@@ -25,10 +25,13 @@ export async function* withClusterIds(
     const text = rest + chunk.toString('latin1');
     const end = text.lastIndexOf(',') + 1;
     rest = text.slice(end);
-    yield Buffer.from(await translated(engine, text.slice(0, end), ofContainer), 'latin1');
+    yield bodyWithClusterIds(engine, text.slice(0, end));
   }
-  yield Buffer.from(await translated(engine, rest, ofContainer), 'latin1');
+  yield bodyWithClusterIds(engine, rest);
 }
+
+export const bodyWithClusterIds = async (engine: EngineClient, latin1: string): Promise<Buffer> =>
+  Buffer.from(await translated(engine, latin1, ofContainer), 'latin1');
 
 export const eventsWithClusterIds = (engine: EngineClient, lines: string): Promise<string> =>
   translated(engine, lines, ofEvent);

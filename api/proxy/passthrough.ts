@@ -4,7 +4,7 @@ import { type EngineClient, isRepeatable } from '../../engine/engine-client.ts';
 import type { Deps, RouteCall } from '../call.ts';
 import { HttpError } from '../http/errors.ts';
 import { answerHeaders, hasBody, hasOneLength, requestHeaders } from '../http/headers.ts';
-import { namesNetworks, withClusterIds } from '../networks/network-ids.ts';
+import { bodyWithClusterIds, namesNetworks, withClusterIds } from '../networks/network-ids.ts';
 import { sendError } from '../http/reply.ts';
 
 /**
@@ -33,7 +33,10 @@ export function passThrough(
   const reuse = mayReuse && isRepeatable(method) && !hasBody(req);
   const toEngine = engine.open({ method, path, headers, reuse });
   const isEdited = namesNetworks(method, path);
-  toEngine.on('response', (answer) => relay(answer, res, isEdited ? engine : undefined));
+  // By the next tick, the parser has seen all that arrived with the head.
+  toEngine.on('response', (answer) =>
+    process.nextTick(relay, answer, res, isEdited ? engine : undefined),
+  );
   toEngine.on('continue', () => res.writeContinue());
   toEngine.on('error', () => {
     if (res.writableEnded) return;
@@ -46,7 +49,7 @@ export function passThrough(
   res.on('close', () => {
     if (!res.writableFinished) toEngine.destroy();
   });
-  if (body === undefined) sendBody(req, toEngine);
+  if (body === undefined && hasBody(req)) sendBody(req, toEngine);
   else toEngine.end(body);
 }
 
@@ -72,6 +75,10 @@ function relay(answer: IncomingMessage, res: ServerResponse, engine?: EngineClie
     res.destroy();
     return;
   }
+  if (answer.complete && answer.rawTrailers.length === 0) {
+    sendWhole(answer, res, engine).catch(() => res.destroy());
+    return;
+  }
   // streams begin with a head only: the client must receive it before the first line
   res.flushHeaders();
   const body = engine === undefined ? answer : Readable.from(withClusterIds(engine, answer));
@@ -80,6 +87,18 @@ function relay(answer: IncomingMessage, res: ServerResponse, engine?: EngineClie
     if (answer.rawTrailers.length > 0) res.addTrailers(pairs(answer.rawTrailers));
   });
   body.pipe(res);
+}
+
+/** Most responses arrive in one piece. A single write is much cheaper than a stream. */
+async function sendWhole(
+  answer: IncomingMessage,
+  res: ServerResponse,
+  engine?: EngineClient,
+): Promise<void> {
+  const chunks: Buffer[] = [];
+  for (let chunk = answer.read(); chunk !== null; chunk = answer.read()) chunks.push(chunk);
+  const body = Buffer.concat(chunks);
+  res.end(engine === undefined ? body : await bodyWithClusterIds(engine, body.toString('latin1')));
 }
 
 function pairs(raw: readonly string[]): [string, string][] {
