@@ -1,6 +1,7 @@
 import * as v from 'valibot';
+import { limits } from '../domain/limits.ts';
 import { type FeedAsk, feedAsk, feedId } from './feed-bodies.ts';
-import { reader } from './wire.ts';
+import { countWithin, reader } from './wire.ts';
 
 const flag = v.fallback(v.boolean(), false);
 
@@ -9,6 +10,8 @@ const open = v.object({
   ask: v.literal('open'),
   stream: feedId,
   taskId: feedId,
+  /** If the whole log has fewer bytes, the response has it and ends the stream. Nodes before 0.4 ignore this. */
+  wholeUpTo: v.exactOptional(countWithin(1, limits.logAnswerBytesMax)),
   options: v.object({
     stdout: flag,
     stderr: flag,

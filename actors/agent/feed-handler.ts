@@ -23,7 +23,14 @@ export interface FeedKind<Open extends Opening> {
   readonly open: (ask: Open, scope: AbortSignal) => Opened;
 }
 /** A stream, and what must be ready before the manager may read it. */
-type Opened = StreamPorts & { readonly ready?: Promise<unknown> };
+type Opened = StreamPorts & {
+  readonly ready?: Promise<unknown>;
+  /** Resolves with all of a short stream, which saves the manager several requests. */
+  readonly whole?: Promise<FeedAnswer | undefined>;
+};
+
+/** A stream that takes longer to end is read piece by piece. */
+const wholeWaitMs = 1_000;
 
 /** Handles managers' requests for streams of this node. A stream that is not requested for a while ends. */
 export class FeedHandler<Open extends Opening> {
@@ -71,9 +78,27 @@ export class FeedHandler<Open extends Opening> {
     this.#feeds.start(ask.stream, logic, (scope) => {
       ports = open(ask, scope);
     });
-    const ready = (ports as Opened | undefined)?.ready;
+    const { ready, whole } = (ports as Opened | undefined) ?? {};
+    if (whole !== undefined)
+      return background(
+        this.#inTime(whole).then((answer) => {
+          if (answer === undefined) return opened();
+          reply(answer);
+          this.#feeds.get(ask.stream)?.send({ type: 'close' });
+        }),
+        this.#ports.log,
+        'log_not_read',
+      );
     if (ready === undefined) return opened();
     ready.then(opened, (error: unknown) => reply(refusal('Unavailable', errorText(error))));
+  }
+
+  #inTime(whole: Promise<FeedAnswer | undefined>): Promise<FeedAnswer | undefined> {
+    const { clock } = this.#ports;
+    return new Promise((resolve, reject) => {
+      const timer = clock.setTimeout(() => resolve(undefined), wholeWaitMs);
+      whole.finally(() => clock.clearTimeout(timer)).then(resolve, reject);
+    });
   }
 }
 

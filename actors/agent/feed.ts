@@ -12,6 +12,7 @@ export class Feed {
   #seq = 0;
   #last: FeedAnswer | undefined;
   #wake: (() => void) | undefined;
+  #onProgress: (() => void) | undefined;
 
   constructor(wallNow: () => number) {
     this.#wallNow = wallNow;
@@ -28,6 +29,7 @@ export class Feed {
         this.#frames.push(piece);
         this.#bytes += piece.length;
         if (this.#frames.length === 1) onFirst();
+        this.#onProgress?.();
         if (this.#bytes >= limits.logAnswerBytesMax)
           await new Promise<void>((resolve) => (this.#wake = resolve));
       }
@@ -36,6 +38,20 @@ export class Feed {
       this.#end = failure(error);
     }
     onFirst();
+    this.#onProgress?.();
+  }
+
+  /** Resolves with the whole stream as one response, or with undefined as soon as it is larger or has failed. It consumes nothing. */
+  whole(bytesMax: number): Promise<FeedAnswer | undefined> {
+    return new Promise((resolve) => {
+      this.#onProgress = () => {
+        const fits = this.#seq === 0 && this.#bytes < bytesMax;
+        if (fits && this.#end === 'open') return;
+        this.#onProgress = undefined;
+        if (!fits || this.#end !== 'ended') return resolve(undefined);
+        resolve({ ok: true, at: this.#wallNow(), frames: Buffer.concat(this.#frames), end: true });
+      };
+    });
   }
 
   /** Whether `seq` is the number of the last response. */

@@ -21,13 +21,13 @@ export function logHandler(ports: LogHandlerPorts): FeedHandler<Open> {
     name: 'log',
     max: feedsMax,
     askFrom: logAskFrom,
-    open: ({ taskId, options }, scope) => {
+    open: ({ taskId, options, wholeUpTo }, scope) => {
       const feed = new Feed(wallNow);
       const read = (onFirst: () => void): void => {
         const frames = executor.logs({ id: taskId, nodeId }, options, scope);
         background(feed.fill(frames, faultOf, onFirst), ports.log, 'log_not_read');
       };
-      return { feed, read };
+      return { feed, read, ...(wholeUpTo !== undefined && { whole: feed.whole(wholeUpTo) }) };
     },
   });
 }

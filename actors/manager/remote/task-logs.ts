@@ -150,21 +150,25 @@ class Reader {
     if (this.#stream === '') this.#stream = this.#ports.newId();
     const { id: taskId } = this.#reading.task;
     const options = this.#place.begin();
-    const ask = { ask: 'open', stream: this.#stream, taskId, options } as const;
+    const whole = !options.follow && { wholeUpTo: this.#bytesMax() };
+    const ask = { ask: 'open', stream: this.#stream, taskId, options, ...whole } as const;
     const answer = await this.#ask(ask, openLimitMs);
     this.#place.opened(answer.at);
+    // The node has closed the stream itself.
+    if (answer.end) this.#stream = '';
     this.#isOpen = true;
     this.#seq = 0;
     return answer;
   }
 
+  #bytesMax(): number {
+    const share = Math.floor(limits.logReaderBytesMax / this.#reading.share());
+    return within(limits.logAnswerBytesMin, share, limits.logAnswerBytesMax);
+  }
+
   async #next(): Promise<Lines> {
     const { share, scope } = this.#reading;
-    const bytes = within(
-      limits.logAnswerBytesMin,
-      Math.floor(limits.logReaderBytesMax / share()),
-      limits.logAnswerBytesMax,
-    );
+    const bytes = this.#bytesMax();
     const holdMs = within(holdMinMs, quietAskMs * share(), limits.logHoldMsMax);
     const ask = { ask: 'next', stream: this.#stream, seq: this.#seq + 1, bytes, holdMs } as const;
     const { clock } = this.#ports;
@@ -193,7 +197,7 @@ class Reader {
     const keep = (): void => {
       timer = clock.setTimeout(() => {
         if (scope.aborted) return;
-        this.#notify({ ask: 'keep', stream: this.#stream });
+        if (this.#stream !== '') this.#notify({ ask: 'keep', stream: this.#stream });
         keep();
       }, keepEveryMs);
     };
