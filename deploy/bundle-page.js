@@ -1,6 +1,7 @@
 // Puts the live page into dist/page/: one script, one style sheet, and the files that stay as they are. `npm run build` calls it.
-import { cpSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { build } from 'esbuild';
+import { bundledSources, thirdPartyNotices } from './bundle-notices.js';
 
 const from = 'dashboard/ui';
 const to = 'dist/page';
@@ -20,6 +21,7 @@ const { metafile } = await build({
   metafile: true,
   logLevel: 'warning',
 });
-// whose packages are in it, for the copyright file of the Debian package
-writeFileSync('dist/page.json', JSON.stringify(Object.keys(metafile.inputs)));
+// The notices also cover the bundles of bundle.js. They are in this folder because every kind of package includes all of it.
+const sources = [...JSON.parse(readFileSync('dist/program.json', 'utf8')), ...bundledSources(metafile)];
+writeFileSync(`${to}/THIRD-PARTY-NOTICES.txt`, thirdPartyNotices(sources));
 for (const file of ['index.html', 'icon.svg']) cpSync(`${from}/${file}`, `${to}/${file}`);

@@ -31,7 +31,7 @@ const withoutEngine = {
   },
 };
 
-/** Takes the program's build options, and its plugin that empties unused modules. */
+/** Takes the program's build options, and its plugin that empties unused modules. Returns esbuild's metafile. */
 export async function bundleSdk(common, unused) {
   const options = { ...common, banner: {}, sourcemap: false };
   const { metafile } = await build({
@@ -55,4 +55,5 @@ export async function bundleSdk(common, unused) {
     define: { 'import.meta.url': '__filename' },
   });
   writeFileSync('dist/package/commonjs/package.json', '{ "type": "commonjs" }\n');
+  return metafile;
 }

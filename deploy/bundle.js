@@ -12,6 +12,7 @@
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 import { build } from 'esbuild';
+import { bundledSources } from './bundle-notices.js';
 import { bundleSdk } from './bundle-sdk.js';
 import { commit } from './commit.js';
 import { sharedShapes } from './shared-shapes.js';
@@ -70,7 +71,7 @@ const inlineThread = {
       const entryPoints = [join(path, '../thread.js')];
       const options = { bundle: true, platform: 'node', minifyWhitespace: true, write: false, metafile: true };
       const { outputFiles, metafile } = await build({ ...options, entryPoints });
-      for (const source of Object.keys(metafile.inputs)) sources.add(source);
+      for (const source of bundledSources(metafile)) sources.add(source);
       return { contents: `export const threadProgram = ${JSON.stringify(outputFiles[0].text)};` };
     });
   },
@@ -129,13 +130,13 @@ else {
     // esbuild leaves regular expressions unescaped, and Node.js stores a text that is not ASCII with two bytes for each character
     const escaped = (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`;
     writeFileSync(outfile, readFileSync(outfile, 'utf8').replaceAll(/[\x80-\uffff]/g, escaped));
-    for (const source of Object.keys(metafile.inputs)) sources.add(source);
+    for (const source of bundledSources(metafile)) sources.add(source);
   };
   await bundle(program, program, /^\./);
   const definitions = join(dir, 'run-command.js');
   for (const [module, name] of parts)
     await bundle(module, join(dir, name), module === definitions ? /^\./ : optional);
-  // whose packages are in it, for the copyright file of the Debian package
+  for (const source of bundledSources(await bundleSdk(common, unused))) sources.add(source);
+  // bundle-page.js makes the licence notices from this list.
   writeFileSync('dist/program.json', JSON.stringify([...sources]));
-  await bundleSdk(common, unused);
 }

@@ -1,6 +1,6 @@
 // Writes the copyright file of the Debian package: whose programs and packages are in it, and their licences.
 //   node deploy/deb-copyright.js NODE-LICENCE
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 
 const root = resolve(import.meta.dirname, '..');
@@ -74,28 +74,13 @@ CAUSED AND ON ANY THEORY OF LIABILITY, WHETHER IN CONTRACT, STRICT LIABILITY,
 OR TORT (INCLUDING NEGLIGENCE OR OTHERWISE) ARISING IN ANY WAY OUT OF THE USE
 OF THIS SOFTWARE, EVEN IF ADVISED OF THE POSSIBILITY OF SUCH DAMAGE.`;
 
-/** The npm packages in the built program and its page, by the lists of sources that the bundler leaves beside them. */
-function bundled() {
-  const sources = ['dist/program.json', 'dist/page.json'].flatMap((list) => JSON.parse(read(list)));
-  const folders = sources.flatMap(
-    (source) => /node_modules\/(?:@[^/]+\/)?[^/]+(?=\/)/.exec(source)?.[0] ?? [],
-  );
-  return [...new Set(folders)];
-}
-
-function licenceOf(folder) {
-  const { name, version, license } = JSON.parse(read(folder, 'package.json'));
-  const file = readdirSync(resolve(root, folder)).find((one) => /^(licen[cs]e|copying)/i.test(one));
-  return [`${name} ${version} (${license})`, file === undefined ? '' : read(folder, file)];
-}
-
 const { license } = JSON.parse(read('package.json'));
 const parts = [
   ['natswarm', `License: ${license ?? 'UNLICENSED'}`],
   ['nats-server (/usr/lib/natswarm/nats-server)', natsServer],
   ['restic (/usr/lib/natswarm/restic)', restic],
   [`Node.js ${process.versions.node} (/usr/lib/natswarm/node)`, read(resolve(process.argv[2]))],
-  ...bundled().map(licenceOf),
+  ['npm packages', read('dist/page/THIRD-PARTY-NOTICES.txt')],
 ];
 const line = '-'.repeat(78);
 process.stdout.write(parts.map(([name, text]) => `${line}\n${name}\n${line}\n${text}\n`).join('\n'));
