@@ -132,6 +132,20 @@ test('a file that does not load is a failure', async () => {
   expect(await full()).toMatchObject({ code: 1, stdout: ending(6, 1) });
 });
 
+test('an engine that cannot start is a failure in CI, and skips its tests elsewhere', async () => {
+  put('test/suites.txt', 'all default engine integration last\n');
+  put('bin/unshare', '#!/bin/sh\necho Operation not permitted; exit 1');
+  const command = 'PATH=$PWD/bin:$PATH deploy/test all';
+  expect(await inside(`CI=true ${command}`)).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('This is a failure because CI is set'),
+  });
+  expect(await inside(`CI= ${command}`)).toMatchObject({
+    code: 0,
+    stdout: expect.stringMatching(/ 0 failed, 1 skipped\n$/),
+  });
+});
+
 test('the search over seeds ends with its time budget, or with the first batch that fails', async () => {
   cpSync(join(projectRoot, 'test/sim/search.mjs'), join(dir, 'search.mjs'));
   put(
