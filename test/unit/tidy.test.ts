@@ -28,9 +28,28 @@ const linesWith = (files: readonly string[], pattern: RegExp): readonly string[]
     ),
   );
 
-test('no source file is longer than it can be read at one sitting', () => {
+/** Counts the lines that are neither blank nor only a comment. */
+function countCodeLines(file: string, text: string): number {
+  const hasSlashComments = /\.(?:tsx?|m?js|css|go|c)$/.test(file);
+  // Only a comment that starts its line is removed, so that a glob in a string cannot hide code.
+  const comments = hasSlashComments ? /^[ \t]*(?:\/\/.*|\/\*[\s\S]*?\*\/)/gm : /^[ \t]*#.*/gm;
+  const code = text.replaceAll(comments, '');
+  return code.split('\n').filter((line) => line.trim() !== '').length;
+}
+
+test.each([
+  ['a.ts', '// comment\n\n  /**\n   * comment\n   */\nrun(); // comment\n', 1],
+  ['a.ts', '/* comment */ run();\n#field = 1;\n*items() {}\n', 3],
+  ['a.ts', "find('a/*');\nrun();\nfind('*/b');\n", 3],
+  ['script', '# comment\n\ncase $1 in\n  /*) echo $# ;;\n  */) ;;\nesac\n', 4],
+])('only code counts towards the length of %s: %j', (file, text, count) => {
+  expect(countCodeLines(file, text)).toBe(count);
+});
+
+test('no source file has more lines of code than its limit', () => {
   const isLong = (file: string): boolean =>
-    lines(file).length - 1 > (isProduct(file) ? linesMax.product : linesMax.others);
+    countCodeLines(file, readProjectFile(file)) >
+    (isProduct(file) ? linesMax.product : linesMax.others);
   expect(texts.filter((file) => !file.endsWith('.md') && isLong(file))).toEqual([]);
 });
 
