@@ -22,7 +22,8 @@ jobs:
         part: ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request') && '["default"]' || '["1/4", "2/4", "3/4", "4/4"]') }}
     # The tests install Debian's packages, and start engines, whose data cannot be on the container's overlay file system.
     container:
-      image: node:20-bookworm
+      # The default tier uses the oldest supported Node.js, and the full tier the version that servers run.
+      image: node:${{ matrix.part == 'default' && '20' || '24' }}-bookworm
       options: --privileged --init --cgroupns=host
       volumes: [/tmp, '/lib/modules:/lib/modules:ro']
     steps:
@@ -41,3 +42,16 @@ jobs:
         run: deploy/test --shard "$SHARD"
         env:
           SHARD: ${{ matrix.part }}
+
+  search:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container: node:24-bookworm
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: npm ci --ignore-scripts --no-audit --no-fund
+      # Each run starts from a random seed. A failure prints the command that repeats it.
+      - run: npm run search -- --minutes 60
