@@ -28,6 +28,7 @@ mirror() {
 NATS_RELEASES=$(mirror NATS_RELEASES https://github.com/nats-io/nats-server/releases/download)
 RESTIC_RELEASES=$(mirror RESTIC_RELEASES https://github.com/restic/restic/releases/download)
 NODE_RELEASES=$(mirror NODE_RELEASES https://nodejs.org/dist)
+NODE_UPDATE_SECONDS=$(mirror NODE_UPDATE_SECONDS 120)
 APT_WAIT_SECONDS=${APT_WAIT_SECONDS:-600}
 SUITE_FILES=(/etc/apt/sources.list.d/natswarm.sources /etc/apt/preferences.d/natswarm)
 
@@ -306,7 +307,12 @@ unpack_from_suite() (
 )
 
 # Uses apt's downloader, which every supported system has, with the proxy that is configured for it.
-download() { /usr/lib/apt/apt-helper -q -o APT::Sandbox::User="$(id -un)" -o Acquire::Retries=1 download-file "$1" "$2" >&2; }
+# If the caller has set download_deadline, the download fails when $SECONDS reaches it. apt's own timeout never ends a slow download.
+download() {
+  local limit=()
+  [ -z "${download_deadline:-}" ] || limit=(timeout --kill-after=5 $((download_deadline > SECONDS ? download_deadline - SECONDS : 1)))
+  "${limit[@]}" /usr/lib/apt/apt-helper -q -o APT::Sandbox::User="$(id -un)" -o Acquire::Retries=1 download-file "$1" "$2" >&2
+}
 
 # unpack_release URL SUMS PATTERN DIR: unpacks the archive that the checksum file URL/SUMS lists under PATTERN. Returns 1 if it cannot
 # be downloaded; a wrong checksum ends the script.
@@ -387,23 +393,55 @@ node_from_apt() {
     apt_get install --no-install-recommends --no-remove nodejs ca-certificates
 }
 
-# A release that does not run on this system must not replace a Node.js that does.
+# node_from_upstream MAJOR [CURRENT]: installs the latest release of a major version as natswarm's private copy, unless the version CURRENT
+# is at least as new. The copy is replaced in one step, and only by a release that matches its checksum and runs on this system.
 node_from_upstream() (
+  major=$1 current=${2:-}
   [ -s /etc/ssl/certs/ca-certificates.crt ] || { apt_get update && apt_get install --no-install-recommends ca-certificates; }
-  work=$(mktemp -d) cpu=$(dpkg --print-architecture)
-  # it is tried in its final directory, because /tmp may be mounted with noexec
-  trap 'rm -rf "$work" "$NATSWARM_BIN/node.trial"' EXIT
-  unpack_release "$NODE_RELEASES/latest-v$NODE_LTS.x" SHASUMS256.txt "node-v[0-9.]+-linux-${cpu/amd64/x64}.tar.gz" "$work" &&
-    put_binary "$work/bin/node" node.trial && "$NATSWARM_BIN/node.trial" --version && mv -f "$NATSWARM_BIN"/node{.trial,}
+  work=$(mktemp -d) || exit
+  cpu=$(dpkg --print-architecture)
+  releases=$NODE_RELEASES/latest-v$major.x
+  archive="node-v$major\.[0-9.]+-linux-${cpu/amd64/x64}.tar.gz"
+  # The release is tried in its final directory, because /tmp may be mounted with noexec.
+  trial=$NATSWARM_BIN/node.trial
+  trap 'rm -rf "$work" "$trial" "$trial.new"' EXIT
+  # A slow mirror must not hold up a server that can continue with the Node.js that it has.
+  if have_node "$NODE_MIN"; then
+    [[ $NODE_UPDATE_SECONDS =~ ^[1-9][0-9]*$ ]] || die "NODE_UPDATE_SECONDS must be a positive whole number, not $NODE_UPDATE_SECONDS"
+    download_deadline=$((SECONDS + NODE_UPDATE_SECONDS))
+  fi
+  if [ -n "$current" ]; then
+    download "$releases/SHASUMS256.txt" "$work/index" || exit
+    latest=$(version_of grep -E " $archive\$" "$work/index")
+    [ -n "$latest" ] || die "$releases lists no Node.js $major for $cpu"
+    ! at_least "$current" "$latest" || exit 0
+    step "updating Node.js from $current to $latest"
+  fi
+  unpack_release "$releases" SHASUMS256.txt "$archive" "$work" && put 755 "$trial" <"$work/bin/node" && found=$("$trial" --version) || exit
+  [ -z "$current" ] || [ "$found" = "v$latest" ] || die "the archive of Node.js $latest contains $found"
+  sync "$trial" && mv -f "$trial" "$NATSWARM_BIN/node"
 )
+
+# Updates natswarm's private Node.js within its major version, if that copy is in use. Other copies, and links to them, are left alone.
+# A failure is only a warning, because the current version still works. The daemon uses the new one after its restart.
+update_private_node() {
+  local private=$NATSWARM_BIN/node current
+  [ ! -L "$private" ] && [ "$(command -v node)" -ef "$private" ] || return 0
+  current=$(version_of "$private" --version)
+  node_from_upstream "${current%%.*}" "$current" ||
+    say "warning: could not update Node.js $current, so it may lack security fixes. The download from $NODE_RELEASES failed, took over $NODE_UPDATE_SECONDS s, or was unusable. To retry, run \"natswarm node upgrade --reinstall\""
+}
 
 # Puts a supported Node.js on the PATH: an installed one, apt's, or the upstream release. If there is none, an older one still works.
 install_node() {
   local failure="could not download Node.js $NODE_LTS from $NODE_RELEASES, or the file was damaged or does not run here"
   PATH=$NATSWARM_BIN:$PATH
-  ! have_node "$NODE_SUPPORTED" || return 0
+  if have_node "$NODE_SUPPORTED"; then
+    update_private_node
+    return
+  fi
   step 'installing Node.js'
-  if ! node_from_apt "$NODE_SUPPORTED" && ! node_from_upstream; then
+  if ! node_from_apt "$NODE_SUPPORTED" && ! node_from_upstream "$NODE_LTS"; then
     have_node "$NODE_MIN" || node_from_apt "$NODE_MIN" || die "$failure; install Node.js >= $NODE_SUPPORTED yourself, then run this again"
     say "warning: $failure, so natswarm uses Node.js $(version_of node --version), which gets no more security fixes from its maintainers"
   fi

@@ -14,6 +14,7 @@ import { managerChecks, networkChecks } from './others.ts';
 import { type PeerChecks, peerFindings } from './peers.ts';
 import { programFindings } from './programs.ts';
 import { removalFinding } from './removal.ts';
+import { engineRunc, localRunc, runcFinding } from './runc.ts';
 import { swarmFindings } from './swarm.ts';
 
 export interface DoctorOptions {
@@ -47,6 +48,7 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
   const settings = daemonSettings();
   findings.push(
     ...(await programFindings(info?.ServerVersion, settings.natsServer, isWorker)),
+    runcFinding(await (info === undefined ? localRunc() : engineRunc(host))),
     ...(await machineFindings(stateDir)),
   );
   const { NodeID = '', NodeAddr = '', RemoteManagers = [] } = info?.Swarm ?? {};

@@ -27,11 +27,17 @@ import { run } from '../support/engine.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'natswarm-installer-'));
 const { oldest } = requirements.natsServer;
-const server = createServer(({ url = '' }, res) =>
+const server = createServer(({ url = '' }, res) => {
+  // This mirror sends its archives so slowly that they never finish, but never times out either.
+  if (url.startsWith('/slow/') && url.endsWith('.gz')) {
+    const timer = setInterval(() => res.write('x'), 100);
+    res.on('close', () => clearInterval(timer));
+    return;
+  }
   createReadStream(join(dir, 'www', url))
     .on('error', () => res.writeHead(404).end())
-    .pipe(res),
-);
+    .pipe(res);
+});
 const nats = 'usr/local/lib/natswarm/bin/nats-server';
 const restic = 'usr/local/lib/natswarm/bin/restic';
 const suite = 'etc/apt/sources.list.d/natswarm.sources';
@@ -130,8 +136,8 @@ async function release(name: string, damage = ''): Promise<void> {
   }
 }
 
-async function nodeRelease(name: string, program: string, damage = ''): Promise<void> {
-  const tarball = `www/${name}/latest-v24.x/node-v24.1.0-linux-x64.tar.gz`;
+async function nodeRelease(name: string, program: string, damage = '', major = 24): Promise<void> {
+  const tarball = `www/${name}/latest-v${major}.x/node-v${major}.1.0-linux-x64.tar.gz`;
   put('node/bin/node', program);
   put(tarball, '');
   await must(['tar', '-czf', join(dir, tarball), '-C', dir, 'node']);
@@ -150,6 +156,10 @@ beforeAll(async () => {
   await release('tampered', 'x');
   await nodeRelease('releases', printing('v24.1.0'));
   await nodeRelease('tampered', printing('v24.1.0'), 'x');
+  await nodeRelease('releases', printing('v22.1.0'), '', 22);
+  await nodeRelease('slow', printing('v24.1.0'));
+  await nodeRelease('mislabelled', printing('v22.1.0'));
+  put('www/empty/latest-v24.x/SHASUMS256.txt', 'Not a list of checksums');
   await nodeRelease('unusable', '#!/missing/loader\n');
 });
 afterAll(() => {
@@ -381,6 +391,47 @@ test.each([
     expect(stdout.includes('warning: could not download Node.js')).toBe(used.startsWith('20'));
   },
 );
+
+const privateNode = 'usr/local/lib/natswarm/bin/node';
+
+test.each([
+  { installed: 'v24.0.9', releases: 'releases', used: 'v24.1.0', warns: false },
+  { installed: 'v22.0.0', releases: 'releases', used: 'v22.1.0', warns: false },
+  { installed: 'v24.10.0', releases: 'releases', used: 'v24.10.0', warns: false },
+  // The archive of the installed version is not downloaded, so its damage goes unnoticed.
+  { installed: 'v24.1.0', releases: 'tampered', used: 'v24.1.0', warns: false },
+  ...['missing', 'empty', 'tampered', 'unusable', 'mislabelled', 'slow'].map((releases) => ({
+    installed: 'v24.0.9',
+    releases,
+    used: 'v24.0.9',
+    warns: true,
+  })),
+])(
+  'the private Node.js $installed is $used after an upgrade with the mirror "$releases"',
+  async ({ installed, releases, used, warns }) => {
+    const files = {
+      [privateNode]: printing(installed),
+      'usr/bin/node': printing('v22.0.0'),
+      'etc/ssl/certs/ca-certificates.crt': 'present',
+      'etc/environment': releases === 'slow' ? 'NODE_UPDATE_SECONDS=2\n' : '',
+    };
+    const sources = { releases, files, command: 'install_node' };
+    const { code, stdout, inside } = await install('debian trixie amd64', sources);
+    expect(code).toBe(0);
+    expect(/^warning: could not update Node.js/m.test(stdout)).toBe(warns);
+    const after = await inside(`/${privateNode}; /usr/bin/node; ls /${dirname(privateNode)}`);
+    expect(after.stdout).toBe(`${used}\nv22.0.0\nnode\n`);
+  },
+);
+
+test('a link in place of the private Node.js is not updated', async () => {
+  const result = await install('debian trixie amd64', {
+    files: { 'usr/bin/node': printing('v24.0.9') },
+    before: 'mkdir -p "$NATSWARM_BIN"; ln -s /usr/bin/node "$NATSWARM_BIN"',
+    command: 'install_node; node',
+  });
+  expect(result).toMatchObject({ code: 0, stdout: 'v24.0.9\n' });
+});
 
 test('the installation fails if no source has a Node.js that works', async () => {
   const sources = { packages: 'outdated', releases: 'missing', command: 'install_node' };
