@@ -19,6 +19,7 @@ export function sshAddress(text: string): SshAddress {
   const [, user, name, ip = '', port, socket] = form.exec(text) ?? [];
   if ((name !== undefined || isIPv6(ip)) && Number(port ?? 22) <= 65_535)
     return { user, host: name ?? ip, port, socket };
+  // oxlint-disable-next-line regex/linear-time -- the CLI reads an address that its own user has given
   const shown = JSON.stringify(text.replace(/:(?!\/\/).*@/s, ':***@'));
   throw new Error(
     `invalid SSH destination ${shown}: use [USER@]HOST[:PORT] with IPv6 addresses in brackets, and put other settings in ~/.ssh/config`,

@@ -8,7 +8,8 @@ import { filledOnly, mapped } from './kept-fields.ts';
 import type { ComposeService } from './service.ts';
 import type { ComposeProject } from './stack-file.ts';
 
-const swarmName = (name: string): string => name.replaceAll('.', '-').replace(/[_-]+$/, '');
+const swarmName = (name: string): string =>
+  name.replaceAll('.', '-').replace(/(?<![_-])[_-]+$/, '');
 
 /** The labels that list services. */
 const namingLabels: readonly string[] = [startLabel, jobBeforeLabel, volumeLabels.peers];

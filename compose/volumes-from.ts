@@ -22,7 +22,8 @@ export interface Sharing {
 
 /** Parses `db`, `db:ro` or `container:db:ro`. Undefined for a container outside the project. */
 function sourceIn(entry: string, services: ComposeServices): Source | undefined {
-  const [, isContainer, word = '', mode = ''] = /^(container:)?([^:]*):?(.*)$/.exec(entry) ?? [];
+  const [, isContainer, word = '', mode = ''] =
+    /^(container:)?([^:]*)(?::|$)(.*)$/.exec(entry) ?? [];
   const name = isContainer
     ? Object.keys(services).find((one) => services[one]?.container_name === word)
     : word;
@@ -59,6 +60,7 @@ const discardsAnonymous = ({ deploy: { labels = {} } = {} }: ComposeService = {}
 
 function mountsOf(name: string, services: ComposeServices): NonNullable<ComposeService['volumes']> {
   const { volumes: own = [], tmpfs = [] } = services[name] ?? {};
+  // oxlint-disable-next-line regex/linear-time -- the CLI reads a path from its own user's Compose file
   const pathOf = (target = ''): string => target.replace(/\/*(?::.*)?$/, '');
   const inherited = sourcesOf(name, services).flatMap((source) =>
     (services[source.name]?.volumes ?? []).map((mount) => ({

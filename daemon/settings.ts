@@ -46,6 +46,7 @@ export const collector = (text: string): string => {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   const hasPassword = url !== undefined && `${url.username}${url.password}` !== '';
   if (url === undefined || !/^https?:$/.test(url.protocol) || hasPassword)
+    // oxlint-disable-next-line regex/linear-time -- the input is the daemon's own setting, which is read once
     throw refused('http://HOST:PORT of a collector', text.replace(/\/\/.*@/, '//…@'));
   return `${text.replace(/\/$/, '')}/v1/traces`;
 };

@@ -37,7 +37,7 @@ const withoutPrepare = ({ scripts }) => delete scripts.prepare;
 /** Tests and linters are most of what a clone installs. */
 function withoutTests({ devDependencies }) {
   for (const name of Object.keys(devDependencies))
-    if (/jest|swc|oxlint|biome|asyncapi|playwright/.test(name)) delete devDependencies[name];
+    if (/jest|swc|oxlint|scslre|biome|asyncapi|playwright/.test(name)) delete devDependencies[name];
 }
 
 /**

@@ -25,6 +25,7 @@ export const sharedShapes = {
   setup({ onLoad }) {
     onLoad({ filter: /\.m?js$/, namespace: 'file' }, async ({ path }) => {
       const source = await readFile(path, 'utf8');
+      // oxlint-disable-next-line regex/linear-time -- the build reads only the program's source code
       return /^\s*\.\.\.|\{\s*\.\.\./m.test(source) ? { contents: withSharedShapes(source) } : undefined;
     });
   },

@@ -34,5 +34,6 @@ async function snapshotterRoot(address: string, id: string): Promise<string | un
   const filter = `type==io.containerd.snapshotter.v1,id==${id}`;
   const command = ['ctr', '--address', address, 'plugins', 'list', '--detailed', filter];
   const listed = await runProcess(command, { timeoutMs: 10_000 }).catch(() => undefined);
+  // oxlint-disable-next-line regex/linear-time -- the local containerd prints a few short lines
   return /^\s+root\s+(\/.*?)\s*$/m.exec(listed?.stdout ?? '')?.[1];
 }

@@ -58,6 +58,7 @@ export const monitorChanges: Monitor = ({ onChange, onFailure }, scope) => {
 /** The programs do not print when they are ready. A process's first netlink socket is named by its PID. */
 function isSubscribed(pid: number | undefined): boolean {
   try {
+    // oxlint-disable-next-line regex/linear-time -- the PID is a number, and the kernel's lines are short
     const socket = new RegExp(`^\\S+ +\\d+ +${pid} +0*[1-9a-f]`, 'm');
     return socket.test(readFileSync('/proc/net/netlink', 'latin1'));
   } catch {

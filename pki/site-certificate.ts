@@ -11,6 +11,7 @@ export function readSiteCertificate(host: string, pem: string, now: number): Ord
   if (pem.length > pemLengthMax)
     return { error: `the certificate chain is larger than ${pemLengthMax} bytes` };
   const blocks = (type: string): readonly string[] =>
+    // oxlint-disable-next-line regex/linear-time -- the types are constants, and each scan stops at the next dash
     pem.match(new RegExp(`-----BEGIN ${type}-----[^-]+-----END ${type}-----`, 'g')) ?? [];
   try {
     const key = createPrivateKey(blocks('(?:RSA |EC )?PRIVATE KEY')[0] ?? '');

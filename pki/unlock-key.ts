@@ -22,7 +22,7 @@ export function newKey(): Buffer {
 /** `SWMKEY-1-` and the unpadded standard base64 of the key (swarmkit's HumanReadableKey). Throws `bad-key`. */
 export function formatUnlockKey(key: Uint8Array): string {
   const base64 = Buffer.from(requireKey(key)).toString('base64');
-  return prefix + base64.replace(/=+$/, '');
+  return prefix + base64.replace(/(?<!=)=+$/, '');
 }
 
 /** Reads what `formatUnlockKey` writes, and nothing else. Never throws. */

@@ -89,6 +89,7 @@ function patternOf(text: string): RegExp | undefined {
       `invalid filter value ${JSON.stringify(text)}: an expression may repeat ${limits.filterRepeatsMax} parts, and no groups`,
     );
   try {
+    // oxlint-disable-next-line regex/linear-time -- Docker accepts a client's pattern; its repeats are limited above, but its alternatives are not
     return new RegExp(text);
   } catch {
     return undefined;

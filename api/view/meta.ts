@@ -17,6 +17,7 @@ export function goTime(ms: unknown): string {
   if (typeof ms !== 'number' || !(ms >= firstMs && ms <= lastMs)) return noTime;
   const known = texts.get(ms);
   if (known !== undefined) return known;
+  // oxlint-disable-next-line regex/linear-time -- an ISO date has at most 27 characters
   const text = new Date(ms).toISOString().replace(/\.?0*Z$/, 'Z');
   if (texts.size === textsMax) texts.clear();
   texts.set(ms, text);

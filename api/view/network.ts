@@ -179,7 +179,7 @@ function ipv6View(network: Network, addressWithLength: string): readonly string[
   const address = addressWithLength.replace(/\/.*/, '');
   const subnet = subnetOf(address, allocated(network)) as OverlayConfig;
   const ipv6 = ipv6Of(subnet, address);
-  return ipv6 === undefined ? [] : [`${ipv6}/${subnet.ipv6?.subnet.replace(/.*\//, '')}`];
+  return ipv6 === undefined ? [] : [`${ipv6}/${subnet.ipv6?.subnet.replace(/^.*\//m, '')}`];
 }
 
 /** `NetworksAttachments` of a task. */

@@ -68,7 +68,7 @@ export function changedLabels(
     if (!changed.delete(key))
       throw new Error(`the swarm has no label "${key}"${meant(key, Object.keys(labels))}`);
   for (const text of set) {
-    const [, key = '', value = ''] = /^([^=]*)=?(.*)$/s.exec(text) ?? [];
+    const [, key = '', value = ''] = /^([^=]*)=?(.*)/s.exec(text) ?? [];
     if (key.trim() === '') throw new Error(`expected KEY=VALUE, got "${text}"`);
     changed.set(key.trim(), value);
   }

@@ -74,7 +74,8 @@ async function tried(
 }
 
 async function versionOf(program: string, flag: string): Promise<string> {
-  const [version = '(of unknown version)'] = /\d+\.\d[\d.]*/.exec(await run([program, flag])) ?? [];
+  const [version = '(of unknown version)'] =
+    /(?<!\d)\d+\.\d[\d.]*/.exec(await run([program, flag])) ?? [];
   return `${program} ${version}`;
 }
 

@@ -69,7 +69,7 @@ function contentFor({ type }: Destination, message: Envelope, url: URL): object 
     return discordBody(message);
   }
   const { pathname } = url;
-  url.pathname = pathname.replace(/[^/]*$/, '');
+  url.pathname = pathname.replace(/(?<![^/])[^/]*$/, '');
   return ntfyBody(message, pathname.slice(url.pathname.length));
 }
 

@@ -21,6 +21,7 @@ function cpuTimes(): CpuTimes {
 /** What `free` calls available: caches can be given up. */
 function memoryIn(text: string): number {
   const [total = 0, available = 0] = ['MemTotal', 'MemAvailable'].map((name) =>
+    // oxlint-disable-next-line regex/linear-time -- both names are plain words, and the input is /proc/meminfo
     Number(new RegExp(`^${name}:\\s*(\\d+)`, 'm').exec(text)?.[1] ?? 0),
   );
   return shareOf(total - available, total);

@@ -11,7 +11,7 @@ const patienceMs = { kernel: 8_000, application: 8_000 } as const;
 export async function peersIn(namespace: string): Promise<ReadonlySet<string>> {
   const filter = ['state', 'established', '( sport != :80 and sport != :443 )'];
   const listing = await runIn(namespace, ['ss', '-Hnt4', ...filter]);
-  return new Set(listing.match(/[\d.]+:\d+(?= *$)/gm));
+  return new Set(listing.match(/(?<![\d.])[\d.]+:\d+(?= *$)/gm));
 }
 
 /** A kernel refuses a connection to a closed port however busy the application is. A container's own firewall may drop it. */

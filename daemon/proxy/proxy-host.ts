@@ -57,7 +57,7 @@ export class TraefikHost implements ProxyHost {
     for (const one of this.#backends) if (!backends.has(one)) this.#former.add(one);
     this.#backends = backends;
     for (const url of this.#speaking)
-      if (!backends.has(url.replace(/.*\//, ''))) this.#speaking.delete(url);
+      if (!backends.has(url.replace(/^.*\//m, ''))) this.#speaking.delete(url);
     const text = traefikConfig(sites, front, `${gateway}:${challengePort}`, ++this.#version);
     this.#awaited = awaitedBackends(sites);
     for (const id of this.#held.keys()) if (!taskIds.includes(id)) this.#held.delete(id);
@@ -139,6 +139,7 @@ async function replaceIn(dir: string, text: string): Promise<void> {
 /** Traefik decides which tokens arrive here. The response is valid only for orders of the swarm's own account. */
 function challengeServer(thumbprint: string): Server {
   const server = createServer({ requestTimeout: idleMs }, ({ url = '' }, res) => {
+    // oxlint-disable-next-line regex/linear-time -- the pattern is anchored, and its only quantifier is bounded
     const token = new RegExp(challengePath).exec(url)?.[1];
     res
       .writeHead(token ? 200 : 404, { 'content-type': 'text/plain' })

@@ -60,6 +60,7 @@ export class SiteProbe {
 
   async #notLoaded(version: number): Promise<string | undefined> {
     const request = `GET / HTTP/1.1\r\nHost: ${versionRoute.host}\r\n\r\n`;
+    // oxlint-disable-next-line regex/linear-time -- the name is a constant, and nothing follows the only quantifier
     const header = new RegExp(`^${versionRoute.header}: (\\d+)`, 'im');
     for (const end = performance.now() + limitMs.load; ; await sleep(limitMs.loadPause)) {
       const problem = await this.#secured(https, versionRoute.host).then(

@@ -33,8 +33,10 @@ const socketLine = /^\S+ +\d+ +(\d+) +\S+:(\d+) +(?:\[::ffff:)?([\d.]+)\]?:(\d+)
 
 /** @param listing of `ss --info --oneline`, which omits values of 0 */
 export function connectionsIn(listing: string, upgrades: string): readonly Connection[] {
+  // oxlint-disable-next-line regex/linear-time -- nft prints addresses of at most 15 characters
   const upgraded = new Set(upgrades.match(/[\d.]+ \. \d+ \. \d+/g));
   return Array.from(listing.matchAll(socketLine), ([, queued, port, address, from, info = '']) => {
+    // oxlint-disable-next-line regex/linear-time -- the names are plain words, and nothing follows the only quantifier
     const figure = (name: string): number => Number(RegExp(` ${name}:(\\d+)`).exec(info)?.[1] ?? 0);
     return {
       peer: `${address}:${from}`,

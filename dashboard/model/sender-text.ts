@@ -17,7 +17,7 @@ export function senderText(
   const [kind = '', name = ''] = wordsOf(by);
   const sender = [kind, hostnameOf(name) || name].filter(Boolean).join(' ');
   if (via === undefined) return sender;
-  const [, fingerprint = '', owner = ''] = /^certificate (\S+) ?(.*)$/s.exec(via) ?? [];
+  const [, fingerprint = '', owner = ''] = /^certificate (\S+) ?(.*)/s.exec(via) ?? [];
   if (fingerprint === '') return `${sender}, ${via}`;
   return `${sender}, certificate ${owner || fingerprint.slice(0, 12)}`;
 }

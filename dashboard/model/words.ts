@@ -39,6 +39,7 @@ export function moment(at: number, now: number): string {
 
 /** `10 000`, with non-breaking spaces. */
 export const figure = (value: number): string =>
+  // oxlint-disable-next-line regex/linear-time -- a formatted number has at most 24 characters
   String(Math.round(value)).replaceAll(/\B(?=(\d{3})+$)/g, '\u00a0');
 
 /** `1 task`, `3 tasks`. */

@@ -51,7 +51,7 @@ const newline = 0x0a;
 
 /** Parses a line of a log that was requested with `timestamps=1&details=1`. */
 export function logLine({ isError, text }: RawLine, task: string): PageLogLine {
-  const [, time = '', rest = text] = /^(\S+Z) \S* ?(.*)$/s.exec(text) ?? [];
+  const [, time = '', rest = text] = /^(\S+Z) \S* ?(.*)/s.exec(text) ?? [];
   const at = Date.parse(time);
   return {
     ...(Number.isFinite(at) && { at }),

@@ -72,7 +72,7 @@ function destinationFrom(variables: Variables, given?: TargetType): Destination 
     throw invalid(
       `the URL of a target of the type ${type} must begin with ${protocol}:// or ${protocol}s://`,
     );
-  const [from, to] = [get('FROM'), get('TO').split(/\s*,\s*/)];
+  const [from, to] = [get('FROM'), get('TO').split(/(?:(?<!\s)\s+)?,\s*/)];
   if (type === 'smtp' && ![from, ...to].every(isAddress))
     throw invalid('the secret of an SMTP target must set FROM and TO to plain email addresses');
   if (type === 'webhook' && get('SIGNING_KEY').length < 16)

@@ -54,7 +54,7 @@ export const onlyPinned = (
 
 /** The tag of a pinned image on a node where a newer build has its name. */
 export const aliasOf = (name: string, key: string): string =>
-  `${name.replace(/:[^/]*$/, '')}:natswarm-${key.slice(0, 12)}`;
+  `${name.replace(/(?<![^/])([^/:]*):[^/]*$/, '$1')}:natswarm-${key.slice(0, 12)}`;
 
 /** Fields of an image's configuration that every store shows in the same way. */
 const configFields = ['Cmd', 'Entrypoint', 'Env', 'Labels', 'User', 'WorkingDir'] as const;

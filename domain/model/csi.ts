@@ -14,7 +14,7 @@ export interface VolumeAttachment {
 }
 
 /** Names of plugins have the tag `latest` if they have none. */
-const withTag = (name: string): string => (/:[^/]*$/.test(name) ? name : `${name}:latest`);
+const withTag = (name: string): string => (/:[^/:]*$/.test(name) ? name : `${name}:latest`);
 
 /** The plugin of a node for a volume's driver. */
 export const csiPluginOf = (

@@ -18,7 +18,7 @@ export function explainProblem(
 ): { readonly error: string; readonly waitMs?: number } {
   const explained = (text: string) => ({ error: `${text} (${detail.slice(0, 500)})` });
   // some CAs report a failed lookup as a connection error
-  switch (/could not resolve|while resolving/.test(detail) ? 'dns' : type.replace(/.*:/, '')) {
+  switch (/could not resolve|while resolving/.test(detail) ? 'dns' : type.replace(/^.*:/m, '')) {
     case 'rateLimited':
       return {
         ...explained('the CA’s rate limit is reached; wait for the automatic retry'),

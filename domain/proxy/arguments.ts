@@ -85,7 +85,7 @@ export function frontSettingsOf(view: View): FrontSettings {
 /** Major and minor version in an image's tag. `v3` stands for the newest 3.x. */
 function versionIn(image: string): number {
   const [, major, minor = '999'] =
-    /^[^@]*:v?([123]|\d+(?=\.))(?:\.(\d+))?[^/@:]*(?:@|$)/.exec(image) ?? [];
+    /^[^@]*:v?([123]|\d+(?=\.))(?:\.(\d+)(?!\d))?[^/@:]*(?:@|$)/.exec(image) ?? [];
   return Number(major) * 1_000 + Number(minor);
 }
 

@@ -134,7 +134,7 @@ function labelsFor(view: View, server: NewServer, nodes: readonly Node[]): Label
   const met = constraintsIn(view).filter(({ matches }) => nodes.some(matches));
   // an earlier restore has granted these, and a file that is not deployed now may rely on them
   const inherited = nodes
-    .flatMap(({ spec }) => spec.Labels[satisfiesLabel]?.split(/\s*,\s*/) ?? [])
+    .flatMap(({ spec }) => spec.Labels[satisfiesLabel]?.split(/(?:(?<!\s)\s+)?,\s*/) ?? [])
     .filter((text) => text.includes('=='));
   const granted = new Set([...names, ...inherited]);
   // each `==` that is granted may make a `!=` fail

@@ -26,7 +26,7 @@ export const copiesFiles = (method: string | undefined): boolean =>
 
 export const defaultKeep = 'last=3,daily=7,weekly=4,monthly=6';
 export const keepForm = 'a list such as last=3,hourly=24,daily=7,weekly=4,monthly=6,yearly=2';
-export const keepRulesIn = (text: string): readonly string[] => text.split(/\s*,\s*/);
+export const keepRulesIn = (text: string): readonly string[] => text.split(/(?:(?<!\s)\s+)?,\s*/);
 export const isKeepRule = (rule: string): boolean =>
   /^(last|hourly|daily|weekly|monthly|yearly)=[1-9]\d{0,3}$/.test(rule);
 

@@ -36,7 +36,7 @@ function parseConstraint(text: string): Constraint {
     constraintText({ key, operator: '==', value }),
   ];
   const matches: Matcher = (node) => {
-    const listed = node.spec?.Labels?.[satisfiesLabel]?.toLowerCase().split(/\s*,\s*/);
+    const listed = node.spec?.Labels?.[satisfiesLabel]?.toLowerCase().split(/(?:(?<!\s)\s+)?,\s*/);
     return listed === undefined
       ? own(node)
       : listed.includes(same) || (own(node) && !listed.includes(equal));

@@ -7,7 +7,7 @@ import { invalid } from './faults.ts';
 type DnsConfig = NonNullable<ContainerSpec['DNSConfig']>;
 
 /** The zone of a link-local IPv6 address. */
-const zone = /(?<=:.*)%[\w.:-]+$/;
+const zone = /%(?=[\w.:-]+$)(?<=:.*).+/;
 
 /** Name servers must be IP addresses. */
 export const isNameserver = (text: string): boolean =>

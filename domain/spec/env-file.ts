@@ -10,7 +10,7 @@ export interface EnvLine {
 }
 
 /** Skips blank lines and comments, and the lone quote that closes a multi-line certificate. `trim` also removes a BOM. */
-export const envLines = (text: string, lineEnd = /\r*\n|\r/): readonly EnvLine[] =>
+export const envLines = (text: string, lineEnd = /(?<!\r)\r*\n|\r/): readonly EnvLine[] =>
   text.split(lineEnd).flatMap((whole, i) => {
     const line = whole.trim();
     if (/^(#|["']?$)/.test(line)) return [];
@@ -20,8 +20,10 @@ export const envLines = (text: string, lineEnd = /\r*\n|\r/): readonly EnvLine[]
 
 /** As a shell reads it: a comment begins with `#` after a space, outside of quotes. */
 export function envValue(raw: string): string {
-  const quoted = /^\s*(["'])(.*?)\1(\s+#.*)?$/.exec(raw);
-  return quoted?.[2] ?? raw.replace(/\s+#.*$/, '').trim();
+  // A value can contain U+2028, which `.` does not match. `(?=.*$)` tests for that once, instead of at each `#`.
+  // If it does, only the last quote before it can close the value, and only a `#` after it can begin a comment.
+  const quoted = /^\s*(["'])((?=.*$).*?|(?=(.*)\1)\3)\1(\s+#.*)?$/.exec(raw);
+  return quoted?.[2] ?? raw.replace(/(?<!.)(?=.*$)(.*?)(?<=\s)#.*/, '$1').trim();
 }
 
 /** Earlier versions only removed the quotes, and took a comment for a part of the value. */

@@ -1,4 +1,4 @@
-const number = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i;
+const number = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
 
 /**
  * Reads a service's own figure from an answer: a plain number, or the sum of a metric's samples in Prometheus' text format. Returns undefined

@@ -88,7 +88,7 @@ export function resticSettings(text: string, volume: string): ResticSettings {
       'the secret must set RESTIC_PASSWORD, and RESTIC_REPOSITORY to an absolute path or an s3:, rest:, sftp:, b2: or azure: location',
     );
   // restic would reject it, and print it
-  if (/^rest:\w+:\/\/[^@/?#:]*:(?!\d*[/?#])[^@]*[/?#][^@]*@/.test(base) && !base.includes('//['))
+  if (/^rest:\w+:\/\/[^@/?#:]*:(?!\d*[/?#])[^@/?#]*[/?#][^@]*@/.test(base) && !base.includes('//['))
     throw invalid(
       'the password in RESTIC_REPOSITORY has special characters: set RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD instead',
     );
@@ -128,6 +128,9 @@ export const withoutCredentials = (text: string): string => text.replaceAll(/\/\
 
 /** Where the secret's repositories are, even if it is otherwise invalid. */
 export function repositoryLocation(text: string): string {
-  const value = [...text.matchAll(/^\s*(?:export )?RESTIC_REPOSITORY ?=(.*)$/gm)].at(-1)?.[1] ?? '';
+  const value =
+    [...text.matchAll(/^[^\S\n\r\u2028\u2029]*(?:export )?RESTIC_REPOSITORY ?=(.*)$/gm)].at(
+      -1,
+    )?.[1] ?? '';
   return withoutCredentials(valueIn(value.trimEnd())).replace(/\/$/, '').slice(0, 1_024);
 }

@@ -87,7 +87,7 @@ export interface ListedDirectory {
 }
 
 export const directoriesIn = (labels: Labels | undefined): readonly ListedDirectory[] =>
-  itemsOf(labels ?? {}, directoriesLabel, /\s*,\s*/).map((item) => {
+  itemsOf(labels ?? {}, directoriesLabel, /(?:(?<!\s)\s+)?,\s*/).map((item) => {
     const method = directoryMethods.find((one) => item.endsWith(`=${one}`));
     return { path: cleanPath(method ? item.slice(0, -method.length - 1) : item), method };
   });

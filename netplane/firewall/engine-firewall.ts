@@ -7,6 +7,7 @@ const openings =
 /** Rules by which the engine publishes a container's port. */
 const published = /^-A DOCKER .*! -i \S+ .*-p (\w+) .*-j DNAT --to-destination ([\d.]+):(\d+)$/gm;
 
+// oxlint-disable-next-line regex/linear-time -- nft prints each of the engine's rules on one short line
 const publishedByNftables = /iifname != "\S+" .*?(\w+) dport .*dnat to ([\d.]+):(\d+)/g;
 
 const tables = ['filter', 'nat'] as const;

@@ -95,7 +95,7 @@ export async function readListing(
 ): Promise<void> {
   for await (const line of createInterface({ input: stdout })) {
     const [, type, size, day, time, name] =
-      /^(\S)\S{9,} +\S+ +([\d,]+) (\S+) ([\d:]+)\S* +(.+)$/.exec(line) ?? [];
+      /^(\S)\S{9,} +\S+ +([\d,]+) (\S+) ([\d:]+)(?![\d:])\S* +((?! ).+| )$/.exec(line) ?? [];
     if (name === undefined || type === 'd') continue;
     const isFile = type === '-';
     const entry = {

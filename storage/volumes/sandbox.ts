@@ -48,7 +48,7 @@ export const restoringFiles = (hasProtectedAttributes: boolean): readonly string
   hasProtectedAttributes ? [...creatingFiles, 'sys_admin'] : creatingFiles;
 
 /** How rsync, tar and restic report a protected attribute that they could not set. */
-export const attributeRefused = /xattr.*operation not permitted/i;
+export const attributeRefused = /xattr(?:(?!xattr).)*operation not permitted/i;
 
 /** Repeats a copy with `sys_admin` if it has met a protected attribute. */
 export const withAttributeRetry = <T>(

@@ -13,7 +13,9 @@ export function isDefaultIngress(
   { cluster, isNatswarm }: FoundSwarm,
 ): boolean {
   const [pool = '10.0.0.0/8'] = cluster.DefaultAddrPool ?? [];
-  const usual = isNatswarm ? '10.255.0.0/16' : pool.replace(/\d+$/, `${cluster.SubnetSize || 24}`);
+  const usual = isNatswarm
+    ? '10.255.0.0/16'
+    : pool.replace(/(?<!\d)\d+$/, `${cluster.SubnetSize || 24}`);
   const isPlain = Object.keys({ ...Options, ...Labels }).every((name) => name === vniOption);
   const hasUsualSubnet = (IPAM?.Config ?? []).every(({ Subnet }) => Subnet === usual);
   return Ingress === true && Name === 'ingress' && isPlain && hasUsualSubnet && !EnableIPv6;

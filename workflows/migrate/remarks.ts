@@ -44,7 +44,7 @@ export function remarksOn(found: FoundSwarm): string[] {
   const { cluster, services, volumes } = found;
   const withSocket = services.filter(({ Spec }) => needsSocket(Spec)).map(({ Spec }) => Spec.Name);
   const foreign = services
-    .filter(({ Spec }) => /^[^/]*[.:][^/]*\//.test(Spec.TaskTemplate.ContainerSpec?.Image ?? ''))
+    .filter(({ Spec }) => /^[^/.:]*[.:][^/]*\//.test(Spec.TaskTemplate.ContainerSpec?.Image ?? ''))
     .map(({ Spec }) => Spec.Name);
   const withRole = services
     .filter(({ Spec }) => constraintsOf(Spec).some(isRoleConstraint))

@@ -29,6 +29,7 @@ const isDefaultHost = (host: string): boolean => isDockerSocket(host) || host ==
 
 /** The last command counts: an empty `ExecStart=` cancels the previous ones. */
 function commandOf(service: string): string {
+  // oxlint-disable-next-line regex/linear-time -- only root can write the engine's unit file
   const lines = service.replaceAll(/\s*\\\n\s*/g, ' ').matchAll(/^ExecStart=(.+)$/gm);
   const command = [...lines].at(-1)?.[1];
   if (command === undefined) throw new Error('docker.service has no ExecStart');

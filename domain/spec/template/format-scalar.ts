@@ -128,8 +128,10 @@ function general(x: number, precision: number | undefined): string {
   const digits = precision || 1;
   const exponent = Number(x.toExponential(digits - 1).split('e')[1]);
   if (exponent < -4 || exponent >= digits)
+    // oxlint-disable-next-line regex/linear-time -- toExponential returns at most 101 digits
     return exponential(x.toExponential(digits - 1)).replace(/\.?0*(?=e)/, '');
   const fixed = x.toFixed(Math.max(0, digits - 1 - exponent));
+  // oxlint-disable-next-line regex/linear-time -- toFixed returns at most 121 digits
   return fixed.includes('.') ? fixed.replace(/\.?0*$/, '') : fixed;
 }
 

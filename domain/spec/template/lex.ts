@@ -101,7 +101,9 @@ class Lexer {
     const open = this.#source.indexOf('{{', this.#at);
     const end = open === -1 ? this.#source.length : open;
     const whole = this.#source.slice(this.#at, end);
-    const text = this.#startsTrimmed(end + 2) ? whole.replace(/[ \t\r\n]+$/, '') : whole;
+    const text = this.#startsTrimmed(end + 2)
+      ? whole.replace(/(?<![ \t\r\n])[ \t\r\n]+$/, '')
+      : whole;
     if (text !== '') this.#push('text', text.length);
     this.#skip(end - this.#at);
     if (open === -1) this.#push('end of file', 0);

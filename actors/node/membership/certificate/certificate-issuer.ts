@@ -85,6 +85,7 @@ export class CertificateIssuer {
       key,
       availability: ask.availability,
       labels: ask.labels,
+      // oxlint-disable-next-line regex/linear-time -- the input is a peer's IP address
       addr: ask.addr === '' ? peer.replace(/^::ffff:|%.*$/g, '') : ask.addr,
     });
     const { role } = result as Pick<Issued, 'role'>;

@@ -28,3 +28,11 @@ other 1
   expect(figureIn(text, 'missing')).toBeUndefined();
   expect(figureIn('busy +Inf\n', 'busy')).toBeUndefined();
 });
+
+test('a long response that is not a number is rejected without blocking the daemon', () => {
+  const text = `${'1'.repeat(60_000)}x`;
+  const before = process.cpuUsage();
+  expect(figureIn(text, undefined)).toBeUndefined();
+  expect(figureIn(`busy ${text}`, 'busy')).toBeUndefined();
+  expect(process.cpuUsage(before).user / 1_000).toBeLessThan(1_000);
+});
