@@ -143,6 +143,7 @@ export const limits = {
   commandTextLengthMax: 64 * KiB,
   /** Regular expressions in filters: repetitions (`*`, `+`), and characters of the matched texts. */
   filterRepeatsMax: 2,
+  filterAlternativesMax: 256,
   filterMatchedLengthMax: 128,
   /** Swarm-scoped events kept for `since`, as in Docker's daemon. */
   eventsKept: 256,

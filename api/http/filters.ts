@@ -88,8 +88,15 @@ function patternOf(text: string): RegExp | undefined {
       400,
       `invalid filter value ${JSON.stringify(text)}: an expression may repeat ${limits.filterRepeatsMax} parts, and no groups`,
     );
+  // The alternatives of successive groups multiply. One list of them, however long, takes linear time.
+  const ways = text.split(/[()]/).reduce((product, part) => product * part.split('|').length, 1);
+  if (ways > Math.max(limits.filterAlternativesMax, text.length))
+    throw new HttpError(
+      400,
+      `invalid filter value ${JSON.stringify(text)}: too many groups have alternatives`,
+    );
   try {
-    // oxlint-disable-next-line regex/linear-time -- Docker accepts a client's pattern; its repeats are limited above, but its alternatives are not
+    // oxlint-disable-next-line regex/linear-time -- Docker accepts a client's pattern; its repeats and alternatives are limited above
     return new RegExp(text);
   } catch {
     return undefined;

@@ -47,6 +47,13 @@ test('an expression that could take for ever is refused', () => {
     );
 });
 
+test('alternatives are refused if they multiply, but not in one long list', () => {
+  const matches = (pattern: string): boolean =>
+    Filters.parse(JSON.stringify({ name: [pattern] })).match('name', 'back');
+  expect(() => matches('(.|.)'.repeat(22))).toThrow('too many groups have alternatives');
+  expect(matches(`^(${'other|'.repeat(300)}back)$`)).toBe(true);
+});
+
 test('labels must all be there; the last value of a key counts', () => {
   const match = (wanted: string[], labels: Record<string, string>): boolean =>
     Filters.parse(JSON.stringify({ label: wanted })).labels('label', labels);
