@@ -83,6 +83,19 @@ test('lines come when they are asked for, and the end', async () => {
   expect(engine.reading).toBe(0);
 });
 
+test.each([
+  ['is short', { follow: false }, 1_000, 'one end', 'NotFound'],
+  ['is too long', { follow: false }, 5, '', 'one end'],
+  ['does not end in time', { follow: true }, 1_000, '', 'one'],
+  ['has an excessive limit', { follow: false }, 2 ** 40, 'InvalidArgument', 'NotFound'],
+])('a log that is requested whole, and %s', async (_, more, wholeUpTo, first, second) => {
+  const { engine, ask, go } = build();
+  engine.write('t1', 1, 'one');
+  const opened = ask({ ...open('s', 't1', more), wholeUpTo });
+  await go(1_000);
+  expect([opened, ask(next('s', 1))]).toEqual([[first], [second]]);
+});
+
 test('a question whose answer got lost is answered again with the same lines', async () => {
   const { engine, ask, go } = build();
   engine.write('t1', 1, 'one');

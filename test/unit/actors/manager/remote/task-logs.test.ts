@@ -116,6 +116,17 @@ test('the log of a task on another node, and its end', async () => {
   await h.go(100);
   expect(out).toEqual(['one', 'two', 'end']);
   expect(h.engine.asked).toEqual([{ ...allLines, id: taskId, timestamps: true }]);
+  expect(h.asks()).toMatchObject([{ ask: 'open' }]);
+});
+
+test('a log that exceeds one response is read in pieces, and closed', async () => {
+  const h = build();
+  h.startAgent();
+  const lines = Array.from({ length: 30 }, (_, n) => `${n}`.padEnd(10_000, 'x'));
+  for (const [n, line] of lines.entries()) h.engine.write(taskId, n + 1, line);
+  const { out } = h.read(allLines);
+  await h.go(100);
+  expect(out).toEqual([...lines, 'end']);
   expect(h.asks().at(-1)).toMatchObject({ ask: 'close' });
 });
 
