@@ -12,6 +12,8 @@ export interface BusMessage {
   readonly body: unknown;
   /** Responds in the encoding of the request; absent on plain messages. A response that is too large becomes a refusal. */
   readonly reply?: (body: unknown) => void;
+  /** The reply subject of a request in JSON, at which another manager can respond instead. */
+  readonly inbox?: string;
   /** The header of this name of a request (W3C Trace Context), unchecked. */
   readonly traceparent?: string;
 }

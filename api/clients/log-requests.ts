@@ -28,34 +28,47 @@ export class LogRequests {
     this.#cursors = new LogCursors(options.clock, options.api.closing);
   }
 
-  /** Returns a page. The caller must have checked the client's permissions. */
-  async answer(request: PageRequest): Promise<Page> {
-    return (await this.#forward(request)) ?? this.#read(request);
+  /**
+   * Returns a page, or `sent` if another manager has responded at the client's inbox, so that the page crossed the bus only once. The caller
+   * must have checked the client's permissions.
+   */
+  async answer(request: PageRequest, inbox?: string): Promise<Page | 'sent'> {
+    return (await this.#forward(request, inbox)) ?? this.#read(request);
   }
 
-  /** Responds to a forwarded request with a page, or with null so that its sender reads the page itself. */
+  /** Responds to a forwarded request with a page or `sent`, or with null so that its sender reads the page itself. */
   async answerManager({ body, reply }: BusMessage): Promise<void> {
     reply?.(await this.#readForwarded(body).catch(() => null));
   }
 
-  async #forward(request: PageRequest): Promise<Page | undefined> {
+  async #forward(request: PageRequest, inbox = ''): Promise<Page | 'sent' | undefined> {
     const { bus, manager, nodeId } = this.#options;
     const view = manager.view();
     // The mark comes from the client, so it must not become part of a subject unchecked.
     const owner = [...view.managers()].find(({ id }) => id === request.marks?.[managerKey]);
     if (owner?.manager?.reachability !== 'reachable' || owner.id === nodeId) return undefined;
     const page = await bus
-      .request(subjects.manager(owner.id, 'logs'), { request, index: view.index }, forwardTimeoutMs)
+      .request(
+        subjects.manager(owner.id, 'logs'),
+        { request, inbox, index: view.index },
+        forwardTimeoutMs,
+      )
       .catch(() => undefined);
+    if (page === 'sent' && inbox !== '') return page;
     return isRecord(page) && Array.isArray(page['lines']) ? (page as Page) : undefined;
   }
 
-  async #readForwarded(body: unknown): Promise<Page | null> {
+  async #readForwarded(body: unknown): Promise<Page | 'sent' | null> {
     if (!isRecord(body) || !isRecord(body['request'])) return null;
-    const { manager } = this.#options;
+    const { manager, publish } = this.#options;
     // An older state than the sender's could lack a task.
     if (manager.view().index < Number(body['index'])) await manager.read();
-    return this.#read(body['request'] as PageRequest);
+    const { index } = manager.view();
+    const result = await this.#read(body['request'] as PageRequest);
+    const { inbox } = body;
+    if (typeof inbox !== 'string' || subjects.inboxOwner(inbox) === '') return result;
+    publish(inbox, { ok: true, result, index }, {});
+    return 'sent';
   }
 
   async #read({ id, ...request }: PageRequest): Promise<Page> {

@@ -43,6 +43,8 @@ type ListFields = RequestOf<'service.list'>;
 interface Answer {
   readonly result: unknown;
   readonly index?: number;
+  /** Another manager has responded to the client. */
+  readonly isSent?: true;
 }
 
 interface Sender {
@@ -104,7 +106,7 @@ export class ClientRequests {
     return sender;
   }
 
-  answer({ subject, body, reply, traceparent = '' }: BusMessage): void {
+  answer({ subject, body, reply, inbox, traceparent = '' }: BusMessage): void {
     if (reply === undefined) return;
     const { client, operation } = subjects.clientOf(subject);
     const sender = this.#sender(client);
@@ -116,12 +118,15 @@ export class ClientRequests {
       definition && changesSwarm(definition)
         ? this.#options.api.trace?.(`request ${operation}`, traceparent)
         : undefined;
-    this.#carryOut(client, operation, body ?? {}, sender.open, span?.traceparent)
+    this.#carryOut(client, operation, body ?? {}, sender.open, {
+      traceparent: span?.traceparent,
+      inbox,
+    })
       .then(
         (answer) => {
           span?.end();
           this.#discovery.count(operation, clock.now() - since);
-          reply({ ok: true, ...answer });
+          if (!('isSent' in answer)) reply({ ok: true, ...answer });
         },
         (fault: unknown) => {
           span?.end(fault);
@@ -185,7 +190,7 @@ export class ClientRequests {
     name: string,
     body: unknown,
     open: number,
-    traceparent: string | undefined,
+    { traceparent, inbox }: Record<'traceparent' | 'inbox', string | undefined>,
   ): Promise<object> {
     const { manager } = this.#options;
     const view = manager.view();
@@ -222,8 +227,13 @@ export class ClientRequests {
     const operation = name as BusOperation;
     // long polls must leave room for the client's other requests
     const hurry = operation === 'service.wait' && open > limits.clientRequestsMax * 0.75;
-    const answer = await (this.#own(client, id, operation, meant) ??
-      this.#run(client, operation, hurry ? { ...meant, waitMs: 0 } : meant, caller));
+    const answer = await (this.#own(
+      client,
+      id,
+      operation,
+      meant,
+      warnings.length === 0 ? inbox : undefined,
+    ) ?? this.#run(client, operation, hurry ? { ...meant, waitMs: 0 } : meant, caller));
     if (warnings.length === 0) return { index: view.index, ...answer };
     return {
       index: view.index,
@@ -242,6 +252,7 @@ export class ClientRequests {
     certified: string,
     name: BusOperation,
     request: Given,
+    inbox: string | undefined,
   ): Promise<Answer> | Answer | undefined {
     const sender = this.#sender(certified);
     const { expensive } = sender;
@@ -251,7 +262,10 @@ export class ClientRequests {
     if (name === 'client.renew') return this.#renew(certified, request);
     if (name === 'event.missed') return this.#missed.answer(client, request, expensive);
     if (name === 'service.logs')
-      return expensive.run(async () => ({ result: await this.#logs.answer({ ...request, id }) }));
+      return expensive.run(async () => {
+        const result = await this.#logs.answer({ ...request, id }, inbox);
+        return { result, ...(result === 'sent' && { isSent: true }) };
+      });
     if (name === 'actor.keep') return this.#keep(client.id, sender, { ...request, id });
     if (name === 'actor.kept') return this.#kept(client.id, id);
     if (name === 'api.describe') return { result: this.#description() };

@@ -146,7 +146,8 @@ export class BusConnection implements Bus {
       }
     };
     const traceparent = message.headers?.get('traceparent') ?? '';
-    return traceparent === '' ? { ...plain, reply } : { ...plain, reply, traceparent };
+    const inbox = encoding === 'json' ? message.reply : undefined;
+    return { ...plain, reply, ...(inbox && { inbox }), ...(traceparent && { traceparent }) };
   }
 }
 

@@ -10,6 +10,7 @@ import type { ClientFrontOptions } from '../../../../api/clients/ports.ts';
 import type { BusMessage } from '../../../../bus/ports.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import type { Node, Task } from '../../../../domain/model/objects.ts';
+import type { ResponseOf } from '../../../../domain/operations/mod.ts';
 import { Store } from '../../../../domain/store/store.ts';
 import { JobLog } from '../../../../sdk/job-log.ts';
 import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
@@ -19,6 +20,8 @@ import { aNode, aService, aTask, nodeId, serviceId, taskId } from '../../../supp
 import { MemoryHub } from '../../../support/memory-bus.ts';
 import { settle } from '../../../support/settle.ts';
 import { LogEngine } from '../../actors/agent/log-engine.ts';
+
+type Page = ResponseOf<'service.logs'>;
 
 const numbers = Array.from({ length: 300 }, (_, n) => n);
 const wholeLog = { numbers, logsComplete: true };
@@ -41,6 +44,9 @@ class Cluster {
   readonly bus = this.hub.connect();
   readonly engine = new LogEngine();
   readonly unsubscribe = new Map<string, () => void>();
+  /** The pages that managers have published directly, by their subject. */
+  readonly sent = new Map<string, Page>();
+  inbox: string | undefined;
   readonly #managers = managerIds.map((id) => this.#startManager(id));
   #stopAgent: (() => void) | undefined;
   #streams = 0;
@@ -92,7 +98,9 @@ class Cluster {
       logTurns: { next: () => Promise.resolve() },
       closing: new AbortController().signal,
     };
-    const options = { bus, clock, api, nodeId: id, manager: { view } };
+    const publish = (subject: string, { result }: { result: Page }) =>
+      this.sent.set(subject, result);
+    const options = { bus, publish, clock, api, nodeId: id, manager: { view } };
     const requests = new LogRequests(options as unknown as ClientFrontOptions);
     const answer = (message: BusMessage): void => void requests.answerManager(message);
     this.unsubscribe.set(id, bus.subscribe(subjects.manager(id, 'logs'), answer));
@@ -111,7 +119,8 @@ class Cluster {
     let count = 0;
     const log = new JobLog(async (from) => {
       const manager = this.#managers[count++ % managerIds.length] as LogRequests;
-      const page = await this.run(manager.answer({ id: serviceId, ...from }));
+      const answer = await this.run(manager.answer({ id: serviceId, ...from }, this.inbox));
+      const page = answer === 'sent' ? this.sent.get(this.inbox ?? '')! : answer;
       if (count === 1) afterFirstPage?.(page.marks ?? {});
       return page;
     });
@@ -119,6 +128,17 @@ class Cluster {
     return { numbers: logs.map(({ text }) => Number(text)), logsComplete };
   }
 }
+
+test.each([
+  ['_INBOX_client.1', ['_INBOX_client.1']],
+  ['natswarm.v1.command.service.remove', []],
+])(
+  'with the reply subject %s, the manager with the open log responds at %j',
+  async (inbox, used) => {
+    const cluster = Object.assign(new Cluster(), { inbox });
+    expect([await cluster.read(), [...cluster.sent.keys()]]).toEqual([wholeLog, used]);
+  },
+);
 
 test('a log is not reopened when its pages are requested from different managers', async () => {
   const cluster = new Cluster();
