@@ -19,6 +19,7 @@ import { pause, systemClock } from '../lib/clock.ts';
 import { untilDone } from '../lib/scopes.ts';
 import { tracer } from '../lib/tracer.ts';
 import { EarlyExit, exitError } from '../actors/agent/task-status.ts';
+import type { ContainerIds } from './container-ids.ts';
 import { removeContainer } from './engine-containers.ts';
 import {
   containerBody,
@@ -55,6 +56,7 @@ export interface Shared extends ExitEvidence {
   readonly allowed: readonly string[];
   /** Bounds creates and starts: the engine's expensive calls. */
   readonly operations: Queue;
+  readonly containerIds?: ContainerIds;
   readonly host: (scope: AbortSignal) => Promise<ContainerHost & EngineTraits>;
 }
 
@@ -304,6 +306,7 @@ export class DockerController implements Controller {
     const at = this.#shared.events.now();
     const info = await this.#inspectOwn(scope);
     this.#id = info?.Id;
+    this.#shared.containerIds?.set(this.#task, this.#id);
     if (info === undefined) return undefined;
     const facts = factsOf(info, this.#task);
     this.#seen = { facts, at };

@@ -26,6 +26,7 @@ import { pause, systemClock, timeoutSignal } from '../lib/clock.ts';
 import type { Report } from '../lib/report.ts';
 import { firstToEnd } from '../lib/scopes.ts';
 import { AttachmentController } from './attachment-controller.ts';
+import { ContainerIds } from './container-ids.ts';
 import { swarmLabels, withTag } from './docker-config.ts';
 import { containersWith, DockerController, type Shared } from './docker-controller.ts';
 import { EngineEvents } from './docker-events.ts';
@@ -115,6 +116,7 @@ class DockerExecutor implements Executor {
         clock: systemClock,
       }),
       logLimits,
+      containerIds: new ContainerIds(),
       operations: new Queue(limits.engineOperationsMax, abortedError),
       isShuttingDown: options.isShuttingDown,
       recordedExits: options.recordedExits,
@@ -196,6 +198,8 @@ class DockerExecutor implements Executor {
     options: LogOptions,
     scope: AbortSignal,
   ): AsyncIterable<Uint8Array> {
+    const known = this.#shared.containerIds?.get({ id, nodeId });
+    if (known !== undefined) return yield* containerLog(this.#client, known, options, scope);
     const { docker } = this.#client;
     const found = await containersWith(docker, `${swarmLabels.taskId}=${id}`, scope).catch(
       (error: unknown) => {

@@ -92,6 +92,7 @@ export const rows: Readonly<Record<string, Row>> = {
     measure: ({ cluster, progress }) => logsMs(cluster, 'web', logBytes, 5, progress),
   },
   request: {
+    prepare: ({ cluster }) => startTalkers(cluster),
     measure: ({ cluster }) => medianOf(300, () => cluster.get('/containers/json')),
   },
   rest: {
