@@ -1,6 +1,6 @@
 import { createInterface } from 'node:readline';
-import { launch } from '../lib/launcher.ts';
 import { type Exit, failureOf, runProcess, startProcess } from '../lib/process.ts';
+import { launch } from './launcher.ts';
 
 /** Timeout of a program, ms: they change the kernel's tables and end at once. */
 const limitMs = 30_000;

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
-import { launch, launchersMax } from '../../../lib/launcher.ts';
+import { launch, launchersMax } from '../../../netplane/launcher.ts';
 import { runProcess } from '../../../lib/process.ts';
 import { until } from '../../support/engine.ts';
 import { range } from '../../support/tier.ts';

@@ -4,7 +4,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Readable } from 'node:stream';
-import { type Child, type Outcome, outputMax, runProcess, startProcess } from './process.ts';
+import { type Child, type Outcome, outputMax, runProcess, startProcess } from '../lib/process.ts';
 
 /** Each request is a line each for PATH, the input, the number of words, and every word. Both outputs end with the mark and the exit code. */
 const script = `IFS=; read -r mark
