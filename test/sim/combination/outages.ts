@@ -55,7 +55,7 @@ export class Outages {
     return task?.nodeId === this.#victim && task?.status.state === 'running' && !hasDeclined;
   }
 
-  /** An update, a move, a job's next run, a drain, or a task or backup that needs its place. */
+  /** An update, a move, a job's next run, deadline or cancellation, a drain, or a task or backup that needs its place. */
   #wasAskedFor({ id, serviceId, nodeId, spec, displaced, run }: Task): boolean {
     const { store } = this.#scenario.world;
     const service = store.service(serviceId);
@@ -63,6 +63,8 @@ export class Outages {
       !isDeepStrictEqual(spec, service?.spec.TaskTemplate) ||
       service?.moving?.includes(id) === true ||
       (run !== undefined && run !== service?.specVersion) ||
+      service?.jobEnd?.outcome === 'timed-out' ||
+      service?.jobEnd?.isCancelled === true ||
       store.node(nodeId)?.spec.Availability === 'drain' ||
       displaced === true
     );
