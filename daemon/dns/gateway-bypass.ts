@@ -6,7 +6,7 @@ import { Rounds } from '../../lib/async.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import { background, type Report } from '../../lib/report.ts';
 import { bypassRules } from '../../netplane/firewall/dns-rules.ts';
-import { run } from '../../netplane/run.ts';
+import { runIn } from '../proxy/run-in.ts';
 
 const engineLimitMs = 10_000;
 const stopLimitMs = 1_000;
@@ -50,7 +50,7 @@ export class GatewayBypass {
   }
 
   async #load(namespace: string, rules: string): Promise<void> {
-    await run(['nsenter', `--net=${namespace}`, 'nft', '-f', '-'], rules).catch((error: unknown) =>
+    await runIn(namespace, ['nft', '-f', '-'], rules).catch((error: unknown) =>
       this.#report('dns_bypass_not_set', { namespace, error }),
     );
   }

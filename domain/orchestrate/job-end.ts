@@ -8,7 +8,7 @@ import type { Service, Task } from '../model/objects.ts';
 import { printableLine } from '../printable.ts';
 import { hasOutcome, jobDurationIn, removalObstacle } from '../spec/job-labels.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
-import { hostOfNode } from '../store/lookups.ts';
+import { hostOfNode, tasksOfRun } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isFailure, isTerminal } from '../task-state.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
@@ -60,9 +60,6 @@ export function cancellationOf(view: View, job: Service, at: number): JobEnd {
   const outcome = mayAnyHaveRun(tasksOfRun(view, job)) ? 'failed' : 'not-started';
   return { run: jobRunOf(job), at, outcome, cause: 'cancelled', isCancelled: true };
 }
-
-const tasksOfRun = (view: View, job: Service): readonly Task[] =>
-  [...view.tasksOfService(job.id)].filter(({ run }) => run === jobRunOf(job));
 
 function verdictOfTasks({ service, slots, view }: ServicePlanBuilder): Verdict | undefined {
   const total = service.spec.Mode.ReplicatedJob?.TotalCompletions ?? 0;

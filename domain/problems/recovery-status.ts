@@ -7,6 +7,7 @@ import { backupPlanOf } from '../spec/backup-labels.ts';
 import { compact } from '../spec/compact.ts';
 import type { NextRun } from '../spec/schedule-labels.ts';
 import { homesOf } from '../store/homes.ts';
+import { tasksOfRun } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
 import { isStateOverdue } from './recovery.ts';
@@ -62,7 +63,7 @@ function swarmBackups(view: View, recovery: Recovery, now: number): readonly Bac
 
 /** Whether the present run has neither a recorded result nor a failed attempt. */
 function isRunning(view: View, job: Service, home: VolumeHome): boolean {
-  const run = [...view.tasksOfService(job.id)].filter((task) => task.run === jobRunOf(job));
+  const run = tasksOfRun(view, job);
   if (
     jobRunOf(job) === 0 ||
     run.some(({ status }) => ['failed', 'rejected'].includes(status.state))

@@ -1,9 +1,9 @@
-import { jobRunOf } from '../model/mode.ts';
 import { isDown } from '../model/node-state.ts';
 import type { Service } from '../model/objects.ts';
 import { isWaiting } from '../model/task-phase.ts';
 import type { VolumeCopy, VolumeHome } from '../model/volume-home.ts';
 import { homesOf } from '../store/homes.ts';
+import { tasksOfRun } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isFailure } from '../task-state.ts';
 import { presentUsers } from '../volumes/claims.ts';
@@ -91,7 +91,7 @@ export function backupProblems(view: View, job: Service, now: number): readonly 
 
 /** Reports a backup whose retry has failed too, without waiting for its last attempt. */
 function lastAttempt(view: View, job: Service): readonly Found[] {
-  const run = [...view.tasksOfService(job.id)].filter((task) => task.run === jobRunOf(job));
+  const run = tasksOfRun(view, job);
   const [first, second] = run
     .filter(({ status }) => isFailure(status.state))
     .sort((a, b) => a.status.at - b.status.at);

@@ -11,6 +11,7 @@ import { compact } from '../spec/compact.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
 import { homesOf } from '../store/homes.ts';
 import { hasOutcome } from '../spec/job-labels.ts';
+import { tasksOfRun } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
 import { hostOfCopy } from '../volumes/copies.ts';
@@ -70,7 +71,7 @@ const restoredRelease = (release: Release): Release =>
 /** A scheduled run that was interrupted is not repeated: the next one comes at its time. */
 function dropsRun(view: View, service: Service): boolean {
   if (scheduleOf(service.spec) === undefined) return false;
-  const run = [...view.tasksOfService(service.id)].filter((task) => task.run === jobRunOf(service));
+  const run = tasksOfRun(view, service);
   const done = run.filter(({ status }) => status.state === 'complete').length;
   const isComplete = done >= (service.spec.Mode.ReplicatedJob?.TotalCompletions ?? 0);
   return !isComplete || isGlobal(service) || backupPlanOf(service.spec.TaskTemplate) !== undefined;

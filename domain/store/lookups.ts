@@ -1,5 +1,6 @@
 /** Queries of the state that the core and the features share. */
 import { Fault } from '../errors.ts';
+import { jobRunOf } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { proxyId } from '../model/proxy.ts';
 import { recoveryOf } from '../model/recovery.ts';
@@ -53,3 +54,7 @@ export function jobTemplateNamed(view: View, name: string): Service | undefined 
   const found = view.serviceByName(name);
   return found?.spec.Name === name && isJobTemplate(found.spec) ? found : undefined;
 }
+
+/** Returns the tasks of a job's present run. */
+export const tasksOfRun = (view: View, job: Service): readonly Task[] =>
+  [...view.tasksOfService(job.id)].filter(({ run }) => run === jobRunOf(job));
