@@ -95,19 +95,22 @@ export class Visitor {
 
   #isKeptAt(backend: string): boolean {
     const world = this.#world;
-    const isAt = (task: Task) =>
-      task.addresses?.some(({ address }) => `${address}:${portOf(task)}` === backend);
     return world
       .tasks('web')
-      .some((task) => isWanted(task.desired) && !isUp(world, task.nodeId) && isAt(task));
+      .some(
+        (task) => isWanted(task.desired) && !isUp(world, task.nodeId) && this.#isAt(backend, task),
+      );
   }
 
   #answering(backend: string): readonly Task[] {
+    return this.#live('web').filter((task) => this.#isAt(backend, task));
+  }
+
+  /** A task is reached at its own addresses, and at its service's virtual IPs. */
+  #isAt(backend: string, task: Task): boolean {
     const { virtualIps = [] } = this.#world.service('web').endpoint ?? {};
-    return this.#live('web').filter((task) =>
-      [...(task.addresses ?? []), ...virtualIps].some(
-        ({ address }) => `${address}:${portOf(task)}` === backend,
-      ),
+    return [...(task.addresses ?? []), ...virtualIps].some(
+      ({ address }) => `${address}:${portOf(task)}` === backend,
     );
   }
 }
