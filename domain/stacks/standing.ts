@@ -6,9 +6,10 @@ import type { Release } from '../model/release.ts';
 import { endedItself } from '../model/task-phase.ts';
 import { DirtyCheck } from '../orchestrate/dirty.ts';
 import { replicasIn } from '../orchestrate/exits.ts';
+import { isGated } from '../orchestrate/gates.ts';
 import { wellForMs } from '../orchestrate/health.ts';
 import { serviceReasons } from '../orchestrate/reasons.ts';
-import { isActive } from '../orchestrate/update-state.ts';
+import { isActive, isPaused } from '../orchestrate/update-state.ts';
 import { domainsOf } from '../proxy/status.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
 import { stackOf } from '../spec/stack-label.ts';
@@ -76,11 +77,17 @@ export const brokenServices = (view: View, stack: string, now: number): readonly
     .map((service) => standingOf(view, service, true, now))
     .filter(({ state }) => state !== 'done');
 
+/** An update stays paused after its tasks have recovered. Unless a gate has stopped it, the tasks show whether its version runs. */
+function runsItsSpec(view: View, service: Service, now: number): boolean {
+  const { updateStatus: _, ...unpaused } = service;
+  const judged = isPaused(service) && !isGated(service) ? unpaused : service;
+  return standingOf(view, judged, true, now).state === 'done';
+}
+
 /** How long all tasks of the stack have run, ms; undefined if a service is broken or cannot be reached. */
 export function ranForMs(view: View, stack: string, now: number): number | undefined {
   const services = servicesOf(view, stack).filter((service) => !isJob(service));
-  const broken = brokenServices(view, stack, now).map(({ name }) => name);
-  if (services.length === 0 || services.some(({ spec }) => broken.includes(spec.Name)))
+  if (services.length === 0 || !services.every((service) => runsItsSpec(view, service, now)))
     return undefined;
   if (siteStandings(view, stack, now).some(({ isPending }) => !isPending)) return undefined;
   if (hidesFault(view, stack)) return undefined;

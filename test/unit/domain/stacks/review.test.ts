@@ -5,7 +5,7 @@ import { contentOf } from '../../../../domain/stacks/content.ts';
 import { currentOf, historyOf } from '../../../../domain/stacks/history.ts';
 import { serviceStandings } from '../../../../domain/stacks/standing.ts';
 import { range } from '../../../support/tier.ts';
-import { forever } from '../orchestrate/world.ts';
+import { forever, replicas } from '../orchestrate/world.ts';
 import { file, service, Shop, withFiles } from './world.ts';
 
 let shop: Shop;
@@ -44,6 +44,29 @@ describe('the default rollback', () => {
     shop.world.lose('n2');
     shop.rollBack();
     expect(shop.running()).toEqual(['web:2']);
+  });
+
+  test.each([
+    ['reaches a paused update whose tasks have all run well since', {}, ['web:2']],
+    ['skips a paused update that has left an old task', replicas(2), ['web:1', 'web:1']],
+    [
+      'skips a paused update whose check has not passed',
+      { Labels: { 'natswarm.update.check': 'http://:80/' } },
+      ['web:1'],
+    ],
+  ])('%s', (_, spec, expected) => {
+    shop.deploy([web('web:1', { ...spec, UpdateConfig: { Parallelism: 1 } })]);
+    const usual = shop.world.fate;
+    shop.world.fate = ({ spec }) =>
+      spec.ContainerSpec.Image === 'web:2' ? { fails: 'starting' } : forever;
+    byCli('web:2', 5);
+    shop.world.fate = usual;
+    pass(300);
+    expect(shop.service('web').updateStatus?.state).toBe('paused');
+    expect(shop.running()).toContain('web:2');
+    shop.deploy([web('broken:3')]);
+    shop.rollBack();
+    expect(shop.running()).toEqual(expected);
   });
 
   test.each(['broken:3', 'web:3'])('returns from %s to the current release', (image) => {
