@@ -113,7 +113,9 @@ test('a deploy warns of what a new clone at the same path has replaced, if the s
   for (const name of ['data', 'db.json'])
     expect(output).toContain(`Warning: ${ci.root}/1/${name} was replaced`);
   expect(output).not.toContain('/conf');
-  await follow(output, 'restore');
+  // The advice omits --overwrite, so that the user sees both copies before choosing one.
+  await expect(follow(output, 'restore')).rejects.toThrow(/Snapshot .*add --overwrite/s);
+  await follow(output, 'restore', '--overwrite');
   expect(await ci.inApp('cat /data/table')).toBe('rows');
   expect(await ci.deploy('1', { version: 3 })).not.toContain('data was replaced');
 
