@@ -209,9 +209,15 @@ function completeInTime(
   { monitorMs }: Rollout,
 ): void {
   if (isGated(builder.service)) return;
+  const awaited = awaitedTasks(builder);
+  if (awaited.some((task) => builder.isDirty(task)))
+    return builder.note({ kind: 'update-starting' });
   if (builder.service.updateProgress === undefined) return complete(builder);
   const steps = slots.flatMap((slot) => stepOf(builder, slot) ?? []);
-  if (steps.some(isOnItsWay) || [...builder.slots.values()].some((slot) => isBehind(builder, slot)))
+  if (
+    steps.some(isOnItsWay) ||
+    awaited.some((task) => isOnItsWay(task) && task.restarts === undefined)
+  )
     return builder.note({ kind: 'update-starting' });
   let lastDoneAt = builder.service.updateStatus?.startedAt ?? 0;
   for (const step of steps) lastDoneAt = Math.max(lastDoneAt, doneAt(step));
@@ -221,14 +227,13 @@ function completeInTime(
   builder.note({ kind: 'update-monitored' });
 }
 
-/** The slot keeps an old task, or its first new one has not run yet. Paused nodes keep their tasks of global services, as in Swarm. */
-function isBehind(builder: ServicePlanBuilder, slot: Slot): boolean {
-  const node = builder.view.node(String(slot.key));
-  if (node && (node.spec.Availability === 'pause' || newestOf(slot)?.isStranded)) return false;
-  return wantedOf(slot).some(
-    (task) => builder.isDirty(task) || (isOnItsWay(task) && task.restarts === undefined),
-  );
-}
+/** The tasks that can hold up the end of an update. Paused nodes keep their tasks of global services, as in Swarm. */
+const awaitedTasks = ({ view, slots }: ServicePlanBuilder): readonly Task[] =>
+  [...slots.values()].flatMap((slot) => {
+    const node = view.node(String(slot.key));
+    const isKept = node && (node.spec.Availability === 'pause' || newestOf(slot)?.isStranded);
+    return isKept ? [] : wantedOf(slot);
+  });
 
 function complete(builder: ServicePlanBuilder): void {
   const { service, now } = builder;

@@ -83,8 +83,10 @@ async function recover(scenario: Scenario): Promise<void> {
   expect(running.map(imageOf)).toEqual(Array(count).fill('good:last'));
 }
 
-// 16, 1066 and 1986 have each found a bug
-test.each(seedsToRun([16, 1_066, 1_986, 13, 38, 63, 88, ...(isFull ? range(1, 26) : [])]))(
+/** Each of these has found a bug, in natswarm or in an oracle. */
+const regressions = [16, 1_066, 1_986, 5_052, 5_363, ...(isFull ? [5_415, 37_360_090] : [])];
+
+test.each(seedsToRun([...regressions, 13, 38, 63, 88, ...(isFull ? range(1, 26) : [])]))(
   'features and faults in combination, seed %i',
   async (seed) => {
     const scenario = new Scenario(seed);

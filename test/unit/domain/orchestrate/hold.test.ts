@@ -186,6 +186,27 @@ test('a kept global task counts neither as desired nor as running, and is orphan
   expect(statusOf('all')).toMatchObject({ Running: 3, Desired: 3 });
 });
 
+test.each([
+  ['returns', () => world.back('n1'), 3],
+  ['stays down', () => undefined, 2],
+])(
+  'a rollback waits for its only outdated global task during the grace period of a node that %s',
+  (_, then, count) => {
+    start('all', { ...global, UpdateConfig: { Parallelism: 1, Delay: hour * 1e6 } });
+    world.request('all', { image: 'app:2' });
+    world.run(1_000);
+    world.lose('n1');
+    world.request('all', {}, 'previous');
+    world.run(1_000);
+    expect(wanted('all')).toContain('n1 running/running app:2');
+    expect(world.service('all').updateStatus?.state).toBe('rollback_started');
+    then();
+    world.run(graceLeftMs);
+    expect(world.service('all').updateStatus?.state).toBe('rollback_completed');
+    expect(wanted('all')).toEqual(Array(count).fill(expect.stringContaining('app:1')));
+  },
+);
+
 describe.each(['0s', '15s', '2h'])('with a period of %s', (value) => {
   const canary = { 'natswarm.update.canary': '1', 'natswarm.update.canary.wait': '10s' };
   const cases = [global, replicas(3)].flatMap((mode) =>
