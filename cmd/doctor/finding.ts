@@ -1,5 +1,6 @@
 import { errorText } from '../../domain/errors.ts';
 import type { FindingLevel, Finding } from '../../domain/model/finding.ts';
+import { counted } from '../../domain/words.ts';
 
 /** A rejection handler for a check that could not run. */
 export const unchecked =
@@ -29,11 +30,13 @@ export function renderFindings(findings: readonly Finding[], whose = 'this node'
     `${marks[verdict]}  ${of.padEnd(width)}  ${said}`,
     ...(todo === undefined ? [] : [`${' '.repeat(marks.ok.length + width + 4)}→ ${todo}`]),
   ]);
-  const bad = findings.filter(({ verdict }) => verdict === 'bad').length;
+  const countOf = (level: FindingLevel): number =>
+    findings.filter(({ verdict }) => verdict === level).length;
+  const [bad, warnings, unknown] = [countOf('bad'), countOf('warning'), countOf('unknown')];
   const sum =
     bad === 0 ? `No problem found for ${whose}.` : `${bad} of ${findings.length} checks failed.`;
-  const unknown = findings.filter(({ verdict }) => verdict === 'unknown').length;
+  const reminder = warnings === 0 ? '' : ` See ${counted(warnings, 'warning')} above.`;
   const hint = process.getuid?.() === 0 ? '' : ' Most checks need root.';
   const rest = unknown === 0 ? '' : ` ${unknown} could not be checked.${hint}`;
-  return [...lines, '', sum + rest].join('\n');
+  return [...lines, '', sum + rest + reminder].join('\n');
 }

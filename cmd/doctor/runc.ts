@@ -40,6 +40,6 @@ export function runcFinding(build: RuncBuild | undefined): Finding {
     ...check,
     verdict: 'warning',
     said: `${build.version} is vulnerable to container escapes: ${missing.join(', ')}`,
-    todo: 'upgrade its package. If the warning remains, as on Debian 12 and 13, install the latest binary from https://github.com/opencontainers/runc/releases as /usr/local/sbin/runc; no restart is needed. See docs/security.md#update-runc',
+    todo: 'upgrade its package. If the warning remains, as on Debian 12 and 13, install the latest binary from https://github.com/opencontainers/runc/releases as /usr/local/sbin/runc; no restart is needed. Do this on each server, because only this one was checked. See docs/security.md#update-runc',
   };
 }

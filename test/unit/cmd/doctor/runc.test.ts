@@ -1,4 +1,5 @@
 import { expect, test } from '@jest/globals';
+import { renderFindings } from '../../../../cmd/doctor/finding.ts';
 import { runcFinding } from '../../../../cmd/doctor/runc.ts';
 
 const all = ['CVE-2025-31133', 'CVE-2025-52565', 'CVE-2025-52881'];
@@ -35,4 +36,11 @@ test.each([
 test('a runc without a version number is reported as unknown', () => {
   expect(runcFinding(undefined).verdict).toBe('unknown');
   expect(runcFinding({ version: 'unknown', commit: '' }).verdict).toBe('unknown');
+});
+
+test('the last line of the report points to the warning', () => {
+  const report = (version: string): string =>
+    renderFindings([runcFinding({ version, commit: '' })]);
+  expect(report('1.2.7')).toMatch(/each server.*\n\n.* See 1 warning above\.$/);
+  expect(report('1.2.8')).toMatch(/No problem found for this node\.$/);
 });
