@@ -311,7 +311,9 @@ unpack_from_suite() (
 download() {
   local limit=()
   [ -z "${download_deadline:-}" ] || limit=(timeout --kill-after=5 $((download_deadline > SECONDS ? download_deadline - SECONDS : 1)))
-  "${limit[@]}" /usr/lib/apt/apt-helper -q -o APT::Sandbox::User="$(id -un)" -o Acquire::Retries=1 download-file "$1" "$2" >&2
+  "${limit[@]}" /usr/lib/apt/apt-helper -q -o APT::Sandbox::User="$(id -un)" -o Acquire::Retries=1 download-file "$1" "$2" >&2 && return
+  [[ -z ${download_deadline:-} || $SECONDS -lt $download_deadline ]] || die "the download of $1 did not finish within $NODE_UPDATE_SECONDS s"
+  return 1
 }
 
 # unpack_release URL SUMS PATTERN DIR: unpacks the archive that the checksum file URL/SUMS lists under PATTERN. Returns 1 if it cannot
@@ -417,7 +419,8 @@ node_from_upstream() (
     ! at_least "$current" "$latest" || exit 0
     step "updating Node.js from $current to $latest"
   fi
-  unpack_release "$releases" SHASUMS256.txt "$archive" "$work" && put 755 "$trial" <"$work/bin/node" && found=$("$trial" --version) || exit
+  unpack_release "$releases" SHASUMS256.txt "$archive" "$work" && put 755 "$trial" <"$work/bin/node" || exit
+  found=$("$trial" --version) || die "the Node.js from $releases does not run on this system"
   [ -z "$current" ] || [ "$found" = "v$latest" ] || die "the archive of Node.js $latest contains $found"
   sync "$trial" && mv -f "$trial" "$NATSWARM_BIN/node"
 )
@@ -425,11 +428,15 @@ node_from_upstream() (
 # Updates natswarm's private Node.js within its major version, if that copy is in use. Other copies, and links to them, are left alone.
 # A failure is only a warning, because the current version still works. The daemon uses the new one after its restart.
 update_private_node() {
-  local private=$NATSWARM_BIN/node current
+  local private=$NATSWARM_BIN/node current errors cause
   [ ! -L "$private" ] && [ "$(command -v node)" -ef "$private" ] || return 0
   current=$(version_of "$private" --version)
-  node_from_upstream "${current%%.*}" "$current" ||
-    say "warning: could not update Node.js $current, so it may lack security fixes. The download from $NODE_RELEASES failed, took over $NODE_UPDATE_SECONDS s, or was unusable. To retry, run \"natswarm node upgrade --reinstall\""
+  step "checking for a Node.js update, for up to $NODE_UPDATE_SECONDS s"
+  { errors=$(node_from_upstream "${current%%.*}" "$current" 2>&1 >&3); } 3>&1 && return
+  say "$errors" >&2
+  # The first error of apt or of this script, or else the last line.
+  cause=$(sed -nE '/^(E|natswarm): /{s///p;q};$p' <<<"$errors")
+  say "warning: could not update Node.js $current, so it may lack security fixes: $cause. To retry, run \"natswarm node upgrade --reinstall\""
 }
 
 # Puts a supported Node.js on the PATH: an installed one, apt's, or the upstream release. If there is none, an older one still works.

@@ -395,20 +395,27 @@ test.each([
 const privateNode = 'usr/local/lib/natswarm/bin/node';
 
 test.each([
-  { installed: 'v24.0.9', releases: 'releases', used: 'v24.1.0', warns: false },
-  { installed: 'v22.0.0', releases: 'releases', used: 'v22.1.0', warns: false },
-  { installed: 'v24.10.0', releases: 'releases', used: 'v24.10.0', warns: false },
+  { installed: 'v24.0.9', releases: 'releases', used: 'v24.1.0', warnings: [] },
+  { installed: 'v22.0.0', releases: 'releases', used: 'v22.1.0', warnings: [] },
+  { installed: 'v24.10.0', releases: 'releases', used: 'v24.10.0', warnings: [] },
   // The archive of the installed version is not downloaded, so its damage goes unnoticed.
-  { installed: 'v24.1.0', releases: 'tampered', used: 'v24.1.0', warns: false },
-  ...['missing', 'empty', 'tampered', 'unusable', 'mislabelled', 'slow'].map((releases) => ({
+  { installed: 'v24.1.0', releases: 'tampered', used: 'v24.1.0', warnings: [] },
+  ...Object.entries({
+    missing: 'Failed to fetch',
+    empty: 'lists no Node.js 24',
+    tampered: 'does not match its checksum',
+    unusable: 'does not run on this system',
+    mislabelled: 'the archive of Node.js 24.1.0 contains',
+    slow: 'did not finish within 2 s',
+  }).map(([releases, cause]) => ({
     installed: 'v24.0.9',
     releases,
     used: 'v24.0.9',
-    warns: true,
+    warnings: [expect.stringContaining(cause)],
   })),
 ])(
   'the private Node.js $installed is $used after an upgrade with the mirror "$releases"',
-  async ({ installed, releases, used, warns }) => {
+  async ({ installed, releases, used, warnings }) => {
     const files = {
       [privateNode]: printing(installed),
       'usr/bin/node': printing('v22.0.0'),
@@ -418,7 +425,8 @@ test.each([
     const sources = { releases, files, command: 'install_node' };
     const { code, stdout, inside } = await install('debian trixie amd64', sources);
     expect(code).toBe(0);
-    expect(/^warning: could not update Node.js/m.test(stdout)).toBe(warns);
+    expect(stdout).toMatch(/^==> checking for a Node.js update/);
+    expect(stdout.match(/^warning: could not update Node.js.*/gm) ?? []).toEqual(warnings);
     const after = await inside(`/${privateNode}; /usr/bin/node; ls /${dirname(privateNode)}`);
     expect(after.stdout).toBe(`${used}\nv22.0.0\nnode\n`);
   },
