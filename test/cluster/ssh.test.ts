@@ -222,6 +222,16 @@ test('node upgrade unlocks managers, while writes succeed and containers keep ru
   expect(await onAll('docker ps --quiet')).toEqual(containers);
 });
 
+test('node upgrade says that it waits for an earlier installation', async () => {
+  await on(3, 'systemd-run --unit=earlier flock /run/natswarm-install.lock sleep infinity');
+  const output = await must(`
+    natswarm node upgrade --reinstall s3 2>&1 | while read -r line; do
+      echo "$line"
+      case $line in *'an earlier installation'*) ssh -n root@s3 systemctl stop earlier ;; esac
+    done`);
+  expect(output).toMatch(/waiting for an earlier installation[^]*Upgraded 1 node/);
+});
+
 test('a manager whose daemon hangs is replaced by another, except by follow and --host', async () => {
   await must('docker swarm update --autolock=false');
   await on(1, 'systemctl kill --kill-who=main --signal=STOP natswarm');

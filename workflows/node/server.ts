@@ -23,6 +23,7 @@ umask 022
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 tar -xzmf - -C "$dir"
+flock -n ${installLock} true || echo '==> waiting for an earlier installation, which continues even if its command was interrupted'
 flock -o ${installLock} bash "$dir/deploy/install" --copy 2>&1 | tee -pa ${installLog}`;
 
 const startPackageScript = 'systemctl --quiet enable natswarm && systemctl restart natswarm';
