@@ -335,7 +335,7 @@ export interface Task extends Stored {
   readonly takenOverBy?: number;
   /** How many tasks of this slot and spec version ended and were restarted before this one; absent for none. */
   readonly restarts?: number;
-  /** The last few of those ends, the oldest first. */
+  /** The last few of those ends, the oldest first. Empty once a task has outlived them. */
   readonly exits?: readonly TaskExit[];
   /** Its data is in a bind mount on this node, so it waits while the node is rebooted. */
   readonly awaitedNodeId?: string;

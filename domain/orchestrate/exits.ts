@@ -3,7 +3,7 @@ import type { Service, Task, TaskExit } from '../model/objects.ts';
 import { endedItself } from '../model/task-phase.ts';
 import { compact } from '../spec/compact.ts';
 import type { View } from '../store/view.ts';
-import { failuresMin, type Health, healthOf, restartDelayMs } from './health.ts';
+import { failuresMin, type Health, healthOf, outlives, restartDelayMs } from './health.ts';
 import { isIdle, newestOf, type Slot, slotsOf, wantedOf } from './slot.ts';
 
 /** How the tasks of a slot have ended lately. Each task carries that on, because the task history may be too short to show it. */
@@ -17,9 +17,17 @@ const exitOf = ({ status, runningAt, meta }: Task): TaskExit =>
     reason: status.reason,
   });
 
-/** What the successor of a task carries. */
-export const exitsAfter = (task: Task): readonly TaskExit[] =>
+const exitsAfter = (task: Task): readonly TaskExit[] =>
   [...(task.exits ?? []), ...(endedItself(task) ? [exitOf(task)] : [])].slice(-failuresMin);
+
+/** What the successor of a task carries. A reboot or a lost node does not revive a restart loop that the task has outlived. */
+export function exitsPassedOn(task: Task, now: number): Task['exits'] {
+  const { exits, runningAt, status, meta } = task;
+  if (endedItself(task)) return exitsAfter(task);
+  if (exits === undefined || runningAt === undefined) return exits;
+  const ranUntil = status.state === 'running' ? now : meta.updatedAt;
+  return outlives(ranUntil - runningAt, exits) ? [] : exits;
+}
 
 /** The task that stands for the slot. A failed successor that was given up does not, while the old task serves. */
 export const currentIn = (slot: Slot): Task | undefined => wantedOf(slot).at(-1) ?? newestOf(slot);

@@ -37,6 +37,13 @@ export interface Health {
   readonly loop: readonly TaskExit[];
 }
 
+/** Whether a run of this length shows that the cause of the exits before it is gone. */
+export function outlives(runMs: number, exits: readonly TaskExit[]): boolean {
+  const { state, ranMs = 0 } = exits.at(-1) ?? {};
+  // a rejected task lacked something, such as its image, that a running one has
+  return state === 'rejected' || runMs >= Math.max(shortRunMs, 2 * ranMs);
+}
+
 export function healthOf(replica: Replica, now: number): Health {
   const { isWanted, isRunning, since, delayMs, hasAttempts } = replica;
   const exits = replica.exits.slice(-failuresMin);
@@ -47,8 +54,7 @@ export function healthOf(replica: Replica, now: number): Health {
   const faults = exits.filter(isRecent).filter(isFault);
   const { state: end, ranMs = 0, at: endedAt = 0 } = exits.at(-1) ?? {};
   const forMs = Math.max(0, now - since);
-  // a rejected task lacked something, such as its image, that a running one has
-  const isMended = isRunning && (end === 'rejected' || forMs >= Math.max(shortRunMs, 2 * ranMs));
+  const isMended = isRunning && outlives(forMs, exits);
   const loop = faults.length < failuresMin || isMended || hasAttempts ? [] : faults;
   if (!isWanted) return { state: 'ended', forMs, loop };
   if (loop[0]) return { state: 'restart-loop', forMs: now - loop[0].at, loop };

@@ -11,7 +11,7 @@ import { isTerminal, isWanted } from '../task-state.ts';
 import { localClaimsOf } from '../volumes/claims.ts';
 import { heldTemplate } from './canaries.ts';
 import { staysForNow } from './drain.ts';
-import { exitsAfter } from './exits.ts';
+import { exitsPassedOn } from './exits.ts';
 import { restartDelayMs } from './health.ts';
 import { holdOf, strands } from './hold.ts';
 import { wantedAs } from './new-task.ts';
@@ -184,13 +184,13 @@ function respawn(builder: ServicePlanBuilder, slot: Slot, last: Task): void {
   const startAfter = endedItself(last) ? startAfterEnd(last, now) : last.startAfter;
   const restarts = sameVersion ? (last.restarts ?? 0) + (endedItself(last) ? 1 : 0) : 0;
   // scaling and labels make a new version too, but do not end a restart loop
-  const exits = held !== undefined || !builder.isDirty(last) ? exitsAfter(last) : [];
+  const exits = held !== undefined || !builder.isDirty(last) ? exitsPassedOn(last, now) : undefined;
   const extras = {
     replaces: last.id,
     ...(startAfter !== undefined && startAfter > now && !updated && { startAfter }),
     ...((updated || unfinished) && { byUpdate: true }),
     ...(restarts > 0 && { restarts }),
-    ...(exits.length > 0 && { exits }),
+    ...(exits && { exits }),
   };
   builder.create(slot, extras, held);
 }

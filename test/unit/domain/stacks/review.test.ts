@@ -100,6 +100,31 @@ describe('the default rollback', () => {
     expect(shop.running()).toEqual(['web:1']);
   });
 
+  test.each<[string, (task: Task) => unknown]>([
+    ['a reboot', (task) => shop.world.report(task, 'shutdown')],
+    ['the loss of its node', ({ nodeId }) => shop.world.lose(nodeId)],
+  ])(
+    'reaches a release that has recovered from a restart loop, also just after %s',
+    (_, interrupt) => {
+      for (const image of ['web:1', 'web:2']) shop.deploy([web(image)]);
+      const mend = spoil('web:2');
+      pass(60);
+      mend();
+      pass(90);
+      const running = (): Task =>
+        shop.world
+          .tasks(shop.service('web').id)
+          .find(({ desired }) => desired === 'running') as Task;
+      interrupt(running());
+      pass(15);
+      // the next task does not bring the loop back either
+      shop.world.report(running(), 'shutdown');
+      pass(5);
+      shop.deploy([web('broken:3')]);
+      expect(shop.rollBack().restores).toBe(2);
+    },
+  );
+
   describe('after the worker of release 2 was scaled to 0', () => {
     const deploy = (image: string, worker: string) =>
       shop.deploy([web(image), service('worker', worker)]);
