@@ -29,6 +29,25 @@ const upgraded = (alert: Alert): Alert =>
     ? { ...alert, subjects: alert.subjects.map((one) => one.replace(/^service\//, 'update/')) }
     : alert;
 
+/** The subjects that need no new alert. The alert for a flapping node covers its brief outages, but not one that lasts. */
+function coveredBy(
+  open: readonly Alert[],
+  problems: readonly Problem[],
+  now: number,
+): ReadonlySet<string> {
+  const lasting = new Set(
+    problems.flatMap(({ kind, since = now, subjects }) =>
+      kind !== 'node-resting' && now - since >= waitMs.lasted ? subjects : [],
+    ),
+  );
+  return new Set(
+    open.flatMap(({ kind, subjects, effects }) => [
+      ...subjects.filter((one) => kind !== 'node-resting' || !lasting.has(one)),
+      ...effects,
+    ]),
+  );
+}
+
 /**
  * Turns problems into alerts. An alert covers only what its message has named, and only until that works again, so it hides nothing.
  * The tracker remembers only when it has seen each subject, so a new one continues with the stored alerts.
@@ -51,7 +70,7 @@ export class AlertTracker {
     const open = before.flatMap((alert) => this.#remainder(alert, now));
     // a silence holds back new alerts; open ones still resolve
     if (isSilenced) return open;
-    const covered = new Set(open.flatMap(({ subjects, effects }) => [...subjects, ...effects]));
+    const covered = coveredBy(open, problems, now);
     const fresh = problems
       .map((one) => ({ ...one, subjects: one.subjects.filter((subject) => !covered.has(subject)) }))
       .filter(({ subjects }) => subjects.length > 0)

@@ -52,6 +52,24 @@ describe('an open alert hides no outage', () => {
     expect(await pager.titlesAfter(3)).toEqual([loop(1)]);
   });
 
+  test('when a flapping node stays down', async () => {
+    const titles: string[] = [];
+    for (const _ of range(0, 8)) {
+      world.lose('n2');
+      titles.push(...(await pager.titlesAfter(1 / 12)));
+      world.back('n2');
+      titles.push(...(await pager.titlesAfter(7 / 12)));
+    }
+    expect(titles).toEqual(['n2 is flapping']);
+    world.lose('n2');
+    expect(await pager.titlesAfter(10)).toEqual(['n2 is down']);
+    world.back('n2');
+    expect(await pager.titlesAfter(15)).toEqual([
+      'Resolved: n2 is flapping',
+      'Resolved: n2 is down',
+    ]);
+  });
+
   test('when a service that lacks one replica loses the others', async () => {
     world.create('web', { ...replicas(3), task: { Placement: { MaxReplicas: 1 } } });
     expect(await pager.titlesAfter(6)).toEqual(['web has 2/3 replicas running']);
