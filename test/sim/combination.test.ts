@@ -84,7 +84,14 @@ async function recover(scenario: Scenario): Promise<void> {
 }
 
 /** Each of these has found a bug, in natswarm or in an oracle. */
-const regressions = [16, 1_066, 1_986, 5_052, 5_363, ...(isFull ? [5_415, 37_360_090] : [])];
+const regressions = [
+  16,
+  1_066,
+  1_986,
+  5_052,
+  5_363,
+  ...(isFull ? [5_415, 5_571, 5_857, 5_865, 5_929, 37_360_090] : []),
+];
 
 test.each(seedsToRun([...regressions, 13, 38, 63, 88, ...(isFull ? range(1, 26) : [])]))(
   'features and faults in combination, seed %i',

@@ -106,11 +106,14 @@ export class Visitor {
     return this.#live('web').filter((task) => this.#isAt(backend, task));
   }
 
-  /** A task is reached at its own addresses, and at its service's virtual IPs. */
+  /**
+   * A task is reached at its own addresses, and at its service's virtual IPs. Nobody can know its port if its node was lost
+   * before the first report.
+   */
   #isAt(backend: string, task: Task): boolean {
     const { virtualIps = [] } = this.#world.service('web').endpoint ?? {};
-    return [...(task.addresses ?? []), ...virtualIps].some(
-      ({ address }) => `${address}:${portOf(task)}` === backend,
+    return [...(task.addresses ?? []), ...virtualIps].some(({ address }) =>
+      task.sockets ? backend === `${address}:${portOf(task)}` : backend.startsWith(`${address}:`),
     );
   }
 }
