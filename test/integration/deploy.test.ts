@@ -174,7 +174,9 @@ const specsOf = async (name: string): Promise<readonly object[]> => {
       const build = { context: '.', args: { GREETING } };
       const web = { build, environment: { n }, deploy: { replicas: 0 } };
       await writeFile(file(), JSON.stringify({ services: { web } }));
-      expect(await deploy('--detach', '--replace', 'builds')).toMatchObject({ code: 0 });
+      // The last good release is retained beyond the limit, so it must not be one of the first three, as it can be on a slow machine.
+      const flags = n === 3 ? [] : ['--detach'];
+      expect(await deploy(...flags, '--replace', 'builds')).toMatchObject({ code: 0 });
       const format = '--format={{.Spec.TaskTemplate.ContainerSpec.Image}}';
       images.push(await daemon.mustDocker('service', 'inspect', format, 'builds_web'));
     }
