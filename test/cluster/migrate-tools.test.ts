@@ -159,7 +159,7 @@ test(
     for (const call of [
       'enable natswarm.socket natswarm.service',
       'daemon-reload',
-      'stop docker.socket docker.service',
+      'stop docker.socket docker.service --job-mode=ignore-requirements',
       'stop natswarm.service',
       'enable --now natswarm-docker.socket',
     ])
