@@ -58,13 +58,16 @@ export async function runDaemon(config: Config, parts: DaemonParts = {}): Promis
     // a container may lack the permission: the daemon runs with the normal priority
   }
   const scope = sharedScope();
-  for (const signal of ['SIGTERM', 'SIGINT'] as const)
-    process.once(signal, () => {
-      logger.info({ signal }, 'stopping');
-      scope.abort();
-      // remaining handles would keep the process alive
-      setTimeout(() => process.exit(1), stopLimitMs).unref();
-    });
+  const stop = (signal: NodeJS.Signals): void => {
+    logger.info({ signal }, 'stopping');
+    scope.abort();
+    // remaining handles would keep the process alive
+    setTimeout(() => process.exit(1), stopLimitMs).unref();
+    // A second signal ends the process at once. `once` would remove this listener too early: during a write, write-file-atomic
+    // listens as well, and kills the process if it finds no other listener.
+    setImmediate(() => process.off(signal, stop));
+  };
+  process.on('SIGTERM', stop).on('SIGINT', stop);
   process.on('uncaughtException', (error) => {
     logger.fatal({ error: error.stack ?? String(error) }, 'uncaught');
     process.exit(70);

@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { Daemon, startDaemon } from '../support/daemon.ts';
 import {
   type Engine,
@@ -291,6 +291,24 @@ describe('ends and crashes', () => {
       const began = performance.now();
       await daemon.signal('SIGTERM');
       expect(performance.now() - began).toBeLessThan(10_000);
+      expect(daemon.log()).toContain('"stopped"');
+    } finally {
+      await daemon.stop();
+    }
+  });
+
+  test('SIGTERM stops it gracefully while it replaces a file', async () => {
+    const writing = `
+      const write = require(${JSON.stringify(resolve('node_modules/write-file-atomic'))});
+      (async () => { for (;;) await write(__filename + '.out', ''); })();`;
+    const preload = join(engine.dir, 'writing.cjs');
+    await writeFile(preload, writing);
+    const daemon = new Daemon(join(engine.dir, 'writes'), engine, {
+      nodeArgs: ['--require', preload],
+    });
+    try {
+      await daemon.start();
+      await daemon.signal('SIGTERM');
       expect(daemon.log()).toContain('"stopped"');
     } finally {
       await daemon.stop();
