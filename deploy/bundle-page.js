@@ -22,6 +22,7 @@ const { metafile } = await build({
   logLevel: 'warning',
 });
 // The notices also cover the bundles of bundle.js. They are in this folder because every kind of package includes all of it.
-const sources = [...JSON.parse(readFileSync('dist/program.json', 'utf8')), ...bundledSources(metafile)];
+const listed = ['program', 'sdk'].flatMap((name) => JSON.parse(readFileSync(`dist/${name}.json`, 'utf8')));
+const sources = [...listed, ...bundledSources(metafile)];
 writeFileSync(`${to}/THIRD-PARTY-NOTICES.txt`, thirdPartyNotices(sources));
 for (const file of ['index.html', 'icon.svg']) cpSync(`${from}/${file}`, `${to}/${file}`);

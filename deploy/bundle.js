@@ -136,7 +136,8 @@ else {
   const definitions = join(dir, 'run-command.js');
   for (const [module, name] of parts)
     await bundle(module, join(dir, name), module === definitions ? /^\./ : optional);
-  for (const source of bundledSources(await bundleSdk(common, unused))) sources.add(source);
-  // bundle-page.js makes the licence notices from this list.
+  const ofSdk = bundledSources(await bundleSdk(common, unused));
+  // bundle-page.js makes the licence notices from these lists.
+  writeFileSync('dist/sdk.json', JSON.stringify(ofSdk));
   writeFileSync('dist/program.json', JSON.stringify([...sources]));
 }
