@@ -192,7 +192,10 @@ test.each([
 ])(
   'a rollback waits for its only outdated global task during the grace period of a node that %s',
   (_, then, count) => {
-    start('all', { ...global, UpdateConfig: { Parallelism: 1, Delay: hour * 1e6 } });
+    start('all', {
+      ...global,
+      UpdateConfig: { Parallelism: 1, MaxFailureRatio: 0, Delay: hour * 1e6 },
+    });
     world.request('all', { image: 'app:2' });
     world.run(1_000);
     world.lose('n1');
