@@ -81,10 +81,12 @@ function ofRelease(view: View, release: Release, now: number): Verdict {
   if (early?.spec.Name !== release.suspect) return { suspect: early?.spec.Name };
   if (early) return 'open';
   const hasRun = (ms: number): boolean => (ranForMs(view, stack, now) ?? -1) >= ms;
-  // it has only outlasted its timeout, for example behind a canary or an update window
+  // it has converged late, for example behind a canary or an update window, or after a failed start
   if (outcome === 'failed')
     return hasRun(reviewMs.release) &&
-      serviceStandings(view, release, now).every(({ state }) => state === 'done')
+      serviceStandings(view, release, now, { ignoresPause: true }).every(
+        ({ state }) => state === 'done',
+      )
       ? { outcome: 'succeeded', failure: undefined, endedAt: now, drifts: undefined }
       : 'open';
   // somebody has returned to it, so it is the latest again

@@ -53,8 +53,19 @@ function standingOf(view: View, service: Service, isRollback: boolean, now: numb
   return { name: service.spec.Name, ...progress, text: progress.text + (slow ? `: ${slow}` : '') };
 }
 
+/** An update stays paused after its tasks have recovered. Unless a gate has stopped it, the tasks show whether its version runs. */
+function unpaused(service: Service): Service {
+  const { updateStatus: _, ...rest } = service;
+  return isPaused(service) && !isGated(service) ? rest : service;
+}
+
 /** A rollback runs no jobs, and so waits for none. */
-export function serviceStandings(view: View, release: Release, now: number): readonly Standing[] {
+export function serviceStandings(
+  view: View,
+  release: Release,
+  now: number,
+  { ignoresPause = false } = {},
+): readonly Standing[] {
   const { stack, restores, undone, work, meta } = release;
   const isRollback = restores !== undefined || undone !== undefined;
   const own = servicesOf(view, stack)
@@ -62,7 +73,10 @@ export function serviceStandings(view: View, release: Release, now: number): rea
     .filter((service) => !(isRollback && isJob(service)))
     .map((service) => {
       const isEarlier = (service.updateStatus?.startedAt ?? meta.createdAt) < meta.createdAt;
-      const standing = standingOf(view, service, isRollback || isEarlier, now);
+      const acceptsRollback = isRollback || isEarlier;
+      const hasOwnSpec = acceptsRollback || service.updateStatus?.state !== 'rollback_paused';
+      const judged = ignoresPause && hasOwnSpec ? unpaused(service) : service;
+      const standing = standingOf(view, judged, acceptsRollback, now);
       const prepared = release.likelyNodes?.find(({ serviceId }) => serviceId === service.id);
       return standing.state === 'waiting' && prepared?.nodeIds.length === 0
         ? { ...standing, text: `${standing.text} (no node could fetch its image in advance)` }
@@ -77,12 +91,8 @@ export const brokenServices = (view: View, stack: string, now: number): readonly
     .map((service) => standingOf(view, service, true, now))
     .filter(({ state }) => state !== 'done');
 
-/** An update stays paused after its tasks have recovered. Unless a gate has stopped it, the tasks show whether its version runs. */
-function runsItsSpec(view: View, service: Service, now: number): boolean {
-  const { updateStatus: _, ...unpaused } = service;
-  const judged = isPaused(service) && !isGated(service) ? unpaused : service;
-  return standingOf(view, judged, true, now).state === 'done';
-}
+const runsItsSpec = (view: View, service: Service, now: number): boolean =>
+  standingOf(view, unpaused(service), true, now).state === 'done';
 
 /** How long all tasks of the stack have run, ms; undefined if a service is broken or cannot be reached. */
 export function ranForMs(view: View, stack: string, now: number): number | undefined {

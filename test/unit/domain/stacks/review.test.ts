@@ -292,6 +292,33 @@ describe('a release that outlasts its timeout', () => {
   });
 });
 
+test.each([
+  ['succeeds once all its tasks run', {}, 'paused', 'succeeded'],
+  ['stays failed with an old task', replicas(2), 'paused', 'failed'],
+  [
+    'stays failed if its check has not passed',
+    { Labels: { 'natswarm.update.check': 'http://:80/' } },
+    'paused',
+    'failed',
+  ],
+  [
+    'stays failed if the previous version runs',
+    { UpdateConfig: { FailureAction: 'rollback' } },
+    'rollback_paused',
+    'failed',
+  ],
+])('a release that a passing fault has paused %s', (_, more, state, outcome) => {
+  const spec = { UpdateConfig: { Parallelism: 1 }, ...more };
+  shop.deploy([web('web:1', spec)]);
+  const earlier = shop.world.tasks(shop.service('web').id).map(({ id }) => id);
+  shop.world.fate = ({ id }) => (earlier.includes(id) ? forever : { fails: 'starting' });
+  expect(shop.deploy([web('web:2', spec)]).outcome).toBe('failed');
+  shop.world.fate = () => forever;
+  pass(300);
+  expect(shop.service('web').updateStatus?.state).toBe(state);
+  expect(shop.history()).toEqual(['1 succeeded', `2 ${outcome}`]);
+});
+
 describe('a release that cannot succeed', () => {
   const stuck = { spec: { ...web('web:2').spec, Mode: { Replicated: { Replicas: 3 } } } };
   const TaskTemplate = { ...stuck.spec.TaskTemplate, Placement: { MaxReplicas: 1 } };
