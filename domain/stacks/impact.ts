@@ -6,7 +6,7 @@ import type { ApiService, ApiTask } from '../model/docker-api.ts';
 import { plainFields, sameData } from '../same-data.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
 import { listed } from '../words.ts';
-import { isJob, isServing, serviceStatusOf } from './service-status.ts';
+import { isJob, isServing, isStranded, serviceStatusOf } from './service-status.ts';
 
 export interface ObservedStack {
   readonly services: readonly ApiService[];
@@ -57,7 +57,7 @@ function serviceEntry(
   if (isJob(service.Spec) || Mode.Replicated?.Replicas === 0) return undefined;
   const { TaskReason, Desired } = serviceStatusOf(service, tasks, { now });
   const reported = tasks.filter(isServing);
-  const running = reported.filter(({ Status }) => Status.Reason !== 'stranded');
+  const running = reported.filter((task) => !isStranded(task));
   const text = `${Name} (${running.length}/${Desired} running)`;
   if (running.length === 0) {
     if (reported.length > 0) return { state: 'unknown', text: `${Name} (its node is down)` };

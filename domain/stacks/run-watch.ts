@@ -4,6 +4,7 @@ import {
   changedAt,
   isResting,
   isServing,
+  isStranded,
   replicasFrom,
   type ServiceStatus,
 } from './service-status.ts';
@@ -17,15 +18,15 @@ export function extentOf(
   { TaskReason, Running, Desired }: ServiceStatus,
   now: number,
 ): Extent | undefined {
+  const hasContainer = tasks.some((task) => isServing(task) && !isStranded(task));
   // a global service wants no task on a node where one has ended for good
   const isFinal = ['exited', 'failed'].includes(TaskReason) && Running >= Desired;
   // nor on a node that is not ready for it yet
-  if (service.Spec.Mode.Global && TaskReason === 'running' && !tasks.some(isServing))
-    return undefined;
+  if (service.Spec.Mode.Global && TaskReason === 'running' && !hasContainer) return undefined;
   if (TaskReason === 'running' || isFinal) return 'wholly';
   if (TaskReason === 'restart-loop') return undefined;
   if (isResting(replicasFrom(service, tasks, now), Desired)) return 'wholly';
-  return tasks.some(isServing) ? 'partly' : undefined;
+  return hasContainer ? 'partly' : undefined;
 }
 
 /** How long services must be well before a reboot or a restore reports success, ms. */

@@ -166,7 +166,8 @@ export const changedAt = ({ UpdatedAt }: ApiTask): number => Date.parse(UpdatedA
 export const hasExited = (task: ApiTask): boolean =>
   hasFailed(task) || task.Status.State === 'complete';
 const isRunning = (task: ApiTask | undefined): boolean => task?.Status.State === 'running';
-const isStranded = (task: ApiTask | undefined): boolean => task?.Status.Reason === 'stranded';
+export const isStranded = (task: ApiTask | undefined): boolean =>
+  task?.Status.Reason === 'stranded';
 const isWanted = ({ DesiredState }: ApiTask): boolean => DesiredState !== 'shutdown';
 export const isServing = (task: ApiTask): boolean => isRunning(task) && isWanted(task);
 const isUnscheduled = ({ Status }: ApiTask): boolean =>

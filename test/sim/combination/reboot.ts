@@ -73,7 +73,10 @@ export async function reboot(scenario: Scenario, id: string): Promise<Error | un
     ) &&
     (service.updateStatus?.state ?? 'completed').endsWith('completed');
   const ran = all.filter(isSteady).map((one) => one.id);
-  const [home] = shop && ran.includes(shop.database.id) ? containersOf(world, shop.database) : [];
+  // a drain that the user has just begun moves the database in any case
+  const home = (
+    shop && ran.includes(shop.database.id) ? containersOf(world, shop.database) : []
+  ).find(({ nodeId }) => world.store.node(nodeId)?.spec.Availability !== 'drain');
   const beganAt = world.now;
   const hasAppFailed = (): boolean =>
     shop !== undefined &&

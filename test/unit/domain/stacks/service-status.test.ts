@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals';
 import type { ApiService, ApiTask } from '../../../../domain/model/docker-api.ts';
 import { progressOf } from '../../../../domain/stacks/progress.ts';
+import { extentOf } from '../../../../domain/stacks/run-watch.ts';
 import { serviceStatusOf } from '../../../../domain/stacks/service-status.ts';
 import { storedStatusOf } from '../../../../domain/stacks/stored-status.ts';
 import { nodeDraft, taskDraft, World } from '../commands/helpers.ts';
@@ -207,4 +208,13 @@ test.each<[string, readonly ApiTask[], Given]>([
   ['1/1 running, after a crash (exit 1)', [running(1), task('failed', 20, 6)], {}],
 ])('a deploy names the cause: %s', (text, tasks, given) => {
   expect(progressOf(service(tasks, given), tasks, { now })).toEqual({ state: 'waiting', text });
+});
+
+test.each<[string, Given]>([
+  ['global', { mode: { Global: {} }, desired: 0 }],
+  ['replicated', {}],
+])('a %s service does not run if its only task is on a node that is down', (_, given) => {
+  const tasks = [running(60, { Status: { State: 'running', Reason: 'stranded' } })];
+  const web = service([], given);
+  expect(extentOf(web, tasks, serviceStatusOf(web, tasks, { now }), now)).toBeUndefined();
 });
