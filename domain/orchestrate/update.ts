@@ -209,16 +209,13 @@ function completeInTime(
   { monitorMs }: Rollout,
 ): void {
   if (isGated(builder.service)) return;
-  const awaited = awaitedTasks(builder);
-  if (awaited.some((task) => builder.isDirty(task)))
+  const hasSteps = builder.service.updateProgress !== undefined;
+  const steps = hasSteps ? slots.flatMap((slot) => stepOf(builder, slot) ?? []) : [];
+  const isOpen = (task: Task): boolean =>
+    builder.isDirty(task) || (hasSteps && isOnItsWay(task) && task.restarts === undefined);
+  if (steps.some(isOnItsWay) || awaitedTasks(builder).some(isOpen))
     return builder.note({ kind: 'update-starting' });
-  if (builder.service.updateProgress === undefined) return complete(builder);
-  const steps = slots.flatMap((slot) => stepOf(builder, slot) ?? []);
-  if (
-    steps.some(isOnItsWay) ||
-    awaited.some((task) => isOnItsWay(task) && task.restarts === undefined)
-  )
-    return builder.note({ kind: 'update-starting' });
+  if (!hasSteps) return complete(builder);
   let lastDoneAt = builder.service.updateStatus?.startedAt ?? 0;
   for (const step of steps) lastDoneAt = Math.max(lastDoneAt, doneAt(step));
   const completeAt = lastDoneAt + monitorMs;
