@@ -49,10 +49,12 @@ process.on('disconnect', () => process.exit());
 process.on('message', ({ id, ...to }) => {
   const socket = require('node:net').connect({ ...to, lookup }).pause();
   socket.on('timeout', () => socket.destroy(new Error('connect ETIMEDOUT')));
-  socket.on('error', ({ message }) => process.send({ id, error: message }));
+  socket.on('error', ({ message, code }) => process.send({ id, error: { message, code } }));
   socket.on('connect', () => process.send({ id }, socket.setTimeout(0)));
 });
 `;
+
+type DialFailure = Pick<NodeJS.ErrnoException, 'message' | 'code'>;
 
 /** Its failure says nothing about the address. */
 export class DialerError extends Error {}
@@ -74,9 +76,9 @@ export function dialerIn(
   const ended = child.ended
     .then(failureOf, errorText)
     .then((why) => Promise.reject(new DialerError(why)));
-  const answers: ((socket: Socket | undefined, error?: string) => void)[] = [];
+  const answers: ((socket: Socket | undefined, error?: DialFailure) => void)[] = [];
   const sockets: Socket[] = [];
-  child.on('message', ({ id, error }: { id: number; error?: string }, socket?: Socket) => {
+  child.on('message', ({ id, error }: { id: number; error?: DialFailure }, socket?: Socket) => {
     // readers and writers receive the error
     if (socket) sockets.push(socket.on('error', () => undefined));
     answers[id]?.(socket, error);
@@ -86,7 +88,9 @@ export function dialerIn(
     new Promise((resolve, reject) => {
       // its exit explains a broken channel
       child.send({ ...to, timeout, id: answers.length }, () => undefined);
-      answers.push((socket, error) => (socket ? resolve(socket) : reject(new Error(error))));
+      answers.push((socket, error) =>
+        socket ? resolve(socket) : reject(Object.assign(new Error(error?.message), error)),
+      );
       ended.catch(reject);
     });
 }

@@ -74,6 +74,16 @@ const dialerOf = (engineSocket: string, proxyId: string): Promise<Dial> =>
     return dialerIn(namespace, timeoutSignal(dialerMs + connectMs), { areKept: true });
   });
 
+/** The chosen port may be in use, for example by an earlier probe of the same backend. */
+const dialFromProbePort = (dial: Dial, to: HostPort, attempts = 10): Promise<Socket> =>
+  dial({ ...to, localPort: randomInt(...probePorts) }, connectMs).catch(
+    (error: NodeJS.ErrnoException) => {
+      if (error.code !== 'EADDRINUSE' && error.code !== 'EADDRNOTAVAIL') throw error;
+      if (attempts === 1) throw new DialerError(error.message);
+      return dialFromProbePort(dial, to, attempts - 1);
+    },
+  );
+
 /** Sends a probe from the network of a proxy of this machine. Rejects if it could not be sent, which says nothing about the task. */
 export async function probeFromProxy(
   engineSocket: string,
@@ -88,7 +98,7 @@ export async function probeFromProxy(
   probes.add(own);
   const send = async (signal: AbortSignal): Promise<ProbeResult> => {
     const dial = await dialerOf(engineSocket, proxyId);
-    const socket = await dial({ ...to, localPort: randomInt(...probePorts) }, connectMs);
+    const socket = await dialFromProbePort(dial, to);
     return resultOn(addAbortSignal(signal, socket), probe, signal).finally(() => socket.destroy());
   };
   const result = await inScope([own.signal, timeoutSignal(limits.routeProbeMs)], send)

@@ -9,8 +9,10 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { probeTask } from '../../daemon/probe-task.ts';
 import { limits } from '../../domain/limits.ts';
+import { probePorts } from '../../domain/proxy/streams.ts';
 import { type ProbeUrl, probeUrlIn } from '../../domain/spec/probe-url.ts';
 import { until } from '../support/engine.ts';
+import { range } from '../support/tier.ts';
 
 let dir: string;
 let engine: Server;
@@ -104,6 +106,19 @@ test('a backend keeps its first and its newest probe, from ports that a drain kn
   expect(seen.map(({ socket }) => socket.destroyed)).toEqual([false, true, true, false]);
   web.closeAllConnections();
   await Promise.all(results);
+});
+
+test('a source port that is in use does not make a backend look silent', async () => {
+  const taken = range(...probePorts, 8).map((one) =>
+    createServer()
+      .on('error', () => undefined)
+      .listen(one, '127.0.0.1'),
+  );
+  try {
+    for (const _ of range(0, 60)) expect(await asProxy('/')).toMatchObject({ isSilent: false });
+  } finally {
+    for (const server of taken) server.close();
+  }
 });
 
 test('redirects are not followed, and large or late answers are failures', async () => {
