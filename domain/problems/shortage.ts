@@ -1,4 +1,4 @@
-import { isDown } from '../model/node-state.ts';
+import { absenceOf, isDown } from '../model/node-state.ts';
 import { isRebooting } from '../spec/reboot-labels.ts';
 import { groupBy } from '../maps.ts';
 import { isGlobal } from '../model/mode.ts';
@@ -57,7 +57,7 @@ export function shortageOf(
   const absent = Math.max(0, wanted - slots.length);
   const absentSince = lostNodes[0]?.outages?.at(-1)?.at ?? service.meta.updatedAt;
   const since = Math.min(
-    ...lacking.map(lackingSince),
+    ...lacking.map((slot) => shortSince(view, slot)),
     absent > 0 ? absentSince : Number.POSITIVE_INFINITY,
   );
   if (now - since < patienceMs) return undefined;
@@ -76,6 +76,14 @@ export function shortageOf(
     ...lacking.flatMap((slot) => causesOf(view, slot)),
   ];
   return { service, running, wanted, missing, since, cause, concerned, causes };
+}
+
+/** A task on a lost node reports no end, and a later change to it, such as by an update, must not postpone the shortage. */
+function shortSince(view: View, slot: Slot): number {
+  const last = slot.tasks.findLast(({ runningAt }) => runningAt !== undefined);
+  const node = last?.status.state === 'running' ? view.node(last.nodeId) : undefined;
+  const { since = Number.POSITIVE_INFINITY, until = 0 } = (node && absenceOf(node)) ?? {};
+  return Math.min(lackingSince(slot), Math.max(since, until));
 }
 
 /** A global service wants no task on a node that is down, so it would be complete without any. */

@@ -87,6 +87,15 @@ describe('an open alert hides no outage', () => {
   });
 });
 
+test('an update does not delay the alert for a replica whose node has failed before', async () => {
+  world.create('web', { task: { Placement: { Constraints: ['node.id==n2'] } } });
+  await pager.after(2);
+  world.lose('n2');
+  await pager.after(7 / 12);
+  world.update('web', { image: 'app:2' });
+  expect((await pager.after(1 / 2)).join()).toMatch(/^n2 is down\n.*web has 0\/1 replicas running/);
+});
+
 describe('restarts', () => {
   test.each([5, 2, 1, 0])('a crash loop is reported with a task history of %i', async (limit) => {
     pager.keepTasks(limit);
