@@ -17,7 +17,7 @@ import { downSince } from './cells.ts';
 import type { PageNetwork, PageNode, PageService, UpdateRow } from './rows.ts';
 
 /** The image without its digest: `nginx:1.27` for `nginx:1.27@sha256:…`. */
-export const imageName = (image: string): string => image.replace(/@sha256:.*$/, '');
+export const imageName = (image: string): string => image.replace(/@sha256:.*/s, '');
 
 export const nodeName = ({ id, description }: Node): string => textOf(description?.hostname) || id;
 

@@ -46,7 +46,7 @@ function lackOf(
   text: string,
 ): Lack {
   if (kind === 'state') return { lacks: stateOf(node) };
-  if (kind === 'rule') return { lacks: text.replace(/ (?:on|of|for) \d+ nodes?\b.*$/, '') };
+  if (kind === 'rule') return { lacks: text.replace(/ (?:on|of|for) \d+ nodes?\b.*/s, '') };
   const { memoryBytes, nanoCpus } = capacity.free();
   const missing = { memory: needs.memoryBytes - memoryBytes, cpus: needs.nanoCpus - nanoCpus };
   if (missing.memory > 0)
