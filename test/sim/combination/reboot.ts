@@ -10,6 +10,7 @@ import { isJob } from '../../../domain/model/mode.ts';
 import type { Node, Service } from '../../../domain/model/objects.ts';
 import { isPaused } from '../../../domain/orchestrate/update-state.ts';
 import { apiService, apiTask } from '../../../domain/stacks/stored-status.ts';
+import { mountsOf } from '../../../domain/volumes/mounts.ts';
 import { containersOf, isUp, lacksContainers } from './containers.ts';
 import { imageOf, type Scenario } from './scenario.ts';
 
@@ -77,6 +78,15 @@ export async function reboot(scenario: Scenario, id: string): Promise<Error | un
   const home = (
     shop && ran.includes(shop.database.id) ? containersOf(world, shop.database) : []
   ).find(({ nodeId }) => world.store.node(nodeId)?.spec.Availability !== 'drain');
+  const elsewhere = all
+    .filter((one) => containersOf(world, one).every(({ nodeId }) => nodeId !== id))
+    .map((one) => one.id);
+  // the user's own move of a volume stops one replica, which the reboot of another node need not await
+  const isMovingElsewhere = (service: Service): boolean =>
+    elsewhere.includes(service.id) &&
+    containersOf(world, service).length > 0 &&
+    mountsOf(service).length > 0 &&
+    [...world.store.list('home')].some(({ transfer }) => transfer !== undefined);
   const beganAt = world.now;
   const hasAppFailed = (): boolean =>
     shop !== undefined &&
@@ -105,7 +115,7 @@ export async function reboot(scenario: Scenario, id: string): Promise<Error | un
   if (shop && home)
     for (const { nodeId } of containersOf(world, shop.database))
       assert.equal(nodeId, home.nodeId, 'the reboot has separated the database from its data');
-  const down = present(ran).filter((one) => lacksContainers(world, one));
+  const down = present(ran).filter((one) => lacksContainers(world, one) && !isMovingElsewhere(one));
   if (!error)
     assert.equal(namesOf(down), '', `the reboot has succeeded, but ${namesOf(down)} is down`);
   // as the manual says to give up
