@@ -15,7 +15,7 @@ import { isSwitchedOff } from './switched-off.ts';
 
 /** Keeps a stack's history true after its release has ended, so that a rollback finds the last version that ran well. */
 
-/** ms. Nobody watches a change by the docker CLI, so it has to run for longer than a release. */
+/** ms. Nobody watches a change by the docker CLI, so it has to run for longer than a release. So does a paused update. */
 export const reviewMs = { look: 5_000, release: 5_000, drift: 60_000 } as const;
 /** The present one, and the one that a rollback would return to. */
 export const driftsKept = 2;
@@ -84,7 +84,7 @@ function ofRelease(view: View, release: Release, now: number): Verdict {
   // it has converged late, for example behind a canary or an update window, or after a failed start
   if (outcome === 'failed')
     return hasRun(reviewMs.release) &&
-      serviceStandings(view, release, now, { ignoresPause: true }).every(
+      serviceStandings(view, release, now, { ignoresPause: hasRun(reviewMs.drift) }).every(
         ({ state }) => state === 'done',
       )
       ? { outcome: 'succeeded', failure: undefined, endedAt: now, drifts: undefined }

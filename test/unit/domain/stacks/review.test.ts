@@ -319,6 +319,15 @@ test.each([
   expect(shop.history()).toEqual(['1 succeeded', `2 ${outcome}`]);
 });
 
+test('a paused release stays failed if its task starts, but crashes every 20 s', () => {
+  shop.deploy([web('web:1')]);
+  shop.world.fate = () => ({ fails: 'starting' });
+  shop.deploy([web('web:2', { UpdateConfig: { Parallelism: 1 } })]);
+  shop.world.fate = () => ({ runsMs: 20_000, ends: 'failed' });
+  pass(300);
+  expect(shop.history()).toEqual(['1 succeeded', '2 failed']);
+});
+
 describe('a release that cannot succeed', () => {
   const stuck = { spec: { ...web('web:2').spec, Mode: { Replicated: { Replicas: 3 } } } };
   const TaskTemplate = { ...stuck.spec.TaskTemplate, Placement: { MaxReplicas: 1 } };
