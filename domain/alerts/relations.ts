@@ -8,6 +8,7 @@ import { failureWindowMs } from '../orchestrate/health.ts';
 import type { Slot } from '../orchestrate/slot.ts';
 import { replicasOf } from '../orchestrate/sleep.ts';
 import { isActive } from '../orchestrate/update-state.ts';
+import { lostNodesOf } from '../problems/shortage.ts';
 import { isDone, isWorking, slotsInUse } from '../problems/slots.ts';
 import type { Problem } from '../problems/problem.ts';
 import { domainsOf } from '../proxy/status.ts';
@@ -105,7 +106,11 @@ export function isUndecided(view: View, subject: string, kind: string, now: numb
   if (noun === 'job-failed' || noun === 'backup-failed') return isAtWork(view, service);
   if (noun !== 'service' && noun !== 'down') return false;
   const isLoop = kind === 'tasks-failing';
-  return slotsInUse(view, service).some((slot) => isOnProbation(view, slot, isLoop, now));
+  const slots = slotsInUse(view, service);
+  return (
+    lostNodesOf(view, service, slots).length > 0 ||
+    slots.some((slot) => isOnProbation(view, slot, isLoop, now))
+  );
 }
 
 function endingOfService(

@@ -52,7 +52,7 @@ export function shortageOf(
 ): Shortage | undefined {
   const lacking = candidates.filter((slot) => isLacking(view, service, slot, now));
   const replicas = service.spec.Mode.Replicated?.Replicas ?? 1;
-  const lostNodes = isGlobal(service) && slots.length === 0 ? lostNodesOf(view, service) : [];
+  const lostNodes = lostNodesOf(view, service, slots);
   const wanted = isGlobal(service) ? slots.length + lostNodes.length : replicas;
   const absent = Math.max(0, wanted - slots.length);
   const absentSince = lostNodes[0]?.outages?.at(-1)?.at ?? service.meta.updatedAt;
@@ -87,8 +87,9 @@ function shortSince(view: View, slot: Slot): number {
 }
 
 /** A global service wants no task on a node that is down, so it would be complete without any. */
-function lostNodesOf(view: View, { spec }: Service): readonly Node[] {
-  const constraints = parseConstraints(spec.TaskTemplate.Placement?.Constraints ?? []);
+export function lostNodesOf(view: View, service: Service, slots: readonly Slot[]): readonly Node[] {
+  if (!isGlobal(service) || slots.length > 0) return [];
+  const constraints = parseConstraints(service.spec.TaskTemplate.Placement?.Constraints ?? []);
   return [...view.list('node')].filter(
     (node) =>
       isDown(node) &&

@@ -96,6 +96,18 @@ test('an update does not delay the alert for a replica whose node has failed bef
   expect((await pager.after(1 / 2)).join()).toMatch(/^n2 is down\n.*web has 0\/1 replicas running/);
 });
 
+test('the alert for a global service stays open when its last node fails', async () => {
+  world.create('web', {
+    image: 'crashing:1',
+    Mode: { Global: {} },
+    Labels: { 'natswarm.outage.grace': '0s' },
+    task: { Placement: { Constraints: ['node.id==n2'] } },
+  });
+  expect(await pager.titlesAfter(5)).toEqual([loop(1)]);
+  world.lose('n2');
+  expect(await pager.titlesAfter(5)).toEqual(['n2 is down']);
+});
+
 describe('restarts', () => {
   test.each([5, 2, 1, 0])('a crash loop is reported with a task history of %i', async (limit) => {
     pager.keepTasks(limit);
