@@ -12,7 +12,7 @@ import { replicasIn } from '../orchestrate/exits.ts';
 import { serviceReasons } from '../orchestrate/reasons.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
-import { hasExited, serviceStatusOf, slotsOf } from './service-status.ts';
+import { isStranded, hasExited, serviceStatusOf, slotsOf } from './service-status.ts';
 
 const timeText = (ms = 0): string => new Date(ms).toJSON() ?? '';
 
@@ -59,7 +59,7 @@ function lostSlots(view: View, service: ApiService): number {
     const [latest] = slot;
     if (!latest?.NodeID || hasExited(latest)) return false;
     if (slot.some(({ Status }) => Status.State === 'complete')) return false;
-    if (latest.Status.Reason === 'stranded') return true;
+    if (isStranded(latest)) return true;
     if (slot.some(({ DesiredState }) => DesiredState !== 'shutdown')) return false;
     const node = view.node(latest.NodeID);
     if (isDown(node) && latest.Status.State !== 'shutdown') return true;
