@@ -12,7 +12,12 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { controllersLevel, jobResultsLevel, newestLevel } from '../../domain/format/levels.ts';
+import {
+  controllersLevel,
+  jobResultsLevel,
+  jobTemplatesLevel,
+  newestLevel,
+} from '../../domain/format/levels.ts';
 import { letIn } from '../support/bus-clients.ts';
 import { type Daemon, startDaemon } from '../support/daemon.ts';
 import { type Engine, loadImages, run, SLEEP, startEngine, until } from '../support/engine.ts';
@@ -127,6 +132,19 @@ async function continuesJobs(daemon: Daemon, clientsDir: string): Promise<void> 
   expect(await resultOf('job-waiting')).toMatchObject({ Outcome: 'succeeded' });
 }
 
+/** Checks that a stored key still finds its queued job, and that the job runs with its values. A node must have the label `jobs`. */
+async function continuesQueue(daemon: Daemon, clientsDir: string): Promise<void> {
+  const client = await letIn(daemon.socket, clientsDir, 'caller', 'service.dispatch:template');
+  const send = async (...words: string[]): Promise<Record<string, unknown>> =>
+    JSON.parse(await mustRun(process.execPath, cli, 'send', client, ...words));
+  const stored = await daemon.mustDocker('service', 'ls', '--quiet', '--filter=name=template-');
+  const { ID } = await send('service.dispatch', 'id=template', 'key=queued', 'env={"CODE":"4"}');
+  expect(stored).toContain(String(ID).slice(0, 12));
+  const wait = (): Promise<object> => send('service.wait', `id=${String(ID)}`, 'waitMs=5000');
+  await until(async () => 'Result' in (await wait()), 30_000, 'the queued job to end');
+  expect(await wait()).toMatchObject({ Result: { Outcome: 'failed', ExitCode: 4 } });
+}
+
 describe.each(isFull ? versions : [latestRelease])('%s', (version) => {
   const file = (name: string): string => join(fixtures, version, name);
   const shown = JSON.parse(readFileSync(file('shown.json'), 'utf8')) as Shown;
@@ -142,14 +160,17 @@ describe.each(isFull ? versions : [latestRelease])('%s', (version) => {
     const listenAddr = `127.0.0.1:${await freePort()}`;
     writeFileSync(identity, JSON.stringify({ ...node, listenAddr }));
     await withManager(stateDir, await freePort(), async (daemon) => {
-      const isRemoved = async (): Promise<boolean> =>
-        (await daemon.api('GET', '/services/job-expired')).status === 404;
-      await until(isRemoved, 10_000, 'the removal of the expired job');
+      for (const job of ['job-expired', 'job-cancelled']) {
+        const isRemoved = async (): Promise<boolean> =>
+          (await daemon.api('GET', `/services/${job}`)).status === 404;
+        await until(isRemoved, 10_000, `the removal of ${job}`);
+      }
       expect(await stateShown(daemon)).toEqual(shown);
       expect(daemon.log()).not.toContain('"state_left_out"');
       await isKept(daemon, join(own, 'client'));
       if (level >= controllersLevel) await resumes(join(own, 'client'));
       if (level >= jobResultsLevel) await continuesJobs(daemon, own);
+      if (level >= jobTemplatesLevel) await continuesQueue(daemon, own);
       await works(daemon);
     });
   });

@@ -219,7 +219,7 @@ test('unknown fields are warned about or refused, on the bus and over HTTP', asy
   expect(await post('images/prune?DryRun=true', {})).toMatchObject({ status: 400 });
 });
 
-test.each(['1506cad', 'dd4c27b6', '60a07b41', '4b02f0cd', '6a5cef79', '9b3a56a3'])(
+test.each(['1506cad', 'dd4c27b6', '60a07b41', '4b02f0cd', '6a5cef79', '9b3a56a3', '2ba1786b'])(
   'the SDK of %s works with today’s manager',
   async (version) => {
     const { daemon, dir } = manager;

@@ -29,6 +29,7 @@ const digests: Readonly<Record<string, string>> = {
   '4b02f0cd': '0707897daa3c7655',
   '6a5cef79': '226e1ea040c3950d',
   '9b3a56a3': '4cc9a752d673558f',
+  '2ba1786b': '0f636001fe8858a6',
 };
 
 const dir = mkdtempSync(join(tmpdir(), 'natswarm-replay-'));
