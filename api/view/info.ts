@@ -95,6 +95,7 @@ export interface ApiInfo {
   readonly Name: string;
   readonly ServerVersion?: string;
   readonly LiveRestoreEnabled?: boolean;
+  readonly Plugins?: { readonly Authorization?: readonly string[] | null };
   readonly ContainersRunning?: number;
   readonly Swarm: ReturnType<typeof swarmInfo>;
 }

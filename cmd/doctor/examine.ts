@@ -7,7 +7,10 @@ import { errorText } from '../../domain/errors.ts';
 import { findHost } from '../../client/ask-daemon.ts';
 import { addDaemonOptions, type Config, readConfig } from '../../daemon/config.ts';
 import type { Finding } from '../../domain/model/finding.ts';
+import { run } from '../../netplane/run.ts';
+import { bypassedRuleFindings } from './bypassed-rules.ts';
 import { skewChecks } from './clocks.ts';
+import { engineSettingFindings } from './engine-settings.ts';
 import { renderFindings, unchecked } from './finding.ts';
 import { machineFindings } from './machine.ts';
 import { managerChecks, networkChecks } from './others.ts';
@@ -32,7 +35,13 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
   const info = await getJson<ApiInfo>(host, '/info').catch((error: unknown) => {
     findings.push(away(errorText(error)));
   });
-  if (info !== undefined) findings.push(...daemonFindings(info));
+  const tablesDir = join(runDir, 'network', 'tables');
+  if (info !== undefined) {
+    const ofEngine = await engineSettingFindings(host, info, tablesDir).catch((error: unknown) => [
+      unchecked('engine-settings', 'engine settings')(error),
+    ]);
+    findings.push(...daemonFindings(info), ...ofEngine);
+  }
   const peers: PeerChecks[] = [];
   if (info?.Swarm.ControlAvailable === true) {
     const swarm = findHost(host).then(swarmFindings).catch(unchecked('swarm', 'swarm'));
@@ -50,6 +59,8 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
     ...(await programFindings(info?.ServerVersion, settings.natsServer, isWorker)),
     runcFinding(await (info === undefined ? localRunc() : engineRunc(host))),
     ...(await machineFindings(stateDir)),
+    // The check of other firewalls reports a ruleset that cannot be read.
+    ...bypassedRuleFindings(await run(['nft', '--terse', 'list', 'ruleset']).catch(() => '')),
   );
   const { NodeID = '', NodeAddr = '', RemoteManagers = [] } = info?.Swarm ?? {};
   const managers = (RemoteManagers ?? []).filter(({ Addr }) => !Addr.startsWith(`${NodeAddr}:`));
@@ -60,12 +71,10 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
       managers.map(({ Addr }) => Addr),
     ),
     Promise.all(managers.map((manager) => managerChecks(manager, isWorker))),
-    networkChecks(NodeID, join(runDir, 'network', 'tables'), settings.imagePort).catch(
-      (error: unknown) => ({
-        findings: [unchecked('other-nodes', 'other nodes')(error)],
-        peers: [],
-      }),
-    ),
+    networkChecks(NodeID, tablesDir, settings.imagePort).catch((error: unknown) => ({
+      findings: [unchecked('other-nodes', 'other nodes')(error)],
+      peers: [],
+    })),
   ]);
   peers.push(...ofManagers, ...networks.peers);
   // the other nodes drop the traffic of a removed node, which would look like a firewall
