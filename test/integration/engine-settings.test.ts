@@ -29,7 +29,11 @@ beforeAll(async () => {
     expect([code, stderr]).toEqual([0, '']);
   }
   const apart = { 'com.docker.network.bridge.enable_icc': 'false' };
-  const settings = { 'userns-remap': 'daemon', 'default-network-opts': { bridge: apart } };
+  const settings = {
+    'userns-remap': 'daemon',
+    'no-new-privileges': true,
+    'default-network-opts': { bridge: apart },
+  };
   // root of the containers, who is nobody here, has to come to their files
   await chmod(engine.dir, 0o711);
   await writeFile(join(engine.dir, 'daemon.json'), JSON.stringify(settings));
@@ -90,6 +94,11 @@ test('tasks read their secrets, resolve names as any user, and reach each other'
       'version 1',
     );
   await until(reach, 20_000, 'the client to reach the server');
+});
+
+test('the engine’s userns-remap and no-new-privileges apply to tasks', async () => {
+  expect(await inside('client', '0', 'cat', '/proc/1/uid_map')).toMatch(/^0 +300000 /);
+  expect(await inside('client', '0', 'cat', '/proc/1/status')).toContain('NoNewPrivs:\t1');
 });
 
 const resolver = `
