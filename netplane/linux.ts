@@ -12,8 +12,8 @@ import { listenersIn } from './host-ports.ts';
 import { hairpinIn } from './links/hairpin.ts';
 import { HostFirewall } from './firewall/host-firewall.ts';
 import { monitorChanges } from './monitor.ts';
-import type { Machine, NetworkDevice, Opening, Routing, Way } from './ports.ts';
-import { routingMarks, type RoutingRule, routingTable } from './links/routing.ts';
+import type { Machine, NetworkDevice, Routing, Way } from './ports.ts';
+import { type RoutingRule, routingTable } from './links/routing.ts';
 import { runTool as run } from './run.ts';
 
 /** A line in a chain, other than its declaration. */
@@ -60,26 +60,7 @@ interface Forwarding {
   readonly dst?: string;
 }
 
-/**
- * The rules of an opening. A packet is dropped if any chain drops it, so they are needed in the machine's own chain and in the
- * engine's chain for other programs.
- */
-function rulesOf(opening: Opening): readonly string[] {
-  const [what, bridge] = opening.replace('ipv6-', '').split(' ');
-  const { toContainer } = routingMarks;
-  if (what === 'ports') return [`DOCKER-USER -o ${bridge} -m conntrack --ctstate DNAT -j ACCEPT`];
-  if (what === 'subnets')
-    return [`DOCKER-USER -o ${bridge} -m mark --mark ${toContainer}/${toContainer} -j ACCEPT`];
-  return ['udp', 'tcp'].map((protocol) => `INPUT -i ${bridge} -p ${protocol} --dport 53 -j ACCEPT`);
-}
-
 const hostFirewall = new HostFirewall(run);
-
-async function change(verb: '-I' | '-D', opening: Opening): Promise<void> {
-  const program = opening.startsWith('ipv6-') ? 'ip6tables' : 'iptables';
-  const lines = rulesOf(opening).map((rule) => `${verb} ${rule}\n`);
-  await run([`${program}-restore`, '--wait', '--noflush'], `*filter\n${lines.join('')}COMMIT\n`);
-}
 
 /**
  * This machine's network.
@@ -147,8 +128,8 @@ export const linuxMachine = (
     );
   },
   firewall: (hasIpv6) => engineFirewall.look(hasIpv6),
-  open: (opening) => change('-I', opening),
-  close: (opening) => change('-D', opening),
+  open: (opening) => engineFirewall.setOpening(opening, true),
+  close: (opening) => engineFirewall.setOpening(opening, false),
   acceptPackets: (devices) => hostFirewall.acceptPackets(devices),
   withdraw: (devices) => hostFirewall.withdraw(devices),
   routeLoopback: (bridge) => writeFile(`/proc/sys/net/ipv4/conf/${bridge}/route_localnet`, '1'),

@@ -1,98 +1,83 @@
+import { isWhole } from '../../domain/network/engine-rules.ts';
+import { acceptRulesIn } from '../../domain/network/forward-chain.ts';
+import { EngineIptables } from './engine-iptables.ts';
 import { proxiedPorts } from './engine-proxies.ts';
+import { routingMarks } from '../links/routing.ts';
 import type { Firewall, Opening } from '../ports.ts';
 import { ifNoRules, type RunProgram } from '../run.ts';
 
-const openings =
-  /^-A (?:DOCKER-USER -o (\S+) .*--ctstate DNAT|INPUT -i (\S+) -p udp .*--dport 53|DOCKER-USER -o (\S+) -m mark .*) -j ACCEPT$/gm;
+const dnsRule = /^-A INPUT -i (\S+) -p udp .*--dport 53 -j ACCEPT$/;
 /** Rules by which the engine publishes a container's port. */
 const published = /^-A DOCKER .*! -i \S+ .*-p (\w+) .*-j DNAT --to-destination ([\d.]+):(\d+)$/gm;
 
 // oxlint-disable-next-line regex/linear-time -- nft prints each of the engine's rules on one short line
 const publishedByNftables = /iifname != "\S+" .*?(\w+) dport .*dnat to ([\d.]+):(\d+)/g;
 
-const tables = ['filter', 'nat'] as const;
-type Rules = Readonly<Record<(typeof tables)[number], string>>;
+const toPorts = '-m conntrack --ctstate DNAT';
+const toSubnets = `-m mark --mark ${routingMarks.toContainer}/${routingMarks.toContainer}`;
 
-/** Rules that the engine creates only at its start. */
-const bases: Rules = { filter: '-A FORWARD -j DOCKER-USER', nat: '-A PREROUTING ' };
-/** Whether a rule is the engine's: its chains, jumps to them, and masquerading of containers. */
-const isEngines = (line: string): boolean =>
-  /^-N DOCKER|^-A DOCKER|^-A (FORWARD|PREROUTING|OUTPUT) .*-j DOCKER|^-A POSTROUTING .*-j MASQUERADE$/.test(
-    line,
-  );
-const isWhole = (rules: Rules): boolean =>
-  tables.every((table) =>
-    rules[table].split('\n').some((line) => line.startsWith(bases[table]) && isEngines(line)),
-  );
-
-/** Input of `iptables-restore --noflush` that restores the engine's missing rules. */
-export function restoration(known: Rules, left: Rules): string {
-  const texts = tables.flatMap((table) => {
-    const there = new Set(left[table].split('\n'));
-    const missing = known[table].split('\n').filter((line) => isEngines(line) && !there.has(line));
-    const lines = missing.map((line) => line.replace(/^-N (\S+)$/, ':$1 - [0:0]'));
-    return lines.length === 0 ? [] : [`*${table}`, ...lines, 'COMMIT'];
-  });
-  return texts.map((line) => `${line}\n`).join('');
-}
-
-/**
- * The engine's iptables rules. The engine does not notice if another program removes them (`nft flush ruleset`, a firewall's
- * reload): its containers would have no connection to the outside, and it could not create networks. The last known rules are
- * restored.
- */
+/** The engine's firewall with any backend: the ports that it publishes, and natswarm's openings in it. */
 export class EngineFirewall {
   readonly #run: RunProgram;
   readonly #proxies: typeof proxiedPorts;
-  #known: Rules | undefined;
-  /** Whether rules were missing at the last check: an engine that starts removes some for a moment. */
-  #isBroken = false;
+  readonly #ipv4: EngineIptables;
+  readonly #ipv6: EngineIptables;
   #usesProxies = false;
 
   constructor(run: RunProgram, proxies = proxiedPorts) {
     this.#run = run;
     this.#proxies = proxies;
+    this.#ipv4 = new EngineIptables(run, 'iptables');
+    this.#ipv6 = new EngineIptables(run, 'ip6tables');
   }
 
   /** Whether no event would announce the next thing to do: restoring the rules, or noting the port of a new proxy. */
   get needsPolling(): boolean {
-    return this.#isBroken || this.#usesProxies;
+    return this.#ipv4.isBroken || this.#ipv6.isBroken || this.#usesProxies;
   }
 
-  /** @param hasIpv6 whether to read ip6tables, too */
+  /**
+   * Repairs the engine's iptables rules, and returns the firewall's state.
+   * @param hasIpv6 whether to include ip6tables
+   */
   async look(hasIpv6 = false): Promise<Firewall> {
-    const [firewall, ofIpv6] = await Promise.all([
-      this.#look(),
-      hasIpv6 ? this.#run(['ip6tables', '--wait', '-S', 'DOCKER-USER']).catch(ifNoRules) : '',
-    ]);
-    if (ofIpv6 === '') return firewall;
-    const open = Array.from(
-      ofIpv6.matchAll(openings),
-      ([, ports, , subnets = '']): Opening =>
-        ports === undefined ? `ipv6-subnets ${subnets}` : `ipv6-ports ${ports}`,
-    );
-    return { ...firewall, openInIpv6: new Set(open) };
+    const found = await this.#ipv4.read();
+    const ofNftables = isWhole(found) ? undefined : await this.#ofNftables();
+    if (ofNftables !== undefined) {
+      // the engine has removed its iptables rules itself
+      this.#ipv4.forget();
+      this.#ipv6.forget();
+      this.#usesProxies = false;
+      return ofNftables;
+    }
+    const { filter, nat } = await this.#ipv4.repair(found);
+    if (!hasIpv6) this.#ipv6.forget();
+    const ofIpv6 = hasIpv6 ? await this.#ofIpv6() : {};
+    this.#usesProxies = !filter.includes('-N DOCKER-USER');
+    if (this.#usesProxies) return { published: await this.#proxies(), ...ofIpv6 };
+    const open = new Set([...dnsOpenings(filter), ...forwardOpenings(filter, '')]);
+    return { open, published: portsIn(nat.join('\n'), published), ...ofIpv6 };
   }
 
-  async #look(): Promise<Firewall> {
-    let rules = await this.#read();
-    const other = isWhole(rules) ? undefined : await this.#ofNftables();
-    if (other !== undefined) {
-      // the engine has removed its iptables rules itself
-      this.#known = undefined;
-      this.#isBroken = false;
-      this.#usesProxies = false;
-      return other;
+  /** Adds the rules of an opening, or removes them. */
+  async setOpening(opening: Opening, isOpen: boolean): Promise<void> {
+    const iptables = opening.startsWith('ipv6-') ? this.#ipv6 : this.#ipv4;
+    const [kind, bridge] = opening.replace('ipv6-', '').split(' ');
+    if (kind === 'names') {
+      const command = `${isOpen ? '-I' : '-D'} INPUT -i ${bridge}`;
+      await iptables.changeFilter(
+        ['udp', 'tcp'].map((protocol) => `${command} -p ${protocol} --dport 53 -j ACCEPT`),
+      );
+    } else {
+      const match = kind === 'ports' ? toPorts : toSubnets;
+      await iptables.setAcceptRule(`-o ${bridge} ${match} -j ACCEPT`, isOpen);
     }
-    const isBroken = this.#known !== undefined && !isWhole(rules);
-    if (isBroken && this.#isBroken && this.#known !== undefined) {
-      await this.#run(['iptables-restore', '--wait', '--noflush'], restoration(this.#known, rules));
-      rules = await this.#read();
-    }
-    this.#isBroken = isBroken && !isWhole(rules);
-    if (isWhole(rules)) this.#known = rules;
-    this.#usesProxies = !rules.filter.includes('-N DOCKER-USER');
-    return this.#usesProxies ? { published: await this.#proxies() } : firewallOf(rules);
+  }
+
+  async #ofIpv6(): Promise<Pick<Firewall, 'openInIpv6'>> {
+    const { filter } = await this.#ipv6.repair(await this.#ipv6.read());
+    if (!filter.includes('-N DOCKER-USER')) return {};
+    return { openInIpv6: new Set(forwardOpenings(filter, 'ipv6-')) };
   }
 
   async #ofNftables(): Promise<Firewall | undefined> {
@@ -100,22 +85,18 @@ export class EngineFirewall {
     const text = await this.#run(['nft', 'list', 'chain', ...chain]).catch(ifNoRules);
     return text === '' ? undefined : { published: portsIn(text, publishedByNftables) };
   }
-
-  async #read(): Promise<Rules> {
-    const [filter, nat] = await Promise.all(
-      tables.map((table) => this.#run(['iptables', '--wait', '-t', table, '-S']).catch(ifNoRules)),
-    );
-    return { filter: filter ?? '', nat: nat ?? '' };
-  }
 }
 
-function firewallOf({ filter, nat }: Rules): Firewall {
-  const open = Array.from(filter.matchAll(openings), ([, ports, names, subnets]): Opening => {
-    if (subnets !== undefined) return `subnets ${subnets}`;
-    return ports === undefined ? `names ${names}` : `ports ${ports}`;
+const dnsOpenings = (filter: readonly string[]): readonly Opening[] =>
+  filter
+    .flatMap((line) => dnsRule.exec(line)?.[1] ?? [])
+    .map((bridge): Opening => `names ${bridge}`);
+
+const forwardOpenings = (filter: readonly string[], prefix: '' | 'ipv6-'): readonly Opening[] =>
+  acceptRulesIn(filter).map((rule): Opening => {
+    const [, bridge] = rule.split(' ');
+    return `${prefix}${rule.includes(toPorts) ? 'ports' : 'subnets'} ${bridge}`;
   });
-  return { open: new Set(open), published: portsIn(nat, published) };
-}
 
 const portsIn = (text: string, rule: RegExp): readonly string[] =>
   Array.from(

@@ -191,7 +191,10 @@ function gateOf(chain: string, lines: readonly string[], devices: Devices): read
 /** @param list what `iptables -S` prints */
 function iptablesGates(list: string, devices: Devices): readonly Gate[] {
   const lines = list.split('\n');
-  const isEngines = lines.includes('-A FORWARD -j DOCKER-FORWARD');
+  // Engine 28.0.0 has no DOCKER-FORWARD chain
+  const isEngines = ['DOCKER-FORWARD', 'DOCKER-ISOLATION-STAGE-1'].some((chain) =>
+    lines.includes(`-A FORWARD -j ${chain}`),
+  );
   return (['input', 'forward'] as const).map((kind) => {
     const chain = kind.toUpperCase();
     const head = `-A ${chain} `;

@@ -1,0 +1,63 @@
+// Decides how the engine's iptables rules are restored after another program has removed them.
+
+import { isOwnRule, rulesIn } from './forward-chain.ts';
+
+/** The lines that `iptables -S` prints for each table. */
+export interface IptablesRules {
+  readonly filter: readonly string[];
+  readonly nat: readonly string[];
+}
+
+const userJump = '-A FORWARD -j DOCKER-USER';
+
+/** Whether a rule is the engine's: its chains, jumps to them, and masquerading of containers. */
+const isEngines = (line: string): boolean =>
+  /^-N DOCKER|^-A DOCKER|^-A (FORWARD|PREROUTING|OUTPUT) .*-j DOCKER|^-A POSTROUTING .*-j MASQUERADE$/.test(
+    line,
+  );
+
+/** Whether the rules that the engine creates only at its start exist. */
+export const isWhole = ({ filter, nat }: IptablesRules): boolean =>
+  filter.includes(userJump) &&
+  nat.some((line) => line.startsWith('-A PREROUTING ') && isEngines(line));
+
+/** Whether FORWARD has lost all jumps to the engine's chains. A starting engine removes only one at a time. */
+export const isFlushed = ({ filter }: IptablesRules): boolean =>
+  !rulesIn(filter, 'FORWARD').some((rule) => rule.includes('-j DOCKER'));
+
+/** Returns the input of `iptables-restore --noflush` that restores the missing rules. */
+export function restoration(known: IptablesRules, left: IptablesRules): string {
+  const wanted: IptablesRules = {
+    filter: filterRules(known.filter, left.filter),
+    nat: known.nat.filter(isEngines),
+  };
+  const texts = (['filter', 'nat'] as const).flatMap((table) => {
+    const present = new Set(left[table]);
+    const commands = wanted[table].filter((line) => !present.has(line)).map(commandFor);
+    return commands.length === 0 ? [] : [`*${table}`, ...commands, 'COMMIT'];
+  });
+  return texts.map((line) => `${line}\n`).join('');
+}
+
+/** The jump to the user's rules is inserted, because it must precede the engine's remaining rules. */
+const commandFor = (line: string): string =>
+  line === userJump ? line.replace('-A', '-I') : line.replace(/^-N (\S+)$/, ':$1 - [0:0]');
+
+/**
+ * Returns the engine's rules and the user's rules in DOCKER-USER. If a firewall reload has filled that chain, its earlier rules are
+ * obsolete. Otherwise they are restored with the deleted chains that they jump to, such as fail2ban's.
+ */
+function filterRules(known: readonly string[], left: readonly string[]): readonly string[] {
+  const isReloaded = rulesIn(left, 'DOCKER-USER').some((rule) => !isOwnRule(rule));
+  if (isReloaded)
+    return known.filter((line) => isEngines(line) && !line.startsWith('-A DOCKER-USER '));
+  const deleted = new Set(known.filter((line) => line.startsWith('-N ') && !left.includes(line)));
+  // the loop also visits the chains that it adds
+  const userChains = new Set(['DOCKER-USER']);
+  for (const chain of userChains)
+    for (const rule of rulesIn(known, chain)) {
+      const target = rule.split(' ').at(-1) ?? '';
+      if (deleted.has(`-N ${target}`)) userChains.add(target);
+    }
+  return known.filter((line) => isEngines(line) || userChains.has(line.split(' ')[1] ?? ''));
+}

@@ -1,0 +1,88 @@
+import {
+  type IptablesRules,
+  isFlushed,
+  isWhole,
+  restoration,
+} from '../../domain/network/engine-rules.ts';
+import { acceptRulesIn, planForwardChain } from '../../domain/network/forward-chain.ts';
+import { ifNoRules, type RunProgram } from '../run.ts';
+
+/**
+ * The engine's iptables rules of one address family. The engine does not notice if another program removes them (`nft flush ruleset`, a
+ * firewall's reload): its containers would have no connection to the outside, it could not create networks, and DOCKER-USER would not
+ * apply. The last known rules are restored.
+ */
+export class EngineIptables {
+  readonly #run: RunProgram;
+  readonly #program: 'iptables' | 'ip6tables';
+  #known: IptablesRules | undefined;
+  #isBroken = false;
+
+  constructor(run: RunProgram, program: 'iptables' | 'ip6tables') {
+    this.#run = run;
+    this.#program = program;
+  }
+
+  /** Whether rules were missing after the last repair. */
+  get isBroken(): boolean {
+    return this.#isBroken;
+  }
+
+  async read(): Promise<IptablesRules> {
+    const [filter, nat] = await Promise.all([this.#list('filter'), this.#list('nat')]);
+    return { filter, nat };
+  }
+
+  /** Discards the last known rules, so that they are not restored. */
+  forget(): void {
+    this.#known = undefined;
+    this.#isBroken = false;
+  }
+
+  /** Restores missing rules, and moves natswarm's behind the user's. Resolves with the resulting rules. */
+  async repair(found: IptablesRules): Promise<IptablesRules> {
+    const rules = await this.#reorder(await this.#restore(found));
+    if (isWhole(rules)) this.#known = rules;
+    return rules;
+  }
+
+  /** Adds an ACCEPT rule for forwarded packets, or removes it. */
+  async setAcceptRule(rule: string, isWanted: boolean): Promise<void> {
+    const filter = await this.#list('filter');
+    const others = acceptRulesIn(filter).filter((other) => other !== rule);
+    await this.changeFilter(planForwardChain(filter, isWanted ? [...others, rule] : others));
+  }
+
+  /** Runs commands on the filter table, as one transaction. */
+  async changeFilter(commands: readonly string[]): Promise<void> {
+    await this.#load(['*filter', ...commands, 'COMMIT\n'].join('\n'));
+  }
+
+  async #restore(found: IptablesRules): Promise<IptablesRules> {
+    // a starting engine removes some rules for a moment, so a partial loss must be seen twice
+    const isLost = this.#isBroken || isFlushed(found);
+    this.#isBroken = this.#known !== undefined && !isWhole(found);
+    if (this.#known === undefined || isWhole(found) || !isLost) return found;
+    await this.#load(restoration(this.#known, found));
+    const restored = await this.read();
+    this.#isBroken = !isWhole(restored);
+    return restored;
+  }
+
+  async #reorder(found: IptablesRules): Promise<IptablesRules> {
+    if (!found.filter.includes('-N DOCKER-USER')) return found;
+    const commands = planForwardChain(found.filter, acceptRulesIn(found.filter));
+    if (commands.length === 0) return found;
+    await this.changeFilter(commands);
+    return this.read();
+  }
+
+  async #list(table: keyof IptablesRules): Promise<readonly string[]> {
+    const text = await this.#run([this.#program, '--wait', '-t', table, '-S']).catch(ifNoRules);
+    return text.split('\n');
+  }
+
+  async #load(text: string): Promise<void> {
+    await this.#run([`${this.#program}-restore`, '--wait', '--noflush'], text);
+  }
+}
