@@ -173,6 +173,43 @@ need_readable_state() {
   [ -z "$obstacle" ] || die "$obstacle. To go back anyway, see docs/upgrades.md#downgrades"
 }
 
+# Prints the rules in DOCKER-USER that can block packets, but follow an ACCEPT rule of natswarm 0.4 or earlier. This version puts them in force.
+dormant_rules() {
+  local program
+  for program in iptables ip6tables; do
+    { "$program" --wait -S 2>/dev/null || true; } | awk -v program="$program" '
+      # Whether a target drops packets, or is a chain that leads to such a target. iptables allows no loops.
+      function can_block(name,  i) {
+        if (name ~ /^(DROP|REJECT|NFQUEUE|TARPIT)$/) return 1
+        for (i = 1; i <= count[name]; i++) if (can_block(target[name, i])) return 1
+        return 0
+      }
+      $1 == "-A" {
+        n = ++count[$2]
+        text[$2, n] = $0
+        for (f = 3; f < NF; f++) if ($f == "-j" || $f == "-g") target[$2, n] = $(f + 1)
+      }
+      END {
+        for (n = 1; n <= count["DOCKER-USER"]; n++) {
+          rule = text["DOCKER-USER", n]
+          if (rule ~ /^-A DOCKER-USER -j (RETURN|ACCEPT)$/) break
+          if (rule ~ /^-A DOCKER-USER -o ns-[^ +]+ -m (conntrack --ctstate DNAT|mark --mark 0x1000\/0x1000) -j ACCEPT$/) is_bypassed = 1
+          is_duplicate = seen[rule]++
+          is_for_other_device = rule ~ /[^!] -o / && rule !~ / -o ns/
+          if (is_bypassed && !is_duplicate && !is_for_other_device && can_block(target["DOCKER-USER", n])) print program, rule
+        }
+      }'
+  done
+}
+
+warn_of_dormant_rules() {
+  local rules
+  rules=$(dormant_rules)
+  [ -z "$rules" ] || printf '%s\n' \
+    'warning: firewall rules that natswarm has bypassed apply from now on, and may block published ports. See docs/upgrades.md#dormant-firewall-rules' \
+    "$rules" >&2
+}
+
 # A busybox without shared libraries: all that is in the test images, and our HTTP client.
 static_busybox() {
   local candidate

@@ -92,6 +92,7 @@ export function addNodeCommands(program: Command): void {
     .argument('[NODE...]', 'node ID or hostname (default: all nodes)')
     .description('upgrade nodes to this version of natswarm, one at a time')
     .option('--reinstall', 'include nodes that already run this version')
+    .option('-f, --force', 'do not prompt before dormant firewall rules take effect')
     .addOption(trustOption())
     .option(...verboseFlag)
     .option(...hostFlag)

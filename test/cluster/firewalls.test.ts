@@ -6,6 +6,7 @@ import { builtEntry } from '../support/daemon.ts';
 import { WEB_1 } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { untilAnswered, untilPage } from '../support/network-hosts.ts';
+import { programs } from '../support/page-examples.ts';
 import { swarmOfManagers } from '../support/swarm-hosts.ts';
 
 let hosts: Hosts;
@@ -77,6 +78,16 @@ test('published ports answer, and names are found', async () => {
   const ingress = await two.mustDocker('network', 'inspect', '--format', '{{.Id}}', 'ingress');
   await nft(two, engines(`ns-${ingress}`.slice(0, 15)));
   await untilPage(hosts, two, 8080, /natswarm-web/);
+});
+
+test('the manual’s nftables chain restricts a published port to one client', async () => {
+  const [one] = hosts.all as [Host];
+  const [rules = ''] = programs('docs/network.md', 'nft');
+  await nft(one, rules);
+  const request = ['curl', '--max-time', '2', `http://${one.ip}:8080/`];
+  expect(await hosts.outside(request)).toMatchObject({ code: 28 });
+  await nft(one, `delete table ip restrictions\n${rules.replace('203.0.113.5', hosts.gateway)}`);
+  await untilPage(hosts, one, 8080, /natswarm-web/);
 });
 
 test('doctor says what the firewall keeps containers from, and of a named address that is away', async () => {

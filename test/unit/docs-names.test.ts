@@ -157,12 +157,12 @@ describe('commands and flags', () => {
     const others = documents.filter((page) => page !== 'docs/compatibility.md');
     // lines of other programs have flags of theirs
     const programs =
-      'ansible[a-z-]*|apt|apt-get|cp|curl|dpkg|git|ip|journalctl|jq|nats (?:stream|consumer)|node|npm|npx|openssl|restic check|systemctl';
+      'ansible[a-z-]*|apt|apt-get|cp|curl|dpkg|git|ip|iptables|journalctl|jq|nats (?:stream|consumer)|node|npm|npx|openssl|restic check|systemctl';
     const foreign = new RegExp(`^.*(?<![\\w/.-])(?:${programs}) .*$`, 'gm');
     const withoutForeign = (page: string): string =>
       readProjectFile(page)
         .replaceAll(foreign, '')
-        .replaceAll(/^```yaml[\s\S]*?^```/gm, '');
+        .replaceAll(/^```(?:yaml|iptables)[\s\S]*?^```/gm, '');
     expect(unknown(others, /(?<![\w-])--[a-z][\w-]*/g, isThere, withoutForeign)).toEqual([]);
   });
   test('every variable of the environment that a page names exists', () => {

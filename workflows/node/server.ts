@@ -154,6 +154,13 @@ export class Server {
       );
   }
 
+  /** Resolves with the user's firewall rules that the installed natswarm bypasses, and that this version puts in force. */
+  async dormantRules(): Promise<readonly string[]> {
+    const script = Buffer.from(`${installerLibrary()}\ndormant_rules\n`);
+    const outcome = await outcomeOf(this.start(['bash', '--norc']), script);
+    return outputOf(outcome, `the firewall check of ${this.name}`).match(/^ip6?tables .*/gm) ?? [];
+  }
+
   /** Lets the SSH user open the API socket, because the docker CLI does not use sudo. */
   async grantAccess(): Promise<void> {
     const { uid, user = '', groups = '' } = this.facts;

@@ -1,6 +1,14 @@
 import { version } from '../../daemon/version.ts';
+import {
+  dormantRulesWarning,
+  type ServerRules,
+  type ServicePorts,
+} from '../../domain/network/dormant-rules.ts';
 import { counted } from '../../domain/words.ts';
 import { type Ask, Client } from '../../client/client.ts';
+import { isConfirmed } from '../../client/confirm.ts';
+import { progress } from '../../client/progress.ts';
+import { printable } from '../../client/ssh-address.ts';
 import { installObstacle } from './facts.ts';
 import { type Member, planUpgrade, runsVersion } from './members.ts';
 import { beforeRestart, reachAll, unlock } from './reach.ts';
@@ -9,6 +17,7 @@ import type { Server } from './server.ts';
 import { untilReady } from './wait.ts';
 
 export interface UpgradeOptions {
+  readonly force?: boolean;
   readonly host?: string;
   readonly reinstall?: boolean;
   readonly trust?: readonly string[];
@@ -18,7 +27,7 @@ export interface UpgradeOptions {
 /** `natswarm node upgrade`. */
 export async function upgradeNodes(
   names: readonly string[],
-  { host, reinstall, trust = [], verbose = false }: UpgradeOptions,
+  { force = false, host, reinstall, trust = [], verbose = false }: UpgradeOptions,
 ): Promise<string> {
   const manager = (await Client.at(host)).ask;
   const nodes = await manager<readonly Member[]>('GET', '/nodes');
@@ -27,6 +36,8 @@ export async function upgradeNodes(
   const unchanged = 'No node was upgraded. To skip a node, list the others as arguments.';
   const obstacleOn = ({ facts }: Server): string | undefined => installObstacle(facts, version);
   const checked = await reachAll(steps, { manager, trust, unchanged, obstacleOn });
+  const servers = checked.map(([server]) => server);
+  await confirmDormantRules(servers, manager, force);
   const total = counted(steps.length, 'node');
   for (const [done, [server, node]] of checked.entries())
     await upgrade(server, node, manager, verbose).catch((error: unknown) => {
@@ -37,6 +48,26 @@ export async function upgradeNodes(
     });
   warnOfUnrecordedManagers(nodes);
   return `Upgraded ${total} to natswarm ${version}.`;
+}
+
+/** Lists the firewall rules that the upgrade would put in force, and throws unless the user accepts that. */
+async function confirmDormantRules(
+  servers: readonly Server[],
+  manager: Ask,
+  isForced: boolean,
+): Promise<void> {
+  const affected: ServerRules[] = [];
+  for (const server of servers) {
+    const rules = await server.dormantRules();
+    if (rules.length > 0) affected.push({ name: server.name, rules });
+  }
+  if (affected.length === 0) return;
+  const services = await manager<readonly ServicePorts[]>('GET', '/services');
+  for (const line of dormantRulesWarning(affected, services)) progress(printable(line));
+  if (isForced) return;
+  const action = 'put these rules in force, or delete them first. No node was upgraded.';
+  if (!(await isConfirmed('A working site may become unreachable.', action)))
+    throw new Error('the firewall change was not confirmed. No node was upgraded.');
 }
 
 async function upgrade(

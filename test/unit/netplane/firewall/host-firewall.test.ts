@@ -126,6 +126,8 @@ test('iptables is told in its own words, unless the engine has chains there', as
     'iptables --wait -D INPUT -i ns-+ -p udp -m udp --dport 53 -j ACCEPT',
   ]);
   expect(await done(rules, `${closed}-A FORWARD -j DOCKER-FORWARD\n`)).toEqual(toDaemon);
+  const ofOldestEngine = `${closed}-A FORWARD -j DOCKER-ISOLATION-STAGE-1\n-A FORWARD -j DROP\n`;
+  expect(await done(rules, ofOldestEngine)).toEqual(toDaemon);
   // the engine's rules are back after they were away
   const back = `-P FORWARD DROP\n-A FORWARD -i ns-+ -o ns-+ -j ACCEPT\n-A FORWARD -j DOCKER-FORWARD\n`;
   expect(await done(rules, back)).toEqual(['iptables --wait -D FORWARD -i ns-+ -o ns-+ -j ACCEPT']);
