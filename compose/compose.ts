@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { type Outcome, runProcess } from '../lib/process.ts';
+import { type Outcome, type ProcessOptions, runProcess } from '../lib/process.ts';
 import { dockerAt } from './stack-deploy.ts';
 import { routeSecretsIn, usingRouteSecrets, withRouteSecrets } from './route-secrets.ts';
 import { type ComposeProject, variablesOf } from './stack-file.ts';
@@ -9,6 +9,8 @@ export interface ComposeOptions {
   readonly file?: readonly string[];
   readonly envFile?: readonly string[];
   readonly profile?: readonly string[];
+  /** The content of the file `-`. Compose may run several times, but standard input can be read only once. */
+  readonly input?: string | undefined;
 }
 
 export interface ReadProject {
@@ -28,8 +30,18 @@ const howToInstall =
   'https://github.com/docker/compose/releases as ~/.docker/cli-plugins/docker-compose and make it executable. ' +
   'docker stack deploy and natswarm plan read stack files without it.';
 
-const run = (program: Program, args: readonly string[], env = process.env): Promise<Outcome> =>
-  runProcess([...program, ...args], { env, stdio: ['inherit', 'pipe', 'pipe'] });
+function run(
+  program: Program,
+  args: readonly string[],
+  options: ProcessOptions & Pick<ComposeOptions, 'input'> = {},
+): Promise<Outcome> {
+  const stdin = options.input === undefined ? 'inherit' : 'pipe';
+  return runProcess([...program, ...args], {
+    env: process.env,
+    stdio: [stdin, 'pipe', 'pipe'],
+    ...options,
+  });
+}
 
 /** Finds the plugin of the docker CLI, or the program by itself. Versions before 2.26 read other files. */
 export async function findCompose(): Promise<Program> {
@@ -37,7 +49,7 @@ export async function findCompose(): Promise<Program> {
   const env = { ...process.env, ...dockerAt({ url: 'unix:///dev/null' }) };
   let found = 'which is not installed';
   for (const program of programs) {
-    const { code, stdout } = await run(program, ['version', '--short'], env).catch(() => ({
+    const { code, stdout } = await run(program, ['version', '--short'], { env }).catch(() => ({
       code: 1,
       stdout: '',
     }));
@@ -56,7 +68,7 @@ const print = ['config', '--format', 'json', '--no-consistency'];
 /** Reads a project with Docker Compose. Rejects with its error, which names the file and the line. */
 export async function readProject(
   compose: Program,
-  { file = [], envFile = [], profile = [] }: ComposeOptions,
+  { file = [], envFile = [], profile = [], input }: ComposeOptions,
   name: string | undefined,
   scratchDir: string,
 ): Promise<ReadProject> {
@@ -67,13 +79,13 @@ export async function readProject(
     ...profile.flatMap((one) => ['--profile', one]),
     ...(name === undefined ? [] : ['--project-name', composeName(name)]),
   ];
-  const { code, stdout, stderr } = await run(compose, [...common, ...chosen, ...print]);
+  const { code, stdout, stderr } = await run(compose, [...common, ...chosen, ...print], { input });
   const lines = stderr.split('\n').flatMap((line) => plainLine(line));
   if (code !== 0) throw new Error(plainError(lines.join('\n'), code));
   let project = JSON.parse(stdout) as ComposeProject;
   if (routeSecretsIn(project).length > 0) {
     const read = async (...args: readonly string[]): Promise<ComposeProject | undefined> => {
-      const outcome = await run(compose, [...common, ...args]);
+      const outcome = await run(compose, [...common, ...args], { input });
       return outcome.code === 0 ? (JSON.parse(outcome.stdout) as ComposeProject) : undefined;
     };
     let all = await read(...chosen, '--all-resources', ...print);
@@ -101,6 +113,29 @@ export async function readProject(
     readonly 'x-values': Readonly<Record<string, string>>;
   };
   return { project, values, projectDir, warnings: lines };
+}
+
+/** A file that is a named pipe may never deliver its content again. */
+const rereadTimeoutMs = 10_000;
+
+/** Lists a project's services, including those of inactive profiles. Resolves with undefined if Compose cannot read the files again. */
+export async function serviceNames(
+  compose: Program,
+  { file = [], envFile = [], input }: ComposeOptions,
+  name: string,
+): Promise<readonly string[] | undefined> {
+  const args = [
+    ...envFile.flatMap((one) => ['--env-file', one]),
+    ...file.flatMap((one) => ['--file', one]),
+    `--project-name=${name}`,
+    '--profile=*',
+  ];
+  const list = ['config', '--services', '--no-consistency'];
+  const { code, stdout } = await run(compose, [...args, ...list], {
+    input,
+    timeoutMs: rereadTimeoutMs,
+  });
+  return code === 0 ? stdout.trim().split('\n') : undefined;
 }
 
 /** Compose allows fewer names than stacks have. */

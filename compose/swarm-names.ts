@@ -8,7 +8,7 @@ import { filledOnly, mapped } from './kept-fields.ts';
 import type { ComposeService } from './service.ts';
 import type { ComposeProject } from './stack-file.ts';
 
-const swarmName = (name: string): string =>
+export const swarmName = (name: string): string =>
   name.replaceAll('.', '-').replace(/(?<![_-])[_-]+$/, '');
 
 /** The labels that list services. */

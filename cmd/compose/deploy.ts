@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { Client } from '../../client/client.ts';
 import { generalRemarks } from '../../compose/pitfalls.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
@@ -11,14 +12,21 @@ import type { StackDeployOptions } from '../../compose/stack-deploy.ts';
 import { adaptProject, stackWarnings, trackedVolumes } from '../../compose/adapt.ts';
 import type { ApplyOptions } from '../../compose/apply.ts';
 import { createBindSources } from '../../compose/bind-sources.ts';
-import { type ComposeOptions, findCompose, readProject } from '../../compose/compose.ts';
+import {
+  type ComposeOptions,
+  findCompose,
+  readProject,
+  serviceNames,
+} from '../../compose/compose.ts';
 import { withProjectPaths } from '../../compose/directories.ts';
 import { buildImages, builtServices, withBuiltImages } from '../../compose/images.ts';
 import { Interruption } from '../../client/interruption.ts';
 import { StackApi } from '../../compose/stack-api.ts';
-import { stackFile } from '../../compose/stack-file.ts';
+import type { ComposeServices } from '../../compose/service.ts';
+import { type StackFile, stackFile } from '../../compose/stack-file.ts';
 import { warn } from '../release/follow.ts';
 import { rehearse, rehearsedSubmission } from '../../compose/submission.ts';
+import { unappliedWarnings } from '../../compose/unapplied.ts';
 import { followPins, prepareVolumes } from './data.ts';
 import { sendStack } from './send.ts';
 import { checkVolumeLabels } from './volume-labels.ts';
@@ -38,7 +46,10 @@ export interface DeployOptions
 }
 
 /** `natswarm deploy`. */
-export async function deploy(given: string | undefined, options: DeployOptions): Promise<string> {
+export async function deploy(
+  given: string | undefined,
+  options: DeployOptions,
+): Promise<undefined> {
   const {
     build,
     detach,
@@ -54,7 +65,9 @@ export async function deploy(given: string | undefined, options: DeployOptions):
   process.once('exit', () => rmSync(dir, { recursive: true, force: true }));
 
   const compose = await findCompose();
-  const read = await readProject(compose, options, given, dir);
+  const input = options.file?.includes('-') ? await text(process.stdin) : undefined;
+  const sources: ComposeOptions = { ...options, input };
+  const read = await readProject(compose, sources, given, dir);
   for (const line of read.warnings) warn(line);
   const stack = given ?? read.project.name;
   const host = await findHost(options.host);
@@ -80,11 +93,7 @@ export async function deploy(given: string | undefined, options: DeployOptions):
   const projectDir = nodes.length > 1 ? read.projectDir : undefined;
   const made = stackFile(project, { projectDir, filesDir: dir, values: read.values });
   const { services = {} } = project;
-  for (const line of options.verbose ? [...made.remarks, ...generalRemarks(services)] : [])
-    warn(`Note: ${line}`);
-  for (const line of made.notes) warn(`Warning: ${line}`);
-  for (const [name, { deploy: how, labels }] of Object.entries(services))
-    for (const line of traefikLabelWarnings(name, how?.labels, labels)) warn(`Warning: ${line}`);
+  printNotes(made, services, options);
 
   for (const [path, content] of made.files) writeFileSync(path, content, { mode: 0o600 });
   const file = join(dir, 'stack.json');
@@ -96,15 +105,49 @@ export async function deploy(given: string | undefined, options: DeployOptions):
     rehearsedSubmission(stack, (await rehearse(host, stack, planned)).steps);
   if (tracked) await prepareVolumes(data, volumes, submission, { dryRun, tempDir: dir });
   const differences = { renewsContents: true, keepsJobs: true, showsPlacement: Boolean(tracked) };
-  if (dryRun) return plan(stack, { ...planned, ...differences });
+  const unapplied = await unappliedWarnings(api, made.stack, {
+    prune: options.prune === true,
+    definedServices: () => serviceNames(compose, sources, read.project.name),
+  });
+  if (dryRun) return printOutcome(plan(stack, { ...planned, ...differences }), unapplied);
 
   if (isLocal) createBindSources(project);
   if (isLocal) await followPins(data);
   const removeFiles = (): void => rmSync(dir, { recursive: true, force: true });
   const ports = { write, removeFiles, interruption, projectDir: read.projectDir };
   const sent = sendStack(host, api, made.stack, { ...planned, ...ports });
-  const sites = await withProjectPaths(sent, services);
-  if (detach === true) return `Run "docker stack ps ${stack}" to check progress.`;
+  const summary = withProjectPaths(sent, services).then((sites) => summaryOf(api, sites, options));
+  return printOutcome(summary, unapplied);
+}
+
+/** Prints what the translation has ignored or changed. */
+function printNotes(made: StackFile, services: ComposeServices, { verbose }: DeployOptions): void {
+  for (const line of verbose ? [...made.remarks, ...generalRemarks(services)] : [])
+    warn(`Note: ${line}`);
+  for (const line of made.notes) warn(`Warning: ${line}`);
+  for (const [name, { deploy: how, labels }] of Object.entries(services))
+    for (const line of traefikLabelWarnings(name, how?.labels, labels)) warn(`Warning: ${line}`);
+}
+
+/** Prints the warnings about a stack that runs, and returns the deploy's closing lines. */
+async function summaryOf(
+  api: StackApi,
+  sites: readonly string[],
+  { detach }: ApplyOptions,
+): Promise<string> {
+  if (detach === true) return `Run "docker stack ps ${api.stack}" to check progress.`;
   for (const line of await stackWarnings(api)) warn(`Warning: ${line}`);
-  return [`Stack ${stack} is running.`, ...sites].join('\n');
+  return [`Stack ${api.stack} is running.`, ...sites].join('\n');
+}
+
+/** Prints the warnings last, where they cannot scroll out of sight. Only the error of a failed deploy follows them. */
+async function printOutcome(
+  outcome: Promise<string>,
+  warnings: readonly string[],
+): Promise<undefined> {
+  try {
+    process.stdout.write(`${await outcome}\n`);
+  } finally {
+    for (const line of warnings) warn(`Warning: ${line}`);
+  }
 }

@@ -4,7 +4,12 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from '@jest/globals';
-import { type Program, type ReadProject, readProject } from '../../compose/compose.ts';
+import {
+  type Program,
+  type ReadProject,
+  readProject,
+  serviceNames,
+} from '../../compose/compose.ts';
 import { stackFile } from '../../compose/stack-file.ts';
 import { ownNameLabel } from '../../domain/spec/own-name-label.ts';
 import {
@@ -94,4 +99,11 @@ test('Compose passes the own-name label on, and does not take it for an extensio
   );
   const { project } = await readProject(compose, { file: [file] }, 'one', dir);
   expect(project.services?.['web']?.deploy?.labels).toEqual({ [ownNameLabel]: 'vip' });
+});
+
+test('the services of inactive profiles are listed, even if their env_file is missing', async () => {
+  const input =
+    'services: { web: { image: web }, debug: { image: web, profiles: [debug], env_file: missing.env } }';
+  const names = await serviceNames(compose, { file: ['-'], input }, 'one');
+  expect(names?.toSorted()).toEqual(['debug', 'web']);
 });
