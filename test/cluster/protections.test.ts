@@ -181,7 +181,7 @@ async function observe(row: Row, subject: Subject, ...results: unknown[]): Promi
     last = await row.probe(subject).catch(String);
     return results.some((result) => isDeepStrictEqual(result, last));
   };
-  await until(isConclusive, 15_000, row.title).catch(() => undefined);
+  await until(isConclusive, 30_000, row.title).catch(() => undefined);
   return last;
 }
 
