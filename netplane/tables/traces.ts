@@ -137,7 +137,7 @@ function ofNode(node: NodeRow, network: NetworkRow): Traces {
   const mac = macOf(mesh.address);
   const mark = markOf(mesh.index);
   return {
-    peers: peer(bothOf(network, mesh.address), node),
+    peers: peer(bothOf(network, mesh.address), node, isEncrypted),
     elements: [...carrier, [`ip nodes ${mac}`, mark], [`bridge nodes ${mark}`, mac]],
   };
 }
@@ -177,7 +177,7 @@ function ofOwnTask({ id, serviceId, address: own }: TaskRow, network: NetworkRow
 function peer(
   addresses: readonly string[],
   node: NodeRow | undefined,
-  isEncrypted?: boolean,
+  isEncrypted: boolean,
 ): Entries {
   const remote = node && remoteOf(node, isEncrypted);
   if (remote === undefined) return [];
