@@ -1,15 +1,14 @@
 import { readFileSync } from 'node:fs';
-import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { endianness, networkInterfaces } from 'node:os';
-import { join } from 'node:path';
 import { entryIn } from '../domain/maps.ts';
-import { ipv4Block, ipv4Number, isIn } from '../domain/ipv4.ts';
 import { addressText } from '../domain/address.ts';
 import { watchArrivals } from './connections/arrivals.ts';
 import { Conntrack } from './connections/conntrack.ts';
 import { EngineFirewall } from './firewall/engine-firewall.ts';
 import { listenersIn } from './host-ports.ts';
 import { hairpinIn } from './links/hairpin.ts';
+import { resizePorts } from './links/mtu.ts';
 import { HostFirewall } from './firewall/host-firewall.ts';
 import { monitorChanges } from './monitor.ts';
 import type { Machine, NetworkDevice, Routing, Way } from './ports.ts';
@@ -134,7 +133,7 @@ export const linuxMachine = (
   withdraw: (devices) => hostFirewall.withdraw(devices),
   routeLoopback: (bridge) => writeFile(`/proc/sys/net/ipv4/conf/${bridge}/route_localnet`, '1'),
   hairpin: hairpinIn('/sys/class/net'),
-  shrink,
+  resize: (ports) => resizePorts(run, ports),
   loosen: (bridge) => writeFile(filterOf(bridge), loose),
   filterBridges,
 });
@@ -168,25 +167,6 @@ export function routesIn(text: string): readonly Way[] {
     const to = `${bytesOf(address).join('.')}${length === 32 ? '' : `/${length}`}`;
     return { to, device: device === '*' ? '' : device };
   });
-}
-
-/** The engine's network namespaces of containers. */
-const containersDir = '/run/docker/netns';
-
-async function shrink(subnet: string, mtu: number): Promise<void> {
-  const range = ipv4Block(subnet);
-  // containers of an engine that stores them elsewhere keep their MTU
-  const files = await readdir(containersDir).catch(() => []);
-  for (const file of files) {
-    const enter = ['nsenter', `--net=${join(containersDir, file)}`, 'ip'] as const;
-    // a container may end meanwhile
-    const found = await run([...enter, '-json', 'address', 'show']).catch(() => '');
-    for (const { ifname, mtu: has, addr_info: own = [] } of parse<LinkInfo>(found)) {
-      const isOn = own.some(({ local = '' }) => range && isIn(range, ipv4Number(local) ?? -1));
-      if (isOn && has > mtu)
-        await run([...enter, 'link', 'set', 'dev', ifname, 'mtu', String(mtu)]).catch(() => '');
-    }
-  }
 }
 
 const filterOf = (bridge: string): string => `/proc/sys/net/ipv4/conf/${bridge}/rp_filter`;

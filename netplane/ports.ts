@@ -40,6 +40,11 @@ export interface NetworkDevice {
  */
 export type Opening = `${'names' | 'ports' | 'ipv6-ports' | 'subnets' | 'ipv6-subnets'} ${string}`;
 
+/** A container's port on the bridge of a subnet, with the MTU that it should have. */
+export interface PortMtu extends Pick<NetworkDevice, 'name' | 'index' | 'mtu'> {
+  readonly subnet: string;
+}
+
 export interface Way {
   /** An address, or a CIDR. */
   readonly to: string;
@@ -106,15 +111,15 @@ export interface Machine {
   routeLoopback(bridge: string): Promise<void>;
   /**
    * Lets the bridge's new containers reach themselves by a virtual address, without starting a program. Resolves with false if
-   * that is not possible, or if one of them has a larger MTU. Never rejects.
+   * that is not possible, or if one of them has another MTU. Never rejects.
    */
   hairpin(of: {
     readonly bridge: string;
     readonly vxlan: string;
     readonly mtu: number;
   }): Promise<boolean>;
-  /** Lowers the MTU inside of containers that have an address in the subnet. */
-  shrink(subnet: string, mtu: number): Promise<void>;
+  /** Sets the MTU of these ports and of their containers. It skips containers that are starting or have exited. */
+  resize(ports: readonly PortMtu[]): Promise<void>;
   /** Accepts packets of the bridge although the main routes lead elsewhere. */
   loosen(bridge: string): Promise<void>;
   /** Enables rules for IP packets on bridges, without changing other programs' bridges. */

@@ -16,6 +16,7 @@ import {
 } from './overlay.ts';
 import type { DnsListener, Firewall, Opening } from '../ports.ts';
 import { checkIpv6 } from './ipv6.ts';
+import { portsToResize } from './mtu.ts';
 import { isNeeded, type PlaneParts, type Presence } from '../presence.ts';
 import { todoFor } from '../problems.ts';
 import { routingMarks, ruleLines } from './routing.ts';
@@ -258,8 +259,12 @@ export class Devices {
     found: ObservedNetworks,
     unsealed: string | undefined,
   ): Promise<boolean> {
+    const { machine } = this.#options;
+    const overlays = this.#overlays(here, found);
+    // first, because it takes long with many containers, and traffic pauses while devices are replaced
+    await machine.resize(overlays.flatMap(([, overlay]) => portsToResize(overlay, found.links)));
     let isDone = false;
-    for (const [presence, overlay] of this.#overlays(here, found)) {
+    for (const [presence, overlay] of overlays) {
       const steps = planOverlay(overlay, found);
       const { isEncrypted, isProxied } = presence.table.network ?? {};
       const problem = isEncrypted && unsealed ? new EngineError(unsealed, true) : undefined;
@@ -270,7 +275,7 @@ export class Devices {
       isDone ||= steps.some((step) => step.do !== 'ports');
       if (steps.length === 0) continue;
       try {
-        await this.#options.machine.filterBridges();
+        await machine.filterBridges();
         for (const step of steps) await this.#do(step);
       } catch (error) {
         // the remaining steps must be planned again
@@ -300,8 +305,6 @@ export class Devices {
         return machine.routeLoopback(step.bridge);
       case 'loosen':
         return machine.loosen(step.bridge);
-      case 'shrink':
-        return machine.shrink(step.subnet, step.mtu);
       case 'adopt':
         return this.#adopt(step.subnet);
       case 'open':

@@ -9,9 +9,9 @@ export const hairpinIn =
   async ({ bridge, vxlan, mtu }) => {
     const modeOf = (port: string): string => join(devicesDir, port, 'brport/hairpin_mode');
     try {
-      const ports = readdirSync(join(devicesDir, bridge, 'brif'));
-      const fresh = ports.filter((port) => port !== vxlan && numberIn(modeOf(port)) === 0);
-      if (fresh.some((port) => numberIn(join(devicesDir, port, 'mtu')) > mtu)) return false;
+      const ports = readdirSync(join(devicesDir, bridge, 'brif')).filter((port) => port !== vxlan);
+      if (ports.some((port) => numberIn(join(devicesDir, port, 'mtu')) !== mtu)) return false;
+      const fresh = ports.filter((port) => numberIn(modeOf(port)) === 0);
       // a write waits for the kernel's lock of all devices
       for (const port of fresh) await writeFile(modeOf(port), '1');
       return true;

@@ -38,8 +38,6 @@ export type OverlayStep =
   | { readonly do: 'create'; readonly network: StandInNetwork }
   | { readonly do: 'remove'; readonly network: StandInNetwork }
   | { readonly do: 'ip'; readonly lines: readonly string[] }
-  /** Lowers the MTU of containers on the subnet. */
-  | { readonly do: 'shrink'; readonly subnet: string; readonly mtu: number }
   /** Configures the bridge's ports of containers. */
   | { readonly do: 'ports'; readonly lines: readonly string[] }
   | { readonly do: 'open'; readonly opening: Opening }
@@ -86,7 +84,8 @@ export function overlayOf(
     vni: overlay.vni,
     port: isEncrypted ? sealedPort : dataPort,
     local: isEncrypted ? undefined : local,
-    mtu: network.mtu ?? mtu,
+    // the tunnel carries no larger packets
+    mtu: isEncrypted ? Math.min(network.mtu ?? mtu, mtu) : (network.mtu ?? mtu),
     isInternal,
     isAttachable,
     isIngress,
@@ -112,21 +111,12 @@ export function planOverlay(wanted: LocalOverlay, found: ObservedNetworks): read
   if (!(isThere && bridge.isLoose)) steps.push({ do: 'loosen', bridge: wanted.bridge });
   if (isThere && engineAddresses(wanted, bridge).length > 0)
     steps.push({ do: 'adopt', subnet: wanted.subnet });
-  const large = isThere ? largeDevices(wanted, links) : [];
-  if (large.length > 0) steps.push({ do: 'shrink', subnet: wanted.subnet, mtu: wanted.mtu });
-  const down = isThere
-    ? [wanted.bridge, wanted.vxlan].filter((name) => links.get(name)?.isDown)
-    : [];
+  const own = isThere ? [wanted.bridge, wanted.vxlan].flatMap((name) => links.get(name) ?? []) : [];
   const lines = [
-    ...down.map((name) => `link set dev ${name} up`),
-    ...large.map((name) => `link set dev ${name} mtu ${wanted.mtu}`),
+    ...own.flatMap((device) => linkLines(device, wanted.mtu)),
     ...bridgeLines(wanted, isThere ? bridge : undefined),
     ...routeLines(wanted, isThere ? bridge : undefined, routing),
-    ...vxlanLines(
-      isThere ? { ...wanted, mtu: Math.min(bridge.mtu, wanted.mtu) } : wanted,
-      links.get(wanted.vxlan),
-      isThere,
-    ),
+    ...vxlanLines(wanted, links.get(wanted.vxlan), isThere),
   ];
   if (lines.length > 0) steps.push({ do: 'ip', lines });
   const ports = isThere ? portLines(wanted, links) : [];
@@ -147,7 +137,7 @@ export function planOverlay(wanted: LocalOverlay, found: ObservedNetworks): read
   return steps;
 }
 
-/** Whether the engine's network can stay. The MTU is not compared, because containers keep theirs unless it is too large. */
+/** Whether the engine's network can stay. The MTU is not compared, because it is changed in place (mtu.ts). */
 const isSame = (network: StandInNetwork | undefined, wanted: LocalOverlay): boolean =>
   network !== undefined &&
   network.subnet === wanted.subnet &&
@@ -175,14 +165,10 @@ function bridgeLines(
   ];
 }
 
-/** The bridge and its ports whose MTU is larger than the network card's current one: larger packets would be lost. */
-const largeDevices = (
-  { bridge, mtu }: LocalOverlay,
-  links: ReadonlyMap<string, NetworkDevice>,
-): readonly string[] =>
-  [...links.values()].flatMap((link) =>
-    (link.name === bridge || link.bridge === bridge) && link.mtu > mtu ? [link.name] : [],
-  );
+const linkLines = ({ name, isDown, mtu }: NetworkDevice, wantedMtu: number): readonly string[] => [
+  ...(isDown ? [`link set dev ${name} up`] : []),
+  ...(mtu === wantedMtu ? [] : [`link set dev ${name} mtu ${wantedMtu}`]),
+];
 
 /** The gateway's address with the subnet, as engines add it. */
 const engineAddresses = (

@@ -50,7 +50,7 @@ export class Host {
     withdraw: () => Promise.resolve(),
     routeLoopback: () => Promise.resolve(),
     hairpin: () => Promise.resolve(true),
-    shrink: () => Promise.resolve(),
+    resize: () => Promise.resolve(),
     loosen: () => Promise.resolve(),
     filterBridges: () => Promise.resolve(),
   };

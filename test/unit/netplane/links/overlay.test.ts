@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
 import type { StandInNetwork } from '../../../../actors/agent/ports/networks.ts';
+import { portsToResize } from '../../../../netplane/links/mtu.ts';
 import { macOf } from '../../../../netplane/links/names.ts';
 import {
   type LocalOverlay,
@@ -167,17 +168,17 @@ test('whatever somebody removes or changes is made good, and then there is nothi
   }
 });
 
-test('devices that were made when the card took more are lowered, with the containers', () => {
+test.each([1_350, 1_480])('the devices and containers of a network follow its MTU to %d', (mtu) => {
   const machine = new FakeMachine();
   while (machine.repair() > 0);
   machine.startContainer();
   machine.repair();
-  const plan = planOverlay({ ...wanted, mtu: 1_350 }, machine.found);
-  expect(plan[0]).toEqual({ do: 'shrink', subnet: wanted.subnet, mtu: 1_350 });
-  const lowered = plan.flatMap((step) => (step.do === 'ip' ? step.lines : []));
-  expect(lowered).toEqual(
-    [wanted.bridge, wanted.vxlan, 'veth1'].map((name) => `link set dev ${name} mtu 1350`),
-  );
+  const lines = [wanted.bridge, wanted.vxlan].map((name) => `link set dev ${name} mtu ${mtu}`);
+  expect(planOverlay({ ...wanted, mtu }, machine.found)).toEqual([{ do: 'ip', lines }]);
+  expect(portsToResize({ ...wanted, mtu }, machine.links)).toMatchObject([
+    { name: 'veth1', subnet: wanted.subnet, mtu },
+  ]);
+  expect(portsToResize(wanted, machine.links)).toEqual([]);
 });
 
 test('without the engine only what needs no engine is done', () => {

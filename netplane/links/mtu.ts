@@ -1,0 +1,56 @@
+import { readFile } from 'node:fs/promises';
+import { ipv4Block, ipv4Number, isIn } from '../../domain/ipv4.ts';
+import type { NetworkDevice, PortMtu } from '../ports.ts';
+import type { RunProgram } from '../run.ts';
+import type { LocalOverlay } from './overlay.ts';
+
+/*
+ * The engine gives each container the MTU with which its network was created. That is wrong after the uplink's MTU has changed, and
+ * after encryption was turned on or off. A device with a smaller MTU than its peers drops their largest packets.
+ */
+
+/** Returns the bridge ports of the containers whose MTU is not their network's. */
+export const portsToResize = (
+  { bridge, vxlan, subnet, mtu }: LocalOverlay,
+  links: ReadonlyMap<string, NetworkDevice>,
+): readonly PortMtu[] =>
+  [...links.values()]
+    .filter((link) => link.bridge === bridge && link.name !== vxlan && link.mtu !== mtu)
+    .map(({ name, index }) => ({ name, index, subnet, mtu }));
+
+/** The used part of `ip -json address show`. */
+interface ContainerLink {
+  readonly ifname: string;
+  /** Index of the other end of a veth pair. */
+  readonly link_index?: number;
+  readonly addr_info?: readonly { readonly local?: string }[];
+}
+
+function leadsTo({ link_index: peer, addr_info: own = [] }: ContainerLink, port: PortMtu): boolean {
+  const range = peer === port.index ? ipv4Block(port.subnet) : undefined;
+  return range !== undefined && own.some(({ local = '' }) => isIn(range, ipv4Number(local) ?? -1));
+}
+
+/** Returns the files at which the engine has mounted its containers' network namespaces. */
+async function containerNamespaces(): Promise<ReadonlySet<string>> {
+  const mounts = await readFile('/proc/self/mounts', 'utf8');
+  return new Set(mounts.match(/(?<=^nsfs )\S+\/netns\/[0-9a-f]{12}(?= )/gm));
+}
+
+/** Sets the MTU on both ends of these ports. The host's end comes last, so a container that is still starting is found again later. */
+export async function resizePorts(run: RunProgram, ports: readonly PortMtu[]): Promise<void> {
+  if (ports.length === 0) return;
+  const resizeIn = async (namespace: string): Promise<void> => {
+    const inside = ['nsenter', `--net=${namespace}`, 'ip'] as const;
+    const links = JSON.parse(await run([...inside, '-json', 'address', 'show'])) as ContainerLink[];
+    const pairs = links.flatMap((link) =>
+      ports.filter((port) => leadsTo(link, port)).map((port) => ({ ...port, inner: link.ifname })),
+    );
+    for (const { name, inner, mtu } of pairs) {
+      await run([...inside, 'link', 'set', 'dev', inner, 'mtu', String(mtu)]);
+      await run(['ip', 'link', 'set', 'dev', name, 'mtu', String(mtu)]);
+    }
+  };
+  // a container may exit meanwhile
+  await Promise.allSettled(Array.from(await containerNamespaces(), resizeIn));
+}
