@@ -73,6 +73,10 @@ export const limits = {
   statesAsideMax: 8,
   /** Nodes on the ingress network, because packets are marked with their numbers in 12 bits. */
   meshNodesMax: 4_095,
+  /** How long a node probes its tunnels, ms. WireGuard repeats a lost handshake after 5 s. */
+  tunnelProbeMs: 8_000,
+  /** Blocked paths that one check reports; those of 20 nodes fit. */
+  tunnelProblemsMax: 200,
   replicasMax: 100_000,
   /** Tasks of one service that can move to other nodes at the same time. */
   movesMax: 1_000,

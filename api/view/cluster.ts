@@ -67,6 +67,7 @@ export const clusterView = (cluster: Cluster, readTlsInfo: ReadTlsInfo) => ({
   DefaultAddrPool: poolView(cluster.defaultAddrPool),
   SubnetSize: unsignedOf(cluster.subnetSize),
   DataPathPort: unsignedOf(cluster.dataPathPort),
+  ...(cluster.encryptsTraffic === true && { TrafficEncrypted: true }),
 });
 
 /** Swarm of Docker's API: GET /swarm. */

@@ -14,6 +14,7 @@ import { type Command, command, field, specFields } from './command.ts';
 import { existing } from './faults.ts';
 import { requireFeature } from './feature.ts';
 import { requireNetworks } from './service-networks.ts';
+import { encryptsTraffic } from '../network/encryption.ts';
 
 /**
  * The spec is the body of Docker's `POST /networks/create`. The ID is '' for a network that a
@@ -60,6 +61,10 @@ function requireUnused(view: View, { id, spec }: Network): void {
   const refuse = (text: string): never => {
     throw new Fault('FailedPrecondition', text);
   };
+  if (spec.Ingress && encryptsTraffic(view))
+    refuse(
+      'ingress network cannot be removed because the swarm’s encryption depends on it; run "natswarm swarm encrypt --off" first',
+    );
   for (const service of view.list('service')) {
     if (spec.Ingress && usesMesh(service.spec.EndpointSpec))
       refuse(`ingress network cannot be removed because service ${service.id} depends on it`);

@@ -29,6 +29,7 @@ export const directoriesLevel = controllersLevel;
 export const jobResultsLevel = 25;
 export const pullFirstLevel = 26;
 export const jobTemplatesLevel = pullFirstLevel;
+export const encryptionLevel = 27;
 
 /**
  * The feature levels of a cluster, and what each adds. A cluster reaches a level when all of its managers support it; decisions
@@ -82,6 +83,7 @@ export const featureLevels: readonly { readonly level: number; readonly adds: st
     level: pullFirstLevel,
     adds: 'releases that fetch their images first, job templates, and cancellations of jobs',
   },
+  { level: encryptionLevel, adds: 'encryption of all overlay traffic' },
 ];
 export const newestLevel = Math.max(...featureLevels.map(({ level }) => level));
 

@@ -15,6 +15,7 @@ export interface NetworkRow {
   readonly isInternal: boolean;
   readonly isAttachable: boolean;
   readonly isIngress: boolean;
+  /** By its own option, or because the swarm encrypts all traffic. */
   readonly isEncrypted: boolean;
   /** It has no names, and only the HTTPS proxy may open connections. */
   readonly isProxied?: boolean;
@@ -35,6 +36,11 @@ export interface NodeRow {
   readonly wireguardKey?: string;
   /** In the tables of the ingress network and of encrypted networks, which need it. */
   readonly mesh?: { readonly index: number; readonly address: string };
+  /**
+   * The swarm encrypts all traffic. This is in the row of every node, because only a changed node row makes an agent derive the
+   * routes to that node's tasks again, in earlier versions too.
+   */
+  readonly encryptsTraffic?: true;
 }
 
 export interface ServiceRow {

@@ -78,6 +78,8 @@ export interface Cluster extends Stored {
   readonly defaultAddrPool: readonly string[];
   readonly subnetSize: number;
   readonly dataPathPort: number;
+  /** All overlay networks use the WireGuard tunnel. It is not in the spec, which Docker clients replace without fields that they do not know. */
+  readonly encryptsTraffic?: true;
   /** The log of this state; absent in the first generation of a single manager. */
   readonly log?: LogForm & {
     /** Closes this generation: later records of its log are void (docs/internals/state-log.md). */

@@ -1,6 +1,5 @@
 import { isLostWith, isUnreachable, takesClients } from '../model/node-state.ts';
 import { shortIdOf } from '../model/container-id.ts';
-import { isEncrypted, mtuOption } from '../model/network.ts';
 import {
   containerName,
   type Network,
@@ -17,6 +16,7 @@ import { idleMsOf, isCounted } from '../spec/scale-labels.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { isAttachment } from './attachable.ts';
+import { declaredMtuOf, encryptsTraffic, predatesEncryption, usesTunnel } from './encryption.ts';
 import { hostnameOf } from './hostname.ts';
 import {
   type NetworkRow,
@@ -114,7 +114,7 @@ export function tableRowOf(view: View, networkId: string, key: string): TableRow
 }
 
 function networkRow(view: View, { id, spec, overlay, isProxied }: OverlayNetwork): NetworkRow {
-  const mtu = Number(spec.Options[mtuOption]);
+  const mtu = declaredMtuOf(view, spec);
   return {
     kind: 'network',
     id,
@@ -123,9 +123,9 @@ function networkRow(view: View, { id, spec, overlay, isProxied }: OverlayNetwork
     isInternal: spec.Internal,
     isAttachable: spec.Attachable,
     isIngress: spec.Ingress,
-    isEncrypted: isEncrypted(spec),
+    isEncrypted: usesTunnel(view, spec),
     ...(isProxied && { isProxied }),
-    ...(Number.isSafeInteger(mtu) && mtu > 0 && { mtu }),
+    ...(mtu !== undefined && { mtu }),
     dataPort: view.cluster()?.dataPathPort ?? 0,
   };
 }
@@ -141,7 +141,8 @@ function nodeRow(view: View, network: OverlayNetwork, node: Node | undefined): N
     id,
     addr: dataAddr ?? status.addr,
     ...(wireguardKey !== undefined && { wireguardKey }),
-    ...((Ingress || isEncrypted(network.spec)) && mesh !== undefined && { mesh }),
+    ...((Ingress || usesTunnel(view, network.spec)) && mesh !== undefined && { mesh }),
+    ...(encryptsTraffic(view) && { encryptsTraffic: true }),
   };
 }
 
@@ -210,6 +211,9 @@ function taskRow(view: View, network: OverlayNetwork, task: Task | undefined): T
   if (!isHere(task)) return undefined;
   const address = addressOn(task, network.id);
   if (address === undefined) return undefined;
+  // a downgraded worker keeps its tasks, but their responses would not reach the mesh's clients
+  const isOffMesh =
+    network.spec.Ingress && encryptsTraffic(view) && predatesEncryption(view.node(task.nodeId));
   return {
     kind: 'task',
     id: task.id,
@@ -218,7 +222,7 @@ function taskRow(view: View, network: OverlayNetwork, task: Task | undefined): T
     ...namesOf(task, network),
     ...(!network.spec.Ingress && !network.isProxied && hostnameOf(task, view.node(task.nodeId))),
     address,
-    isServing: getsClients(view, task),
+    isServing: !isOffMesh && getsClients(view, task),
     ...(network.isProxied &&
       task.serviceId === view.get('proxy', proxyId)?.serviceId && { isProxy: true }),
   };

@@ -6,7 +6,8 @@ import type { Applied } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { rowKey, type TableRow } from '../model/network-rows.ts';
-import { ingressOf, isServingHere, mayServe, networksOfNode } from './table.ts';
+import { switchesEncryption } from './encryption.ts';
+import { ingressOf, isServingHere, mayServe, networksOfNode, tableOf } from './table.ts';
 
 type Touch = (networkId: string, kind: TableRow['kind'], id: string) => void;
 
@@ -36,7 +37,8 @@ function servicesShiftedBy(view: View, { kind, id, before, after }: Applied): re
   return Array.from(view.tasksOfNode(id), ({ serviceId }) => serviceId);
 }
 
-function touchBy({ kind, id, before, after }: Applied, view: View, touch: Touch): void {
+function touchBy(change: Applied, view: View, touch: Touch): void {
+  const { kind, id, before, after } = change;
   switch (kind) {
     case 'actor':
     case 'client':
@@ -52,8 +54,9 @@ function touchBy({ kind, id, before, after }: Applied, view: View, touch: Touch)
     case 'home':
     case 'lease':
     case 'volume':
-    case 'cluster': // rows use only fields that never change
       return;
+    case 'cluster':
+      return switchesEncryption(change) ? touchAll(view, touch) : undefined;
     case 'network':
       return touch(id, 'network', id);
     case 'service':
@@ -63,6 +66,11 @@ function touchBy({ kind, id, before, after }: Applied, view: View, touch: Touch)
     case 'node':
       return touchNode(before, after, view, touch);
   }
+}
+
+function touchAll(view: View, touch: Touch): void {
+  for (const network of view.list('network'))
+    for (const { kind, id } of tableOf(view, network.id)) touch(network.id, kind, id);
 }
 
 function touchService(

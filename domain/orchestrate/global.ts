@@ -6,7 +6,7 @@ import {
   parseConstraints,
   prunedConstraint,
 } from '../spec/constraint.ts';
-import { canEncrypt } from '../schedule/filter.ts';
+import { canEncrypt } from '../network/encryption.ts';
 import { recordErrorOf } from '../model/record-error.ts';
 import { proxyServiceOf } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
@@ -75,11 +75,12 @@ function spareProxyNodes(
   };
   const better = [...view.list('node')].filter(
     (node) =>
-      canEncrypt(node) && !isDrained(node) && !isDown(node) && nodeMatches(constraints, node),
+      canEncrypt(view, node) && !isDrained(node) && !isDown(node) && nodeMatches(constraints, node),
   );
   const isServed = better.flatMap(tasksOn).some(({ status }) => status.state === 'running');
   const isComing = better.some((node) => !isPaused(node));
-  return (node) => !canEncrypt(node) && (isServed || (isComing && tasksOn(node).length === 0));
+  return (node) =>
+    !canEncrypt(view, node) && (isServed || (isComing && tasksOn(node).length === 0));
 }
 
 /** Keeps what runs on a node whose attributes are unknown. */

@@ -7,7 +7,7 @@ import type { Node, Task } from '../model/objects.ts';
 import type { SiteCheck } from '../model/proxy.ts';
 import { isHere } from '../model/task-phase.ts';
 import { replicasOf } from '../orchestrate/sleep.ts';
-import { canEncrypt } from '../schedule/filter.ts';
+import { canEncrypt } from '../network/encryption.ts';
 import { compact } from '../spec/compact.ts';
 import { isAsleep } from '../spec/scale-labels.ts';
 import { proxyServiceOf } from '../store/lookups.ts';
@@ -67,7 +67,7 @@ export function domainsOf(view: View, now: number): readonly ApiDomain[] {
       taskId: id,
       nodeName: nodeNameOf(node, 'hostname'),
       isOld: level < copiesLevel,
-      canEncrypt: canEncrypt(node),
+      canEncrypt: canEncrypt(view, node),
     };
   });
   const front = frontState(view, proxies, now);

@@ -9,11 +9,12 @@ import {
   pluginsLevel,
   proxyLevel,
 } from '../format/levels.ts';
-import { isEncrypted } from '../model/network.ts';
+import { isEncrypted, isOverlay } from '../model/network.ts';
 import type { Node, Task } from '../model/objects.ts';
 import { runsPlugin } from '../model/plugin.ts';
 import { hostPorts } from '../model/ports.ts';
 import type { Platform, TaskSpec } from '../model/spec.ts';
+import { canEncrypt, encryptsTraffic } from '../network/encryption.ts';
 import { levelFor, levelReason } from '../network/level.ts';
 import { normalizedPlatform } from '../platform.ts';
 import { accessDenied, accessNeeded } from '../spec/access-labels.ts';
@@ -133,9 +134,6 @@ function volumes(task: Task, chosen: Volumes): readonly Filter[] {
   ];
 }
 
-export const canEncrypt = ({ description, mesh }: Node): boolean =>
-  description?.wireguardKey !== undefined && mesh !== undefined;
-
 /** Refuse nodes that cannot connect the task's container to its networks. */
 function networks({ spec, addresses = [], serviceId }: Task, view: View): readonly Filter[] {
   if (addresses.length === 0 && clusterNetworks(spec).length === 0) return [];
@@ -156,9 +154,12 @@ function networks({ spec, addresses = [], serviceId }: Task, view: View): readon
         'missing plugin on',
       ),
     );
-  // the proxy's plan decides where it can do without
-  if (specs.some(isEncrypted) && serviceId !== proxyServiceOf(view)?.id)
-    filters.push(onNode(canEncrypt, 'network encryption not available on'));
+  // in an unencrypted swarm, the proxy's plan decides where it can do without the tunnel
+  const needsTunnel = encryptsTraffic(view)
+    ? specs.some(isOverlay)
+    : specs.some(isEncrypted) && serviceId !== proxyServiceOf(view)?.id;
+  if (needsTunnel)
+    filters.push(onNode((node) => canEncrypt(view, node), 'network encryption not available on'));
   if (specs.some(({ Ingress }) => Ingress))
     filters.push(
       onNode(({ mesh }) => mesh !== undefined, 'no capacity on the ingress network for'),

@@ -18,6 +18,7 @@ import { pickHosts, preparedNodes, rankingFor } from './rank.ts';
 import { type RealUse, unknownUse } from './real-use.ts';
 import { awaitedBy } from './start-order.ts';
 import { groupKey, type WaitingGroup, waitingIds, WaitingTasks } from './waiting.ts';
+import { switchesEncryption } from '../network/encryption.ts';
 
 export interface SchedulerPass {
   readonly changes: readonly Change[];
@@ -81,7 +82,7 @@ export class Scheduler {
       if (kind === 'task' && before === undefined && after !== undefined) this.#inherit(after);
     for (const change of applied)
       if (change.kind === 'task') this.#take(change.id, change.before, change.after);
-      else if (change.kind === 'volume') this.#room += 1;
+      else if (change.kind === 'volume' || switchesEncryption(change)) this.#room += 1;
       else if (change.kind === 'node') {
         this.#room += 1;
         if (change.after === undefined) this.#nodes.delete(change.id);

@@ -1,4 +1,5 @@
 import type { Task } from '../../../../domain/model/objects.ts';
+import { switchesEncryption } from '../../../../domain/network/encryption.ts';
 import type { RealUse } from '../../../../domain/schedule/real-use.ts';
 import { Scheduler } from '../../../../domain/schedule/schedule.ts';
 import { startLabel } from '../../../../domain/spec/labels.ts';
@@ -27,6 +28,7 @@ export function schedulerOf(
       for (const change of applied)
         if (change.kind === 'task' && change.after?.displaced === true && !change.before?.displaced)
           ports.report('task_displaced', { task: change.id, service: change.after.serviceName });
+      if (applied.some(switchesEncryption)) return true;
       return applied.some(concernsScheduler) || (scheduler.isAwaiting && applied.some(mayEndWait));
     },
     async plan() {

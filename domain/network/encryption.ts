@@ -1,0 +1,42 @@
+import { encryptionLevel, levelOf } from '../format/levels.ts';
+import { isEncrypted, mtuOption, type NetworkSpec } from '../model/network.ts';
+import type { Node } from '../model/objects.ts';
+import type { Applied } from '../store/changes.ts';
+import type { View } from '../store/view.ts';
+
+/** Overhead of IPv4, UDP and WireGuard, with room for IPv6. */
+export const tunnelOverheadBytes = 80;
+
+/** Whether the swarm sends the traffic of all overlay networks through the WireGuard tunnel. */
+export const encryptsTraffic = (view: View): boolean => view.cluster()?.encryptsTraffic === true;
+
+export const switchesEncryption = ({ kind, before, after }: Applied): boolean =>
+  kind === 'cluster' && before?.encryptsTraffic !== after?.encryptsTraffic;
+
+/** Whether an overlay network's traffic is encrypted, by its own option or by the swarm's setting. */
+export const usesTunnel = (view: View, spec: NetworkSpec): boolean =>
+  encryptsTraffic(view) || isEncrypted(spec);
+
+/** Whether the node is too old for an encrypted swarm: it would not send the routing mesh's responses through the tunnel. */
+export const predatesEncryption = (node: Node | undefined): boolean =>
+  levelOf(node?.description) < encryptionLevel;
+
+/** Whether the node may run tasks on networks that use the tunnel. */
+export function canEncrypt(view: View, node: Node): boolean {
+  if (encryptsTraffic(view) && predatesEncryption(node)) return false;
+  return node.description?.wireguardKey !== undefined && node.mesh !== undefined;
+}
+
+const mtuMin = { ipv4: 576, ipv6: 1_280 } as const;
+
+/**
+ * Returns the containers' MTU if the user has set one. Users choose it to fit the path between their nodes, so the swarm's
+ * encryption takes its overhead out of it. The MTU of a network with its own `encrypted` option allows for that already.
+ */
+export function declaredMtuOf(view: View, spec: NetworkSpec): number | undefined {
+  const mtu = Number(spec.Options[mtuOption]);
+  if (!Number.isSafeInteger(mtu) || mtu <= 0) return undefined;
+  if (!encryptsTraffic(view) || isEncrypted(spec)) return mtu;
+  const lowest = Math.min(mtu, mtuMin[spec.EnableIPv6 === true ? 'ipv6' : 'ipv4']);
+  return Math.max(lowest, mtu - tunnelOverheadBytes);
+}
