@@ -1,5 +1,6 @@
 import * as v from 'valibot';
 import { limits } from '../domain/limits.ts';
+import { trafficModes } from '../domain/model/tunnel.ts';
 import { count, cutLine, cutList, name, reader, shortText } from './wire.ts';
 import { refusalBody } from './wire-fault.ts';
 
@@ -38,4 +39,19 @@ export const portsAskFrom = reader(portsAsk);
 const heldPort = v.object({ key: portKeyText, program: cutLine(limits.programNameMax) });
 export const portsReplyFrom = reader(
   v.object({ held: cutList(heldPort, limits.descriptionListMax) }),
+);
+
+const nodeIds = cutList(name(limits.descriptionNameMax), limits.meshNodesMax);
+
+/** A manager asks how the node sends overlay traffic, or has it open its tunnel and probe these nodes. */
+const tunnelRequest = v.variant('tunnel', [
+  v.object({ tunnel: v.literal('mode') }),
+  v.object({ tunnel: v.literal('probe'), peers: nodeIds }),
+]);
+export type TunnelRequest = Readonly<v.InferOutput<typeof tunnelRequest>>;
+export const tunnelRequestFrom = reader(tunnelRequest);
+
+export const modeReplyFrom = reader(v.object({ mode: v.picklist(trafficModes) }));
+export const tunnelReportFrom = reader(
+  v.object({ error: v.exactOptional(cutLine(limits.statusTextLengthMax)), unreachable: nodeIds }),
 );

@@ -9,6 +9,7 @@ import { EngineFirewall } from './firewall/engine-firewall.ts';
 import { listenersIn } from './host-ports.ts';
 import { hairpinIn } from './links/hairpin.ts';
 import { resizePorts } from './links/mtu.ts';
+import { probeTunnel } from './links/tunnel-probe.ts';
 import { HostFirewall } from './firewall/host-firewall.ts';
 import { monitorChanges } from './monitor.ts';
 import type { Machine, NetworkDevice, Routing, Way } from './ports.ts';
@@ -134,6 +135,7 @@ export const linuxMachine = (
   routeLoopback: (bridge) => writeFile(`/proc/sys/net/ipv4/conf/${bridge}/route_localnet`, '1'),
   hairpin: hairpinIn('/sys/class/net'),
   resize: (ports) => resizePorts(run, ports),
+  probeTunnel,
   loosen: (bridge) => writeFile(filterOf(bridge), loose),
   filterBridges,
 });

@@ -21,6 +21,7 @@ import { ipv6Of } from '../domain/network/dual-stack.ts';
 import type { HeldPort, MeshPort } from '../domain/network/host-listeners.ts';
 import { ipv4Block } from '../domain/ipv4.ts';
 import { rowKey, type TableChange } from '../domain/model/network-rows.ts';
+import type { TrafficMode, TunnelReport } from '../domain/model/tunnel.ts';
 import { standInId } from '../domain/network/stand-in.ts';
 import { within } from '../lib/async.ts';
 import type { Clock } from '../lib/clock.ts';
@@ -33,14 +34,16 @@ import { heldChain } from './connections/held.ts';
 import { Quarantine } from './firewall/quarantine.ts';
 import { HostPorts, type PublishedPorts } from './host-ports.ts';
 import { DeviceNames, macOf } from './links/names.ts';
+import { tunnelSubnet } from './links/wireguard.ts';
 import type { DnsListener, Machine } from './ports.ts';
-import { isNeeded, Presence } from './presence.ts';
+import { isNeeded, isSwitching, Presence } from './presence.ts';
 import { Problems } from './problems.ts';
 import { type ResolvDirs, ResolvFiles } from './dns/resolv-files.ts';
 import type { Table, TableStore } from './tables/tables.ts';
 import { gatewayOf, subnetWith } from './tables/traces.ts';
 import { Sleepers } from './connections/sleepers.ts';
 import { Traffic } from './traffic.ts';
+import { observeMode, probePeers, type TunnelParts } from './tunnel-checks.ts';
 
 export interface NetplaneOptions extends ResolvDirs {
   readonly nodeId: string;
@@ -78,6 +81,7 @@ class Plane implements NodeNetplane {
   readonly #checks: Checks;
   readonly #quarantine: Quarantine;
   readonly #resolvFiles: ResolvFiles;
+  readonly #tunnel: TunnelParts;
   #hasLeft = false;
 
   constructor(options: NetplaneOptions) {
@@ -105,8 +109,8 @@ class Plane implements NodeNetplane {
       sleepers: this.#sleepers,
       hostPorts: this.#hostPorts,
     });
-    const { networks, dns, newTunnel, keyFile } = options;
-    this.#encryption = new Encryption({ ...common, newTunnel, keyFile });
+    const { networks, dns, newTunnel, keyFile, tables } = options;
+    this.#encryption = new Encryption({ ...common, newTunnel, keyFile, tables });
     const onGone = (presence: Presence): void => this.#drop(presence);
     this.#devices = new Devices({
       ...common,
@@ -115,11 +119,21 @@ class Plane implements NodeNetplane {
       encryption: this.#encryption,
       onGone,
     });
+    this.#tunnel = {
+      ...common,
+      tables,
+      encryption: this.#encryption,
+      devices: this.#devices,
+      traffic: this.#traffic,
+    };
     this.#checks = new Checks({
       ...common,
       isUsed: () => this.#presences.size > 0 || this.#quarantine.isOn,
       isUnsettled: () => common.problems.needsCheck || this.#isWaiting,
-      invalidate: () => this.#traffic.invalidate(),
+      invalidate: () => {
+        this.#traffic.invalidate();
+        this.#encryption.invalidate();
+      },
       admit: async () =>
         (
           await Promise.all(
@@ -144,20 +158,19 @@ class Plane implements NodeNetplane {
     const presences = this.#trace(table, touched.keys);
     this.#events.emit('table');
     // devices depend on the rows of the network and its nodes
-    if (touched.keys.has(rowKey({ kind: 'network', id: networkId }))) this.#checks.noteChange();
+    const concernsDevices = touched.keys.has(rowKey({ kind: 'network', id: networkId }));
+    if (concernsDevices) this.#checks.noteChange();
+    if (presences.length > 0) this.#traffic.cut(touched, table.network?.overlay);
+    if (concernsDevices && this.#changesTunnel(table, presences)) await this.#devices.repair();
     if (presences.length === 0) return;
-    this.#traffic.cut(touched, table.network?.overlay);
     const starting = put.filter(
       (row) => row.kind === 'task' && row.nodeId === nodeId && row.isServing,
     );
     const mayHavePorts = starting.some(({ id }) => !this.#withoutPorts.has(id));
-    const isOtherWay =
-      table.network?.isEncrypted === true &&
-      [...touched.keys].some((key) => key.startsWith('node/'));
     for (const presence of presences) {
       if (starting.length > 0 && presence.device !== undefined)
         await this.#devices.admit(presence, mayHavePorts);
-      await this.#prepare(presence, isOtherWay);
+      if (presence.device === undefined) await this.#prepare(presence);
     }
     await this.#until(() => this.#traffic.direct());
   }
@@ -242,10 +255,21 @@ class Plane implements NodeNetplane {
     return this.#encryption.publicKey();
   }
 
+  trafficMode(): Promise<TrafficMode> {
+    return observeMode(this.#tunnel);
+  }
+
+  probeTunnel(peerIds: readonly string[]): Promise<TunnelReport> {
+    return probePeers(this.#tunnel, peerIds);
+  }
+
   async ranges(): Promise<readonly string[]> {
     try {
       const routes = await this.#options.machine.routes();
-      const foreign = routes.filter(({ device }) => !this.#names.isBridge(device));
+      const foreign = routes.filter(
+        ({ to, device }) =>
+          !this.#names.isBridge(device) && device !== this.#names.tunnel && to !== tunnelSubnet,
+      );
       const named = [...foreign.map(({ to }) => to), ...getServers()];
       const ranges = named.map((to) => (to.includes('/') ? to : `${to}/32`));
       return [...new Set(ranges.filter((range) => ipv4Block(range) !== undefined))]
@@ -271,7 +295,10 @@ class Plane implements NodeNetplane {
       );
     await this.#devices.check();
     // after a flush: the engine's rules are restored when they are missing for the second time
-    if (await this.#traffic.check()) await this.#devices.check();
+    if (await this.#traffic.check()) {
+      this.#encryption.invalidate();
+      await this.#devices.check();
+    }
     this.#events.emit('check');
   }
 
@@ -331,15 +358,15 @@ class Plane implements NodeNetplane {
     return [...this.#presences.values()].filter((presence) => presence.table === table);
   }
 
-  /**
-   * Prepares the devices. Only published ports wait for a new network, because it has no containers yet. A new node adds a
-   * peer to the tunnel.
-   */
-  async #prepare(presence: Presence, isOtherWay: boolean): Promise<void> {
-    if (presence.device !== undefined && !isOtherWay) return;
-    const repaired = this.#devices.repair();
-    if (presence.device !== undefined) await repaired;
-    else if (presence.table.network?.isIngress === true)
+  /** Whether the table's nodes are the peers of the tunnel, or its devices must enter or leave the tunnel. */
+  #changesTunnel(table: Table, presences: readonly Presence[]): boolean {
+    return presences.some(isSwitching) || this.#encryption.hasPeersOf(table);
+  }
+
+  /** Creates the devices. Only published ports wait for a new network, because it has no containers yet. */
+  async #prepare(presence: Presence): Promise<void> {
+    void this.#devices.repair();
+    if (presence.table.network?.isIngress === true)
       await this.#until(
         async () => (await this.#devices.repair()) || presence.device !== undefined,
       );

@@ -120,6 +120,8 @@ export interface Machine {
   }): Promise<boolean>;
   /** Sets the MTU of these ports and of their containers. It skips containers that are starting or have exited. */
   resize(ports: readonly PortMtu[]): Promise<void>;
+  /** Whether the node with this tunnel address responds to one probe. Never rejects. */
+  probeTunnel(address: string): Promise<boolean>;
   /** Accepts packets of the bridge although the main routes lead elsewhere. */
   loosen(bridge: string): Promise<void>;
   /** Enables rules for IP packets on bridges, without changing other programs' bridges. */

@@ -41,8 +41,10 @@ export class Presence {
   hasIpv6 = false;
   /** Why it is incomplete. */
   problem: EngineError | undefined;
-  /** Why its packets cannot reach other nodes, if it is the proxy's encrypted network. Only the proxy may join it then. */
+  /** Why its packets cannot reach other nodes, if it is encrypted. Only the proxy may join it then, for its other sites. */
   unsealed: EngineError | undefined;
+  /** Whether its VXLAN device sends through the tunnel; undefined without that device. */
+  isSealed: boolean | undefined;
   name = '';
   /** Ports of its containers here that the engine publishes, `ADDRESS . PROTOCOL . PORT`. */
   published: readonly string[] = [];
@@ -113,3 +115,7 @@ export function isNeeded(table: Table, self: string): boolean {
     (network.isIngress && !table.isWithout('service'))
   );
 }
+
+/** Whether the subnet's VXLAN device is still that from before encryption was turned on or off. */
+export const isSwitching = ({ table, isSealed }: Presence): boolean =>
+  isSealed !== undefined && isSealed !== table.network?.isEncrypted;

@@ -1,10 +1,15 @@
 import type { BusMessage } from '../../bus/ports.ts';
-import { portsAskFrom, type ProbeAsk, probeAskFrom } from '../../bus/probe-bodies.ts';
+import {
+  portsAskFrom,
+  type ProbeAsk,
+  probeAskFrom,
+  tunnelRequestFrom,
+} from '../../bus/probe-bodies.ts';
 import { respond } from '../../bus/wire-fault.ts';
 import { Fault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import { type ProbeUrl, probeUrlIn } from '../../domain/spec/probe-url.ts';
-import type { HostListeners } from './ports/networks.ts';
+import type { HostListeners, NodeTunnel } from './ports/networks.ts';
 
 export interface ProbeAnswer {
   readonly status: number;
@@ -23,14 +28,14 @@ export type Probe = (
 
 const runningMax = { urls: limits.probesMax, routes: limits.routeProbesMax } as const;
 
-/** Answers managers that check an address during an update, or ports before they are published. */
+/** Answers managers that check an address during an update, ports before they are published, or the tunnel. */
 export class ProbeHandler {
   readonly #probe: Probe;
-  readonly #host: HostListeners | undefined;
+  readonly #host: (HostListeners & NodeTunnel) | undefined;
   /** Counted apart, so that tasks that hang behind the proxy cannot fail the checks of an update. */
   readonly #running = { urls: 0, routes: 0 };
 
-  constructor(probe: Probe, host?: HostListeners) {
+  constructor(probe: Probe, host?: HostListeners & NodeTunnel) {
     this.#probe = probe;
     this.#host = host;
   }
@@ -40,6 +45,11 @@ export class ProbeHandler {
     return respond(reply, async () => {
       const { ports } = portsAskFrom(body) ?? {};
       if (ports !== undefined) return { held: (await this.#host?.heldPorts(ports)) ?? [] };
+      const request = tunnelRequestFrom(body);
+      if (request !== undefined && this.#host !== undefined)
+        return request.tunnel === 'probe'
+          ? this.#host.probeTunnel(request.peers)
+          : { mode: await this.#host.trafficMode() };
       const ask = probeAskFrom(body);
       const url = ask && probeUrlIn(ask.url);
       if (ask === undefined || url === undefined)

@@ -4,6 +4,7 @@ import type { StandInNetworks } from '../../actors/agent/ports/networks.ts';
 import { subnetsOf } from '../../domain/model/network.ts';
 import { ipv4Block, ipv4Number, isIn } from '../../domain/ipv4.ts';
 import { heldDns } from '../../domain/network/container-dns.ts';
+import { sealedPort } from '../../domain/network/swarm-ports.ts';
 import { Rounds } from '../../lib/async.ts';
 import type { Encryption } from './encryption.ts';
 import {
@@ -25,7 +26,7 @@ import { underlayAddress } from './underlay.ts';
 export interface DevicesOptions extends PlaneParts {
   readonly networks: StandInNetworks;
   readonly dns: DnsListener;
-  readonly encryption: Pick<Encryption, 'update' | 'forget'>;
+  readonly encryption: Pick<Encryption, 'update' | 'forget' | 'isInUse'>;
   readonly presences: Map<string, Presence>;
   /** Called when the last container has left an unused network and the engine has removed it. */
   readonly onGone: (presence: Presence) => void;
@@ -106,7 +107,7 @@ export class Devices {
   async #repair(): Promise<boolean> {
     if (this.#hasLeft) return true;
     const { presences, problems, encryption, machine } = this.#options;
-    if (presences.size === 0 && !this.#isFirst) return true;
+    if (presences.size === 0 && !this.#isFirst && !encryption.isInUse) return true;
     // later changes start another run
     let here = [...presences.values()];
     try {
@@ -122,8 +123,9 @@ export class Devices {
         found = { ...found, links: await machine.links() };
       const before = found.links;
       const isMore = await this.#makeMissing(here, found, unsealed);
+      const isUsed = here.length > 0 || encryption.isInUse;
       // the first run is at the join, so that no task waits for the rules that all networks share
-      const needsRules = this.#isFirst || (here.length > 0 && (isMore || isUnverified));
+      const needsRules = this.#isFirst || (isUsed && (isMore || isUnverified));
       [found] = await Promise.all([
         isLess || isMore ? this.#lookAgain() : found,
         needsRules && this.#acceptPackets(),
@@ -266,12 +268,10 @@ export class Devices {
     let isDone = false;
     for (const [presence, overlay] of overlays) {
       const steps = planOverlay(overlay, found);
-      const { isEncrypted, isProxied } = presence.table.network ?? {};
-      const problem = isEncrypted && unsealed ? new EngineError(unsealed, true) : undefined;
-      // the proxy must start for the sites on its plain network. The firewall drops what would leave unencrypted
-      presence.unsealed = isProxied ? problem : undefined;
-      presence.problem = isProxied ? undefined : problem;
-      if (presence.problem !== undefined) continue;
+      const { isEncrypted } = presence.table.network ?? {};
+      // Even without a tunnel, an unencrypted device must be replaced. The firewall then drops the network's packets.
+      presence.unsealed = isEncrypted && unsealed ? new EngineError(unsealed, true) : undefined;
+      presence.problem = undefined;
       isDone ||= steps.some((step) => step.do !== 'ports');
       if (steps.length === 0) continue;
       try {
@@ -336,6 +336,7 @@ export class Devices {
       const isHere = presence.problem === undefined && device?.bridge === bridge;
       presence.device = isHere ? device?.index : undefined;
       if (!before.has(vxlan)) presence.noteCreated();
+      presence.isSealed = device?.vxlan && device.vxlan.port === sealedPort;
       presence.mtu = overlay.mtu;
       presence.isOverIpv6 = isIPv6(local);
       const standIn = found.networks?.find((network) => network.id === id);

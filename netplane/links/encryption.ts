@@ -3,6 +3,8 @@ import { errorText } from '../../domain/errors.ts';
 import { joinHostPort } from '../../domain/endpoint.ts';
 import type { NodeRow } from '../../domain/model/network-rows.ts';
 import { ifMissing } from '../../lib/missing.ts';
+import { guardTunnel, unguardTunnel } from '../firewall/tunnel-guard.ts';
+import type { Table, TableStore } from '../tables/tables.ts';
 import { mtuMax } from './overlay.ts';
 import type { Machine } from '../ports.ts';
 import type { PlaneParts } from '../presence.ts';
@@ -26,7 +28,8 @@ export interface EncryptedWay {
 }
 
 export interface EncryptionOptions extends Omit<PlaneParts, 'machine' | 'hadNetworks'> {
-  readonly machine: Pick<Machine, 'links' | 'uplink'>;
+  readonly machine: Pick<Machine, 'links' | 'uplink' | 'ip' | 'nft'>;
+  readonly tables: Pick<TableStore, 'ingress'>;
   readonly newTunnel: (options: Pick<TunnelOptions, 'device' | 'port' | 'linkMtu'>) => EncryptedWay;
   /** File of this node's private key until the machine restarts, never on a disk. */
   readonly keyFile: string;
@@ -35,13 +38,16 @@ export interface EncryptionOptions extends Omit<PlaneParts, 'machine' | 'hadNetw
 /** Lifetime of a key, ms. WireGuard derives session keys from it, which change every two minutes. */
 const keyLifeMs = 30 * 24 * 3_600_000;
 
+/** How long the tunnel stays open after a check, so that the switch finds its sessions established, ms. */
+const holdMs = 60_000;
+
 interface OwnKeys {
   readonly used: WireguardKeys;
   /** Announced to the cluster, and used as soon as other nodes expect it. */
   readonly next: WireguardKeys | undefined;
 }
 
-/** Maintains the tunnel between nodes for encrypted networks, while one of them is used here. */
+/** Maintains the tunnel: to the nodes of the encrypted networks that are used here, and to all nodes in an encrypted swarm. */
 export class Encryption {
   readonly #options: EncryptionOptions;
   #keys: Promise<OwnKeys | undefined> | undefined;
@@ -54,9 +60,35 @@ export class Encryption {
   #publicKey: string | undefined;
   /** Nodes by their public keys in the tunnel. */
   #holders: ReadonlyMap<string, string> = new Map();
+  #heldUntil = 0;
+  #isGuarded = false;
+  /** Whether there may be a device or rules to remove. */
+  #wasOpened = false;
+  /** Why the last update could not open the tunnel. */
+  error: string | undefined;
 
   constructor(options: EncryptionOptions) {
     this.#options = options;
+  }
+
+  /** Whether `update` has anything to do. */
+  get isInUse(): boolean {
+    return this.#wasOpened || this.#tables().length > 0;
+  }
+
+  hasPeersOf(table: Table): boolean {
+    return this.#tables().includes(table);
+  }
+
+  /** Makes the next updates open the tunnel to all nodes, for a limited time. */
+  hold(): void {
+    this.#heldUntil = performance.now() + holdMs;
+    this.invalidate();
+  }
+
+  /** Notes that other programs may have removed the tunnel's firewall rules. */
+  invalidate(): void {
+    this.#isGuarded = false;
   }
 
   /**
@@ -76,7 +108,11 @@ export class Encryption {
 
   async #newestKey(): Promise<string | undefined> {
     let keys = await this.#ownKeys();
-    if (keys === undefined) return undefined;
+    if (keys === undefined) {
+      // in an encrypted swarm, one failure at boot must not keep all overlay tasks from this node
+      if (this.#spansSwarm) this.#keys = undefined;
+      return undefined;
+    }
     const { keyFile } = this.#options;
     const mtimeMs = await stat(keyFile).then(
       (file) => file.mtimeMs,
@@ -91,18 +127,17 @@ export class Encryption {
 
   /** Updates the tunnel by the tables. Resolves with the reason if encrypted networks are not possible. */
   async update(): Promise<string | undefined> {
-    const tables = [...this.#options.presences.values()]
-      .map(({ table }) => table)
-      .filter(({ network }) => network?.isEncrypted === true);
+    const tables = this.#tables();
     const nodes = new Map(tables.flatMap((table) => [...table.all('node')].map((n) => [n.id, n])));
     try {
       if (tables.length > 0) await this.#lead(nodes);
-      else if (this.#tunnel !== undefined) await this.close();
-      return undefined;
+      else if (this.#wasOpened) await this.close();
+      this.error = undefined;
     } catch (error) {
       this.#told = '';
-      return errorText(error);
+      this.error = errorText(error);
     }
+    return this.error;
   }
 
   /** Removes the key: the node gets a new identity when it joins again. */
@@ -116,10 +151,33 @@ export class Encryption {
     this.#told = '';
     await (this.#tunnel ?? this.#tunnelOver(mtuMax)).close();
     this.#tunnel = undefined;
+    await unguardTunnel(this.#options.machine);
+    this.#isGuarded = false;
+    this.#wasOpened = false;
+  }
+
+  get #spansSwarm(): boolean {
+    const { tables, self } = this.#options;
+    const isHeld = performance.now() < this.#heldUntil;
+    return isHeld || tables.ingress()?.get('node', self)?.encryptsTraffic === true;
+  }
+
+  /** The tables whose nodes are the tunnel's peers. */
+  #tables(): readonly Table[] {
+    const { tables, presences } = this.#options;
+    const ingress = tables.ingress();
+    if (ingress !== undefined && this.#spansSwarm) return [ingress];
+    return Array.from(presences.values(), ({ table }) => table).filter(
+      ({ network }) => network?.isEncrypted === true,
+    );
   }
 
   async #lead(nodes: ReadonlyMap<string, NodeRow>): Promise<void> {
-    const own = nodes.get(this.#options.self);
+    const { machine, names, self } = this.#options;
+    this.#wasOpened = true;
+    if (!this.#isGuarded) await guardTunnel(machine, names.tunnel);
+    this.#isGuarded = true;
+    const own = nodes.get(self);
     const keys = await this.#keysKnownAs(own?.wireguardKey);
     if (keys === undefined) throw new Error(this.#obstacle);
     if (own?.mesh === undefined)
@@ -129,8 +187,11 @@ export class Encryption {
     this.#linkMtu = linkMtu;
     this.#tunnel ??= this.#tunnelOver(linkMtu);
     this.#holders = holdersOf(nodes, this.#holders);
+    const isKeptAlive = this.#spansSwarm;
     const peers = [...nodes.values()].flatMap((node) =>
-      node !== own && this.#holders.get(node.wireguardKey ?? '') === node.id ? peerOf(node) : [],
+      node !== own && this.#holders.get(node.wireguardKey ?? '') === node.id
+        ? peerOf(node, isKeptAlive)
+        : [],
     );
     const news = JSON.stringify([own.mesh, keys.publicKey, peers, linkMtu]);
     if (news === this.#told && (await this.#tunnel.isUp())) return;
@@ -206,8 +267,11 @@ function holdersOf(
   return holders;
 }
 
-function peerOf({ addr, mesh, wireguardKey }: NodeRow): readonly TunnelPeer[] {
+function peerOf(
+  { addr, mesh, wireguardKey }: NodeRow,
+  isKeptAlive: boolean,
+): readonly TunnelPeer[] {
   if (mesh === undefined || wireguardKey === undefined) return [];
   const endpoint = joinHostPort({ host: addr, port: String(wireguardPort) });
-  return [{ publicKey: wireguardKey, endpoint, address: tunnelAddress(mesh.index) }];
+  return [{ publicKey: wireguardKey, endpoint, address: tunnelAddress(mesh.index), isKeptAlive }];
 }

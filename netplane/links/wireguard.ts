@@ -1,5 +1,6 @@
 import { createPrivateKey, createPublicKey, randomBytes } from 'node:crypto';
 import { errorText } from '../../domain/errors.ts';
+import { tunnelOverheadBytes } from '../../domain/network/encryption.ts';
 import type { RunProgram } from '../run.ts';
 
 /** Keys are base64, as WireGuard's own tools print them. */
@@ -13,6 +14,8 @@ export interface TunnelPeer {
   /** Its address for the tunnel's packets, `address:port`. */
   readonly endpoint: string;
   readonly address: string;
+  /** Keeps the session open without traffic. A path that passes a stateful firewall once then keeps passing it. */
+  readonly isKeptAlive?: boolean;
 }
 
 export interface TunnelOptions {
@@ -36,8 +39,8 @@ mount -n -t tmpfs -o mode=700 natswarm "$dir"
 cat >"$dir/natswarm.conf"
 exec wg syncconf "$1" "$dir/natswarm.conf"`;
 
-/** Overhead of IPv4, UDP and WireGuard, with room for IPv6. */
-const overheadBytes = 80;
+/** Shorter than the 30 s after which stateful firewalls forget a UDP flow. */
+const keepaliveS = 25;
 
 /** Any 32 bytes are a private key (RFC 7748, 6.1); see `generateKeys` for why not `generateKeyPairSync`. */
 export const newWireguardKeys = (): WireguardKeys => keysOf(randomBytes(32).toString('base64'));
@@ -70,14 +73,13 @@ export function tunnelAddress(index: number): string {
 export class Tunnel {
   readonly #options: TunnelOptions;
   #privateKey = '';
-  #peers: readonly TunnelPeer[] = [];
 
   constructor(options: TunnelOptions) {
     this.#options = options;
   }
 
   get mtu(): number {
-    return this.#options.linkMtu - overheadBytes;
+    return this.#options.linkMtu - tunnelOverheadBytes;
   }
 
   /** Why this machine cannot have a tunnel; undefined if a device could be created and configured. */
@@ -103,7 +105,7 @@ export class Tunnel {
     );
   }
 
-  /** Rejects with instructions if neither the kernel nor a program has WireGuard. */
+  /** Creates the device; `setPeers` applies the key. Rejects with instructions if neither the kernel nor a program has WireGuard. */
   async open({ privateKey }: WireguardKeys, address: string): Promise<void> {
     const { device, run } = this.#options;
     if (!(await this.isUp())) await this.#make();
@@ -112,13 +114,11 @@ export class Tunnel {
       ['ip', '-batch', '-'],
       `address replace ${address}/32 dev ${device}\nlink set ${device} mtu ${this.mtu} up\n`,
     );
-    await this.setPeers(this.#peers);
   }
 
   /** Replaces the tunnel's peers. Connections to remaining ones continue. */
   async setPeers(peers: readonly TunnelPeer[]): Promise<void> {
     const { device, run } = this.#options;
-    this.#peers = peers;
     await this.#configure(peers);
     const routes = peers.map(({ address }) => `route replace ${address}/32 dev ${device}\n`);
     await run(['ip', '-batch', '-'], routes.join(''));
@@ -159,12 +159,13 @@ export class Tunnel {
 }
 
 function configOf(peers: readonly TunnelPeer[], privateKey: string, port: number): string {
-  const sections = peers.map(({ publicKey, endpoint, address }) =>
+  const sections = peers.map(({ publicKey, endpoint, address, isKeptAlive }) =>
     [
       '[Peer]',
       `PublicKey = ${publicKey}`,
       `Endpoint = ${endpoint}`,
       `AllowedIPs = ${address}/32`,
+      `PersistentKeepalive = ${isKeptAlive ? keepaliveS : 'off'}`,
       '',
     ].join('\n'),
   );

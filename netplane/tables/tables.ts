@@ -25,6 +25,9 @@ type Touching = { readonly [K in keyof Touched]: Set<string> };
 
 const isServing = (row: TableRow | undefined): boolean => row?.kind === 'task' && row.isServing;
 
+/** The fields of a node's row from which the routes to its tasks follow. */
+const routeFields = ['addr', 'mesh', 'encryptsTraffic'] as const;
+
 export class Table {
   readonly id: string;
   /** Whether the leader no longer sends it: it keeps its last state. */
@@ -114,7 +117,8 @@ export class Table {
   ): void {
     keys.add(rowKey({ kind: 'network', id: this.id }));
     const isLost = after === undefined || (after.isDown === true && before?.isDown !== true);
-    if (before?.addr === after?.addr && before?.mesh === after?.mesh && !isLost) return;
+    const isSameRoute = routeFields.every((field) => before?.[field] === after?.[field]);
+    if (isSameRoute && !isLost) return;
     for (const task of this.tasksOf({ kind: 'node', id: (after ?? before)?.id ?? '' })) {
       keys.add(rowKey(task));
       keys.add(rowKey({ kind: 'service', id: task.serviceId }));
@@ -156,6 +160,11 @@ export class TableStore {
   }
   all(): Iterable<Table> {
     return this.#tables.values();
+  }
+
+  /** The table of the ingress network, which has a row for every node. */
+  ingress(): Table | undefined {
+    return [...this.all()].find(({ network, isForgotten }) => network?.isIngress && !isForgotten);
   }
 
   /** Undefined for a change of an unknown table. */

@@ -3,6 +3,7 @@ import type { NetworkSpec } from '../../../domain/model/network.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import type { HeldPort, MeshPort } from '../../../domain/network/host-listeners.ts';
 import type { TableChange } from '../../../domain/model/network-rows.ts';
+import type { TrafficMode, TunnelReport } from '../../../domain/model/tunnel.ts';
 import type { Clock } from '../../../lib/clock.ts';
 
 /** A container's place on the cluster's networks, for the body that creates it. */
@@ -99,8 +100,16 @@ export interface HostListeners {
   heldPorts(ports: readonly MeshPort[]): Promise<readonly HeldPort[]>;
 }
 
+/** This node's WireGuard tunnel. */
+export interface NodeTunnel {
+  /** Applies the tables that the node has, and resolves with the result. */
+  trafficMode(): Promise<TrafficMode>;
+  /** Opens the tunnel to all nodes for a while, and probes these. It changes no network. */
+  probeTunnel(peerIds: readonly string[]): Promise<TunnelReport>;
+}
+
 /** The interface for the node, which also maintains it. */
-export interface NodeNetplane extends Netplane, ServiceClients, HostListeners {
+export interface NodeNetplane extends Netplane, ServiceClients, HostListeners, NodeTunnel {
   /** Ports of the routing mesh that are left to programs of this machine, such as `tcp/22`. */
   sparedPorts(): readonly string[];
   /** Checks the machine's network at once, and whenever it may have changed, until the scope ends. */

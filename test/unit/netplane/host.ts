@@ -51,6 +51,7 @@ export class Host {
     routeLoopback: () => Promise.resolve(),
     hairpin: () => Promise.resolve(true),
     resize: () => Promise.resolve(),
+    probeTunnel: () => Promise.resolve(true),
     loosen: () => Promise.resolve(),
     filterBridges: () => Promise.resolve(),
   };

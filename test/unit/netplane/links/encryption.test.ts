@@ -9,6 +9,7 @@ import { Presence } from '../../../../netplane/presence.ts';
 import { Problems } from '../../../../netplane/problems.ts';
 import { Table } from '../../../../netplane/tables/tables.ts';
 import { aNetworkRow } from '../../domain/network/state.ts';
+import { Host } from '../host.ts';
 
 let dir: string;
 beforeEach(() => {
@@ -32,7 +33,8 @@ function build() {
     new Encryption({
       self: 'n1',
       names: new DeviceNames('ns'),
-      machine: { links: () => Promise.resolve(new Map()), uplink: () => undefined },
+      machine: new Host().machine,
+      tables: { ingress: () => undefined },
       presences: new Map([['net', new Presence(table)]]),
       problems: new Problems(() => undefined),
       newTunnel: () => tunnel,

@@ -1,0 +1,44 @@
+import { probePort, sealedPort } from '../../domain/network/swarm-ports.ts';
+import { probeBytes } from '../links/tunnel-probe.ts';
+import { tunnelSubnet } from '../links/wireguard.ts';
+import type { Machine } from '../ports.ts';
+
+const table = 'table ip tunnel_natswarm';
+const removal = `add ${table}\ndelete ${table}\n`;
+const udpHeaderBytes = 8;
+
+/**
+ * These rules have a table of their own, because a node without networks needs them too, and because a downgraded daemon must keep
+ * `leaks`. `probes` comes after all other firewalls, so that a probe is answered only where the networks' packets would arrive.
+ */
+const rules = (tunnel: string): string => `${table} {
+  chain leaks {
+    type filter hook output priority filter - 10; policy accept;
+    oifname != { "lo", "${tunnel}" } udp dport ${sealedPort} drop
+  }
+  chain knocks {
+    type filter hook input priority filter - 10; policy accept;
+    iifname "${tunnel}" tcp dport ${probePort} reject with tcp reset
+  }
+  chain probes {
+    type filter hook input priority 10000; policy accept;
+    iifname "${tunnel}" udp dport ${sealedPort} udp length ${udpHeaderBytes + probeBytes} reject with icmp type prot-unreachable
+  }
+}`;
+
+/** Without the tunnel's device, its packets would take the default route. Unlike a rule, this route survives a firewall reload. */
+const route = `unreachable ${tunnelSubnet} proto kernel`;
+
+/** Keeps the packets of encrypted networks from leaving in plain text, and answers the probes of other nodes. */
+export async function guardTunnel(
+  machine: Pick<Machine, 'ip' | 'nft'>,
+  tunnel: string,
+): Promise<void> {
+  await Promise.all([machine.ip([`route replace ${route}`]), machine.nft(removal + rules(tunnel))]);
+}
+
+export async function unguardTunnel(machine: Pick<Machine, 'ip' | 'nft'>): Promise<void> {
+  // deleting a missing route is an error
+  const lines = [`route replace ${route}`, `route del ${route}`];
+  await Promise.all([machine.ip(lines), machine.nft(removal)]);
+}

@@ -1,0 +1,62 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { limits } from '../domain/limits.ts';
+import type { TrafficMode, TunnelReport } from '../domain/model/tunnel.ts';
+import type { Devices } from './links/devices.ts';
+import type { Encryption } from './links/encryption.ts';
+import { tunnelAddress } from './links/wireguard.ts';
+import { isNeeded, isSwitching, type PlaneParts } from './presence.ts';
+import type { TableStore } from './tables/tables.ts';
+import type { Traffic } from './traffic.ts';
+
+export interface TunnelParts extends Pick<PlaneParts, 'self' | 'machine' | 'presences'> {
+  readonly tables: Pick<TableStore, 'all' | 'ingress'>;
+  readonly encryption: Pick<Encryption, 'hold' | 'error'>;
+  readonly devices: Pick<Devices, 'check' | 'repair'>;
+  readonly traffic: Pick<Traffic, 'direct'>;
+}
+
+/** The pause while a node that has just joined is missing from the table, ms. */
+const rowPauseMs = 100;
+
+/** Opens the tunnel to all nodes, and probes these peers until they respond or the time is up. */
+export async function probePeers(
+  { self, machine, tables, encryption, devices }: TunnelParts,
+  peerIds: readonly string[],
+): Promise<TunnelReport> {
+  const deadline = performance.now() + limits.tunnelProbeMs;
+  const addressOf = async (id: string): Promise<string | undefined> => {
+    for (; performance.now() < deadline; await sleep(rowPauseMs)) {
+      const mesh = tables.ingress()?.get('node', id)?.mesh;
+      if (mesh !== undefined) return tunnelAddress(mesh.index);
+    }
+    return undefined;
+  };
+  const responds = async (id: string): Promise<boolean> => {
+    const address = await addressOf(id);
+    return address !== undefined && ((await machine.probeTunnel(address)) || responds(id));
+  };
+  if ((await addressOf(self)) === undefined)
+    return { error: 'it has not received the list of nodes', unreachable: [] };
+  encryption.hold();
+  await devices.check();
+  if (encryption.error !== undefined) return { error: encryption.error, unreachable: [] };
+  const results = await Promise.all(peerIds.map(responds));
+  return { unreachable: peerIds.filter((_, i) => !results[i]) };
+}
+
+/** Resolves with the mode that the machine's devices are in. Each network's table arrives on its own, so they may disagree. */
+export async function observeMode(parts: TunnelParts): Promise<TrafficMode> {
+  const { self, tables, presences, encryption, devices, traffic } = parts;
+  // read first, because the steps below may miss a table that arrives meanwhile
+  const wanted = [...tables.all()]
+    .filter(({ isForgotten }) => !isForgotten)
+    .map((table) => table.get('node', self)?.encryptsTraffic === true);
+  await devices.repair();
+  const isDirected = await traffic.direct();
+  const hasOldDevice = [...presences.values()].some(
+    (presence) => isNeeded(presence.table, self) && isSwitching(presence),
+  );
+  if (!isDirected || hasOldDevice) return 'switching';
+  if (!wanted.includes(true)) return 'unencrypted';
+  return wanted.includes(false) || encryption.error !== undefined ? 'switching' : 'encrypted';
+}
