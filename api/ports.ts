@@ -15,6 +15,7 @@ import type { LogStatus } from '../domain/members/log-status.ts';
 import type { InitRequest, JoinRequest } from '../domain/members/requests.ts';
 import type { EngineDisks } from '../domain/model/disks.ts';
 import type { Cluster } from '../domain/model/objects.ts';
+import type { TrafficMode, TunnelReport } from '../domain/model/tunnel.ts';
 import type { AttachAsk } from '../domain/network/attachable.ts';
 import type { RealUse } from '../domain/schedule/real-use.ts';
 import type { Applied } from '../domain/store/changes.ts';
@@ -87,6 +88,10 @@ export interface LocalSwarm {
   locate(view: View, paths: readonly NodePath[]): Promise<PathReports>;
   /** Of the nodes that report theirs now. */
   disks(): Promise<ReadonlyMap<string, EngineDisks>>;
+  /** How a node sends overlay traffic now; undefined if it does not respond. */
+  trafficMode(nodeId: string): Promise<TrafficMode | undefined>;
+  /** Has a node open its WireGuard tunnel and probe these peers; undefined if it does not respond. */
+  probeTunnel(nodeId: string, peerIds: readonly string[]): Promise<TunnelReport | undefined>;
   /** The backups of a volume, as that node reads them from the repository. */
   snapshots(nodeId: string, request: SnapshotsRequest): Promise<readonly ListedSnapshot[]>;
   /** Every committed change, in order; for /events. Subscriptions survive leave and init. */

@@ -58,6 +58,7 @@ import { dockerTexts, leaveWarning } from './membership/swarm-texts.ts';
 import { NodeParts } from './node-parts.ts';
 import type { NodePorts } from './ports.ts';
 import { reachOf } from './reach.ts';
+import { probeTunnelOn, trafficModeOn } from '../manager/remote/encryption.ts';
 
 /** How long a request waits for a manager that does not run, ms. */
 const managerPatienceMs = { request: 5_000, changing: 30_000 } as const;
@@ -339,6 +340,9 @@ export class SwarmNode {
     inventoriesOf(this.#reach.bus, await this.read(), wanted);
   readonly locate = (view: View, paths: readonly NodePath[]) =>
     locatePaths(this.#reach.bus, view, paths);
+  readonly trafficMode = (nodeId: string) => trafficModeOn(this.#reach.bus, nodeId);
+  readonly probeTunnel = (nodeId: string, peerIds: readonly string[]) =>
+    probeTunnelOn(this.#reach.bus, nodeId, peerIds);
   readonly disks = async () => disksOf(this.#reach.bus, await this.read());
   readonly snapshots = (id: string, ask: SnapshotsRequest) => snapshotsOn(this.#reach.bus, id, ask);
 

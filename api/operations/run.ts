@@ -6,6 +6,7 @@ import type { Caller, Deps, ListRequest, ObjectActions } from '../call.ts';
 import { alertHandlers } from './alert.ts';
 import { clientHandlers } from './client.ts';
 import { dispatchHandlers } from './dispatch.ts';
+import { encryptionHandlers } from './encryption.ts';
 import { forward, type Handlers } from './handler.ts';
 import { imageHandlers } from './image.ts';
 import { jobHandlers } from './job.ts';
@@ -31,6 +32,7 @@ export const handlers: Handlers = {
   ...recoveryHandlers,
   ...alertHandlers,
   ...maintenanceHandlers,
+  ...encryptionHandlers,
   ...proxyHandlers,
   ...imageHandlers,
   ...registryHandlers,

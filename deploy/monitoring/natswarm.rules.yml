@@ -36,6 +36,13 @@ groups:
         annotations:
           summary: '{{ $value }} published ports are closed on some nodes, because another program listens there.'
           todo: natswarm doctor names the services and nodes. Stop that program, or publish another port.
+      - alert: SwarmEncryptionUnavailable
+        expr: max(natswarm_troubles{kind="encryption-unavailable"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} nodes cannot encrypt traffic, so they get no tasks on overlay networks.'
+          todo: natswarm doctor names the nodes. Upgrade natswarm there, or install WireGuard.
       - alert: NatswarmNotRunning
         expr: up{job="natswarm"} == 0
         for: 1m

@@ -4,6 +4,7 @@ import * as client from './client.ts';
 import * as cluster from './cluster.ts';
 import type { Command } from './command.ts';
 import { createOf, removeOf, updateOf } from './dependency.ts';
+import * as encryption from './encryption.ts';
 import * as homeBackup from './home-backup.ts';
 import * as homeTransfer from './home-transfer.ts';
 import * as home from './home.ts';
@@ -28,6 +29,7 @@ const modules: readonly object[] = [
   alert,
   client,
   cluster,
+  encryption,
   home,
   homeBackup,
   homeTransfer,

@@ -5,6 +5,7 @@ import { alertOperations } from './alert.ts';
 import { clientOperations } from './client.ts';
 import { consumerOperations } from './consumer.ts';
 import type { Definition } from './definition.ts';
+import { encryptionOperations } from './encryption.ts';
 import { imageOperations } from './image.ts';
 import { jobOperations } from './job.ts';
 import { maintenanceOperations } from './maintenance.ts';
@@ -23,6 +24,7 @@ export const operations = {
   ...recoveryOperations,
   ...alertOperations,
   ...maintenanceOperations,
+  ...encryptionOperations,
   ...proxyOperations,
   ...imageOperations,
   ...clientOperations,

@@ -24,6 +24,7 @@ const kinds = {
   'service-short': { severity: 'warning', noun: 'service' },
   'domain-failing': { severity: 'warning', next: 'natswarm proxy ls' },
   'port-in-use': { severity: 'warning', next: 'natswarm doctor' },
+  'encryption-unavailable': { severity: 'warning', next: 'natswarm doctor' },
   'update-stopped': { severity: 'warning', noun: 'update' },
   'tasks-failing': { severity: 'warning', noun: 'service' },
   'service-exited': { severity: 'warning', noun: 'service' },

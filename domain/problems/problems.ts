@@ -12,6 +12,7 @@ import { consumerProblems } from './consumers.ts';
 import { diskProblems } from './disks.ts';
 import { dockerSocketNotices } from './docker-socket.ts';
 import { domainProblems } from './domains.ts';
+import { encryptionProblems } from './encryption.ts';
 import { jobProblems, retriedJobProblems } from './jobs.ts';
 import { nodeProblems } from './nodes.ts';
 import { proxyNotices, recoveryNotices, volumeNotices } from './notices.ts';
@@ -35,6 +36,7 @@ export function problems(state: KnownState, now: number): readonly Problem[] {
   if (view !== undefined) {
     found.push(
       ...nodeProblems(view, now),
+      ...encryptionProblems(view),
       ...diskProblems(view),
       ...ofServices(view, now),
       ...releaseProblems(view, now),

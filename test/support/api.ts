@@ -150,6 +150,8 @@ const aRow: TreeRow = {
 export class FakeSwarm implements LocalSwarm {
   readonly locate = async () => [];
   readonly inventories = async () => new Map();
+  readonly trafficMode = async () => undefined;
+  readonly probeTunnel = async () => undefined;
   readonly disks = async () => new Map<string, never>();
   readonly snapshots = async () => [];
   readonly store: Store;

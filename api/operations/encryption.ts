@@ -1,0 +1,56 @@
+import { refuseTunnelProblems } from '../../domain/commands/encryption.ts';
+import type { Node } from '../../domain/model/objects.ts';
+import type { TunnelProblem } from '../../domain/model/tunnel.ts';
+import { encryptsTraffic, predatesEncryption } from '../../domain/network/encryption.ts';
+import { planProbes, probeProblems, unfitNodes } from '../../domain/network/tunnel-checks.ts';
+import type { ResponseOf } from '../../domain/operations/mod.ts';
+import { hostOfNode } from '../../domain/store/lookups.ts';
+import type { View } from '../../domain/store/view.ts';
+import type { Deps } from '../call.ts';
+import { getNode } from '../resolve.ts';
+import { forward, type Handlers } from './handler.ts';
+
+type Mode = ResponseOf<'encryption.status'>['Nodes'][number]['Mode'];
+
+/** All nodes are asked at once, because a probe passes only while both ends have opened their tunnels. */
+async function tunnelProblems(
+  { swarm }: Deps,
+  view: View,
+  from?: string,
+): Promise<readonly TunnelProblem[]> {
+  const unfit = unfitNodes(view);
+  const reports = Array.from(
+    planProbes(view, from),
+    async ([id, peers]) => [id, await swarm.probeTunnel(id, peers)] as const,
+  );
+  const problems = [...unfit, ...probeProblems(view, new Map(await Promise.all(reports)))];
+  return problems.filter(({ NodeIDs }) => from === undefined || NodeIDs.includes(from));
+}
+
+async function modeOf({ swarm }: Deps, node: Node): Promise<Mode> {
+  if (node.status.state === 'down') return 'down';
+  if (predatesEncryption(node)) return 'unsupported';
+  return (await swarm.trafficMode(node.id)) ?? 'unknown';
+}
+
+export const encryptionHandlers: Handlers = {
+  async 'encryption.set'(deps, request, caller) {
+    const view = await deps.swarm.read();
+    if (!request.off && !encryptsTraffic(view))
+      refuseTunnelProblems(await tunnelProblems(deps, view));
+    return forward('encryption.set')(deps, request, caller);
+  },
+  async 'encryption.status'(deps) {
+    const view = await deps.swarm.read();
+    const nodes = Array.from(view.list('node'), async (node) => ({
+      NodeID: node.id,
+      Hostname: hostOfNode(view, node.id),
+      Mode: await modeOf(deps, node),
+    }));
+    return { Encrypted: encryptsTraffic(view), Nodes: await Promise.all(nodes) };
+  },
+  async 'encryption.check'(deps, { node }) {
+    const view = await deps.swarm.read();
+    return { Problems: await tunnelProblems(deps, view, node && getNode(view, node).id) };
+  },
+};
