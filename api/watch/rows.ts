@@ -70,6 +70,8 @@ export interface SwarmRow {
   readonly version: string;
   /** Number of the leader. Absent without one: then nothing can change. */
   readonly leader?: number;
+  /** Present if the swarm encrypts the traffic of all overlay networks. */
+  readonly encrypted?: true;
 }
 
 export interface PageNode {

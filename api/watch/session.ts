@@ -10,6 +10,7 @@ import { type Place, RecentLines } from './recent-lines.ts';
 import { nodeName } from './row-of.ts';
 import type { Changes, SwarmRow, Whole } from './rows.ts';
 import { TroubleWatch } from './troubles.ts';
+import { encryptsTraffic } from '../../domain/network/encryption.ts';
 
 /** Heartbeat: a line without changes shows that the manager is alive. */
 const silenceMsMax = 10_000;
@@ -126,6 +127,7 @@ export class WatchSession {
       version: builtVersion,
       ...(name !== undefined && { name }),
       ...(leader !== undefined && { leader }),
+      ...(encryptsTraffic(this.#view) && { encrypted: true as const }),
     };
     this.#leaderLostAt =
       leader === undefined ? (this.#leaderLostAt ?? this.#ports.wallNow()) : undefined;

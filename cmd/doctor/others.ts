@@ -3,6 +3,7 @@ import { readdir } from 'node:fs/promises';
 import { request } from 'node:https';
 import { connect, isIP, isIPv6 } from 'node:net';
 import type { Finding } from '../../domain/model/finding.ts';
+import { exposureFinding } from '../../domain/network/exposure.ts';
 import { ClusterNames } from '../../domain/network/names.ts';
 import type { NodeRow } from '../../domain/model/network-rows.ts';
 import { ifMissing } from '../../lib/missing.ts';
@@ -130,7 +131,8 @@ export async function networkChecks(
   const encrypted = new Map<string, boolean>();
   for (const table of tables.all()) {
     ownAddr ??= table.get('node', self)?.addr;
-    if (table.network?.isIngress === true && !table.isWithout('service'))
+    // an encrypted ingress network does not use the data path port
+    if (table.network?.isIngress && !table.network.isEncrypted && !table.isWithout('service'))
       own = table.get('node', self)?.mesh?.address;
     dataPort = table.network?.dataPort ?? dataPort;
     for (const node of table.all('node')) {
@@ -165,7 +167,15 @@ export async function networkChecks(
   });
   const networks = [...tables.all()].flatMap(({ network }) => network ?? []);
   const routes = await linuxMachine(tablesDir).routes();
-  return { findings: rangeFindings(networks, routes), peers: await Promise.all(all) };
+  const findings = [...rangeFindings(networks, routes), exposureFinding(nodeRowsOf(tables))];
+  return { findings, peers: await Promise.all(all) };
+}
+
+/** Returns one row for each known node. The ingress network has them all, unless it was removed. */
+function nodeRowsOf(tables: TableStore): readonly NodeRow[] {
+  const ingress = tables.ingress();
+  const rows = [...(ingress ? [ingress] : tables.all())].flatMap((table) => [...table.all('node')]);
+  return [...new Map(rows.map((row) => [row.id, row])).values()];
 }
 
 /** A node need not give images to others, and earlier versions do not. */
@@ -183,7 +193,7 @@ const withoutWireguard = (addr: string): Finding => ({
   id: 'encrypted-networks',
   of: `encryption to ${addr}`,
   verdict: 'warning',
-  said: 'that node has no WireGuard, so its proxy cannot reach sites on encrypted networks',
+  said: 'that node has no WireGuard, so it cannot reach tasks on encrypted networks',
   todo: 'run natswarm doctor on that node',
 });
 

@@ -16,6 +16,8 @@ export function Network({ id }: { readonly id: string }) {
   const services = inOrder(state.services).filter(([, each]) =>
     each.networks?.includes(network.id),
   );
+  const isEncrypted =
+    details?.isEncrypted || (state.swarm.encrypted && details?.driver === 'overlay');
   const others = ({ networks = [] }: PageService): string =>
     networks
       .filter((each) => each !== network.id)
@@ -32,7 +34,7 @@ export function Network({ id }: { readonly id: string }) {
             facts={[
               ['Driver', details.driver],
               ['Subnet', details.subnets.join(', ')],
-              ['Encrypted', details.isEncrypted ? 'yes' : 'no'],
+              ['Encrypted', isEncrypted ? 'yes' : 'no'],
               ['Internal', details.isInternal && 'yes, without external access'],
             ]}
           />

@@ -25,7 +25,13 @@ export function Overview() {
   const state = shown.value;
   if (!state) return null;
   const services = inOrder(state.services);
-  if (services.length === 0) return <FirstSteps />;
+  if (services.length === 0)
+    return (
+      <>
+        <FirstSteps />
+        <Encryption state={state} />
+      </>
+    );
   const updates = services.filter(([, service]) => isUpdating(service));
   return (
     <>
@@ -47,6 +53,7 @@ export function Overview() {
       <Releases />
       <Domains />
       <Volumes />
+      {!isPast.value && <Encryption state={state} />}
       {state.notices && state.notices.length > 0 && (
         <ol class="list" aria-label="Notices">
           {state.notices.map((notice) => (
@@ -58,6 +65,20 @@ export function Overview() {
     </>
   );
 }
+
+const Encryption = ({ state }: { readonly state: State }) => (
+  <section aria-labelledby="traffic">
+    <h3 id="traffic">Traffic between nodes</h3>
+    {state.swarm.encrypted ? (
+      <p>Encrypted on all overlay networks.</p>
+    ) : (
+      <p>
+        Not encrypted, except on networks with the option <code>encrypted</code>. To encrypt it, run{' '}
+        <code>natswarm swarm encrypt</code>.
+      </p>
+    )}
+  </section>
+);
 
 function Trouble({ trouble, state }: { readonly trouble: TroubleRow; readonly state: State }) {
   const service = state.services[trouble.services?.[0] ?? -1];
