@@ -10,6 +10,10 @@ import type { DaemonHost } from './host.ts';
 /** Sends one request to Docker's API and resolves with its JSON. */
 export type Ask = <T>(method: string, path: string, body?: object) => Promise<T>;
 
+/** Returns a function that sends natswarm's own operations. */
+export const callsOver = (ask: Ask): Call<HttpOperation> =>
+  callOver(({ method, path, body }) => ask(method, path, body));
+
 /** The client of one daemon. A refusal rejects with an `HttpError`. Code that needs only `ask` or `call` takes that function. */
 export class Client {
   /** It changes when that manager is rebooted or retired. */
@@ -32,7 +36,7 @@ export class Client {
 
   /** Sends one of natswarm's own operations. */
   readonly call: Call<HttpOperation> = (name, request) => {
-    const send = callOver(({ method, path, body }) => this.ask(method, path, body));
+    const send = callsOver(this.ask);
     // the path of a directory cannot be a part of a route
     return name.startsWith('volume.') && 'id' in request
       ? send(name, { ...request, id: volumeMeant(String(request.id)) })

@@ -62,6 +62,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     'node reboot --all',
     'node retire server3',
     'rebalance --dry-run',
+    'swarm encrypt',
     'swarm label env=production',
     'api-certificates ./certs --address manager1.example.com',
     'follow',

@@ -9,7 +9,7 @@ import { addImageCommands } from './commands/image.ts';
 import { addNewVersionCommands } from './commands/new-version.ts';
 import { addPortForwardCommand } from './commands/port-forward.ts';
 import { addRebalanceCommand } from './commands/rebalance.ts';
-import { addSwarmLabelCommand } from './commands/swarm-label.ts';
+import { addSwarmCommands } from './commands/swarm.ts';
 import { addTreeCommand } from './commands/tree.ts';
 import { programWithDaemon } from './daemon/command.ts';
 import { addDashboardCommand } from './dashboard/command.ts';
@@ -57,7 +57,7 @@ export function addCommands(): void {
   addTopCommand(program);
 
   addNewVersionCommands(program);
-  addSwarmLabelCommand(program);
+  addSwarmCommands(program);
   addClientCommands(program);
   addBusCommands(program);
   addEventsCommand(program);

@@ -19,10 +19,8 @@ interface LabelOptions {
 /** How often a change is sent again if the swarm was changed at the same time. */
 const triesMax = 10;
 
-export function addSwarmLabelCommand(program: Command): void {
-  program
-    .command('swarm')
-    .description('manage swarm labels')
+export function addSwarmLabelCommand(swarm: Command): void {
+  swarm
     .command('label [KEY=VALUE...]')
     .description('set or list swarm labels (manager only)')
     .option(...hostFlag)

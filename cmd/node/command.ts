@@ -76,6 +76,7 @@ export function addNodeCommands(program: Command): void {
         'create a swarm on the first server, and switch to a Docker context for it',
       ).conflicts(['host', 'context']),
     )
+    .option('--encrypt', 'with --init: encrypt all overlay traffic between nodes')
     .option('--manager', 'join as managers instead of workers')
     .option('--advertise-addr <ADDR|IFACE>', 'address or interface for traffic between nodes')
     .option(...ofNewEngines)

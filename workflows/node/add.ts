@@ -5,8 +5,9 @@ import { hasReason } from '../../domain/fault-reasons.ts';
 import { levelBefore } from '../../domain/format/levels.ts';
 import { counted } from '../../domain/words.ts';
 import { findHost } from '../../client/ask-daemon.ts';
-import { type Ask, Client } from '../../client/client.ts';
+import { type Ask, callsOver, Client } from '../../client/client.ts';
 import { userMessage } from '../../client/user-message.ts';
+import { switchEncryption } from './encryption.ts';
 import { prepareContext } from './context.ts';
 import { installObstacle } from './facts.ts';
 import { checkHealth } from './health.ts';
@@ -24,10 +25,12 @@ import { beforeRestart, unlock } from './reach.ts';
 import { recordAdded, recordHost, warnOfUnrecordedManagers } from './record.ts';
 import { Server } from './server.ts';
 import { provideSocket, type SocketOptions, takesSocket } from './socket.ts';
+import { admit, isSwarmEncrypted, joinUnchecked } from './tunnel.ts';
 
 export interface AddOptions extends JoinOptions, SocketOptions {
   readonly host?: string;
   readonly init?: boolean;
+  readonly encrypt?: boolean;
   readonly verbose?: boolean;
 }
 
@@ -49,6 +52,10 @@ export async function addNodes(
   for (const address of addresses) servers.push(await Server.connect(address));
   const founder = init ? servers[0] : undefined;
   const { manager, members } = await (founder ? swarmOf(founder) : currentSwarm(options.host));
+  if (options.encrypt && !init && !(await isSwarmEncrypted(manager)))
+    throw new Error(
+      `--encrypt needs --init. To encrypt this swarm, run "natswarm swarm encrypt" first. ${unchanged}`,
+    );
   for (const server of servers) {
     const obstacle =
       joinObstacle(server, members, options) ??
@@ -66,7 +73,9 @@ export async function addNodes(
     try {
       await provide(server, { manager, members }, options);
       if (await server.isOutside())
-        await (server === founder ? create(server, advertiseAddr) : join(server, manager, options));
+        await (server === founder
+          ? create(server, advertiseAddr)
+          : enter(server, manager, options));
       const node = await register(server, manager);
       await recordAdded(server, node, manager);
       server.say(`node ${nameOfMember(node)} is a ${node.Spec.Role} at ${node.Status.Addr}`);
@@ -76,6 +85,8 @@ export async function addNodes(
             `it runs another version; "natswarm node upgrade" installs ${version}`,
         );
       if (server === founder) await server.grantAccess().then(useContext);
+      if (server === founder && options.encrypt) await encrypt(server);
+      await admit(server, node, manager);
       await checkHealth(server, manager);
     } catch (error) {
       throw server.failure(error, 'Fix the cause and run the command again to continue.');
@@ -90,6 +101,17 @@ export async function addNodes(
 interface Target {
   readonly manager: Ask;
   readonly members: readonly Member[];
+}
+
+async function enter(server: Server, manager: Ask, options: JoinOptions): Promise<void> {
+  await ((await isSwarmEncrypted(manager)) ? joinUnchecked : join)(server, manager, options);
+}
+
+async function encrypt(founder: Server): Promise<void> {
+  if (await isSwarmEncrypted(founder.ask)) return;
+  const { text, isComplete } = await switchEncryption(callsOver(founder.ask), false);
+  if (!isComplete) throw new Error(text);
+  founder.say('the swarm encrypts all overlay traffic');
 }
 
 /** Taking the socket restarts the daemon, so a member gets the precautions of an upgrade. */

@@ -12,7 +12,7 @@ export interface JoinOptions {
 }
 
 export const ListenAddr = '0.0.0.0:2377';
-const labelTriesMax = 10;
+const updateTriesMax = 10;
 
 export const membersAt = (manager: Ask): Promise<readonly Member[]> => manager('GET', '/nodes');
 
@@ -39,16 +39,28 @@ export async function join(server: Server, manager: Ask, options: JoinOptions): 
 }
 
 /** Waits for the node, and labels it with its destination. An existing one is kept, because a server could claim another node's ID. */
-export async function register(server: Server, manager: Ask): Promise<Member> {
+export const register = (server: Server, manager: Ask): Promise<Member> =>
+  changeSpec(server, manager, ({ Labels }) => ({
+    Labels: { [destinationLabel]: server.name, ...Labels },
+  }));
+
+/** Waits for the server's node, and changes fields of its spec. Resolves with the node as it was before. */
+export async function changeSpec(
+  server: Server,
+  manager: Ask,
+  change: (spec: Member['Spec']) => Partial<Member['Spec']>,
+): Promise<Member> {
   for (let tries = 1; ; tries++) {
     const node = await untilReady(server, manager);
     const { ID, Spec, Version } = node;
-    const Labels = { [destinationLabel]: server.name, ...Spec.Labels };
     try {
-      await manager('POST', `/nodes/${ID}/update?version=${Version.Index}`, { ...Spec, Labels });
+      await manager('POST', `/nodes/${ID}/update?version=${Version.Index}`, {
+        ...Spec,
+        ...change(Spec),
+      });
       return node;
     } catch (error) {
-      if (tries === labelTriesMax) throw error;
+      if (tries === updateTriesMax) throw error;
     }
   }
 }

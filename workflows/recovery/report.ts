@@ -16,6 +16,8 @@ import type { PresentData } from './present-data.ts';
 import type { SavedState } from './read-backups.ts';
 import { isLost } from './restore-data.ts';
 import type { ServiceState } from './services.ts';
+import type { TunnelProblem } from '../../domain/model/tunnel.ts';
+import { problemLines } from '../../domain/network/tunnel-checks.ts';
 
 /** The plan of a restore and its result, for people. */
 
@@ -100,6 +102,7 @@ export interface Result {
   readonly imageError: string | undefined;
   readonly services: readonly ServiceState[];
   readonly domains: readonly ApiDomain[];
+  readonly tunnelProblems: readonly TunnelProblem[];
   readonly founder: Server;
   /** `--before` has chosen the backups. */
   readonly isEarlier: boolean;
@@ -113,7 +116,7 @@ function leftOut({ plan, services }: Result, { store }: SavedState): readonly Se
 }
 
 function problemsOf(
-  { plan, volumes, volumeErrors, imageError, services }: Result,
+  { plan, volumes, volumeErrors, imageError, services, tunnelProblems }: Result,
   omitted: readonly ServiceState[],
 ): readonly string[] {
   const lost = volumes.filter(isLost).map(({ ID, Copies }) => {
@@ -126,8 +129,15 @@ function problemsOf(
     ...lost,
     ...(imageError ? [imageError] : []),
     ...stopped.map(({ name, problem }) => `service ${name}: ${problem}`),
+    ...(tunnelProblems.length > 0 ? tunnelLines(tunnelProblems) : []),
   ];
 }
+
+const tunnelLines = (problems: readonly TunnelProblem[]): readonly string[] => [
+  'overlay networks, which this swarm encrypts:',
+  ...problemLines(problems),
+  '  → Or run "natswarm swarm encrypt --off" to continue without encryption.',
+];
 
 function nextSteps(
   { plan, addresses, domains, founder, isEarlier }: Result,

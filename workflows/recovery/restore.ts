@@ -14,6 +14,7 @@ import { type Member, nameOfMember, serverAddress } from '../node/members.ts';
 import { record } from '../node/record.ts';
 import { Server } from '../node/server.ts';
 import { provideSocket, type SocketOptions } from '../node/socket.ts';
+import { isSwarmEncrypted } from '../node/tunnel.ts';
 import { untilResult } from '../volume/follow.ts';
 import { restoreImages } from './images.ts';
 import { type PlanOptions, prepare, type Prepared } from './prepare.ts';
@@ -140,6 +141,9 @@ async function fill(
   await client.call('recovery.finish', { nodes: [...ids.values()] });
   const services = await untilRunning(client);
   const domains = await checkedDomains(client);
+  const tunnelProblems = (await isSwarmEncrypted(founder.ask))
+    ? (await client.call('encryption.check', {})).Problems
+    : [];
   const addresses = new Map(
     [...nodes].map(([{ name, facts }, { Status }]) => [
       name,
@@ -149,7 +153,18 @@ async function fill(
   const volumes = await client.call('volume.list', {});
   const isEarlier = before !== undefined;
   return resultText(
-    { plan, addresses, volumes, volumeErrors, imageError, services, domains, founder, isEarlier },
+    {
+      plan,
+      addresses,
+      volumes,
+      volumeErrors,
+      imageError,
+      services,
+      domains,
+      tunnelProblems,
+      founder,
+      isEarlier,
+    },
     saved,
   );
 }

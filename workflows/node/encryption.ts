@@ -1,0 +1,69 @@
+import type { Client } from '../../client/client.ts';
+import { during } from '../../client/progress.ts';
+import { waitFor, WaitTimeout } from '../../client/wait.ts';
+import { problemLines } from '../../domain/network/tunnel-checks.ts';
+import type { ResponseOf } from '../../domain/operations/mod.ts';
+import { counted } from '../../domain/words.ts';
+import type { Summary } from '../summary.ts';
+
+type NodeMode = ResponseOf<'encryption.status'>['Nodes'][number];
+
+const limitS = 30;
+const checking = 'checking the tunnel between the nodes';
+
+const lagTexts: Readonly<Record<NodeMode['Mode'], string>> = {
+  encrypted: 'has not received the setting',
+  unencrypted: 'has not received the setting',
+  switching: 'has not applied the setting; "journalctl -u natswarm" there shows why',
+  unknown: 'does not respond',
+  down: 'is down, and switches when it returns',
+  unsupported: 'runs a version below 0.5.0, which cannot confirm it',
+};
+
+/** `natswarm swarm encrypt`. If the setting is in force already, it only checks the nodes. */
+export async function switchEncryption(call: Client['call'], off: boolean): Promise<Summary> {
+  const set = call('encryption.set', { off });
+  const { Changed } = await during(off ? 'turning encryption off' : checking, set);
+  const { Problems } =
+    Changed || off ? { Problems: [] } : await during(checking, call('encryption.check', {}));
+  if (Problems.length > 0)
+    return incomplete('Encryption is on, but not all nodes can use it:', problemLines(Problems));
+  const wanted = off ? 'unencrypted' : 'encrypted';
+  const nodes = await untilSwitched(call, wanted);
+  const behind = nodes.filter(({ Mode }) => Mode !== wanted);
+  if (behind.length > 0)
+    return incomplete(
+      `Encryption is ${off ? 'off' : 'on'}, but not all nodes have confirmed the switch:`,
+      behind.map(({ Hostname, Mode }) => `  ${Hostname} ${lagTexts[Mode]}`).toSorted(),
+    );
+  const where = counted(nodes.length, 'node');
+  const text = off
+    ? `Encryption is off on ${where}. Networks with the option "encrypted" stay encrypted.`
+    : `All overlay traffic is encrypted on ${where}.`;
+  return { text, isComplete: true };
+}
+
+const incomplete = (heading: string, lines: readonly string[]): Summary => ({
+  text: [heading, ...lines, 'Run the same command to check again.'].join('\n'),
+  isComplete: false,
+});
+
+/** Resolves with the nodes' modes when all that can switch have done so, or when the time is up. */
+async function untilSwitched(
+  call: Client['call'],
+  wanted: NodeMode['Mode'],
+): Promise<readonly NodeMode[]> {
+  const final: readonly NodeMode['Mode'][] = [wanted, 'down', 'unsupported'];
+  let nodes: readonly NodeMode[] = [];
+  const onceSwitched = async (): Promise<true | undefined> => {
+    const { Encrypted, Nodes } = await call('encryption.status', {});
+    if (Encrypted !== (wanted === 'encrypted'))
+      throw new Error(`another command has turned encryption ${Encrypted ? 'on' : 'off'} again`);
+    nodes = Nodes;
+    return Nodes.every(({ Mode }) => final.includes(Mode)) || undefined;
+  };
+  await waitFor('the nodes to switch', onceSwitched, limitS).catch((error: unknown) => {
+    if (!(error instanceof WaitTimeout)) throw error;
+  });
+  return nodes;
+}

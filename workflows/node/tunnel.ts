@@ -1,0 +1,56 @@
+import { type Ask, callsOver } from '../../client/client.ts';
+import { during } from '../../client/progress.ts';
+import { problemLines } from '../../domain/network/tunnel-checks.ts';
+import { changeSpec, join, type JoinOptions, membersAt } from './join.ts';
+import { type Member, nameOfMember } from './members.ts';
+import { swarmAt } from './record.ts';
+import type { Server } from './server.ts';
+
+/** Marks a node that `node add` has paused, so that a later run resumes it, but no node that the user has paused. */
+const uncheckedLabel = 'tunnel.unchecked';
+
+const isUnchecked = ({ Spec }: Member): boolean => Spec.Labels?.[uncheckedLabel] !== undefined;
+
+export const isSwarmEncrypted = async (manager: Ask): Promise<boolean> =>
+  (await swarmAt(manager)).TrafficEncrypted === true;
+
+/** Joins a server to an encrypted swarm. It gets no tasks until `admit` has checked its tunnel. */
+export async function joinUnchecked(
+  server: Server,
+  manager: Ask,
+  options: JoinOptions,
+): Promise<void> {
+  await join(server, manager, { ...options, availability: 'pause' });
+  await changeSpec(server, manager, ({ Labels }) => ({
+    Labels: { ...Labels, [uncheckedLabel]: 'true' },
+  }));
+}
+
+/** Lets a node that has joined unchecked receive tasks. Rejects if its tunnel does not reach all ready nodes. */
+export async function admit(server: Server, node: Member, manager: Ask): Promise<void> {
+  if (!isUnchecked(node)) {
+    const resume = `docker node update --availability active ${nameOfMember(node)}`;
+    if (node.Spec.Availability === 'pause') server.say(`it is paused; "${resume}" resumes it`);
+    return;
+  }
+  if (await isSwarmEncrypted(manager)) await checkTunnel(server, node, manager);
+  await changeSpec(server, manager, ({ Labels, Availability }) => {
+    const { [uncheckedLabel]: _, ...others } = Labels ?? {};
+    return { Labels: others, ...(Availability === 'pause' && { Availability: 'active' }) };
+  });
+}
+
+async function checkTunnel(server: Server, { ID }: Member, manager: Ask): Promise<void> {
+  const { Problems } = await during(
+    `checking the tunnel of ${server.name}`,
+    callsOver(manager)('encryption.check', { node: ID }),
+  );
+  // another server whose check has failed must not keep this one out
+  const waiting = (await membersAt(manager)).filter((one) => isUnchecked(one) && one.ID !== ID);
+  const problems = Problems.filter(
+    ({ NodeIDs }) => !waiting.some((one) => NodeIDs.includes(one.ID)),
+  );
+  const heading = 'it stays paused and gets no tasks, because it cannot encrypt its traffic:';
+  if (problems.length > 0) throw new Error([heading, ...problemLines(problems)].join('\n'));
+  server.say('its overlay traffic is encrypted');
+}
