@@ -40,7 +40,7 @@ step_install() {
   package=$(BUILD=no DPKG_DEB_COMPRESSOR_TYPE=none "$REPO/deploy/deb" "$work")
   on 2 'set -e; cat >natswarm.deb; dpkg --install natswarm.deb; systemctl enable --now natswarm
     natswarm install --take-socket --yes' <"$package" >"$work/package.log" 2>&1 &
-  natswarm node add root@vm1 --init --advertise-addr eth1
+  natswarm node add root@vm1 --init --encrypt --advertise-addr eth1
   wait $! || die "$(cat "$work/package.log")"
   prints "^v$NODE_LTS\." on 1 '/proc/$(systemctl show --value --property MainPID natswarm)/exe --version'
   # emulated machines are too slow for the default heartbeat
@@ -50,7 +50,7 @@ step_install() {
 }
 
 step_sites() {
-  local project=$work/shop before
+  local project=$work/shop before site
   cp -r "$here/shop" "$work"
   mkdir -p "$project/www"
   head -c 300000 /dev/urandom >"$project/www/built"
@@ -65,12 +65,24 @@ step_sites() {
   natswarm deploy -f "$project/compose.yaml" --timeout 30m
   eventually sites_respond 1 2
   sites_respond 2 2
-  visit 1 plain built | cmp - "$project/www/built"
-  before=$(on 2 wg show nsw0 transfer | cut -f 3)
-  visit 1 private built | cmp - "$project/www/built"
-  [ "$(on 2 wg show nsw0 transfer | cut -f 3)" -gt $((before + 300000)) ] || die 'the response has bypassed WireGuard'
+  for site in plain private; do
+    before=$(on 2 wg show nsw0 transfer | cut -f 3)
+    visit 1 "$site" built | cmp - "$project/www/built"
+    [ "$(on 2 wg show nsw0 transfer | cut -f 3)" -gt $((before + 300000)) ] || die "the $site response has bypassed WireGuard"
+  done
   prints '^docker-default \(enforce\)' on 2 docker exec "$(containers 2 shop_plain)" cat /proc/1/attr/current
   natswarm doctor
+}
+
+step_encryption() {
+  local before flag
+  before=$(containers 2 shop_plain)
+  for flag in --off ''; do
+    natswarm swarm encrypt $flag
+    eventually sites_respond 1 2
+    visit 1 plain built | cmp - "$work/shop/www/built"
+  done
+  prints "^$before\$" containers 2 shop_plain
 }
 
 step_backup() {
@@ -193,5 +205,6 @@ step_restore_swarm() {
   natswarm recovery restore "$work/recovery.json" root@vm3 --advertise-addr eth1 --force
   has_orders 3 'first second third fourth'
   eventually sites_respond 3 3
+  prints '^ok +traffic between nodes +encrypted' natswarm doctor
   visit 3 private built | cmp - "$work/shop/www/built"
 }
