@@ -73,8 +73,8 @@ export const limits = {
   statesAsideMax: 8,
   /** Nodes on the ingress network, because packets are marked with their numbers in 12 bits. */
   meshNodesMax: 4_095,
-  /** How long a node probes its tunnels, ms. WireGuard repeats a lost handshake after 5 s. */
-  tunnelProbeMs: 8_000,
+  /** How long a node probes its tunnels, ms. WireGuard repeats a lost handshake every 5 s, and bus clients wait for 15 s. */
+  tunnelProbeMs: 11_500,
   /** Blocked paths that one check reports; those of 20 nodes fit. */
   tunnelProblemsMax: 200,
   replicasMax: 100_000,

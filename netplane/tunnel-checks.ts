@@ -17,6 +17,8 @@ export interface TunnelParts extends Pick<PlaneParts, 'self' | 'machine' | 'pres
 
 /** The pause while a node that has just joined is missing from the table, ms. */
 const rowPauseMs = 100;
+/** If two peers begin a handshake at the same time, both fail and wait 5 s. So one of each pair starts later, by so many ms. */
+const staggerMs = 700;
 
 /** Opens the tunnel to all nodes, and probes these peers until they respond or the time is up. */
 export async function probePeers(
@@ -40,7 +42,9 @@ export async function probePeers(
   encryption.hold();
   await devices.check();
   if (encryption.error !== undefined) return { error: encryption.error, unreachable: [] };
-  const results = await Promise.all(peerIds.map(responds));
+  const results = await Promise.all(
+    peerIds.map((id) => sleep(id < self ? staggerMs : 0, id).then(responds)),
+  );
   return { unreachable: peerIds.filter((_, i) => !results[i]) };
 }
 

@@ -110,7 +110,7 @@ export class Encryption {
     let keys = await this.#ownKeys();
     if (keys === undefined) {
       // in an encrypted swarm, one failure at boot must not keep all overlay tasks from this node
-      if (this.#spansSwarm) this.#keys = undefined;
+      if (this.#isSwarmEncrypted) this.#keys = undefined;
       return undefined;
     }
     const { keyFile } = this.#options;
@@ -156,17 +156,17 @@ export class Encryption {
     this.#wasOpened = false;
   }
 
-  get #spansSwarm(): boolean {
+  get #isSwarmEncrypted(): boolean {
     const { tables, self } = this.#options;
-    const isHeld = performance.now() < this.#heldUntil;
-    return isHeld || tables.ingress()?.get('node', self)?.encryptsTraffic === true;
+    return tables.ingress()?.get('node', self)?.encryptsTraffic === true;
   }
 
   /** The tables whose nodes are the tunnel's peers. */
   #tables(): readonly Table[] {
     const { tables, presences } = this.#options;
     const ingress = tables.ingress();
-    if (ingress !== undefined && this.#spansSwarm) return [ingress];
+    const spansSwarm = this.#isSwarmEncrypted || performance.now() < this.#heldUntil;
+    if (ingress !== undefined && spansSwarm) return [ingress];
     return Array.from(presences.values(), ({ table }) => table).filter(
       ({ network }) => network?.isEncrypted === true,
     );
@@ -187,7 +187,7 @@ export class Encryption {
     this.#linkMtu = linkMtu;
     this.#tunnel ??= this.#tunnelOver(linkMtu);
     this.#holders = holdersOf(nodes, this.#holders);
-    const isKeptAlive = this.#spansSwarm;
+    const isKeptAlive = this.#isSwarmEncrypted;
     const peers = [...nodes.values()].flatMap((node) =>
       node !== own && this.#holders.get(node.wireguardKey ?? '') === node.id
         ? peerOf(node, isKeptAlive)

@@ -6,7 +6,7 @@ import type { TrafficMode, TunnelReport } from '../../../domain/model/tunnel.ts'
 
 type Requests = Pick<Bus, 'request'>;
 
-const responseMs = 4_000;
+const responseMs = 3_000;
 
 const send = (bus: Requests, nodeId: string, request: TunnelRequest, timeoutMs: number) =>
   bus.request(subjects.node(nodeId, 'probe'), request, timeoutMs).catch(() => undefined);
