@@ -146,6 +146,15 @@ test('readers see alerts and disks; only administrators change targets and empty
   const disks = [await reader.call('node.disks', {}), await http('node.disks', {})];
   expect(disks.flat().map(({ Disk }) => Number(Disk?.Free) > 0)).toEqual([true, true]);
   const id = String(disks[0]?.[0]?.NodeID);
+  expect(await bus('encryption.check', { node: id })).toEqual({ Problems: [] });
+  expect(await http('encryption.check', {})).toEqual({ Problems: [] });
+  expect(await bus('encryption.set', {})).toEqual({ Changed: true });
+  await expect(reader.call('encryption.set', { off: true })).rejects.toMatchObject({
+    code: 'PermissionDenied',
+  });
+  expect(await reader.call('encryption.status', {})).toMatchObject({ Encrypted: true });
+  expect(await http('encryption.set', { off: true })).toEqual({ Changed: true });
+  expect(await http('encryption.status', {})).toMatchObject({ Encrypted: false });
   expect(await bus('node.dependents', { id })).toMatchObject({ Volumes: ['data'] });
   await expect(http('node.evacuate', { id })).rejects.toThrow('pause it first');
   for (const [name, request] of [

@@ -10,6 +10,7 @@ import { shopSteps } from './combination/shop-steps.ts';
 import { Shutdowns } from './combination/shutdowns.ts';
 import { steps } from './combination/steps.ts';
 import { listedCopies, volumeCommands, volumeSteps } from './combination/volume-steps.ts';
+import { Wiretap } from './combination/wiretap.ts';
 
 /** Commands may be refused. */
 async function attempt(step: () => unknown): Promise<void> {
@@ -26,6 +27,7 @@ async function disturb(
   seed: number,
   history: string[],
   jobs?: OneOffJobs,
+  wiretap?: Wiretap,
 ): Promise<void> {
   const { random, world, features } = scenario;
   // a subset for each seed, so that no operation hides what another would show
@@ -40,6 +42,7 @@ async function disturb(
   const shutdowns = new Shutdowns(scenario, seed);
   for (const turn of range(0, 40)) {
     jobs?.step();
+    await attempt(() => wiretap?.step());
     if (jobs) history.push(...shutdowns.step());
     if (jobs && (seed + turn) % 10 === 0 && scenario.shop?.deployMissingImage())
       history.push('deployMissingImage');
@@ -107,14 +110,19 @@ test.each(seedsToRun([...regressions, 13, 38, 63, 88, ...(isFull ? range(1, 26) 
     const guarantees = new Guarantees(scenario);
     // even seeds keep the histories in which they have found bugs
     const jobs = seed % 2 === 1 ? new OneOffJobs(world, seed) : undefined;
+    // only a routed scenario has the ingress network, which the tunnel needs
+    const wiretap = jobs && features.isRouted ? new Wiretap(world, seed) : undefined;
     world.onApplied = (applied) => {
+      wiretap?.observe(applied);
       jobs?.observe(applied);
       scenario.observe(applied);
       guarantees.check(applied);
     };
     const history: string[] = [];
     try {
-      await disturb(scenario, seed, history, jobs);
+      await disturb(scenario, seed, history, jobs, wiretap);
+      // the replacements of destroyed nodes have no WireGuard
+      wiretap?.turn(false);
       await recover(scenario);
       jobs?.conclude();
     } catch (error) {

@@ -72,7 +72,8 @@ class FakeMachine {
 
   /** It has a port of its own at the bridge. */
   startContainer(): void {
-    if (this.links.has(wanted.bridge)) this.#link({ name: 'veth1', bridge: wanted.bridge });
+    if (this.links.has(wanted.bridge))
+      this.#link({ name: 'veth1', bridge: wanted.bridge, mtu: wanted.mtu });
   }
 
   change(name: string, fields: Partial<NetworkDevice>): void {

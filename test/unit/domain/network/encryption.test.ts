@@ -1,0 +1,124 @@
+import { expect, test } from '@jest/globals';
+import { modeReplyFrom, tunnelReportFrom } from '../../../../bus/probe-bodies.ts';
+import { pullFirstLevel } from '../../../../domain/format/levels.ts';
+import { limits } from '../../../../domain/limits.ts';
+import { mtuOption } from '../../../../domain/model/network.ts';
+import { declaredMtuOf, encryptsTraffic } from '../../../../domain/network/encryption.ts';
+import { exposureFinding } from '../../../../domain/network/exposure.ts';
+import {
+  planProbes,
+  probeProblems,
+  problemLines,
+} from '../../../../domain/network/tunnel-checks.ts';
+import { encryptionProblems } from '../../../../domain/problems/encryption.ts';
+import { clusterOf, type World } from '../orchestrate/world.ts';
+import { describeNode, publish, withProxy } from '../proxy/world.ts';
+import { aNetwork } from './state.ts';
+
+function encrypted(): World {
+  const world = withProxy();
+  world.send('encryption.set', {});
+  return world;
+}
+
+test('a site keeps its network and its tasks when it is deployed again after the switch', () => {
+  const world = withProxy();
+  publish(world, 'web', { host: 'web.example' });
+  world.run(5_000);
+  const before = [world.service('web').spec, world.tasks('web')];
+  world.send('encryption.set', {});
+  world.request('web', {});
+  world.run(60_000);
+  expect([world.service('web').spec, world.tasks('web')]).toEqual(before);
+});
+
+test('turning it on needs every node; repeating it or turning it off needs none', () => {
+  const world = encrypted();
+  world.lose('n2');
+  expect(world.send('encryption.set', {})).toEqual({ changed: false });
+  expect(world.send('encryption.set', { off: true })).toEqual({ changed: true });
+  expect(() => world.send('encryption.set', {})).toThrow('n2 is down');
+  expect(encryptsTraffic(world.store)).toBe(false);
+});
+
+test.each([
+  ['has no WireGuard', () => {}],
+  ['runs a version below 0.5.0', (world: World) => describeNode(world, 'n3', pullFirstLevel)],
+])(
+  'a node that %s gets no proxy, even as its only node, until encryption is off',
+  (cause, equip) => {
+    const world = encrypted();
+    world.addNode('n3');
+    equip(world);
+    world.send('proxy.enable', { email: 'ops@example.org', constraints: ['node.id==n3'] });
+    const statesOnNode = (): readonly string[] => {
+      world.run(60_000);
+      return Array.from(world.store.tasksOfNode('n3'), ({ status }) => status.state);
+    };
+    expect(statesOnNode()).toEqual(['pending']);
+    expect(encryptionProblems(world.store)).toMatchObject([
+      { name: 'n3', what: expect.stringContaining(cause) },
+    ]);
+    world.send('encryption.set', { off: true });
+    expect(statesOnNode()).toEqual(['running']);
+    expect(encryptionProblems(world.store)).toEqual([]);
+  },
+);
+
+test.each([
+  [{ Options: {} }, undefined],
+  [{ Options: { [mtuOption]: '1400' } }, 1_320],
+  [{ Options: { [mtuOption]: '1300' }, EnableIPv6: true }, 1_280],
+  [{ Options: { [mtuOption]: '1300', encrypted: '' } }, 1_300],
+] as const)('in an encrypted swarm, the network %j has the MTU %s', (spec, mtu) => {
+  expect(declaredMtuOf(encrypted().store, aNetwork('net', 1, spec).spec)).toBe(mtu);
+});
+
+test('the check of one node has the other ready nodes only open their tunnels', () => {
+  const world = withProxy(clusterOf(3));
+  world.lose('n3');
+  expect(Object.fromEntries(planProbes(world.store, 'n2'))).toEqual({ n1: [], n2: ['n1'] });
+});
+
+test('a path is named once, and is not blamed for a node that is silent or has no tunnel', () => {
+  const reports = new Map([
+    ['n1', { unreachable: ['n2', 'n3', 'n4'] }],
+    ['n2', { unreachable: ['n1', 'n3', 'n4'] }],
+    ['n3', { error: 'Address in use', unreachable: [] }],
+    ['n4', undefined],
+  ]);
+  const problems = probeProblems(clusterOf(4).store, reports);
+  expect(problems.map(({ NodeIDs }) => NodeIDs)).toEqual([['n3'], ['n4'], ['n1', 'n2']]);
+});
+
+test('a hostile report cannot name other paths, print control characters or grow without bound', () => {
+  const { store } = clusterOf(40);
+  const ids = Array.from(store.list('node'), ({ id }) => id);
+  const invented = tunnelReportFrom({ unreachable: Array<string>(100_000).fill('stranger') });
+  expect(invented?.unreachable).toHaveLength(limits.meshNodesMax);
+  expect(probeProblems(store, new Map([['n1', invented]]))).toEqual([]);
+  const { error = '' } =
+    tunnelReportFrom({ error: '\u001b[2J\n'.repeat(9_999), unreachable: [] }) ?? {};
+  expect(error).toMatch(/^\P{Cc}+$/u);
+  expect(error.length).toBeLessThanOrEqual(limits.statusTextLengthMax);
+  expect(tunnelReportFrom({ unreachable: 'n2' })).toBeUndefined();
+  expect(modeReplyFrom({ mode: 'down' })).toBeUndefined();
+  const all = probeProblems(store, new Map(ids.map((id) => [id, { unreachable: ids }])));
+  expect(all).toHaveLength(limits.tunnelProblemsMax);
+  expect(problemLines(all)).toHaveLength(22);
+});
+
+test.each([
+  [['10.0.0.1', '172.31.0.2', '192.168.1.1', '100.100.1.1', 'fd00::1'], 'ok'],
+  [['10.0.0.1', '172.32.0.2'], 'warning'],
+  [['100.128.0.1', '100.128.0.2'], 'warning'],
+  [['2a00::1', '2a00::2'], 'warning'],
+  [['172.32.0.2'], 'ok'],
+  [['', 'unknown'], 'ok'],
+])('unencrypted traffic between %j is rated %s, and encrypted traffic ok', (addresses, verdict) => {
+  const nodes = addresses.map((addr) => ({ addr }));
+  expect(exposureFinding(nodes).verdict).toBe(verdict);
+  expect(exposureFinding(nodes.map((node) => ({ ...node, encryptsTraffic: true }))).verdict).toBe(
+    'ok',
+  );
+});
