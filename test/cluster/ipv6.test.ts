@@ -5,6 +5,7 @@ import { until, WEB_1 } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { joinThrough } from '../support/join.ts';
 import { inside, sendForged, untilAnswered } from '../support/network-hosts.ts';
+import { encryptsSwarms } from '../support/tier.ts';
 
 let hosts: Hosts;
 const addressOf = ({ name }: Host): string => `fd00:77::${name.slice(1)}`;
@@ -60,7 +61,10 @@ test.each([
   for (const host of hosts.all) await untilAnswered(host, `on-${name}`, `http://on-${name}/`, 3);
 });
 
-test('packets of a network are taken from its nodes only', async () => {
+// an encrypted swarm accepts no plain VXLAN packets at all
+const plainTest = encryptsSwarms ? test.skip : test;
+
+plainTest('packets of a network are taken from its nodes only', async () => {
   const [one, two] = hosts.all as [Host, Host];
   const stranger = ['ip', 'addr', 'add', 'fd00:77::fe/64', 'dev', 'fab0', 'nodad'];
   expect(await hosts.outside(stranger)).toMatchObject({ code: 0 });

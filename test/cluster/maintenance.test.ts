@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, test as always, expect } from '@jest/globals';
-import { buildDatabase, postgres, postgresBin } from '../support/databases.ts';
+import { postgres, postgresArchive, postgresBin } from '../support/databases.ts';
 import {
   BASH,
   type CommandResult,
@@ -63,15 +63,7 @@ async function visit(ip: string, isOver: () => boolean): Promise<readonly number
 beforeAll(async () => {
   hosts = await startSshHosts(3, true);
   await hosts.loadImage();
-  const [builder, archive] = [await startEngine({ name: 'builder' }), join(hosts.dir, 'pg.tar')];
-  try {
-    await loadImages(builder);
-    await buildDatabase(builder, postgres(), 'database:1');
-    await builder.mustDocker('save', '--output', archive, 'database:1');
-  } finally {
-    await builder.stop();
-  }
-  await hosts.loadImage(archive);
+  await hosts.loadImage(await postgresArchive(hosts.dir));
   await must(
     'natswarm node add --init --manager root@s1 root@s2 root@s3 && docker swarm update --autolock=true',
   );

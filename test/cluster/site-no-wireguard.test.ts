@@ -5,6 +5,7 @@ import { SLEEP, until } from '../support/engine.ts';
 import type { Host } from '../support/hosts.ts';
 import { loadTraefik } from '../support/https.ts';
 import { createOn, untilState } from '../support/images.ts';
+import { breakWg, repairWg } from '../support/network-hosts.ts';
 import { siteApp, SiteSwarm } from '../support/sites.ts';
 import { nodeIdOf, said } from '../support/swarm-hosts.ts';
 
@@ -12,11 +13,6 @@ let swarm: SiteSwarm;
 const docker = (...args: string[]): Promise<string> => swarm.manager.daemon.mustDocker(...args);
 const hasProxy = async ({ engine }: Host): Promise<boolean> =>
   (await engine.mustDocker('ps', '--quiet', '--filter=name=natswarm-proxy')) !== '';
-
-const breakWg = `
-printf '#!/bin/sh\\n[ "$1" != --version ] || exit 0\\necho "fopen: Permission denied" >&2\\nexit 1\\n' >/run/wg
-chmod +x /run/wg
-mount --bind /run/wg "$(command -v wg)"`;
 
 beforeAll(async () => {
   swarm = await SiteSwarm.create(2);
@@ -38,7 +34,7 @@ test('a task shows why it waits if wg breaks while its daemon runs, and starts a
   await docker('network', 'create', '--driver=overlay', '--opt=encrypted', 'late');
   await createOn(swarm.manager, other, 'late', '--network=late', SLEEP);
   await untilState(swarm.manager, 'late', /waiting for its networks.*Permission denied/);
-  expect(await other.exec(['sh', '-ec', 'umount "$(command -v wg)"'])).toMatchObject({ code: 0 });
+  expect(await other.exec(['sh', '-ec', repairWg])).toMatchObject({ code: 0 });
   await untilState(swarm.manager, 'late', /^Running/);
   await docker('service', 'rm', 'late');
 });

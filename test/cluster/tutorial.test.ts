@@ -1,7 +1,10 @@
 // docs/tutorial.md as printed, from a laptop against servers without natswarm. Pebble, SeaweedFS and local images replace the internet.
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, test as always, expect } from '@jest/globals';
-import { BASH, imageArchive, until } from '../support/engine.ts';
+import { markersDuring } from '../support/capture.ts';
+import { postgresArchive, postgresBin } from '../support/databases.ts';
+import { BASH, type CommandResult, imageArchive, until } from '../support/engine.ts';
 import { must } from '../support/hosts/processes.ts';
 import { importTraefik, resultsDuring, through, TRAEFIK } from '../support/https.ts';
 import { programs } from '../support/page-examples.ts';
@@ -19,11 +22,11 @@ const url = 'https://shop.example.org/';
 let hosts: SshHosts;
 let pebble: Pebble;
 let bucket: Bucket;
-/** The fourth one is the replacement, and has no images. */
+/** The fourth one is the replacement, and has no images. The fifth joins for a while. */
 let servers: readonly [SshHost, SshHost, SshHost];
 
 beforeAll(async () => {
-  hosts = await startSshHosts(4);
+  hosts = await startSshHosts(5, true);
   const { dir, fabric } = hosts;
   servers = [hosts.host(1), hosts.host(2), hosts.host(3)];
   bucket = new Bucket(hosts);
@@ -75,6 +78,8 @@ const curl = async ({ ip }: SshHost): Promise<string> =>
       '-sS',
       '--max-time',
       '5',
+      '--cookie',
+      'session=MARKER-cookie-',
       '--cacert',
       pebble.rootFile,
       '--connect-to',
@@ -90,6 +95,78 @@ test('four commands give a site whose certificate curl accepts on every server',
   for (const host of servers) expect(await curl(host)).toContain('version 1');
   expect(await hosts.laptop.must('natswarm', 'deploy', '--dry-run')).not.toContain('~ service');
 }, 400_000);
+
+const onLaptop = (script: string): Promise<CommandResult> =>
+  hosts.laptop.exec([...BASH, `set -e; ${script}`], { timeoutMs: 400_000 });
+
+/** A database on s2 with a client on s1, and a published port whose only task is on s2. */
+async function addMarkedServices(): Promise<void> {
+  const archive = await postgresArchive(hosts.dir);
+  for (const host of servers.slice(0, 2)) await host.feed(archive, 'docker', 'load');
+  const create =
+    'docker service create --quiet --no-resolve-image --network=shop_default --constraint';
+  const created = await onLaptop(`${create} node.hostname==s2 --name=db database:1
+    ${create} node.hostname==s1 --name=client database:1 /bin/start-sleep
+    ${create} node.hostname==s2 --name=mesh --publish=8080:80 natswarm-web:1`);
+  expect(created).toMatchObject({ code: 0 });
+}
+
+/** Sends a query, and through each server a cookie and a mesh request. Resolves with whether all got a response. */
+async function sendMarkers(entries: readonly SshHost[]): Promise<boolean> {
+  const query = `docker exec $(docker ps -qf name=client) timeout 5 ${postgresBin()}/psql -h db -U postgres -c "select 'MARKER-query-'"`;
+  const [pages, results] = await Promise.all([
+    Promise.all([...entries, ...entries].map(curl)),
+    Promise.all([
+      hosts.host(1).run(...BASH, query),
+      ...entries.map(({ ip }) => hosts.fabric.exec(['curl', '-fsm5', `${ip}:8080/?MARKER-mesh-`])),
+    ]),
+  ]);
+  return pages.every((text) => text.includes('version')) && results.every(({ code }) => code === 0);
+}
+
+test('no cookie, query or mesh request is readable between the servers, also during a reboot and a join', async () => {
+  await addMarkedServices();
+  const joining = hosts.host(5);
+  const entries = [...servers, joining];
+  const readableDuring = (work: () => Promise<void>): Promise<readonly string[]> =>
+    markersDuring(
+      hosts.fabric,
+      entries.map(({ ip }) => ip),
+      async () => {
+        const done = new AbortController();
+        const keepSending = async (): Promise<void> => {
+          while (!done.signal.aborted) await Promise.all([sendMarkers(entries), sleep(1_000)]);
+        };
+        await Promise.all([keepSending(), work().finally(() => done.abort())]);
+        await until(() => sendMarkers(entries), 60_000, 'responses through all servers');
+      },
+    );
+  const availability = (): Promise<string> =>
+    hosts.laptop.must('docker', 'node', 'inspect', '--format={{.Spec.Availability}}', 's5');
+  const block = 'INPUT -p udp --dport 7946 -j DROP'.split(' ');
+
+  const encrypted = await readableDuring(async () => {
+    await hosts.host(2).reboot();
+    await until(() => sendMarkers(servers), 60_000, 'the services to return');
+    await joining.must('iptables', '-I', ...block);
+    const blocked = await onLaptop('natswarm node add root@s5');
+    expect(blocked.code).toBe(1);
+    expect(said(blocked)).toContain('the tunnel does not pass between s1 and s5');
+    expect(await availability()).toBe('pause');
+    await joining.must('iptables', '-D', ...block);
+    expect(await onLaptop('natswarm node add root@s5')).toMatchObject({ code: 0 });
+    expect(await availability()).toBe('active');
+  });
+  expect(encrypted).toEqual([]);
+
+  expect(await onLaptop('natswarm swarm encrypt --off')).toMatchObject({ code: 0 });
+  expect(await readableDuring(async () => {})).toEqual(['cookie', 'mesh', 'query']);
+  const undone = await onLaptop(
+    'natswarm swarm encrypt; docker service rm db client mesh; docker node rm --force s5',
+  );
+  expect(undone).toMatchObject({ code: 0 });
+  await joining.stop();
+});
 
 test('no request fails during an update and node upgrade', async () => {
   await hosts.laptop.write('compose.yaml', compose.replace('1.28', '1.29'));

@@ -28,6 +28,7 @@ import {
 } from './engine.ts';
 import { freePort } from './free-port.ts';
 import { natsServerBinary } from './nats.ts';
+import { encryptsSwarms } from './tier.ts';
 
 const entry = resolve(import.meta.dirname, '../../dist/cmd/cli.js');
 /**
@@ -210,7 +211,16 @@ export class Daemon {
     const { code, stdout, stderr } = await this.docker(...args);
     if (code !== 0)
       throw new Error(`docker ${args.join(' ')}: ${code}: ${stderr.trim()} ${stdout.trim()}`);
+    if (encryptsSwarms && args.join(' ').startsWith('swarm init')) await this.#encrypt();
     return stdout.trim();
+  }
+
+  async #encrypt(): Promise<void> {
+    // a released version does not know the route
+    if ((await this.api('GET', '/natswarm/encryption')).status === 404) return;
+    const isOn = async (): Promise<boolean> =>
+      (await this.api('POST', '/natswarm/encryption', {})).status === 200;
+    await until(isOn, 10_000, 'the new swarm to be encrypted');
   }
 
   /** One API request; rejects only when there is no answer. */

@@ -9,7 +9,7 @@ import { readdirSync } from 'node:fs';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { type Engine, SLEEP } from './engine.ts';
+import { type Engine, loadImages, SLEEP, startEngine } from './engine.ts';
 import { shellIn } from './volumes.ts';
 
 export interface Database {
@@ -127,6 +127,19 @@ export async function buildDatabase(
   for (const name of names)
     await engine.mustDocker('commit', `--change=LABEL name=${name}`, id, name);
   await engine.mustDocker('rm', '--volumes', id);
+}
+
+/** Builds PostgreSQL's image as `database:1` on an engine of its own. Returns its archive in `dir`. */
+export async function postgresArchive(dir: string): Promise<string> {
+  const [builder, archive] = [await startEngine({ name: 'builder' }), join(dir, 'pg.tar')];
+  try {
+    await loadImages(builder);
+    await buildDatabase(builder, postgres(), 'database:1');
+    await builder.mustDocker('save', '--output', archive, 'database:1');
+    return archive;
+  } finally {
+    await builder.stop();
+  }
 }
 
 /** The number of the last transaction that the container's `/write` has seen committed. */

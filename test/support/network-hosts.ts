@@ -98,3 +98,11 @@ export async function countFrames(hosts: Hosts): Promise<(port: 4789 | 7946) => 
     return Number(new RegExp(`udp dport ${port} counter packets (\\d+)`).exec(stdout)?.[1]);
   };
 }
+
+/** A script after which a host's `wg` cannot configure a device. */
+export const breakWg = `
+printf '#!/bin/sh\\n[ "$1" != --version ] || exit 0\\necho "fopen: Permission denied" >&2\\nexit 1\\n' >/run/wg
+chmod +x /run/wg
+mount --bind /run/wg "$(command -v wg)"`;
+
+export const repairWg = 'umount "$(command -v wg)"';

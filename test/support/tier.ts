@@ -1,6 +1,9 @@
 /** Set by deploy/test for `--full` and for areas. */
 export const isFull = process.env['NATSWARM_TEST_TIER'] === 'full';
 
+/** With NATSWARM_TEST_ENCRYPT=1, test daemons turn on encryption after `docker swarm init`. */
+export const encryptsSwarms = process.env['NATSWARM_TEST_ENCRYPT'] === '1';
+
 /** The cases of a sweep: all of them in the full tier, and `count` evenly spaced ones by default. */
 export function sample<T>(cases: readonly T[], count: number): T[] {
   const picked = Array.from({ length: count }, (_, n) =>
