@@ -20,6 +20,7 @@ const benches: Readonly<Record<string, () => Promise<{ readonly bench: Bench }>>
   cpu: () => import('./cpu.ts'),
   dashboard: () => import('./dashboard.ts'),
   deploy: () => import('./deploy.ts'),
+  encryption: () => import('./encryption.ts'),
   events: () => import('./events.ts'),
   everyday: () => import('./everyday.ts'),
   failover: () => import('./failover.ts'),
