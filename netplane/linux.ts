@@ -119,14 +119,7 @@ export const linuxMachine = (
   listeners: async (withPrograms) =>
     listenersIn(await run(['ss', withPrograms ? '-HlntuSp' : '-HlntuS'])),
   routing,
-  routes: async (family) => {
-    // read with every description of the node, so without a process
-    if (family === undefined) return routesIn(await readFile('/proc/net/route', 'utf8'));
-    const text = await run(['ip', '-6', '-json', 'route', 'show']);
-    return parse<Route>(text).flatMap(({ dst, dev = '' }) =>
-      dst === 'default' ? [] : [{ to: dst, device: dev }],
-    );
-  },
+  routes: mainRoutes,
   firewall: (hasIpv6) => engineFirewall.look(hasIpv6),
   open: (opening) => engineFirewall.setOpening(opening, true),
   close: (opening) => engineFirewall.setOpening(opening, false),
@@ -157,6 +150,15 @@ async function routing(): Promise<Routing> {
     rules: parse<RoutingRule>(rules),
     routes: new Map(parse<Route>(routes).map(({ dst, dev = '' }) => [dst, dev])),
   };
+}
+
+async function mainRoutes(family?: 'ipv6'): Promise<readonly Way[]> {
+  // read with every description of the node, so without a process
+  if (family === undefined) return routesIn(await readFile('/proc/net/route', 'utf8'));
+  const text = await run(['ip', '-6', '-json', 'route', 'show']);
+  return parse<Route>(text).flatMap(({ dst, dev = '' }) =>
+    dst === 'default' ? [] : [{ to: dst, device: dev }],
+  );
 }
 
 /** Parses `/proc/net/route`, whose addresses are in the processor's byte order. */

@@ -365,7 +365,7 @@ class Plane implements NodeNetplane {
 
   /** Creates the devices. Only published ports wait for a new network, because it has no containers yet. */
   async #prepare(presence: Presence): Promise<void> {
-    void this.#devices.repair();
+    background(this.#devices.repair(), this.#options.report, 'network_trouble');
     if (presence.table.network?.isIngress === true)
       await this.#until(
         async () => (await this.#devices.repair()) || presence.device !== undefined,

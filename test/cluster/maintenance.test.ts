@@ -1,17 +1,9 @@
 // Three managers are rebooted, and one is retired, from a laptop. The tests build on each other.
 
-import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, test as always, expect } from '@jest/globals';
 import { postgres, postgresArchive, postgresBin } from '../support/databases.ts';
-import {
-  BASH,
-  type CommandResult,
-  loadImages,
-  SLEEP,
-  startEngine,
-  until,
-} from '../support/engine.ts';
+import { BASH, type CommandResult, SLEEP, until } from '../support/engine.ts';
 import { mustRunLong } from '../support/recovery-site.ts';
 import { type SshHosts, startSshHosts } from '../support/ssh-hosts.ts';
 import { canRunSystemd } from '../support/systemd-machine.ts';

@@ -15,7 +15,7 @@ export async function markersDuring(
   work: () => Promise<unknown>,
 ): Promise<readonly string[]> {
   const hosts = addresses.join(' or ');
-  const [program = '', ...args] = [
+  const [program, ...args] = [
     ...fabric.enter,
     ...'setpriv --pdeathsig KILL tcpdump -Z root -i fab0 --immediate-mode -B 131072 -U -w -'.split(
       ' ',
