@@ -36,6 +36,16 @@ inBrowser('what the page says', () => {
     await page.close();
   });
 
+  test.each([
+    [true, 'Encrypted on all overlay networks'],
+    [false, 'natswarm swarm encrypt'],
+  ])('whether traffic between nodes is encrypted: %s', async (isEncrypted, text) => {
+    session.server.show({ ...scenes.fine(), isEncrypted });
+    const { page } = await open();
+    expect(await textOf(page, '[aria-labelledby=traffic]')).toContain(text);
+    await page.close();
+  });
+
   test('a service without a running task has the icon of a failure, unlike one that lacks only some', async () => {
     const swarm = scenes.medium();
     const search = numberOf(swarm, 'shop_search');

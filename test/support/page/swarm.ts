@@ -35,6 +35,7 @@ export interface Draft {
   events: PastEvent[];
   hostname: string;
   leader: number | undefined;
+  isEncrypted?: boolean;
 }
 
 export const idOf = (kind: string, number: number): string =>
@@ -173,6 +174,7 @@ export function wholeOf(swarm: Draft): Whole {
       hostname: swarm.hostname,
       version: '0.1.0',
       ...(swarm.leader !== undefined && { leader: swarm.leader }),
+      ...(swarm.isEncrypted && { encrypted: true }),
     },
     nodes: swarm.nodes,
     services: swarm.services,
