@@ -160,15 +160,20 @@ const handledBridgeOption = /^com\.docker\.network\.bridge\.(?:host_binding_ipv4
 /** Bridges are for the containers of one machine. */
 function stackNetwork(network: Driven | null, note: Note): unknown {
   const kept = keptFields(network ?? {}, 'networks.*', note);
-  if (network?.driver !== 'bridge' || network.external === true || !isRecord(kept)) return kept;
+  const { driver = 'overlay', driver_opts: options = {}, external } = network ?? {};
+  if (external === true || !isRecord(kept)) return kept;
+  const unhandled = Object.keys(options).filter((option) => !handledBridgeOption.test(option));
+  for (const option of driver === 'overlay' ? unhandled : [])
+    if (option.startsWith('com.docker.network.bridge.'))
+      note(`driver_opts ${option}`, 'ignored; overlay networks have no bridge options');
+  if (driver !== 'bridge') return kept;
   note(
     'driver',
     'using an overlay network instead of a bridge to connect tasks across nodes',
     'remark',
   );
-  for (const option of Object.keys(network.driver_opts ?? {}))
-    if (!handledBridgeOption.test(option))
-      note(`driver_opts ${option}`, 'ignored; an overlay network replaces the bridge');
+  for (const option of unhandled)
+    note(`driver_opts ${option}`, 'ignored; an overlay network replaces the bridge');
   const { driver: _, driver_opts: _options, ...others } = kept;
   return others;
 }

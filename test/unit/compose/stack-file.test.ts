@@ -98,3 +98,13 @@ test('every field of the compose specification has a row, and every row is a fie
   expect(rows.length).toBeGreaterThan(100);
   expect(rows.filter((row) => !known.has(row))).toEqual([]);
 });
+
+test.each([{}, { driver: 'overlay' }, { driver: 'bridge' }])(
+  'a bridge option that would block outbound traffic is reported as ignored on the network %j',
+  (driver) => {
+    const option = 'com.docker.network.bridge.enable_ip_masquerade';
+    const networks = { back: { ...driver, driver_opts: { [option]: 'false' } } };
+    const { notes } = stackOf({ services: { web: { image: 'a' } }, networks });
+    expect(notes).toEqual([expect.stringContaining(option)]);
+  },
+);
