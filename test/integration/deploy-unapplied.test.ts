@@ -118,6 +118,9 @@ test('each changed setting of a network is named, and a new name applies them wi
     const { code, stdout } = await deploy('shop', shopOn(changed), ...flags);
     expect([code, stdout.slice(-warning.length)]).toEqual([0, warning]);
   }
+  expect(await daemon.natswarm({}, 'swarm', 'encrypt')).toMatchObject({ code: 0 });
+  expect((await deploy('shop', shopOn(changed))).stdout).toContain('encrypted anyway');
+  expect(await daemon.natswarm({}, 'swarm', 'encrypt', '--off')).toMatchObject({ code: 0 });
   expect(await tasksOf('shop_db', 'shop_web')).toBe(tasks);
 
   const renamed = shopOn({ ...changed, name: 'shop_back2' });
