@@ -118,7 +118,7 @@ export interface Machine {
     readonly vxlan: string;
     readonly mtu: number;
   }): Promise<boolean>;
-  /** Sets the MTU of these ports and of their containers. It skips containers that are starting or have exited. */
+  /** Sets the MTU of these ports and of their containers. It skips containers that are starting or have exited, and rejects if it sees none. */
   resize(ports: readonly PortMtu[]): Promise<void>;
   /** Whether the node with this tunnel address responds to one probe. Never rejects. */
   probeTunnel(address: string): Promise<boolean>;

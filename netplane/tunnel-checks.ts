@@ -11,7 +11,7 @@ import type { Traffic } from './traffic.ts';
 export interface TunnelParts extends Pick<PlaneParts, 'self' | 'machine' | 'presences'> {
   readonly tables: Pick<TableStore, 'all' | 'ingress'>;
   readonly encryption: Pick<Encryption, 'hold' | 'error'>;
-  readonly devices: Pick<Devices, 'check' | 'repair'>;
+  readonly devices: Pick<Devices, 'check' | 'repair' | 'hasWrongMtus'>;
   readonly traffic: Pick<Traffic, 'direct'>;
 }
 
@@ -60,7 +60,7 @@ export async function observeMode(parts: TunnelParts): Promise<TrafficMode> {
   const hasOldDevice = [...presences.values()].some(
     (presence) => isNeeded(presence.table, self) && isSwitching(presence),
   );
-  if (!isDirected || hasOldDevice) return 'switching';
+  if (!isDirected || hasOldDevice || devices.hasWrongMtus) return 'switching';
   if (!wanted.includes(true)) return 'unencrypted';
   return wanted.includes(false) || encryption.error !== undefined ? 'switching' : 'encrypted';
 }

@@ -15,7 +15,7 @@ import {
   type OverlayStep,
   planOverlay,
 } from './overlay.ts';
-import type { DnsListener, Firewall, Opening } from '../ports.ts';
+import type { DnsListener, Firewall, Opening, PortMtu } from '../ports.ts';
 import { checkIpv6 } from './ipv6.ts';
 import { portsToResize } from './mtu.ts';
 import { isNeeded, type PlaneParts, type Presence } from '../presence.ts';
@@ -56,6 +56,8 @@ export class Devices {
   /** Whether the engine may have published another port. */
   #expectsPorts = false;
   #hasLeft = false;
+  /** Whether the last run could not give containers their network's MTU. */
+  hasWrongMtus = false;
 
   constructor(options: DevicesOptions) {
     this.#options = options;
@@ -264,7 +266,7 @@ export class Devices {
     const { machine } = this.#options;
     const overlays = this.#overlays(here, found);
     // first, because it takes long with many containers, and traffic pauses while devices are replaced
-    await machine.resize(overlays.flatMap(([, overlay]) => portsToResize(overlay, found.links)));
+    await this.#resize(overlays.flatMap(([, overlay]) => portsToResize(overlay, found.links)));
     let isDone = false;
     for (const [presence, overlay] of overlays) {
       const steps = planOverlay(overlay, found);
@@ -284,6 +286,14 @@ export class Devices {
       }
     }
     return isDone;
+  }
+
+  /** Networks are set up even if this fails. */
+  async #resize(ports: readonly PortMtu[]): Promise<void> {
+    const { machine, problems } = this.#options;
+    const resized = machine.resize(ports).then(() => true);
+    this.hasWrongMtus = !(await problems.guard('MTU', resized));
+    if (!this.hasWrongMtus) problems.resolve('MTU');
   }
 
   async #do(step: OverlayStep): Promise<void> {

@@ -1,4 +1,4 @@
-import { readFile } from 'node:fs/promises';
+import { readFile, readlink } from 'node:fs/promises';
 import { ipv4Block, ipv4Number, isIn } from '../../domain/ipv4.ts';
 import type { NetworkDevice, PortMtu } from '../ports.ts';
 import type { RunProgram } from '../run.ts';
@@ -31,10 +31,21 @@ function leadsTo({ link_index: peer, addr_info: own = [] }: ContainerLink, port:
   return range !== undefined && own.some(({ local = '' }) => isIn(range, ipv4Number(local) ?? -1));
 }
 
-/** Returns the files at which the engine has mounted its containers' network namespaces. */
+/**
+ * Returns the files at which the engine has mounted its containers' network namespaces. Under systemd, the daemon has its own mounts,
+ * which miss these unless /run is shared. So those of PID 1 are read, if that is on the same network.
+ */
 async function containerNamespaces(): Promise<ReadonlySet<string>> {
-  const mounts = await readFile('/proc/self/mounts', 'utf8');
-  return new Set(mounts.match(/(?<=^nsfs )\S+\/netns\/[0-9a-f]{12}(?= )/gm));
+  const networkOf = (pid: string): Promise<string> =>
+    readlink(`/proc/${pid}/ns/net`).catch(() => pid);
+  const pid = (await networkOf('1')) === (await networkOf('self')) ? '1' : 'self';
+  const mounts = await readFile(`/proc/${pid}/mounts`, 'utf8');
+  const files = mounts.match(/(?<=^nsfs )\S+\/netns\/[0-9a-f]{12}(?= )/gm) ?? [];
+  if (files.length === 0)
+    throw new Error(
+      "cannot set the MTU of containers: the engine's /run/docker/netns is not visible",
+    );
+  return new Set(files.map((file) => `/proc/${pid}/root${file}`));
 }
 
 /** Sets the MTU on both ends of these ports. The host's end comes last, so a container that is still starting is found again later. */

@@ -161,6 +161,8 @@ test('no cookie, query or mesh request is readable between the servers, also dur
 
   expect(await onLaptop('natswarm swarm encrypt --off')).toMatchObject({ code: 0 });
   expect(await readableDuring(async () => {})).toEqual(['cookie', 'mesh', 'query']);
+  const mtu = 'docker exec $(docker ps -qf name=client) cat /sys/class/net/eth0/mtu';
+  expect(await hosts.host(1).must(...BASH, mtu)).toBe('1450');
   const undone = await onLaptop(
     'natswarm swarm encrypt; docker service rm db client mesh; docker node rm --force s5',
   );
