@@ -167,7 +167,7 @@ export async function networkChecks(
   });
   const networks = [...tables.all()].flatMap(({ network }) => network ?? []);
   const routes = await linuxMachine(tablesDir).routes();
-  const findings = [...rangeFindings(networks, routes), exposureFinding(nodeRowsOf(tables))];
+  const findings = [...rangeFindings(networks, routes), exposureFinding(nodeRowsOf(tables), self)];
   return { findings, peers: await Promise.all(all) };
 }
 

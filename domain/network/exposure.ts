@@ -19,12 +19,24 @@ function isPublic(text: string): boolean {
   return address !== undefined && !localRanges.some((range) => contains(range, address));
 }
 
-/** Reports whether the swarm encrypts its traffic. It warns if not, and nodes reach each other at a public address. */
+/**
+ * Reports whether the swarm encrypts its traffic. It warns if not, and nodes reach each other at a public address.
+ * @param self ID of the node that is examined
+ */
 export function exposureFinding(
-  nodes: readonly Pick<NodeRow, 'addr' | 'encryptsTraffic'>[],
+  nodes: readonly Pick<NodeRow, 'id' | 'addr' | 'encryptsTraffic' | 'wireguardKey'>[],
+  self: string,
 ): Finding {
   const check = { id: 'traffic-encryption', of: 'traffic between nodes' };
-  if (nodes.length > 0 && nodes.every(({ encryptsTraffic }) => encryptsTraffic))
+  const own = nodes.find(({ id }) => id === self);
+  if (own?.encryptsTraffic && own.wireguardKey === undefined)
+    return {
+      ...check,
+      verdict: 'bad',
+      said: 'the swarm encrypts it, but this node has no WireGuard, so it is cut off from all overlay networks',
+      todo: 'install wireguard-tools, and wireguard-go if the kernel has no WireGuard',
+    };
+  if (own?.encryptsTraffic)
     return { ...check, verdict: 'ok', said: 'encrypted on all overlay networks' };
   const said = 'not encrypted, except on networks with the option "encrypted"';
   const exposed = nodes.map(({ addr }) => addr).filter(isPublic);

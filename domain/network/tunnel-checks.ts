@@ -7,6 +7,9 @@ import type { View } from '../store/view.ts';
 import { predatesEncryption } from './encryption.ts';
 import { wireguardPort } from './swarm-ports.ts';
 
+/** Marks a node that `node add` has paused, so that a later run resumes it, but no node that the user has paused. */
+export const uncheckedLabel = 'tunnel.unchecked';
+
 /** What keeps a node from encrypting, as a predicate for its name, and the remedy. */
 export interface Obstacle {
   readonly what: string;

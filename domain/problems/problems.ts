@@ -36,7 +36,7 @@ export function problems(state: KnownState, now: number): readonly Problem[] {
   if (view !== undefined) {
     found.push(
       ...nodeProblems(view, now),
-      ...encryptionProblems(view),
+      ...encryptionProblems(view, now),
       ...diskProblems(view),
       ...ofServices(view, now),
       ...releaseProblems(view, now),

@@ -1,13 +1,10 @@
 import { type Ask, callsOver } from '../../client/client.ts';
 import { during } from '../../client/progress.ts';
-import { problemLines } from '../../domain/network/tunnel-checks.ts';
+import { problemLines, uncheckedLabel } from '../../domain/network/tunnel-checks.ts';
 import { changeSpec, join, type JoinOptions, membersAt } from './join.ts';
 import { type Member, nameOfMember } from './members.ts';
 import { swarmAt } from './record.ts';
 import type { Server } from './server.ts';
-
-/** Marks a node that `node add` has paused, so that a later run resumes it, but no node that the user has paused. */
-const uncheckedLabel = 'tunnel.unchecked';
 
 const isUnchecked = ({ Spec }: Member): boolean => Spec.Labels?.[uncheckedLabel] !== undefined;
 

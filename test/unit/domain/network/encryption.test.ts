@@ -56,12 +56,12 @@ test.each([
       return Array.from(world.store.tasksOfNode('n3'), ({ status }) => status.state);
     };
     expect(statesOnNode()).toEqual(['pending']);
-    expect(encryptionProblems(world.store)).toMatchObject([
+    expect(encryptionProblems(world.store, world.now)).toMatchObject([
       { name: 'n3', what: expect.stringContaining(cause) },
     ]);
     world.send('encryption.set', { off: true });
     expect(statesOnNode()).toEqual(['running']);
-    expect(encryptionProblems(world.store)).toEqual([]);
+    expect(encryptionProblems(world.store, world.now)).toEqual([]);
   },
 );
 
@@ -116,9 +116,27 @@ test.each([
   [['172.32.0.2'], 'ok'],
   [['', 'unknown'], 'ok'],
 ])('unencrypted traffic between %j is rated %s, and encrypted traffic ok', (addresses, verdict) => {
-  const nodes = addresses.map((addr) => ({ addr }));
-  expect(exposureFinding(nodes).verdict).toBe(verdict);
-  expect(exposureFinding(nodes.map((node) => ({ ...node, encryptsTraffic: true }))).verdict).toBe(
-    'ok',
-  );
+  const nodes = addresses.map((addr, i) => ({ id: `n${i}`, addr, wireguardKey: `key${i}` }));
+  const encrypting = nodes.map((node) => ({ ...node, encryptsTraffic: true as const }));
+  expect(exposureFinding(nodes, 'n0').verdict).toBe(verdict);
+  expect(exposureFinding(encrypting, 'n0').verdict).toBe('ok');
+});
+
+test('doctor fails on a node without WireGuard only if the swarm is encrypted', () => {
+  const node = { id: 'n1', addr: '10.0.0.1' };
+  expect(exposureFinding([node], 'n1').verdict).toBe('ok');
+  expect(exposureFinding([{ ...node, encryptsTraffic: true }], 'n1').verdict).toBe('bad');
+});
+
+test('a node that "node add" has left paused becomes a problem, unlike one that the user has paused', () => {
+  const world = encrypted();
+  const names = (): readonly string[] =>
+    encryptionProblems(world.store, world.now).map(({ name }) => name);
+  world.node('n1', { spec: { Availability: 'pause' } });
+  world.node('n2', { spec: { Availability: 'pause', Labels: { 'tunnel.unchecked': 'true' } } });
+  expect(names()).toEqual([]);
+  world.run(60_000);
+  expect(names()).toEqual(['n2']);
+  world.node('n2', { spec: { Availability: 'active' } });
+  expect(names()).toEqual([]);
 });
