@@ -25,8 +25,9 @@ function* differing(before: unknown, after: unknown): Iterable<string> {
   }
 }
 
-/** The cluster's tokens and keys are not in its spec. */
+/** The cluster's tokens, keys and traffic encryption are not in its spec. */
 function* changedKeys(before: Cluster, after: Cluster): Iterable<string> {
   if (!sameData(before.rootCa.tokens, after.rootCa.tokens)) yield 'JoinTokens';
   if (before.unlockKey !== after.unlockKey) yield 'UnlockKey';
+  if (before.encryptsTraffic !== after.encryptsTraffic) yield 'TrafficEncrypted';
 }

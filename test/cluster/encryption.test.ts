@@ -138,6 +138,7 @@ test('--off keeps open connections, and gives tasks their full MTU again', async
   const { outcomes } = await swarm.connectionsDuring(() => swarm.mustEncrypt('--off'));
   expect(outcomes).toEqual(['ok', 'ok', 'ok']);
   expect(await readable()).toEqual(['mesh', 'query']);
+  expect(said(await one.daemon.natswarm({}, 'audit'))).toContain('TrafficEncrypted');
   expect(await mtusOfNewTasks('off', 'back')).toEqual(['1450', '1450']);
   expect(await mtusOfNewTasks('narrow-off', 'narrow')).toEqual(['1300', '1300']);
   for (const name of ['six', 'on', 'off', 'narrow-on', 'narrow-off'])

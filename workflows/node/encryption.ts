@@ -15,9 +15,10 @@ const lagTexts: Readonly<Record<NodeMode['Mode'], string>> = {
   encrypted: 'has not received the setting',
   unencrypted: 'has not received the setting',
   switching: 'has not applied the setting; "journalctl -u natswarm" there shows why',
-  unknown: 'does not respond',
+  unknown: 'does not respond, and is cut off from the overlay networks until it switches',
   down: 'is down, and switches when it returns',
-  unsupported: 'runs a version below 0.5.0, which cannot confirm it',
+  unsupported:
+    'runs a version below 0.5.0, which follows the setting, but can confirm it only after "natswarm node upgrade"',
 };
 
 /** `natswarm swarm encrypt`. If the setting is in force already, it only checks the nodes. */
@@ -44,7 +45,7 @@ export async function switchEncryption(call: Client['call'], off: boolean): Prom
 }
 
 const incomplete = (heading: string, lines: readonly string[]): Summary => ({
-  text: [heading, ...lines, 'Run the same command to check again.'].join('\n'),
+  text: [heading, ...lines, 'Fix that, and run the same command to check again.'].join('\n'),
   isComplete: false,
 });
 
