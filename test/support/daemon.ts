@@ -199,8 +199,11 @@ export class Daemon {
   docker(...args: string[]): Promise<CommandResult> {
     return this.dockerWith({}, ...args);
   }
-  dockerWith(options: RunOptions, ...args: string[]): Promise<CommandResult> {
-    return dockerCli(this.socket, join(this.dir, 'cli'), args, options);
+  async dockerWith(options: RunOptions, ...args: string[]): Promise<CommandResult> {
+    const result = await dockerCli(this.socket, join(this.dir, 'cli'), args, options);
+    const createsIngress = result.code === 0 && /^swarm init| --ingress\b/.test(args.join(' '));
+    if (encryptsSwarms && createsIngress) await this.#encrypt({});
+    return result;
   }
   /** A command of natswarm's own program that asks this daemon. */
   natswarm(options: RunOptions, ...args: string[]): Promise<CommandResult> {
@@ -211,25 +214,27 @@ export class Daemon {
     const { code, stdout, stderr } = await this.docker(...args);
     if (code !== 0)
       throw new Error(`docker ${args.join(' ')}: ${code}: ${stderr.trim()} ${stdout.trim()}`);
-    if (encryptsSwarms && args.join(' ').startsWith('swarm init')) await this.#encrypt();
     return stdout.trim();
   }
 
-  async #encrypt(): Promise<void> {
+  async #encrypt(request: { readonly off?: true }): Promise<void> {
     // a released version does not know the route
     if ((await this.api('GET', '/natswarm/encryption')).status === 404) return;
-    const isOn = async (): Promise<boolean> =>
-      (await this.api('POST', '/natswarm/encryption', {})).status === 200;
-    await until(isOn, 10_000, 'the new swarm to be encrypted');
+    const isSet = async (): Promise<boolean> =>
+      (await this.api('POST', '/natswarm/encryption', request)).status === 200;
+    await until(isSet, 10_000, 'the encryption to be set');
   }
 
   /** One API request; rejects only when there is no answer. */
-  api(
+  async api(
     method: string,
     path: string,
     body?: unknown,
     headers: Record<string, string> = {},
   ): Promise<ApiAnswer> {
+    // encryption must be off while a test replaces the ingress network, which subnets.test.ts also calls "door"
+    const removesIngress = method === 'DELETE' && /^\/networks\/(ingress|door)$/.test(path);
+    if (encryptsSwarms && removesIngress) await this.#encrypt({ off: true });
     return new Promise((resolve_, reject) => {
       const payload =
         body === undefined ? undefined : typeof body === 'string' ? body : JSON.stringify(body);
