@@ -20,6 +20,8 @@ beforeAll(async () => {
     const remove = ['ip', 'addr', 'del', `${host.ip}/24`, 'dev', device];
     expect(await host.net(remove)).toMatchObject({ code: 0 });
   }
+  const stranger = ['ip', 'addr', 'add', 'fd00:77::fe/64', 'dev', 'fab0', 'nodad'];
+  expect(await hosts.outside(stranger)).toMatchObject({ code: 0 });
   await hosts.loadImage();
   await hosts.startDaemons();
 });
@@ -66,8 +68,6 @@ const plainTest = encryptsSwarms ? test.skip : test;
 
 plainTest('packets of a network are taken from its nodes only', async () => {
   const [one, two] = hosts.all as [Host, Host];
-  const stranger = ['ip', 'addr', 'add', 'fd00:77::fe/64', 'dev', 'fab0', 'nodad'];
-  expect(await hosts.outside(stranger)).toMatchObject({ code: 0 });
   /** Packets for closed ports that the task there has got. */
   const received = async (): Promise<number> =>
     Number(/^Udp: \d+ (\d+)/m.exec(await inside(two, 'on-back', 'cat', '/proc/net/snmp'))?.[1]);
