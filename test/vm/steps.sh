@@ -153,7 +153,8 @@ step_power_cut() {
   stop client
   eventually has_rebooted 1 "$before"
   eventually has_orders 1 'first second third'
-  add_order 1 fourth
+  # the interrupted backup is repeated, and may have frozen the database again
+  eventually add_order 1 fourth
   eventually sites_respond 1 2
 }
 
