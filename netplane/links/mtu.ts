@@ -1,5 +1,7 @@
 import { readFile, readlink } from 'node:fs/promises';
 import { ipv4Block, ipv4Number, isIn } from '../../domain/ipv4.ts';
+import { Queue } from '../../lib/async.ts';
+import { launchersMax } from '../launcher.ts';
 import type { NetworkDevice, PortMtu } from '../ports.ts';
 import type { RunProgram } from '../run.ts';
 import type { LocalOverlay } from './overlay.ts';
@@ -62,6 +64,8 @@ export async function resizePorts(run: RunProgram, ports: readonly PortMtu[]): P
       await run(['ip', 'link', 'set', 'dev', name, 'mtu', String(mtu)]);
     }
   };
+  const turns = new Queue(launchersMax);
+  const namespaces = [...(await containerNamespaces())];
   // a container may exit meanwhile
-  await Promise.allSettled(Array.from(await containerNamespaces(), resizeIn));
+  await Promise.allSettled(namespaces.map((namespace) => turns.run(() => resizeIn(namespace))));
 }
