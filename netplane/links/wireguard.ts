@@ -96,24 +96,27 @@ export class Tunnel {
     return obstacle;
   }
 
-  /** Whether the device exists: it may have been removed by hand or by a reboot. */
+  /** Whether the device exists and is up: it may have been removed or set down by hand. */
   async isUp(): Promise<boolean> {
-    const { device, run } = this.#options;
-    return run(['ip', 'link', 'show', 'dev', device]).then(
-      () => true,
-      () => false,
-    );
+    return /[<,]UP[,>]/.test((await this.#show()) ?? '');
   }
 
   /** Creates the device; `setPeers` applies the key. Rejects with instructions if neither the kernel nor a program has WireGuard. */
   async open({ privateKey }: WireguardKeys, address: string): Promise<void> {
     const { device, run } = this.#options;
-    if (!(await this.isUp())) await this.#make();
+    const shown = await this.#show();
+    if (shown === undefined) await this.#make();
     this.#privateKey = privateKey;
-    await run(
-      ['ip', '-batch', '-'],
-      `address replace ${address}/32 dev ${device}\nlink set ${device} mtu ${this.mtu} up\n`,
+    // a new ingress network numbers the nodes again, so an earlier address may now be a peer's
+    const earlier = (shown?.match(/(?<= inet )\S+/g) ?? []).filter(
+      (one) => one !== `${address}/32`,
     );
+    const lines = [
+      `address replace ${address}/32 dev ${device}`,
+      ...earlier.map((one) => `address del ${one} dev ${device}`),
+      `link set ${device} mtu ${this.mtu} up`,
+    ];
+    await run(['ip', '-batch', '-'], `${lines.join('\n')}\n`);
   }
 
   /** Replaces the tunnel's peers. Connections to remaining ones continue. */
@@ -126,7 +129,13 @@ export class Tunnel {
 
   async close(): Promise<void> {
     const { device, run } = this.#options;
-    if (await this.isUp()) await run(['ip', 'link', 'delete', 'dev', device]);
+    if ((await this.#show()) !== undefined) await run(['ip', 'link', 'delete', 'dev', device]);
+  }
+
+  /** Resolves with the device's flags and addresses as `ip` prints them, or with undefined if it does not exist. */
+  #show(): Promise<string | undefined> {
+    const { device, run } = this.#options;
+    return run(['ip', 'address', 'show', 'dev', device]).catch(() => undefined);
   }
 
   async #configure(peers: readonly TunnelPeer[]): Promise<void> {

@@ -80,6 +80,23 @@ test('two nodes reach each other through the tunnel, and not before', async () =
   expect(await reaches(two, one)).toBe(true);
 });
 
+test('nodes that exchange their addresses, as on a new ingress network, keep only the new one', async () => {
+  for (const address of [two.address, one.address]) {
+    await one.tunnel.open(one.keys, address);
+    const shown = await one.run(['ip', '-4', 'address', 'show', 'dev', one.device]);
+    expect(shown.match(/inet \S+/g)).toEqual([`inet ${address}/32`]);
+  }
+});
+
+test('a device that was set down is noticed and set up again', async () => {
+  await one.run(['ip', 'link', 'set', 'dev', one.device, 'down']);
+  expect(await one.tunnel.isUp()).toBe(false);
+  await one.tunnel.open(one.keys, one.address);
+  await one.tunnel.setPeers([two.peer()]);
+  expect(await one.tunnel.isUp()).toBe(true);
+  await until(() => reaches(one, two), 5_000, 'the tunnel again');
+});
+
 test('a node with another key is reached as soon as the other one knows it', async () => {
   const keys = newWireguardKeys();
   await two.tunnel.open(keys, two.address);
