@@ -5,7 +5,7 @@ import { until, WEB_1 } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { joinThrough } from '../support/join.ts';
 import { inside, sendForged, untilAnswered } from '../support/network-hosts.ts';
-import { encryptsSwarms } from '../support/tier.ts';
+import { plainTest } from '../support/full-test.ts';
 
 let hosts: Hosts;
 const addressOf = ({ name }: Host): string => `fd00:77::${name.slice(1)}`;
@@ -64,8 +64,6 @@ test.each([
 });
 
 // an encrypted swarm accepts no plain VXLAN packets at all
-const plainTest = encryptsSwarms ? test.skip : test;
-
 plainTest('packets of a network are taken from its nodes only', async () => {
   const [one, two] = hosts.all as [Host, Host];
   /** Packets for closed ports that the task there has got. */
