@@ -34,7 +34,7 @@ export function exposureFinding(
       ...check,
       verdict: 'bad',
       said: 'the swarm encrypts it, but this node has no WireGuard, so it is cut off from all overlay networks',
-      todo: 'install wireguard-tools, and wireguard-go if the kernel has no WireGuard',
+      todo: 'install wireguard-tools, and wireguard-go if the kernel has no WireGuard. Then restart natswarm',
     };
   if (own?.encryptsTraffic)
     return { ...check, verdict: 'ok', said: 'encrypted on all overlay networks' };
