@@ -34,15 +34,15 @@ afterEach(async () => {
 test('ports of containers get hairpin mode, and the port to other nodes does not', async () => {
   expect(await hairpin()).toBe(true);
   expect(await reflecting()).toEqual(['one', 'two']);
-  await addPort('three', 1_400);
+  await addPort('three', 1_450);
   expect(await hairpin()).toBe(true);
   expect(await reflecting()).toEqual(['one', 'three', 'two']);
 });
 
-test('a port with too large an MTU is left to a full repair', async () => {
-  await addPort('large', 1_451);
+test.each([1_400, 1_451])('a port with the wrong MTU %d is left to a full repair', async (mtu) => {
+  await addPort('wrong', mtu);
   expect(await hairpin()).toBe(false);
-  expect(await reflecting()).not.toContain('large');
+  expect(await reflecting()).not.toContain('wrong');
 });
 
 test('so are all ports if sysfs is read-only or lacks the bridge', async () => {
