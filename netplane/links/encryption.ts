@@ -187,7 +187,8 @@ export class Encryption {
     this.#linkMtu = linkMtu;
     this.#tunnel ??= this.#tunnelOver(linkMtu);
     this.#holders = holdersOf(nodes, this.#holders);
-    const isKeptAlive = this.#isSwarmEncrypted;
+    // A keepalive also starts a handshake when the tunnel opens again. Peers would use their old sessions for another 15 s.
+    const isKeptAlive = this.#options.tables.ingress()?.network?.isEncrypted === true;
     const peers = [...nodes.values()].flatMap((node) =>
       node !== own && this.#holders.get(node.wireguardKey ?? '') === node.id
         ? peerOf(node, isKeptAlive)
