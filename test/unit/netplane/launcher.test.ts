@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
 import { launch, launchersMax } from '../../../netplane/launcher.ts';
 import { runProcess } from '../../../lib/process.ts';
@@ -9,8 +9,15 @@ const timeoutMs = 20_000;
 const hostile = ['', ' a  b ', '$(echo x); `id` *', `'"\\`, '\\c \\0101 \\n %s', '-n', 'a\t'];
 const parentPid = async (): Promise<number> =>
   Number((await launch(['sh', '-c', 'echo $PPID'], { timeoutMs })).stdout);
-const hasEnded = (pid: number): boolean =>
-  !existsSync(`/proc/${pid}`) || readFileSync(`/proc/${pid}/cmdline`).length === 0;
+
+function hasEnded(pid: number): boolean {
+  try {
+    return readFileSync(`/proc/${pid}/cmdline`).length === 0;
+  } catch (error) {
+    // ESRCH means that it exited during the read
+    return ['ENOENT', 'ESRCH'].includes((error as NodeJS.ErrnoException).code ?? '');
+  }
+}
 
 test.each<[string, string[], string]>([
   ['arguments with shell syntax', ['printf', '[%s]', ...hostile], ''],
