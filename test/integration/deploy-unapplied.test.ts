@@ -20,7 +20,7 @@ beforeAll(async () => {
   dir = await mkdtemp('/dev/shm/natswarm-deploy-unapplied-');
   engine = await startEngine({ name: 'deploy-unapplied' });
   await loadImages(engine);
-  daemon = await startDaemon(engine, { runDir: join(dir, 'run') });
+  daemon = await startDaemon(engine, { enter: () => engine.enter, runDir: '/run/natswarm' });
   await daemon.mustDocker('swarm', 'init', '--advertise-addr', '127.0.0.1');
 });
 afterAll(async () => {
