@@ -4,7 +4,7 @@ import { afterAll, beforeAll, test as always, expect } from '@jest/globals';
 import type { RecoveryStatus } from '../../domain/model/api-recovery.ts';
 import { BASH, type CommandResult, until, WEB_1 } from '../support/engine.ts';
 import { breakWg } from '../support/network-hosts.ts';
-import { Bucket } from '../support/recovery-site.ts';
+import { Bucket, mustRunLong } from '../support/recovery-site.ts';
 import { type SshHost, type SshHosts, startSshHosts } from '../support/ssh-hosts.ts';
 import { said } from '../support/swarm-hosts.ts';
 import { canRunSystemd } from '../support/systemd-machine.ts';
@@ -16,11 +16,7 @@ let bucket: Bucket;
 const run = (script: string): Promise<CommandResult> =>
   hosts.laptop.exec([...BASH, `set -e; ${script}`], { timeoutMs: 600_000 });
 
-async function must(script: string): Promise<string> {
-  const result = await run(script);
-  if (result.code !== 0) throw new Error(said(result));
-  return result.stdout;
-}
+const must = (script: string): Promise<string> => mustRunLong(hosts.laptop, `set -e; ${script}`);
 
 const ordersFile = '$(docker volume inspect --format={{.Mountpoint}} data)/orders';
 
