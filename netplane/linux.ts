@@ -11,7 +11,7 @@ import { hairpinIn } from './links/hairpin.ts';
 import { resizePorts } from './links/mtu.ts';
 import { probeTunnel } from './links/tunnel-probe.ts';
 import { HostFirewall } from './firewall/host-firewall.ts';
-import { monitorChanges } from './monitor.ts';
+import { type Change, monitorChanges } from './monitor.ts';
 import type { Machine, NetworkDevice, Routing, Way } from './ports.ts';
 import { type RoutingRule, routingTable } from './links/routing.ts';
 import { runTool as run } from './run.ts';
@@ -113,7 +113,11 @@ export const linuxMachine = (
   },
   arrivals: watchArrivals,
   monitor: (listener, scope) => {
-    const isComplete = monitorChanges(listener, scope);
+    const onChange = (change: Change): void => {
+      if (change === 'jump') engineFirewall.followUserJump();
+      listener.onChange(change);
+    };
+    const isComplete = monitorChanges({ ...listener, onChange }, scope);
     return () => !engineFirewall.needsPolling && isComplete();
   },
   listeners: async (withPrograms) =>

@@ -1,8 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { follow, runTool } from './run.ts';
 
-/** `port`: of a bridge's port, as when a container starts. `flush`: the engine's table is gone, as after `nft flush ruleset`. */
-export type Change = 'port' | 'flush' | 'other';
+/**
+ * - `port`: of a bridge's port, as when a container starts.
+ * - `flush`: the engine's table is gone, as after `nft flush ruleset`.
+ * - `jump`: the jump to DOCKER-USER has moved, as when the engine starts.
+ */
+export type Change = 'port' | 'flush' | 'jump' | 'other';
 
 export interface MonitorListener {
   readonly onChange: (change: Change) => void;
@@ -21,6 +25,7 @@ const harmless = [
   /^\w+ rule ip6? raw PREROUTING /,
 ];
 const flush = /^delete chain ip filter FORWARD\b/;
+const jump = /^(?:add|insert) rule ip6? filter FORWARD .*jump DOCKER-USER\b/;
 
 /** Output of `ip monitor` about the engine's devices of containers, and what bridges report when their ports change. */
 const port = [
@@ -37,7 +42,8 @@ export const monitorChanges: Monitor = ({ onChange, onFailure }, scope) => {
   // IPv6 addresses and routes are not repaired, and router advertisements renew them often
   const ip = ['ip', '-4', '-oneline', 'monitor', 'link', 'address', 'route', 'rule', 'netconf'];
   const onRules = (line: string): void => {
-    if (!matches(line, harmless)) onChange(flush.test(line) ? 'flush' : 'other');
+    if (jump.test(line)) onChange('jump');
+    else if (!matches(line, harmless)) onChange(flush.test(line) ? 'flush' : 'other');
   };
   const pids = [
     follow(ip, (line) => onChange(matches(line, port) ? 'port' : 'other'), onFailure, scope),

@@ -3,7 +3,7 @@
  * precede the engine's rules, which drop packets between bridges. They have their own chain, which is reached in two ways:
  *
  * - FORWARD jumps to it after DOCKER-USER. DOCKER-FORWARD is not used, because the engine flushes it at each start, and 28.0.0 lacks it.
- * - A starting engine moves its rules in front of that jump, until the next check. So that traffic between bridges continues meanwhile,
+ * - A starting engine moves its rules in front of that jump, until the daemon notices. So that traffic between bridges continues meanwhile,
  *   the end of DOCKER-USER jumps to the chain too. Those jumps never match external clients, so that a rule which the user appends
  *   applies to them at once.
  *
@@ -57,6 +57,10 @@ export function planForwardChain(
     ...placeContainerJumps(table),
   ];
 }
+
+/** Returns the commands that put an existing jump in FORWARD back in its place. They add nothing, so they may run beside a check. */
+export const planJumpMove = (table: readonly string[]): readonly string[] =>
+  rulesIn(table, 'FORWARD').includes(ownJump) ? placeForwardJump(table) : [];
 
 const removeOwnRules = (table: readonly string[], chain: string): readonly string[] =>
   rulesIn(table, chain)

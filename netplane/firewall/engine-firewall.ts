@@ -1,5 +1,6 @@
 import { isWhole } from '../../domain/network/engine-rules.ts';
 import { acceptRulesIn } from '../../domain/network/forward-chain.ts';
+import { Rounds } from '../../lib/async.ts';
 import { EngineIptables } from './engine-iptables.ts';
 import { proxiedPorts } from './engine-proxies.ts';
 import { routingMarks } from '../links/routing.ts';
@@ -22,6 +23,7 @@ export class EngineFirewall {
   readonly #proxies: typeof proxiedPorts;
   readonly #ipv4: EngineIptables;
   readonly #ipv6: EngineIptables;
+  readonly #moves = new Rounds(() => Promise.all([this.#ipv4.moveJump(), this.#ipv6.moveJump()]));
   #usesProxies = false;
 
   constructor(run: RunProgram, proxies = proxiedPorts) {
@@ -57,6 +59,11 @@ export class EngineFirewall {
     if (this.#usesProxies) return { published: await this.#proxies(), ...ofIpv6 };
     const open = new Set([...dnsOpenings(filter), ...forwardOpenings(filter, '')]);
     return { open, published: portsIn(nat.join('\n'), published), ...ofIpv6 };
+  }
+
+  /** Moves natswarm's jump at once, because traffic may be dropped until then. The next check repeats a failed move, and reports it. */
+  followUserJump(): void {
+    this.#moves.next().catch(() => undefined);
   }
 
   /** Adds the rules of an opening, or removes them. */

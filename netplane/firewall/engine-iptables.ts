@@ -4,7 +4,11 @@ import {
   isWhole,
   restoration,
 } from '../../domain/network/engine-rules.ts';
-import { acceptRulesIn, planForwardChain } from '../../domain/network/forward-chain.ts';
+import {
+  acceptRulesIn,
+  planForwardChain,
+  planJumpMove,
+} from '../../domain/network/forward-chain.ts';
 import { ifNoRules, type RunProgram } from '../run.ts';
 
 /**
@@ -51,6 +55,12 @@ export class EngineIptables {
     const filter = await this.#list('filter');
     const others = acceptRulesIn(filter).filter((other) => other !== rule);
     await this.changeFilter(planForwardChain(filter, isWanted ? [...others, rule] : others));
+  }
+
+  /** Moves natswarm's jump in FORWARD behind the one to DOCKER-USER. */
+  async moveJump(): Promise<void> {
+    const commands = planJumpMove(await this.#list('filter'));
+    if (commands.length > 0) await this.changeFilter(commands);
   }
 
   /** Runs commands on the filter table, as one transaction. */

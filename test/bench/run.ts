@@ -21,6 +21,7 @@ const benches: Readonly<Record<string, () => Promise<{ readonly bench: Bench }>>
   dashboard: () => import('./dashboard.ts'),
   deploy: () => import('./deploy.ts'),
   encryption: () => import('./encryption.ts'),
+  'engine-restart': () => import('./engine-restart.ts'),
   events: () => import('./events.ts'),
   everyday: () => import('./everyday.ts'),
   failover: () => import('./failover.ts'),

@@ -1,5 +1,9 @@
 import { expect, test } from '@jest/globals';
-import { acceptRulesIn, planForwardChain } from '../../../../domain/network/forward-chain.ts';
+import {
+  acceptRulesIn,
+  planForwardChain,
+  planJumpMove,
+} from '../../../../domain/network/forward-chain.ts';
 
 const accept = '-o ns-1 -m conntrack --ctstate DNAT -j ACCEPT';
 const jumps = ['ns-+', 'br-+', 'docker0'].map((bridge) => `-i ${bridge} -j DOCKER-NATSWARM`);
@@ -46,4 +50,13 @@ test('another program’s rule before natswarm’s jump is not overtaken', () =>
 
 test('a user’s rule that resembles natswarm’s is not moved', () => {
   expect(repair([`-A DOCKER-USER ${accept.replace('ns-1', 'ns-+')}`])).toEqual([]);
+});
+
+test('outside a check, the jump is moved but never added, because its chain may be gone', () => {
+  const engine = ['DOCKER-USER', 'DOCKER-FORWARD'];
+  expect(planJumpMove(withForwardJumps(...engine, 'DOCKER-NATSWARM'))).toEqual([
+    '-D FORWARD -j DOCKER-NATSWARM',
+    '-I FORWARD 2 -j DOCKER-NATSWARM',
+  ]);
+  expect(planJumpMove(withForwardJumps(...engine))).toEqual([]);
 });
