@@ -237,7 +237,7 @@ test('every identifier that the glossary says is in the code is there', () => {
 });
 
 describe('benchmarks and soaks', () => {
-  const rows = rowsOf('docs/internals/testing.md');
+  const rows = rowsOf('docs/internals/benchmarks.md');
   const names = (file: string, pattern: RegExp): readonly string[] =>
     matchesOf(readProjectFile(file), pattern);
   const benches = names('test/bench/run.ts', /^ {2}(\w+): \(\) => import/gm);
@@ -268,7 +268,7 @@ describe('benchmarks and soaks', () => {
     const pattern = new RegExp(`npm run ${script} -- ([a-z]+)`, 'g');
     expect(unknown(documents, pattern, (name) => known.includes(name))).toEqual([]);
   });
-  test('every benchmark has its row in docs/internals/testing.md, and every soak its command', () => {
+  test('every benchmark has its row in benchmarks.md, and every soak its command in testing.md', () => {
     const text = readProjectFile('docs/internals/testing.md');
     expect(benches.filter((name) => !rows.has(name))).toEqual([]);
     expect(soaks.filter((name) => !text.includes(`npm run soak -- ${name}`))).toEqual([]);
