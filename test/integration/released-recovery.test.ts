@@ -40,15 +40,17 @@ describe.each(recordedReleases.filter(({ level }) => level >= homesLevel))(
       const entry = join(dir, 'natswarm.mjs');
       symlinkSync(releasedProgram(commit, dir), entry);
       node = await BackupNode.start(entry);
-      const released = async (line: string): Promise<string> => {
-        const words = [...line.split(' '), `--host=unix://${node.daemon.socket}`];
+      const released = async (line: string, ...more: string[]): Promise<string> => {
+        const words = [...line.split(' '), ...more, `--host=unix://${node.daemon.socket}`];
         const result = await run([process.execPath, entry, ...words], { timeoutMs: 180_000 });
         expect(result).toMatchObject({ code: 0 });
         return said(result);
       };
       if (hasRecovery) {
         await node.serve('db', 'echo rows >table');
-        await released(`recovery enable --secret=restic --output=${file}`);
+        // a run at 03:00 UTC would find the default schedule's snapshot among its own
+        const later = `--schedule=0 ${(new Date().getUTCHours() + 12) % 24} * * *`;
+        await released(`recovery enable --secret=restic --output=${file}`, later);
       }
       await node.serve('large', 'touch log');
       await node.engine.mustDocker(
