@@ -7,6 +7,7 @@ import { checkServiceBody } from '../../domain/spec/service.ts';
 import { contentOf, servicesOf } from '../../domain/stacks/content.ts';
 import { labelsIn, nameIn } from '../../domain/commands/stacks/deploy.ts';
 import { currentOf, historyOf, listedOf, unfinishedOf } from '../../domain/stacks/history.ts';
+import { stabilityText } from '../../domain/stacks/plan-release.ts';
 import { serviceStandings, siteStandings } from '../../domain/stacks/standing.ts';
 import type { View } from '../../domain/store/view.ts';
 import {
@@ -102,6 +103,7 @@ export const releaseHandlers: Handlers = {
         ...own.filter(({ name }) => !sites.some((one) => one.name === name)),
         ...sites,
       ].map(({ name, state, text }) => ({ Name: name, State: state, Text: text })),
+      ...compact({ Waiting: stabilityText(release, wallNow()) }),
       ...(undone && { Undone: { Steps: undone.steps, Errors: undone.errors } }),
     };
   },

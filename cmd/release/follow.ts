@@ -55,7 +55,7 @@ export async function untilEnded(api: StackApi, call: ReleaseCall, id: string): 
   const narrator = new Narrator(say);
   let [report, stepsShown] = ['', 0];
   for await (const release of followRelease(call, id)) {
-    const { Outcome, Failure, Undone } = release;
+    const { Outcome, Failure, Undone, Waiting } = release;
     const failure = async (summary: string): Promise<Error> =>
       new Error([summary, ...(await aftermathOf(api, release))].join('\n'));
     if (Failure && report === '') {
@@ -66,6 +66,7 @@ export async function untilEnded(api: StackApi, call: ReleaseCall, id: string): 
     for (const step of Undone?.Steps.slice(stepsShown) ?? []) say(step);
     stepsShown = Undone?.Steps.length ?? 0;
     narrator.show(progressOf(release));
+    if (Waiting) narrator.show([[api.stack, { state: 'waiting', text: Waiting }]]);
     if (Outcome === 'rolled-back') throw await failure(`${api.stack} was rolled back`);
     if (Outcome === 'failed')
       throw await failure(

@@ -94,6 +94,8 @@ export const releaseOperations = {
           Text: v.string(),
         }),
       ),
+      /** What the release waits for although its services run. */
+      Waiting: v.exactOptional(v.string()),
       /** What the rollback after a failure has done, and what it could not do. */
       Undone: v.exactOptional(v.object({ Steps: lines, Errors: lines })),
     }),

@@ -5,14 +5,15 @@ import { sameData } from '../same-data.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { contentOf, isSameContent, servicesOf } from './content.ts';
-import { currentOf } from './history.ts';
+import { currentOf, isGood, releasesOf } from './history.ts';
 import { servicesToFetch } from './likely-nodes.ts';
 import { serviceStandings, siteStandings, type Standing } from './standing.ts';
+import { hasOnlyWatchedTasks } from './watched.ts';
 
 /*
  * How a running release ends. The rules:
  *
- * 1. It succeeds when all its services have run for a few seconds, and their sites respond.
+ * 1. It succeeds when all its services have run for a few seconds, and their sites respond. A repeat does not watch the same tasks again.
  * 2. It fails early only for a fault that waiting cannot mend, such as a paused update. Everything else gets until the deadline.
  * 3. A missing certificate never fails it: the domain's DNS record may follow later, and a rollback would not bring one.
  * 4. Services that it prunes are removed only with its success, so a failure leaves them running.
@@ -94,10 +95,29 @@ function awaitedSites(view: View, stack: string, ranMs: number, now: number): re
   );
 }
 
+/** Whether the release changes nothing, and an earlier success has already shown all that a watch could show. */
+function isProven(view: View, { stack, isRepeat }: Release, now: number): boolean {
+  if (!isRepeat) return false;
+  const success = releasesOf(view, stack).findLast(isGood);
+  if (success?.outcome !== 'succeeded' || success.endedAt === undefined) return false;
+  const watch = { from: success.endedAt - releaseTimeMs.stable, until: success.endedAt };
+  return (
+    hasOnlyWatchedTasks(view, stack, watch, now) && siteStandings(view, stack, now).length === 0
+  );
+}
+
+/** Returns what a release waits for while all its services run; undefined at other times. */
+export function stabilityText({ runningSince }: Release, now: number): string | undefined {
+  if (runningSince === undefined || now - runningSince >= releaseTimeMs.stable) return undefined;
+  return `verifying that the services stay up for ${releaseTimeMs.stable / 1_000} s`;
+}
+
 export function watchRelease(view: View, release: Release, now: number): readonly Change[] {
   const { stack, deadline = 0, runningSince = now, meta } = release;
   const services = inStates(serviceStandings(view, release, now), 'waiting', 'failed');
   const isRunning = services.length === 0;
+  if (isRunning && isProven(view, release, now)) return succeed(view, release, now);
+
   const ranMs = isRunning ? now - runningSince : 0;
   const sites = awaitedSites(view, stack, ranMs, now);
   const failed = inStates([...services, ...sites], 'failed');

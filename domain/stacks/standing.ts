@@ -1,7 +1,7 @@
 import { isJob } from '../model/mode.ts';
 import { nodeNameOf } from '../model/node-names.ts';
 import type { Service, Task } from '../model/objects.ts';
-import { reasonText } from '../model/reason.ts';
+import { type Reason, reasonText } from '../model/reason.ts';
 import type { Release } from '../model/release.ts';
 import { endedItself } from '../model/task-phase.ts';
 import { DirtyCheck } from '../orchestrate/dirty.ts';
@@ -9,7 +9,7 @@ import { replicasIn } from '../orchestrate/exits.ts';
 import { isGated } from '../orchestrate/gates.ts';
 import { wellForMs } from '../orchestrate/health.ts';
 import { serviceReasons } from '../orchestrate/reasons.ts';
-import { isActive, isPaused } from '../orchestrate/update-state.ts';
+import { isActive, isPaused, rolloutOf } from '../orchestrate/update-state.ts';
 import { domainsOf } from '../proxy/status.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
 import { stackOf } from '../spec/stack-label.ts';
@@ -27,15 +27,29 @@ export interface Standing extends ServiceProgress {
   readonly name: string;
 }
 
-/** What an update waits for by design, and until when; undefined if that is not what holds it up. */
-export function gateOf(view: View, service: Service, now: number): string | undefined {
-  if (!isActive(service)) return undefined;
-  for (const { count: _, ...reason } of serviceReasons(view, service.id, now)) {
+const updateReasons = (view: View, service: Service, now: number): readonly Reason[] =>
+  isActive(service) ? serviceReasons(view, service.id, now) : [];
+
+function gateAmong(reasons: readonly Reason[]): string | undefined {
+  for (const { count: _, ...reason } of reasons) {
     if (reason.kind === 'update-window-closed') return reasonText(reason);
     if (reason.kind === 'update-canary' && reason.until !== undefined)
       return `${reasonText(reason)} until ${new Date(reason.until).toJSON()}`;
   }
   return undefined;
+}
+
+/** What an update waits for by design, and until when; undefined if that is not what holds it up. */
+export const gateOf = (view: View, service: Service, now: number): string | undefined =>
+  gateAmong(updateReasons(view, service, now));
+
+/** Describes the gate or the monitor period that an update waits for. */
+function updateWaitOf(view: View, service: Service, now: number): string | undefined {
+  const reasons = updateReasons(view, service, now);
+  const monitor = reasons.find(({ kind }) => kind === 'update-monitored');
+  return monitor
+    ? `${reasonText(monitor)} for ${rolloutOf(service).monitorMs / 1_000} s`
+    : gateAmong(reasons);
 }
 
 function standingOf(view: View, service: Service, isRollback: boolean, now: number): Standing {
@@ -47,7 +61,7 @@ function standingOf(view: View, service: Service, isRollback: boolean, now: numb
     check.isDirty(task, view.node(task.nodeId));
   const isBehind = !isJob(service) && service.updateStatus === undefined && tasks.some(isOutdated);
   const replicas = replicasIn(view, service, now);
-  const context = { isRollback, isBehind, now, replicas, gate: gateOf(view, service, now) };
+  const context = { isRollback, isBehind, now, replicas, gate: updateWaitOf(view, service, now) };
   const progress = progressOf(apiService(service, tasks), tasks.map(apiTask), context);
   const slow = progress.state === 'waiting' && slowStepOf(view, service, now);
   return { name: service.spec.Name, ...progress, text: progress.text + (slow ? `: ${slow}` : '') };
