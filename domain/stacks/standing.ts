@@ -46,9 +46,9 @@ export const gateOf = (view: View, service: Service, now: number): string | unde
 /** Describes the gate or the monitor period that an update waits for. */
 function updateWaitOf(view: View, service: Service, now: number): string | undefined {
   const reasons = updateReasons(view, service, now);
-  const monitor = reasons.find(({ kind }) => kind === 'update-monitored');
-  return monitor
-    ? `${reasonText(monitor)} for ${rolloutOf(service).monitorMs / 1_000} s`
+  const kind = 'update-monitored';
+  return reasons.some((reason) => reason.kind === kind)
+    ? `${reasonText({ kind })} for ${rolloutOf(service).monitorMs / 1_000} s`
     : gateAmong(reasons);
 }
 
