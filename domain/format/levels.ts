@@ -30,6 +30,8 @@ export const jobResultsLevel = 25;
 export const pullFirstLevel = 26;
 export const jobTemplatesLevel = pullFirstLevel;
 export const encryptionLevel = 27;
+/** Releases store their baseline, their own registries and their warnings. */
+export const baselineLevel = encryptionLevel;
 
 /**
  * The feature levels of a cluster, and what each adds. A cluster reaches a level when all of its managers support it; decisions

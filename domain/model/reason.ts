@@ -24,6 +24,8 @@ const texts = {
     `monitoring ${canaries === 1 ? 'the canary task' : `${canaries} canary tasks`}`,
   'update-job': ({ job }: OfJob) => `waiting for job ${job} to complete`,
   'update-job-missing': ({ job }: OfJob) => `waiting for job ${job}, which does not exist`,
+  'update-registry': ({ service }: { readonly service: string }) =>
+    `waiting for ${service}, the registry of its image`,
   'update-check': ({ url, error }: { readonly url: string; readonly error: string | undefined }) =>
     `waiting for ${url} to respond${error === undefined ? '' : `: ${error}`}`,
   'update-window-closed': ({ opensAt }: { readonly opensAt: number }) =>

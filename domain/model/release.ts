@@ -44,6 +44,10 @@ export interface Release extends Stored {
   readonly fetch?: ReleaseFetch;
   /** The nodes that fetch each changed image. Until the release ends, its updates prefer them. */
   readonly likelyNodes?: readonly ServiceNodes[];
+  /** The services whose images come from a registry that it starts. */
+  readonly ownRegistries?: readonly OwnRegistry[];
+  /** At most one for each service whose image too few nodes could fetch. */
+  readonly warnings?: readonly string[];
   /** The release that a rollback restores. */
   readonly restores?: number;
   /** The release that is current again if this one is rolled back. */
@@ -91,6 +95,24 @@ export interface ReleaseRequest {
   readonly command: 'release.submit' | 'release.rollback';
   /** The command's body, which has the values of secrets. */
   readonly json: string;
+  readonly baseline?: Baseline;
+}
+
+/** Snapshot of the stack when a release was submitted, from which later changes are recognised. */
+export interface Baseline {
+  readonly services: StackContent['services'];
+  /** The secrets and configs that the release does not change. */
+  readonly keptFiles: readonly FileVersion[];
+  /** The specs that the swarm may restore by itself. Without a spec, it may remove the service. */
+  readonly fallbacks: readonly { readonly name: string; readonly spec?: ServiceSpec }[];
+}
+
+export interface OwnRegistry {
+  readonly serviceId: string;
+  /** The ID of the registry's service. */
+  readonly registryId: string;
+  /** The hostname of the registry's route, if the proxy orders its certificate. */
+  readonly domain?: string;
 }
 
 export interface ReleaseFetch {

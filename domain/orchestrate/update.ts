@@ -2,6 +2,7 @@ import type { Task } from '../model/objects.ts';
 import { canariesFirst, canaryIn, monitorCanaries } from './canaries.ts';
 import { isPrepared, isUnprepared } from './job-before.ts';
 import { isGated } from './gates.ts';
+import { awaitsRegistry } from './own-registry.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { isIdle, newestOf, runs, type Slot, wantedOf } from './slot.ts';
 import { rollbackMessage, setStatus, stopUpdate } from './update-failure.ts';
@@ -93,6 +94,7 @@ function stopIfStuck(
 /** Whether more slots may be updated now. Rollbacks ignore update windows. */
 function mayTakeMore(builder: ServicePlanBuilder, count: number): boolean {
   const { service, wallNow: now } = builder;
+  if (awaitsRegistry(builder, count)) return false;
   if (isRollback(service) || isWindowOpen(service, now)) return isPrepared(builder, count);
   const { from } = service.updateWindow ?? { from: now };
   if (now < from) {

@@ -7,6 +7,7 @@ import { runsPlugin } from '../model/plugin.ts';
 import type { ServiceNodes, StackContent } from '../model/release.ts';
 import type { ServiceSpec, TaskSpec } from '../model/spec.ts';
 import { newTask } from '../orchestrate/new-task.ts';
+import { runningTasksOf } from '../orchestrate/own-registry.ts';
 import { hasAffinity } from '../schedule/affinity.ts';
 import { filtersOf, platformTest } from '../schedule/filter.ts';
 import { loadedNodeOf, loadedNodes, loadOf } from '../schedule/load.ts';
@@ -15,15 +16,11 @@ import { pickHosts, rankingFor } from '../schedule/rank.ts';
 import { unknownUse } from '../schedule/real-use.ts';
 import { startsAfter } from '../spec/labels.ts';
 import type { View } from '../store/view.ts';
-import { isWanted } from '../task-state.ts';
 
 /** A start-first update needs a place beside the old task, and a node may fail meanwhile. */
 const sparePlaces = 2;
 
 const imageOf = ({ ContainerSpec }: TaskSpec): string => imageIdentity(ContainerSpec);
-
-const isRunning = ({ status, desired }: Task): boolean =>
-  status.state === 'running' && isWanted(desired);
 
 /** Whether no node of the swarm has a platform of the image, as after a build on a laptop with another processor. */
 export function fitsNoPlatform(view: View, { TaskTemplate }: ServiceSpec): boolean {
@@ -39,9 +36,8 @@ export function servicesToFetch(
   now: number,
 ): readonly ServiceNodes[] {
   if (levelOf(view.cluster()) < pullFirstLevel) return [];
-  const runningOf = (id: string): readonly Task[] => [...view.tasksOfService(id)].filter(isRunning);
   const awaited = services
-    .filter(({ id }) => runningOf(id).length > 0)
+    .filter(({ id }) => runningTasksOf(view, id).length > 0)
     .flatMap(({ spec }) => startsAfter(spec.Labels))
     .flatMap((name) => [name, `${stack}_${name}`]);
   const meta = { version: 0, createdAt: now, updatedAt: now };
@@ -51,7 +47,7 @@ export function servicesToFetch(
       return [];
     const present = view.service(id);
     const isNeeded = present
-      ? runningOf(id).some((task) => imageOf(task.spec) !== imageOf(spec.TaskTemplate))
+      ? runningTasksOf(view, id).some((task) => imageOf(task.spec) !== imageOf(spec.TaskTemplate))
       : awaited.includes(spec.Name);
     if (!isNeeded) return [];
     hosts ??= loadedNodes(view);
@@ -63,6 +59,7 @@ export function servicesToFetch(
 /** Rehearses the placement of the new tasks. They stay in `hosts`, so that the next service finds their load. */
 function likelyNodes(view: View, hosts: NodeSet, service: Service, now: number): ServiceNodes {
   const tasks = [...view.tasksOfService(service.id)];
+  const running = runningTasksOf(view, service.id);
   for (const old of tasks) {
     const host = loadedNodeOf(hosts, old);
     if (host !== undefined) hosts.remove(host, loadOf(old));
@@ -70,7 +67,7 @@ function likelyNodes(view: View, hosts: NodeSet, service: Service, now: number):
   const task: Task = {
     id: '',
     meta: service.meta,
-    ...newTask(service, tasks.find(isRunning)?.slot ?? 1, now, {}),
+    ...newTask(service, running[0]?.slot ?? 1, now, {}),
   };
   const load = { ...loadOf(task), active: true };
   const ranking = rankingFor(task, filtersOf(task, view), now, unknownUse);
@@ -82,9 +79,7 @@ function likelyNodes(view: View, hosts: NodeSet, service: Service, now: number):
     needed: new Set(needed).size,
   });
 
-  const present = isGlobal(service)
-    ? [...hosts.hosts()].filter(ranking.accepts)
-    : hostsOf(tasks.filter(isRunning));
+  const present = isGlobal(service) ? [...hosts.hosts()].filter(ranking.accepts) : hostsOf(running);
   const replicas = service.spec.Mode.Replicated?.Replicas ?? 1;
   if (isGlobal(service) || (hasAffinity(view, task) && present.length >= replicas)) {
     for (const host of present) hosts.add(host, load);

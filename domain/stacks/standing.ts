@@ -32,7 +32,8 @@ const updateReasons = (view: View, service: Service, now: number): readonly Reas
 
 function gateAmong(reasons: readonly Reason[]): string | undefined {
   for (const { count: _, ...reason } of reasons) {
-    if (reason.kind === 'update-window-closed') return reasonText(reason);
+    if (reason.kind === 'update-window-closed' || reason.kind === 'update-registry')
+      return reasonText(reason);
     if (reason.kind === 'update-canary' && reason.until !== undefined)
       return `${reasonText(reason)} until ${new Date(reason.until).toJSON()}`;
   }
