@@ -26,6 +26,7 @@ export function releaseView(release: Release) {
     CreatedAt: timeOf(meta.createdAt),
     EndedAt: endedAt === undefined ? undefined : timeOf(endedAt),
     Images: Object.fromEntries(content.services.map((one) => [one.spec.Name, imageOf(one)])),
+    Warnings: release.warnings,
     RestartLoop: loop && { Service: loop.service, At: timeOf(loop.at) },
     Failure: failure && {
       What: failure.what,

@@ -1,7 +1,7 @@
 import { Narrator } from '../../compose/narrator.ts';
 import { printableLine } from '../../domain/printable.ts';
 import { followFetch, hasEnded, type ReleaseCall, type ReleaseView } from '../../sdk/release.ts';
-import { outcomeText, progressOf, say } from './follow.ts';
+import { outcomeText, progressOf, say, showWarnings } from './follow.ts';
 
 /** Shows how the nodes fetch the images of a release. Rejects if the release ends before it has changed the stack. */
 export async function untilApplied(
@@ -12,7 +12,7 @@ export async function untilApplied(
 ): Promise<void> {
   const narrator = new Narrator(say);
   for await (const release of followFetch(call, id, { detach })) {
-    if (!release.Unapplied) return;
+    if (!release.Unapplied) return showWarnings('', release.Warnings?.map(printableLine));
     if (hasEnded(release))
       throw new Error(failureLines(stack, release).map(printableLine).join('\n'));
     narrator.show(progressOf(release));

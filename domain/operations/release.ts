@@ -26,6 +26,8 @@ const release = {
   CreatedAt: v.string(),
   EndedAt: optionalText,
   Images: v.record(v.string(), v.string()),
+  /** About services that lose their spread, because too few nodes could fetch their images. */
+  Warnings: v.exactOptional(lines),
   /** It has entered a restart loop after it had succeeded, so the default rollback skips it. */
   RestartLoop: v.exactOptional(v.object({ Service: v.string(), At: v.string() })),
   Failure: v.exactOptional(

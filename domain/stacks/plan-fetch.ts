@@ -1,8 +1,10 @@
 /** The first phase of a release or a rollback: nodes fetch its images, while the old tasks keep running. */
-import { levelOf, pullFirstLevel } from '../format/levels.ts';
+import { baselineLevel, levelOf, pullFirstLevel } from '../format/levels.ts';
+import { limits } from '../limits.ts';
 import { isDown } from '../model/node-state.ts';
 import type { FetchReport, Release, ReleaseFailure, ServiceNodes } from '../model/release.ts';
 import type { ServiceSpec } from '../model/spec.ts';
+import { runningTasksOf } from '../orchestrate/own-registry.ts';
 import { sameData } from '../same-data.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import { hostOfNode } from '../store/lookups.ts';
@@ -27,7 +29,7 @@ export interface FetchPlan {
   readonly isComplete?: true;
 }
 
-/** ms. Nodes are skipped if they do not respond within `silent`, and nobody waits for transfers that all stand still for `stalled`. */
+/** ms. Nodes are skipped if they do not respond or keep failing for `silent`, and nobody waits for transfers that all stand still for `stalled`. */
 export const fetchTimeMs = { silent: 10_000, stalled: 180_000 } as const;
 
 export function fetchesOf(
@@ -72,15 +74,54 @@ export function planFetch(
     return { changes: isKnown ? [] : [patchOf('release', id, { fetch: { ...fetch, progress } })] };
   }
 
-  const likelyNodes = fetches.map(({ serviceId, nodeIds, askedIds, needed }) => {
-    const isUsable = (nodeId: string): boolean =>
-      !askedIds.includes(nodeId) || reportOf(serviceId, nodeId)?.state === 'here';
-    return { serviceId, nodeIds: nodeIds.filter(isUsable), needed };
-  });
-  if (!isUnapplied) return { changes: [patchOf('release', id, { likelyNodes, fetch: undefined })] };
+  const likelyNodes = fetches.map((one) => usableNodes(view, one, reportOf));
+  const warnings = fetches.flatMap((one) => spreadWarning(view, one, reportOf) ?? []);
+  const mayWarn = warnings.length > 0 && levelOf(view.cluster()) >= baselineLevel;
+  const result = { likelyNodes, ...(mayWarn && { warnings }) };
+  if (!isUnapplied) return { changes: [patchOf('release', id, { ...result, fetch: undefined })] };
   const isSame = sameData(likelyNodes, release.likelyNodes);
-  return { changes: isSame ? [] : [patchOf('release', id, { likelyNodes })], isComplete: true };
+  return { changes: isSame ? [] : [patchOf('release', id, result)], isComplete: true };
 }
+
+const lackingIds = ({ serviceId, askedIds }: ServiceFetch, reportOf: ReportOf): readonly string[] =>
+  askedIds.filter((id) => reportOf(serviceId, id)?.state !== 'here');
+
+/** Returns the nodes that the update prefers. A service that was scaled up during the fetch keeps its additional nodes. */
+function usableNodes(view: View, fetch: ServiceFetch, reportOf: ReportOf): ServiceNodes {
+  const { serviceId, nodeIds, needed } = fetch;
+  const lacking = lackingIds(fetch, reportOf);
+  const inUse = new Set(runningTasksOf(view, serviceId).map(({ nodeId }) => nodeId));
+  const all = new Set([...nodeIds, ...(inUse.size > needed ? inUse : [])]);
+  return { serviceId, nodeIds: [...all].filter((id) => !lacking.includes(id)), needed };
+}
+
+/** Returns a warning if replicas will share nodes because the other nodes lack the image. */
+function spreadWarning(view: View, fetch: ServiceFetch, reportOf: ReportOf): string | undefined {
+  const { serviceId, spec, needed } = fetch;
+  const usable = usableNodes(view, fetch, reportOf).nodeIds.length;
+  const wanted = Math.min(needed, spec.Mode.Replicated?.Replicas ?? 0);
+  const lacking = lackingIds(fetch, reportOf);
+  if (usable === 0 || usable >= wanted || lacking.length === 0) return undefined;
+  const hosts = listed(lacking.map((id) => hostOfNode(view, id)).sort());
+  const [error = 'timed out'] = lacking.flatMap((id) => reportOf(serviceId, id)?.error ?? []);
+  const cause = `${hosts} could not get its image: ${error}`.slice(0, limits.clientEventTextMax);
+  return `Warning: ${spec.Name} will be spread over ${counted(usable, 'node')} instead of ${wanted}, because ${cause}. Fix that, and run "natswarm rebalance ${spec.Name}".`;
+}
+
+/**
+ * Returns the nodes whose failed pulls are repeated: too few nodes have the image, but one has, so its tag is right.
+ * A wrong tag fails everywhere, and is never retried.
+ */
+export function nodesToRetry(fetch: ServiceFetch, reportOf: ReportOf): readonly string[] {
+  const { serviceId, askedIds, needed } = fetch;
+  const lacking = lackingIds(fetch, reportOf);
+  const holders = askedIds.length - lacking.length;
+  if (holders === 0 || holders >= needed) return [];
+  return lacking.filter((id) => hasResult(reportOf(serviceId, id)));
+}
+
+export const hasResult = (report: FetchReport | undefined): boolean =>
+  report !== undefined && report.state !== 'fetching';
 
 export const failUnapplied = (
   release: Release,
@@ -95,10 +136,11 @@ export const failUnapplied = (
 function standingOf(
   view: View,
   { isUnapplied, restores }: Release,
-  { serviceId, spec, askedIds, needed }: ServiceFetch,
+  fetch: ServiceFetch,
   reportOf: ReportOf,
   isQuiet: boolean,
 ): Standing {
+  const { serviceId, spec, askedIds, needed } = fetch;
   const { Name: name, TaskTemplate } = spec;
   const image = TaskTemplate.ContainerSpec.Image.replace(/@.*/, '');
   const reports = askedIds.flatMap((nodeId) => {
@@ -116,6 +158,10 @@ function standingOf(
     const hosts = listed(open.map(({ host }) => host).sort());
     return { name, state: 'waiting', text: `fetching ${image} on ${hosts}${amountText(open)}` };
   }
+
+  const retried = nodesToRetry(fetch, reportOf).map((id) => hostOfNode(view, id));
+  if (retried.length > 0 && !isQuiet)
+    return { name, state: 'waiting', text: `retrying ${image} on ${listed(retried.sort())}` };
 
   const error = fitsNoPlatform(view, spec)
     ? platformText(spec)

@@ -11,6 +11,8 @@ import { sameData } from '../../../../domain/same-data.ts';
 import {
   failUnapplied,
   fetchesOf,
+  hasResult,
+  nodesToRetry,
   planFetch,
   type ReportOf,
   type ServiceFetch,
@@ -27,15 +29,33 @@ interface ReleaseFetchesPorts extends ReconcilerPorts, ImageSearchPorts {
   readonly run: (command: string, body: object) => Promise<unknown>;
 }
 
+/** One node's pull of one service's image. */
+interface Pull {
+  report?: FetchReport;
+  retries: number;
+  /** When its latest attempt ended; undefined while that is running. */
+  endedAt?: number | undefined;
+}
+
 interface Reports {
   /** By service and node. */
-  readonly latest: Map<string, FetchReport>;
+  readonly pulls: Map<string, Pull>;
   changedAt: number;
 }
 
 const answerMs = 4_000;
 /** Nodes hold back their response for a moment if they are not done, so this pause can be short. */
 const askEveryMs = 200;
+const retry = { afterMs: 2_000, max: 4 } as const;
+
+const pullIn = ({ pulls }: Reports, serviceId: string, nodeId: string): Pull =>
+  entryIn(pulls, `${serviceId} ${nodeId}`, () => ({ retries: 0 }));
+
+/** A retry counts only once it receives data, so that repeated failures do not prolong the fetch. */
+const isNews = ({ report }: Pull, sent: FetchReport): boolean =>
+  hasResult(report)
+    ? sent.state === 'here' || Boolean(sent.bytes) || Boolean(sent.percent)
+    : !sameData(sent, report);
 
 /** Asks nodes to fetch the images of releases, and then applies those releases. A new leader simply asks again. */
 export class ReleaseFetches implements ClusterReconciler {
@@ -67,11 +87,11 @@ export class ReleaseFetches implements ClusterReconciler {
   async #advance(release: Release): Promise<void> {
     const { view, now, propose } = this.#ports;
     const reports = entryIn(this.#reports, release.id, () => ({
-      latest: new Map(),
+      pulls: new Map(),
       changedAt: now(),
     }));
     await Promise.all(fetchesOf(view, release).map((one) => this.#ask(release.id, one, reports)));
-    const reportOf: ReportOf = (serviceId, nodeId) => reports.latest.get(`${serviceId} ${nodeId}`);
+    const reportOf: ReportOf = (serviceId, nodeId) => pullIn(reports, serviceId, nodeId).report;
     const { result: isComplete } = await propose((state, ctx) => {
       const present = state.get('release', release.id);
       const plan =
@@ -84,9 +104,13 @@ export class ReleaseFetches implements ClusterReconciler {
   async #ask(releaseId: string, fetch: ServiceFetch, reports: Reports): Promise<void> {
     const { view, bus, now } = this.#ports;
     const { serviceId, askedIds } = fetch;
-    const known = (nodeId: string): FetchReport | undefined =>
-      reports.latest.get(`${serviceId} ${nodeId}`);
-    const open = askedIds.filter((id) => (known(id)?.state ?? 'fetching') === 'fetching');
+    const pullOn = (nodeId: string): Pull => pullIn(reports, serviceId, nodeId);
+    for (const pull of nodesToRetry(fetch, (_, nodeId) => pullOn(nodeId).report).map(pullOn)) {
+      if (pull.retries === retry.max || now() - (pull.endedAt ?? now()) < retry.afterMs) continue;
+      pull.retries += 1;
+      pull.endedAt = undefined;
+    }
+    const open = askedIds.filter((id) => pullOn(id).endedAt === undefined);
     if (open.length === 0) return;
     const spec = fetch.spec.TaskTemplate;
     const { Image: image, LocalImages = [] } = spec.ContainerSpec;
@@ -101,15 +125,25 @@ export class ReleaseFetches implements ClusterReconciler {
       const pins = LocalImages.filter((one) => platform && one.platform === platformName(platform));
       const others = onlyPinned(found?.sources ?? [], pins).filter((one) => one.nodeId !== nodeId);
       const sources = sourcesOfOne(others, platform).slice(0, limits.imageSourcesMax);
-      const ask: PrefetchAsk = { prefetch: image, releaseId, credentials, pins, sources };
+      const pull = pullOn(nodeId);
+      // A node remembers its result for each ID, so a retry needs another one.
+      const attemptId = pull.retries === 0 ? releaseId : `${releaseId}-${pull.retries}`;
+      const ask: PrefetchAsk = {
+        prefetch: image,
+        releaseId: attemptId,
+        credentials,
+        pins,
+        sources,
+      };
       const sent = await bus
         .request(subjects.node(nodeId, 'image'), ask, answerMs)
         .then(fetchReportFrom, () => undefined);
-      if (sent === undefined || sameData(sent, known(nodeId))) return;
+      if (hasResult(sent)) pull.endedAt = now();
+      if (sent === undefined || !isNews(pull, sent)) return;
       // A silent node may have the build, and a task would wait for it.
       const isDoubtful =
         sent.state === 'failed' && pins.length > 0 && Boolean(found?.silent.length);
-      reports.latest.set(`${serviceId} ${nodeId}`, isDoubtful ? { state: 'unknown' } : sent);
+      pull.report = isDoubtful ? { state: 'unknown' } : sent;
       reports.changedAt = now();
     });
   }
