@@ -209,7 +209,13 @@ function emptyRollback(draft: Draft, current: Release, unapplied: Release) {
 }
 
 /** Decides a rollback. Throws if a part of it is impossible. */
-export function rollbackOf(view: View, ctx: Context, stack: string, to: number | undefined) {
+export function rollbackOf(
+  view: View,
+  ctx: Context,
+  stack: string,
+  to: number | undefined,
+  fetched?: string,
+) {
   const [draft, current] = [new Draft(view, ctx), currentOf(view, stack)];
   const last = releasesOf(view, stack).at(-1);
   const followsUnapplied = last?.isUnapplied && last.restores === undefined;
@@ -232,7 +238,7 @@ export function rollbackOf(view: View, ctx: Context, stack: string, to: number |
       'FailedPrecondition',
       `release ${to} was never applied; deploy it again instead`,
     );
-  const { steps, refusals } = new Restore(draft, stack, target.content, current?.content);
+  const { steps, refusals } = new Restore(draft, stack, target.content, current?.content, fetched);
   if (refusals.length > 0)
     throw daemonFault(
       'FailedPrecondition',
@@ -255,7 +261,13 @@ export const releaseRollback: Command = command(
   (view, ctx, body) => {
     const known = repeated(view, body);
     if (known) return known;
-    const { target, draft, steps, content, isEmpty } = rollbackOf(view, ctx, body.id, body.to);
+    const { target, draft, steps, content, isEmpty } = rollbackOf(
+      view,
+      ctx,
+      body.id,
+      body.to,
+      body.fetched,
+    );
     const pruned = (isEmpty && unfinishedOf(view, body.id)?.work?.pruned) || [];
     const work = { isDetached: body.detach === true, pruned, created: [] };
     const isRepeat = (isEmpty && isGood(target)) || undefined;

@@ -259,42 +259,46 @@ export function recreated(view: View, ctx: CommandContext, id: string, spec: Ser
 /**
  * The object is
  * written even when nothing changes, as in Swarm: its version moves. A rollback checks the spec and then ignores it.
+ * @param adjust changes the canonical spec before it is checked
  */
-export const serviceUpdate: Command = command('service.update', updateFields, (view, ctx, body) => {
-  const bare = convertServiceSpec(body.spec, {
-    apiVersion: body.apiVersion,
-    // An update without a name is refused as a renaming, as in Swarm.
-    newName: () => 'unnamed',
-    networkId: (word) => networkIdOf(view, word),
-    replicas: () => scaledReplicas(view.service(body.id)) ?? 1,
+export const serviceUpdateWith = (adjust: (spec: ServiceSpec) => ServiceSpec): Command =>
+  command('service.update', updateFields, (view, ctx, body) => {
+    const bare = convertServiceSpec(body.spec, {
+      apiVersion: body.apiVersion,
+      // An update without a name is refused as a renaming, as in Swarm.
+      newName: () => 'unnamed',
+      networkId: (word) => networkIdOf(view, word),
+      replicas: () => scaledReplicas(view.service(body.id)) ?? 1,
+    });
+    const id = body.id;
+    const service = existing('service', id, view.service(id));
+    const whole = withAuth(withProxyNetwork(view, id, bare), authFor(service, bare, body));
+    const spec = adjust(withLocalImages(view, whole, service.spec, body.images));
+    const rollback = isRollback(body);
+    checkServiceSpec(spec, service.spec);
+    checkServiceLabelNames(spec, service.spec, service.previousSpec);
+    checkJob(view, spec, service.jobDigest !== undefined);
+    checkDispatchedUpdate(service, spec);
+    checkConnections(view, spec, service);
+    const claims = claimRoutes(view, ctx, spec, service);
+    checkDependencies(view, spec);
+    checkFeatures(view, spec, service.spec);
+    checkSchedule(spec, ctx.now, ctx.nextRun);
+    checkUpdateWindows(spec, ctx.now, ctx.nextRun);
+    checkVolumeSettings(view, ctx, spec, service.spec);
+    checkFixed(service, spec);
+    const next = rollback
+      ? rolledBack(view, service, spec, ctx)
+      : { ...updatedTo(service, spec), ...claims };
+    checkSpecVersion(service, body.version);
+    const scaled = rollback ? undefined : scaledDuringRollout(service, spec);
+    const change: Change = scaled
+      ? { op: 'patch', kind: 'service', id, fields: scaled }
+      : withFields(service, next, ctx.now);
+    return { changes: [change], result: { warnings: warningsOf(view, spec, service.spec) } };
   });
-  const id = body.id;
-  const service = existing('service', id, view.service(id));
-  const whole = withAuth(withProxyNetwork(view, id, bare), authFor(service, bare, body));
-  const spec = withLocalImages(view, whole, service.spec, body.images);
-  const rollback = isRollback(body);
-  checkServiceSpec(spec, service.spec);
-  checkServiceLabelNames(spec, service.spec, service.previousSpec);
-  checkJob(view, spec, service.jobDigest !== undefined);
-  checkDispatchedUpdate(service, spec);
-  checkConnections(view, spec, service);
-  const claims = claimRoutes(view, ctx, spec, service);
-  checkDependencies(view, spec);
-  checkFeatures(view, spec, service.spec);
-  checkSchedule(spec, ctx.now, ctx.nextRun);
-  checkUpdateWindows(spec, ctx.now, ctx.nextRun);
-  checkVolumeSettings(view, ctx, spec, service.spec);
-  checkFixed(service, spec);
-  const next = rollback
-    ? rolledBack(view, service, spec, ctx)
-    : { ...updatedTo(service, spec), ...claims };
-  checkSpecVersion(service, body.version);
-  const scaled = rollback ? undefined : scaledDuringRollout(service, spec);
-  const change: Change = scaled
-    ? { op: 'patch', kind: 'service', id, fields: scaled }
-    : withFields(service, next, ctx.now);
-  return { changes: [change], result: { warnings: warningsOf(view, spec, service.spec) } };
-});
+
+export const serviceUpdate: Command = serviceUpdateWith((spec) => spec);
 
 /** Replaces these tasks by the service's update rules, so that they are scheduled again. */
 export const serviceMove: Command = command(

@@ -46,6 +46,10 @@ async function disturb(
     if (jobs) history.push(...shutdowns.step());
     if (jobs && (seed + turn) % 10 === 0 && scenario.shop?.deployMissingImage())
       history.push('deployMissingImage');
+    if (jobs && scenario.shop && (seed + turn) % 40 === 5) {
+      history.push('deployAndRelabel');
+      scenario.shop.deployAndRelabel(`good:${world.newId()}`);
+    }
     const [name, step] = random.pick(chosen);
     history.push(`${world.now / 1_000} ${name}`);
     await attempt(() => step(scenario));

@@ -1,10 +1,13 @@
 /** Begins a release that has been decided, at once or after its images are fetched. */
+import { baselineLevel, levelOf } from '../../format/levels.ts';
 import { limits } from '../../limits.ts';
 import type { Release, ReleaseRequest } from '../../model/release.ts';
 import { printableLine } from '../../printable.ts';
 import { compact } from '../../spec/compact.ts';
 import { fetchingOf, queueOf, trimmed, unfinishedOf } from '../../stacks/history.ts';
+import { baselineOf } from '../../stacks/interim.ts';
 import { servicesToFetch } from '../../stacks/likely-nodes.ts';
+import { ownRegistriesOf } from '../../stacks/own-registries.ts';
 import { ended } from '../../stacks/plan-release.ts';
 import { type Change, patchOf } from '../../store/changes.ts';
 import type { View } from '../../store/view.ts';
@@ -55,17 +58,24 @@ export function begin(
   const unfinished = unfinishedOf(view, given.id);
   if (unfinished) draft.apply(ended(unfinished, 'replaced', ctx.now));
 
+  const isUpgraded = levelOf(view.cluster()) >= baselineLevel;
+  const needsImages = !own.isRepeat && !given.ignoreImages;
+  const ownRegistries =
+    isUpgraded && needsImages ? ownRegistriesOf(view, draft.view, own.content) : [];
+  const fields = { ...own, deadline, ...(ownRegistries.length > 0 && { ownRegistries }) };
+
   const fetched = view.get('release', given.fetched);
   if (fetched) {
     const applied = { isUnapplied: undefined, fetch: undefined, request: undefined };
-    draft.apply(patchOf('release', fetched.id, { ...own, ...applied, deadline }));
+    draft.apply(patchOf('release', fetched.id, { ...fields, ...applied }));
     draft.apply(...trimmed(draft.view, given.id));
     return { changes: draft.changes, result: resultOf(fetched) };
   }
 
-  const release = add(draft, given, { ...own, deadline });
-  const likelyNodes =
-    own.isRepeat || given.ignoreImages ? [] : servicesToFetch(view, given.id, own.content, ctx.now);
+  const release = add(draft, given, fields);
+  const likelyNodes = (
+    needsImages ? servicesToFetch(view, given.id, own.content, ctx.now) : []
+  ).filter(({ serviceId }) => !ownRegistries.some((one) => one.serviceId === serviceId));
   if (likelyNodes.length === 0 || !surelyFits(draft.changes))
     return { changes: draft.changes, result: resultOf(release) };
 
@@ -78,7 +88,11 @@ export function begin(
     isUnapplied: true,
     likelyNodes,
     fetch: { until: deadline, progress: [] },
-    request: { command, json: JSON.stringify({ ...given, to: own.restores, by: ctx.sender }) },
+    request: {
+      command,
+      json: JSON.stringify({ ...given, to: own.restores, by: ctx.sender }),
+      ...(isUpgraded && { baseline: baselineOf(view, draft.view, given.id) }),
+    },
   });
   return { changes: waiting.changes, rehearsed: draft.changes, result: resultOf(unapplied) };
 }

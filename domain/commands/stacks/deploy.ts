@@ -2,7 +2,7 @@ import { createOf, updateOf } from '../dependency.ts';
 import { networkCreate } from '../network.ts';
 import { renewOf } from '../new-version.ts';
 import { PortConflict } from '../port-conflicts.ts';
-import { serviceCreate, serviceRemove, serviceUpdate } from '../service.ts';
+import { serviceCreate, serviceRemove, serviceUpdateWith } from '../service.ts';
 import { listIn } from '../../kinds/kind.ts';
 import type { DependencyKind } from '../../model/dependency.ts';
 import { isJob, jobRunOf } from '../../model/mode.ts';
@@ -20,6 +20,7 @@ import { jobBefore } from '../../spec/gate-labels.ts';
 import { stackLabel, stackOf } from '../../spec/stack-label.ts';
 import type { View } from '../../store/view.ts';
 import { newestOf, servicesOf } from '../../stacks/content.ts';
+import { Interim } from '../../stacks/interim.ts';
 import { type Draft, inAnyOrder, type Step } from './draft.ts';
 import { suspended } from '../../stacks/suspended.ts';
 
@@ -35,6 +36,8 @@ export interface Submission {
   readonly configs?: readonly object[] | undefined;
   readonly prune?: boolean | undefined;
   readonly rollbackOnFailure?: boolean | undefined;
+  /** The release that has fetched its images for this submission. */
+  readonly fetched?: string;
 }
 
 const fieldsOf = (value: unknown): Fields => plainFields(value) ?? {};
@@ -53,7 +56,7 @@ export function labelsIn(spec: object): Record<string, string> {
 }
 
 /** A service may claim a route of its own stack, but not one that the same release gives to another. */
-function checkRoutes(view: View, names: ReadonlySet<string>): void {
+function checkRoutes(view: View, names: readonly string[]): void {
   const owners = new Map<string, string>();
   for (const name of names)
     for (const { key } of claimsOf(view, (view.serviceByName(name) as Service).spec)) {
@@ -85,11 +88,13 @@ export class Deploy {
   readonly #draft: Draft;
   readonly #stack: string;
   readonly #apiVersion: string;
+  readonly #interim: Interim;
 
   /** @param stopped IDs of the services that a replaced release was pruning */
   constructor(draft: Draft, given: Submission, stopped: readonly string[]) {
     const { id, apiVersion = '', networks = [], secrets = [], configs = [], services } = given;
     [this.#draft, this.#stack, this.#apiVersion] = [draft, id, apiVersion];
+    this.#interim = new Interim(draft.view, given.fetched);
     const names = new Set(services.map(({ spec }) => nameIn(spec)));
     if (names.size < services.length) throw invalid('two services have the same name');
     const run = (all: readonly Step[]): void => {
@@ -106,13 +111,17 @@ export class Deploy {
         this.#prune(service, given.rollbackOnFailure === true);
     const jobs = services.map(({ spec }) => `${id}_${jobBefore(labelsIn(spec))}`);
     const steps = services
+      .filter(({ spec }) => !this.#interim.keepsService(nameIn(spec)))
       .map((one) => ({
         name: nameIn(one.spec),
         run: () => withRouteAdvice(() => this.#service(one)),
       }))
       .sort((a, b) => Number(jobs.includes(b.name)) - Number(jobs.includes(a.name)));
     run(steps);
-    checkRoutes(draft.view, names);
+    checkRoutes(
+      draft.view,
+      steps.map(({ name }) => name),
+    );
   }
 
   #body(given: object): { readonly spec: Fields; readonly apiVersion: string } {
@@ -136,6 +145,8 @@ export class Deploy {
       this.steps.push(`Creating ${kind} ${Name}`);
       return;
     }
+    const kept = this.#interim.keptFiles.find((one) => one.kind === kind && one.name === Name);
+    if (kept && kept.id !== known.id) return;
     if (stackOf(known.spec.Labels) === this.#stack && Data !== '' && Data !== known.spec.Data)
       draft.run(renewOf(kind, 'deploy'), { spec: { Name, Data }, noRoll: true, keep: true });
     const { id, meta } = newestOf(draft.view, kind, Name) ?? known;
@@ -145,6 +156,7 @@ export class Deploy {
   /** @param mayReturn it is only stopped for now, and keeps its ID */
   #prune(service: Service, mayReturn: boolean): void {
     const draft = this.#draft;
+    if (this.#interim.keepsService(service.spec.Name)) return;
     this.steps.push(`Removing service ${service.spec.Name}`);
     if (mayReturn) this.pruned.push(service.id);
     else draft.run(serviceRemove, { id: service.id });
@@ -159,8 +171,8 @@ export class Deploy {
     const present = stackOf(known?.spec.Labels) === this.#stack ? known : undefined;
     const TaskTemplate = this.#templateOf(given.spec, present);
     const body = { ...given, ...this.#body({ ...given.spec, TaskTemplate }) };
-    if (present)
-      draft.run(serviceUpdate, { ...body, id: present.id, version: present.meta.version });
+    const update = serviceUpdateWith((spec) => this.#interim.merged(spec));
+    if (present) draft.run(update, { ...body, id: present.id, version: present.meta.version });
     else draft.run(serviceCreate, body);
     // the same spec still runs a job again, and resumes a paused update
     const essence = (one?: Service): unknown =>

@@ -13,6 +13,7 @@ import { scaleRuleOf } from '../../spec/scale-labels.ts';
 import { stackOf } from '../../spec/stack-label.ts';
 import type { View } from '../../store/view.ts';
 import { comparable, newestOf, servicesOf, versionOf } from '../../stacks/content.ts';
+import { Interim } from '../../stacks/interim.ts';
 import { type Draft, inAnyOrder } from './draft.ts';
 import { nearData, stillTracked } from './near-data.ts';
 
@@ -50,16 +51,28 @@ export class Restore {
   readonly refusals: readonly Fault[];
   readonly #draft: Draft;
   readonly #stack: string;
+  readonly #interim: Interim;
   /** The present IDs of recorded secrets, configs and networks. */
   readonly #ids = new Map<string, string>();
 
-  /** @param current with it, services keep the scale that they got since, and those with data stay with it */
-  constructor(draft: Draft, stack: string, content: StackContent, current?: StackContent) {
+  /**
+   * @param current with it, services keep the scale that they got since, and those with data stay with it
+   * @param fetched the release that has fetched the images for this rollback
+   */
+  constructor(
+    draft: Draft,
+    stack: string,
+    content: StackContent,
+    current?: StackContent,
+    fetched?: string,
+  ) {
+    this.#interim = new Interim(draft.view, fetched);
     [this.#draft, this.#stack] = [draft, stack];
     for (const file of content.files) this.#file(file);
     for (const { id, spec } of servicesOf(draft.view, stack)) {
       const wanted = content.services.find((one) => one.spec.Name === spec.Name);
       if (wanted && modeOf(wanted.spec) === modeOf(spec)) continue;
+      if (this.#interim.keepsService(spec.Name)) continue;
       draft.run(serviceRemove, { id });
       this.steps.push(`${spec.Name}: removed`);
     }
@@ -74,7 +87,8 @@ export class Restore {
 
   #file(file: FileVersion): void {
     const [draft, { kind, name }] = [this.#draft, file];
-    const found = successorOf(draft.view, file);
+    const isKept = this.#interim.keptFiles.some(({ id }) => id === file.id);
+    const found = isKept ? newestOf(draft.view, kind, name) : successorOf(draft.view, file);
     if (found === undefined) return;
     this.#ids.set(file.id, found.id);
     if (found.id !== file.id && kind === 'secret')
@@ -96,6 +110,7 @@ export class Restore {
 
   #service({ id, spec: old }: StackContent['services'][number], current?: StackContent): void {
     const { view, ctx } = this.#draft;
+    if (this.#interim.keepsService(old.Name)) return;
     const present = view.serviceByName(old.Name);
     if (present && stackOf(present.spec.Labels) !== this.#stack)
       throw daemonFault('AlreadyExists', 'a service outside of the stack has this name');
@@ -109,7 +124,7 @@ export class Restore {
     const placed = current ? nearData(this.#draft, present?.id ?? id, found) : found;
     const deployed = current?.services.find(({ spec }) => spec.Name === old.Name)?.spec;
     const spec = present
-      ? withScale(placed, present, deployed === old ? undefined : deployed)
+      ? this.#interim.merged(withScale(placed, present, deployed === old ? undefined : deployed))
       : placed;
     if (present && sameData(comparable(spec), comparable(present.spec))) return;
     this.#draft.apply(

@@ -68,7 +68,25 @@ export class Shop {
     return true;
   }
 
-  #submit(Image: string, flags: object, update: object = {}): void {
+  /**
+   * Deploys an image that nodes pull slowly. Meanwhile, a user sets a label that the deploy leaves alone, and the leader changes.
+   * The user must find both the image and the label afterwards.
+   */
+  deployAndRelabel(image: string): void {
+    const world = this.#world;
+    const label = `note.${world.newId()}`;
+    this.#submit(image, {}, {}, () => {
+      for (const { id, spec } of [this.app, this.database])
+        world.request(id, { Labels: { ...spec.Labels, [label]: 'kept' } });
+      world.changeLeader();
+    });
+    this.#ask(image);
+    assert.equal(this.#image, image);
+    for (const { spec } of [this.app, this.database])
+      assert.equal(spec.Labels[label], 'kept', `the deploy has undone a change of ${spec.Name}`);
+  }
+
+  #submit(Image: string, flags: object, update: object = {}, duringFetch?: () => void): void {
     const Mounts = [{ Type: 'bind', Source: '/srv/db', Target: '/db' }];
     const specs = [
       {
@@ -82,6 +100,7 @@ export class Shop {
     const services = specs.map((spec) => ({ spec }));
     const request = { id: 'shop', services, timeoutMs: 60_000, replace: true, ...flags };
     this.#world.send('release.submit', request);
+    duringFetch?.();
     advanceFetches(this.#world);
   }
 

@@ -1,0 +1,112 @@
+/*
+ * Changes that others make to a stack while a release fetches its images. The rules:
+ *
+ * 1. A change survives if the release leaves that field, service, secret or config alone. Otherwise the release wins.
+ * 2. The automatic rollback of an earlier release or update is not such a change: it must not undo a part of this release.
+ */
+import { imageIdentity } from '../images/in-use.ts';
+import { isJob } from '../model/mode.ts';
+import type { Baseline, StackContent } from '../model/release.ts';
+import type { ServiceSpec } from '../model/spec.ts';
+import { isActive } from '../orchestrate/update-state.ts';
+import { sameData } from '../same-data.ts';
+import { compact } from '../spec/compact.ts';
+import type { View } from '../store/view.ts';
+import { comparable, contentOf, newestOf, servicesOf, withUnusedFiles } from './content.ts';
+import { unfinishedOf } from './history.ts';
+import { mergeSpec } from './merge-spec.ts';
+
+const specIn = (services: StackContent['services'], name: string): ServiceSpec | undefined =>
+  services.find(({ spec }) => spec.Name === name)?.spec;
+
+/** @param planned the state after a rehearsal of the release */
+export function baselineOf(view: View, planned: View, stack: string): Baseline {
+  const { services, files } = withUnusedFiles(view, stack, contentOf(view, stack));
+  const restorable = unfinishedOf(view, stack)?.work?.before?.files ?? [];
+  const keptFiles = files
+    .filter(({ kind, name, id }) => newestOf(planned, kind, name)?.id === id)
+    .filter(({ name, id }) => !restorable.some((one) => one.name === name && one.id !== id));
+  const fallbacks = fallbacksOf(view, stack).filter(
+    ({ name, spec }) => !sameData(spec, specIn(services, name)),
+  );
+  return { services, keptFiles, fallbacks };
+}
+
+function fallbacksOf(view: View, stack: string): Baseline['fallbacks'] {
+  const { before, pruned = [] } = unfinishedOf(view, stack)?.work ?? {};
+  const services = servicesOf(view, stack);
+  const removable = services.filter(
+    ({ id, spec }) => pruned.includes(id) || (before && !specIn(before.services, spec.Name)),
+  );
+  const previous = services
+    .filter((one) => isActive(one) && one.spec.UpdateConfig?.FailureAction === 'rollback')
+    .flatMap(({ previousSpec }) => previousSpec ?? []);
+  const restorable = [...previous, ...(before?.services ?? []).map(({ spec }) => spec)];
+  return [
+    ...removable.map(({ spec }) => ({ name: spec.Name })),
+    ...restorable.map((spec) => ({ name: spec.Name, spec })),
+  ];
+}
+
+const hasSameImage = (a: ServiceSpec, b: ServiceSpec): boolean =>
+  imageIdentity(a.TaskTemplate.ContainerSpec) === imageIdentity(b.TaskTemplate.ContainerSpec);
+
+/** Copies an image with its builds, platforms and credentials, which must never be mixed with those of another. */
+function withImageOf(spec: ServiceSpec, { TaskTemplate: source }: ServiceSpec): ServiceSpec {
+  const { TaskTemplate: own } = spec;
+  const { Image, LocalImages, PullOptions } = source.ContainerSpec;
+  const ContainerSpec = compact({ ...own.ContainerSpec, Image, LocalImages, PullOptions });
+  const Placement =
+    own.Placement && compact({ ...own.Placement, Platforms: source.Placement?.Platforms });
+  return { ...spec, TaskTemplate: compact({ ...own, ContainerSpec, Placement }) };
+}
+
+/** What has happened to a stack during a release's fetch. Without such a release, it reports no changes. */
+export class Interim {
+  readonly #view: View;
+  readonly #baseline: Baseline | undefined;
+  readonly #planned: StackContent['services'];
+
+  constructor(view: View, releaseId = '') {
+    const release = view.get('release', releaseId);
+    this.#view = view;
+    this.#baseline = release?.request?.baseline;
+    this.#planned = release?.content.services ?? [];
+  }
+
+  /** The secrets and configs whose newest versions stay in place. */
+  get keptFiles(): Baseline['keptFiles'] {
+    return this.#baseline?.keptFiles ?? [];
+  }
+
+  /** Whether somebody has created, changed or removed a service that the release leaves alone. */
+  keepsService(name: string): boolean {
+    const { base, planned, present, fallbacks } = this.#versionsOf(name);
+    if (this.#baseline === undefined || fallbacks.length > 0) return false;
+    if (base === undefined || planned === undefined) return base === planned;
+    if (present === undefined) return sameData(comparable(base), comparable(planned));
+    // A deploy runs even an unchanged job again.
+    return sameData(base, planned) && !sameData(base, present) && !isJob({ spec: present });
+  }
+
+  /** Returns the release's spec with the changes that survive. */
+  merged(wanted: ServiceSpec): ServiceSpec {
+    const { base, planned, present, fallbacks: all } = this.#versionsOf(wanted.Name);
+    if (!base || !planned || !present || sameData(base, present)) return wanted;
+    const fallbacks = all.flatMap(({ spec }) => spec ?? []);
+    const keepsImage =
+      hasSameImage(base, planned) &&
+      ![base, ...fallbacks].some((one) => hasSameImage(one, present));
+    const merged = mergeSpec({ base, wanted, present, fallbacks });
+    return withImageOf(merged, keepsImage ? present : planned);
+  }
+
+  #versionsOf(name: string) {
+    return {
+      base: specIn(this.#baseline?.services ?? [], name),
+      planned: specIn(this.#planned, name),
+      present: this.#view.serviceByName(name)?.spec,
+      fallbacks: this.#baseline?.fallbacks.filter((one) => one.name === name) ?? [],
+    };
+  }
+}
