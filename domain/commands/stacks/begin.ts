@@ -8,10 +8,13 @@ import { fetchingOf, queueOf, trimmed, unfinishedOf } from '../../stacks/history
 import { baselineOf } from '../../stacks/interim.ts';
 import { servicesToFetch } from '../../stacks/likely-nodes.ts';
 import { ownRegistriesOf } from '../../stacks/own-registries.ts';
-import { ended } from '../../stacks/plan-release.ts';
+import { failUnapplied } from '../../stacks/plan-fetch.ts';
+import { ended, failureOf } from '../../stacks/plan-release.ts';
+import type { Standing } from '../../stacks/standing.ts';
 import { type Change, patchOf } from '../../store/changes.ts';
 import type { View } from '../../store/view.ts';
 import type { Decision } from '../command.ts';
+import { nameIn } from './deploy.ts';
 import { Draft } from './draft.ts';
 import { addRelease, type OwnFields } from './record.ts';
 
@@ -23,6 +26,8 @@ export interface Submitter {
   readonly replace?: boolean | undefined;
   readonly timeoutMs?: number | undefined;
   readonly ignoreImages?: boolean | undefined;
+  /** The API adds `imageError` to a service whose registry has refused its tag, or has lost it. */
+  readonly services?: readonly { readonly spec: object; readonly imageError?: unknown }[];
   /** The release that has fetched its images for this request. Only the leader sets it. */
   readonly fetched: string;
 }
@@ -44,6 +49,17 @@ export const shortText = (text: string | undefined): string | undefined =>
 const surelyFits = (changes: readonly Change[]): boolean =>
   changes.length < limits.transactionChangesMax / 2 &&
   JSON.stringify(changes).length < limits.transactionBytesMax / 2;
+
+const imageErrorsOf = ({ services = [] }: Submitter): readonly Standing[] =>
+  services.flatMap(({ spec, imageError: text }) =>
+    typeof text === 'string' ? { name: nameIn(spec), state: 'failed', text } : [],
+  );
+
+const unappliedFields = ({ commit, restores, content }: OwnFields): OwnFields => ({
+  ...compact({ commit, restores }),
+  content: { ...content, files: [] },
+  isUnapplied: true,
+});
 
 export function begin(
   view: View,
@@ -72,6 +88,16 @@ export function begin(
     return { changes: draft.changes, result: resultOf(fetched) };
   }
 
+  const errors = imageErrorsOf(given);
+  if (errors.length > 0) {
+    // The failure is recorded, so that the rollback of `deploy || rollback` changes nothing.
+    const refused = new Draft(view, ctx);
+    refused.apply(...recorded);
+    const failed = add(refused, given, unappliedFields(own));
+    refused.apply(...failUnapplied(failed, failureOf('could not get the image', errors), ctx.now));
+    return { changes: refused.changes, result: resultOf(failed) };
+  }
+
   const release = add(draft, given, fields);
   const likelyNodes = (
     needsImages ? servicesToFetch(view, given.id, own.content, ctx.now) : []
@@ -83,9 +109,7 @@ export function begin(
   const waiting = new Draft(view, ctx);
   waiting.apply(...recorded);
   const unapplied = add(waiting, given, {
-    ...compact({ commit: own.commit, restores: own.restores }),
-    content: { ...own.content, files: [] },
-    isUnapplied: true,
+    ...unappliedFields(own),
     likelyNodes,
     fetch: { until: deadline, progress: [] },
     request: {
