@@ -63,7 +63,10 @@ export type CleanupAsk = Readonly<v.InferOutput<typeof cleanupAsk>>;
 const imageAsk = v.union([
   v.object({ image, pins: v.exactOptional(pins) }),
   v.object({ push: image, sources }),
-  v.object({ list: countWithin(1, limits.imagesListedMax) }),
+  v.object({
+    list: countWithin(1, limits.imagesListedMax),
+    only: v.exactOptional(cutList(image, limits.imagesListedMax)),
+  }),
   v.object({ names: countWithin(1, limits.imagesNamedMax) }),
   v.object({ fetched: countWithin(1, limits.imagesListedMax), keep: v.exactOptional(keep) }),
   v.object({ remove: cutList(image, limits.imagesListedMax) }),

@@ -55,7 +55,7 @@ export class ImageHandler {
     const ask = imageAskFrom(body);
     if (ask === undefined) throw new Fault('InvalidArgument', 'not a request about images');
     if ('push' in ask) return { push: await this.#push(ask.push, ask.sources) };
-    if ('list' in ask) return firstOf(await this.#images.list(), ask.list);
+    if ('list' in ask) return firstOf(await this.#images.list(ask.only), ask.list);
     if ('names' in ask) return this.#names(ask.names);
     if ('fetched' in ask) return firstOf(await this.#images.fetched(ask.keep), ask.fetched);
     if ('cleanup' in ask) return { removed: (await this.#images.cleanUp?.(ask)) ?? [] };

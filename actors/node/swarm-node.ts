@@ -315,10 +315,10 @@ export class SwarmNode {
     const ofNodes = treesOf(this.#reach, ids, this.#ports.wallNow);
     return (await Promise.all([ofNodes, treesOfClients(this.#reach, clients)])).flat();
   };
-  async images(nodeIds: readonly string[]): Promise<readonly ImagesOfNode[]> {
+  readonly images = async (nodeIds: readonly string[], only?: readonly string[]) => {
     await this.#awaitManager();
-    return imagesOf(this.#reach.bus, nodeIds);
-  }
+    return imagesOf(this.#reach.bus, nodeIds, only);
+  };
   async pruneImages(nodeIds: readonly string[], isDry: boolean): Promise<readonly ImagesOfNode[]> {
     const manager = await this.#awaitManager();
     return pruneImages(this.#reach.bus, manager.view(), nodeIds, isDry);

@@ -124,11 +124,17 @@ export class EngineImages implements ImageExchange {
     return mayBeGiven(image) && this.#exports.get(image.Id)?.isOfRegistry !== true;
   }
 
-  async list(): Promise<ImageList['images']> {
+  async list(only?: readonly string[]): Promise<ImageList['images']> {
+    if (only) return (await Promise.all(only.map((name) => this.#listed(name)))).flat();
     const found = await listImages(this.#options.engine);
     return found.flatMap(({ Id: id, RepoTags, Size, Created }) =>
       (RepoTags ?? []).map((name) => ({ name, id, bytes: Size, createdAt: Created * 1_000 })),
     );
+  }
+
+  async #listed(name: string): Promise<ImageList['images']> {
+    const found = await this.#inspect(name);
+    return found ? [{ name, id: found.Id, bytes: found.Size, createdAt: createdAtOf(found) }] : [];
   }
 
   async names(): Promise<ImageNamesReply['names']> {

@@ -13,8 +13,8 @@ export interface LocatedImage {
 }
 
 export interface ImageExchange {
-  /** The images of this node's engine that have names. */
-  list(): Promise<ImageList['images']>;
+  /** The images of this node's engine that have names, or those of the references in `only` that it has. */
+  list(only?: readonly string[]): Promise<ImageList['images']>;
   /** The names and IDs of those that other nodes can get from here. */
   names(): Promise<ImageNamesReply['names']>;
   /** The unused images that natswarm has pulled or fetched, with the space that only they take. */

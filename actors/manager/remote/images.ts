@@ -42,7 +42,9 @@ const removeLimitMs = 60_000;
 export const imagesOf = (
   bus: Requests,
   nodeIds: readonly string[],
-): Promise<readonly ImagesOfNode[]> => listsOf(bus, nodeIds, { list: limits.imagesListedMax });
+  only?: readonly string[],
+): Promise<readonly ImagesOfNode[]> =>
+  listsOf(bus, nodeIds, { list: limits.imagesListedMax, ...(only && { only }) });
 
 const listsOf = (
   bus: Requests,
