@@ -23,8 +23,20 @@ export async function submissionOf(
   const said = await rehearsal.record((host) =>
     stackDeploy(host, stack, { ...options, prune: false }, 'progress'),
   );
-  return { submission: submissionIn(stack, rehearsal.steps), said };
+  return { submission: withResolveImage(submissionIn(stack, rehearsal.steps), options), said };
 }
+
+/** Tells the manager which images were looked up, so that it recognizes a failed lookup by the missing digest. */
+export const withResolveImage = (
+  submission: Submission,
+  { resolveImage }: StackDeployOptions,
+): Submission => ({
+  ...submission,
+  services: submission.services.map((one) => ({
+    ...one,
+    spec: { ...one.spec, ResolveImage: resolveImage },
+  })),
+});
 
 /** The requests of `docker stack deploy`, of which none is carried out, and its warnings. */
 export async function rehearse(

@@ -9,6 +9,7 @@ import { linesOf } from '../lib/lines.ts';
 import { background, type Report } from '../lib/report.ts';
 import { isImageId, isPinned } from './docker-config.ts';
 import { engineError, EngineReply } from './docker-errors.ts';
+import { withLoginAdvice } from './registry.ts';
 
 export interface ImageOptions {
   /** Pull only missing images (DOCKER_SERVICE_PREFER_OFFLINE_IMAGE of Docker's daemon). */
@@ -266,7 +267,7 @@ export async function fetchWithAny(
   for (const auth of credentials) {
     const failure = await images.fetch(image, auth, scope);
     if (failure === undefined) return undefined;
-    first ??= failure;
+    first ??= withLoginAdvice(image, failure);
   }
   return first;
 }

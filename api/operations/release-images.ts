@@ -1,45 +1,112 @@
-import { daemonFault, errorText } from '../../domain/errors.ts';
-import { loginFor } from '../../domain/images/credentials.ts';
+import { daemonFault } from '../../domain/errors.ts';
+import { holdersAmong } from '../../domain/images/holders.ts';
 import { imageIdentity } from '../../domain/images/in-use.ts';
+import { imageOf } from '../../domain/images/kept-digest.ts';
+import {
+  decisiveLookup,
+  isDigestOf,
+  isRegistryTag,
+  type Lookup,
+  lookupCredentials,
+  resolutionOf,
+  wasLookedUp,
+  withoutEarlierPulls,
+} from '../../domain/images/unresolved-tag.ts';
+import { entryIn } from '../../domain/maps.ts';
+import type { Node, Service } from '../../domain/model/objects.ts';
 import { runsPlugin } from '../../domain/model/plugin.ts';
 import type { StackContent } from '../../domain/model/release.ts';
-import type { ContainerSpec } from '../../domain/model/spec.ts';
-import { shortImageName } from '../../domain/spec/image.ts';
+import type { LocalImage, TaskSpec } from '../../domain/model/spec.ts';
+import { registryHostOf, shortImageName } from '../../domain/spec/image.ts';
 import type { View } from '../../domain/store/view.ts';
-import { inspectDistribution } from '../../engine/registry.ts';
+import { isPinned } from '../../engine/docker-config.ts';
+import { lookUpImage } from '../../engine/registry.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
 import type { Deps } from '../call.ts';
+import { imagesMeant, withImages } from '../routes/service.ts';
 
-const registryLimitMs = 10_000;
 const quickFetchMs = 3_000;
-const answers = {
-  missing: /manifest unknown|not found|no such manifest/i,
-  denied: /denied|unauthorized|no basic auth/i,
-} as const;
 
-/** The containers of a content, by their images. */
-const imagesOf = ({ services }: StackContent): ReadonlyMap<string, ContainerSpec> =>
-  new Map(
-    services
-      .filter(({ spec }) => !runsPlugin(spec.TaskTemplate))
-      .map(({ spec }) => spec.TaskTemplate.ContainerSpec)
-      .map((one) => [imageIdentity(one), one]),
-  );
+type LookUp = (image: string, credentials: readonly string[]) => Promise<Lookup>;
 
-/** Throws if an image that a rollback needs is gone. Resolves with warnings about those that could not be checked. */
+/** Returns the registry lookups for one request. Services with the same image share them, because registries limit the rate. */
+export function sharedLookups({ engine }: Deps): LookUp {
+  const begun = new Map<string, Promise<Lookup>>();
+  return async (image, credentials) => {
+    const lookups = credentials.map((auth) =>
+      entryIn(begun, `${image} ${auth}`, () => lookUpImage(engine, image, auth)),
+    );
+    return decisiveLookup(await Promise.all(lookups));
+  };
+}
+
+const readyNodes = (view: View): readonly Node[] =>
+  [...view.list('node')].filter(({ status }) => status.state === 'ready');
+
+/** Resolves with those of the nodes' images of a tag that may replace the service's present image. */
+async function buildsAmong(
+  { swarm }: Deps,
+  offered: readonly LocalImage[],
+  tag: string,
+  present: string,
+): Promise<readonly LocalImage[]> {
+  if (offered.length === 0 || !isDigestOf(tag, present)) return offered;
+  const nodeIds = readyNodes(await swarm.read()).map(({ id }) => id);
+  const held = (await swarm.images(nodeIds, [tag, present])).flatMap(({ images }) => images);
+  return withoutEarlierPulls(offered, present, held);
+}
+
+interface ResolvedService {
+  readonly spec: unknown;
+  readonly images?: readonly LocalImage[];
+  readonly warnings: readonly string[];
+  readonly imageError?: string;
+}
+
+/** Finds out which image a submitted service runs. A registry is queried only if the client's lookup has failed. */
+export async function resolveService(
+  deps: Deps,
+  lookUp: LookUp,
+  { spec, registryAuth }: { readonly spec: unknown; readonly registryAuth?: string | undefined },
+  service: Service | undefined,
+): Promise<ResolvedService> {
+  const before = service?.spec;
+  const { Image: image } = imageOf(spec);
+  if (isPinned(image) || !wasLookedUp(spec, before)) return withImages(deps, spec, service, true);
+  const { warnings = [], ...local } = await imagesMeant(deps, spec, before);
+  const offered = local.images ?? before?.TaskTemplate.ContainerSpec.LocalImages ?? [];
+  const view = await deps.swarm.read();
+  const builds = await buildsAmong(deps, offered, image, imageOf(before).Image);
+  if (!isRegistryTag(view, image, builds)) return { ...local, spec, warnings };
+  const lookup = await lookUp(image, lookupCredentials(view, image, registryAuth, before));
+  const { warning = [], ...resolved } = resolutionOf(spec, before, lookup);
+  return { ...resolved, warnings: warnings.concat(warning) };
+}
+
+const templatesOf = ({ services }: StackContent): readonly TaskSpec[] =>
+  services.map(({ spec }) => spec.TaskTemplate).filter((template) => !runsPlugin(template));
+
+/** Throws if an image that a rollback needs is gone. Resolves with warnings about those that some nodes may not get. */
 export async function checkImages(
-  { swarm, engine }: Deps,
+  deps: Deps,
   view: View,
   present: StackContent,
   wanted: StackContent,
 ): Promise<readonly string[]> {
-  const inUse = imagesOf(present);
-  const needed = [...imagesOf(wanted)].flatMap(([key, one]) => (inUse.has(key) ? [] : one));
+  const { swarm } = deps;
+  const inUse = new Set(templatesOf(present).map((one) => imageIdentity(one.ContainerSpec)));
+  const needed = templatesOf(wanted).filter((one) => !inUse.has(imageIdentity(one.ContainerSpec)));
   if (needed.length === 0) return [];
-  const ready = [...view.list('node')].filter(({ status }) => status.state === 'ready');
-  const lists = await swarm.images(ready.map(({ id }) => id));
-  const names = new Set(lists.flatMap(({ images }) => images.map(({ name }) => name)));
-  const check = async ({ Image, LocalImages, PullOptions }: ContainerSpec): Promise<string[]> => {
+  const ready = readyNodes(view);
+  const references = new Set(needed.map((one) => shortImageName(one.ContainerSpec.Image)));
+  const nodeIds = ready.map(({ id }) => id);
+  const lists = await swarm.images(nodeIds, [...references]);
+  const held = new Set(
+    lists.flatMap(({ nodeId, images }) => images.map(({ name }) => `${nodeId} ${name}`)),
+  );
+  const lookUp = sharedLookups(deps);
+  const check = async (template: TaskSpec): Promise<string[]> => {
+    const { Image, LocalImages, PullOptions } = template.ContainerSpec;
     const gone = (where: string, advice = ''): Error =>
       daemonFault(
         'FailedPrecondition',
@@ -51,23 +118,26 @@ export async function checkImages(
       });
       return [];
     }
-    if (names.has(shortImageName(Image))) return [];
-    const auth = loginFor(view, Image) ?? PullOptions?.RegistryAuth ?? '';
-    try {
-      await inspectDistribution(engine, Image, auth, registryLimitMs);
-      return [];
-    } catch (error) {
-      if (answers.denied.test(errorText(error)))
-        throw gone(
-          'refused by its registry',
-          '. Run "natswarm registry login", or add --ignore-images',
-        );
-      if (answers.missing.test(errorText(error)))
-        throw gone('not served by its registry', '. If the nodes have it, add --ignore-images');
-      return [`the registry of image ${Image} does not respond, so its tasks may not start`];
-    }
+    const hasImage = ({ id }: Node): boolean => held.has(`${id} ${shortImageName(Image)}`);
+    // Nodes may fetch a tag from each other, but never a digest.
+    if (!isPinned(Image) && ready.some(hasImage)) return [];
+    const holders = holdersAmong(ready, template, hasImage);
+    if (holders === 'all') return [];
+    const credentials = lookupCredentials(view, Image, PullOptions?.RegistryAuth, undefined);
+    const { outcome } = await lookUp(Image, credentials);
+    if (outcome === 'found') return [];
+    if (holders === 'some')
+      return [`image ${Image} cannot be pulled, so its tasks start only on the nodes that have it`];
+    if (outcome === 'refused')
+      throw gone(
+        'refused by its registry',
+        `. Run "natswarm registry login ${registryHostOf(Image)}", or add --ignore-images`,
+      );
+    if (outcome === 'missing')
+      throw gone('not served by its registry', '. If the nodes have it, add --ignore-images');
+    return [`the registry of image ${Image} does not respond, so its tasks may not start`];
   };
-  return (await Promise.all(needed.map(check))).flat();
+  return [...new Set((await Promise.all(needed.map(check))).flat())];
 }
 
 /** Holds a response for a moment, so that a program that reads the services next usually finds the new specs. Never rejects. */

@@ -1,6 +1,8 @@
 import { numbered, rollbackOf } from '../../domain/commands/release.ts';
 import { daemonFault } from '../../domain/errors.ts';
+import { imageErrorsLevel, levelOf } from '../../domain/format/levels.ts';
 import { compareText } from '../../domain/ids.ts';
+import { imageOf } from '../../domain/images/kept-digest.ts';
 import type { RequestOf, ResponseOf } from '../../domain/operations/mod.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { checkServiceBody } from '../../domain/spec/service.ts';
@@ -21,10 +23,9 @@ import { directoriesIn, directoryName } from '../../domain/volumes/directories.t
 import type { Deps } from '../call.ts';
 import { withNetworks } from '../networks/service-networks.ts';
 import { requireFreeName } from '../routes/network.ts';
-import { withImages } from '../routes/service.ts';
 import { changesBetween, releaseView } from '../view/release.ts';
 import { type Handlers, responseOf } from './handler.ts';
-import { awaitQuickFetch, checkImages } from './release-images.ts';
+import { awaitQuickFetch, checkImages, resolveService, sharedLookups } from './release-images.ts';
 
 /** Without the services that an unfinished release is pruning. */
 const presentOf = (view: View, stack: string) => {
@@ -46,10 +47,12 @@ function stackView(view: View, stack: string): ResponseOf<'release.list'>[number
 async function prepared(deps: Deps, { services, networks = [] }: RequestOf<'release.check'>) {
   const [view, planned] = [await deps.swarm.read(), networks.map(nameIn)];
   for (const name of planned) await requireFreeName(deps, name, true);
+  const lookUp = sharedLookups(deps);
   const prepare = async (one: (typeof services)[number]) => {
     checkServiceBody(one.spec);
     const spec = await withNetworks(deps, one.spec, planned);
-    return { ...one, ...(await withImages(deps, spec, view.serviceByName(nameIn(spec)), true)) };
+    const present = view.serviceByName(nameIn(spec));
+    return { ...one, ...(await resolveService(deps, lookUp, { ...one, spec }, present)) };
   };
   const all = [];
   // each lookup may ask every node
@@ -65,6 +68,11 @@ async function decided<Name extends 'release.submit' | 'release.check'>(
 ) {
   const services = await prepared(deps, request);
   const view = await deps.swarm.read();
+  const isCheck = name === 'release.check';
+  const errors = new Set(services.flatMap(({ imageError }) => imageError ?? []));
+  // The leader records these errors as a failed release, but an earlier version would ignore them.
+  if (errors.size > 0 && (isCheck || levelOf(view.cluster()) < imageErrorsLevel))
+    throw daemonFault('FailedPrecondition', [...errors].join('; '));
   const listed = request.services
     .flatMap(({ spec }) => directoriesIn(labelsIn(spec)))
     .map(({ path }) => directoryName(path));
@@ -72,7 +80,8 @@ async function decided<Name extends 'release.submit' | 'release.check'>(
   const result = await deps.swarm.command(name, { ...request, services, reports });
   const response = responseOf<ResponseOf<Name> & { readonly Warnings?: readonly string[] }>(result);
   const Warnings = [...services.flatMap(({ warnings }) => warnings), ...(response.Warnings ?? [])];
-  return { ...response, Warnings: [...new Set(Warnings)] };
+  const Images = Object.fromEntries(services.map(({ spec }) => [nameIn(spec), imageOf(spec)]));
+  return { ...response, Warnings: [...new Set(Warnings)], ...(isCheck && { Images }) };
 }
 
 export const releaseHandlers: Handlers = {

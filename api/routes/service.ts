@@ -73,7 +73,7 @@ const authOf = ({ req }: RouteCall): { readonly registryAuth?: string } => {
 };
 
 /** Finds out what the name of the image means where the spec may mean another one than before. */
-async function imagesMeant(
+export async function imagesMeant(
   deps: Deps,
   spec: unknown,
   before?: ServiceSpec,

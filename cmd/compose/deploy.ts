@@ -109,7 +109,8 @@ export async function deploy(
     prune: options.prune === true,
     definedServices: () => serviceNames(compose, sources, read.project.name),
   });
-  if (dryRun) return printOutcome(plan(stack, { ...planned, ...differences }), unapplied);
+  if (dryRun)
+    return printOutcome(plan(stack, { ...planned, ...differences, isRelease: true }), unapplied);
 
   if (isLocal) createBindSources(project);
   if (isLocal) await followPins(data);

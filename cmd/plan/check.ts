@@ -5,12 +5,15 @@ import { userMessage } from '../../client/user-message.ts';
 import type { PlanRow } from '../../compose/plan/plan.ts';
 import type { Submission } from '../../compose/submission.ts';
 import { controllersLevel } from '../../domain/format/levels.ts';
+import type { SpecImage } from '../../domain/images/kept-digest.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { exceedsRelease, isTooLarge } from '../release/follow.ts';
 
 export interface Verdict {
   readonly refusal?: PlanRow;
   readonly warnings: readonly string[];
+  /** The image that each service would get, by the service's name. */
+  readonly images?: ReadonlyMap<string, SpecImage>;
 }
 
 const unchecked = (why: string): Verdict => ({
@@ -26,8 +29,8 @@ export async function checkRelease(daemon: DaemonHost, request: Submission): Pro
   const tooLarge = unchecked('the stack is too large for a release');
   if (exceedsRelease(request)) return tooLarge;
   try {
-    const { Warnings = [] } = await new Client(daemon).call('release.check', request);
-    return { warnings: Warnings };
+    const { Warnings = [], Images = {} } = await new Client(daemon).call('release.check', request);
+    return { warnings: Warnings, images: new Map(Object.entries(Images)) };
   } catch (error) {
     if (isTooLarge(error)) return tooLarge;
     if (!(error instanceof HttpError)) throw error;

@@ -8,9 +8,9 @@ import { isOneOffJob } from '../../compose/stack-api.ts';
 import type { StackDeployOptions } from '../../compose/stack-deploy.ts';
 import { type PlanRow, planRow } from '../../compose/plan/plan.ts';
 import type { RehearsedCall } from '../../compose/plan/rehearsal.ts';
-import { rehearse, rehearsedSubmission } from '../../compose/submission.ts';
+import { rehearse, rehearsedSubmission, withResolveImage } from '../../compose/submission.ts';
 import { showWarnings } from '../release/follow.ts';
-import { checkRelease } from './check.ts';
+import { checkRelease, type Verdict } from './check.ts';
 
 export interface PlanOptions extends StackDeployOptions {
   readonly host?: string;
@@ -18,6 +18,8 @@ export interface PlanOptions extends StackDeployOptions {
   readonly renewsContents?: boolean;
   /** Unlike Docker's, this deploy's `--prune` does not remove one-off jobs. */
   readonly keepsJobs?: boolean;
+  /** It previews `natswarm deploy`, which has its own rules for failed registry lookups. */
+  readonly isRelease?: boolean;
   readonly showsPlacement?: boolean;
 }
 
@@ -25,10 +27,12 @@ export interface PlanOptions extends StackDeployOptions {
 export async function plan(stack: string, options: PlanOptions): Promise<string> {
   const daemon = await findHost(options.host);
   const { steps, said } = await rehearse(daemon, stack, options);
-  const rows = await rowsOf(daemon, steps, options);
-  const request = { ...rehearsedSubmission(stack, steps), prune: options.prune };
-  const { refusal, warnings } = await checkRelease(daemon, request);
-  showWarnings(said, warnings);
+  const submission = { ...rehearsedSubmission(stack, steps), prune: options.prune };
+  const request = options.isRelease ? withResolveImage(submission, options) : submission;
+  const { refusal, warnings, images } = await checkRelease(daemon, request);
+  const rows = await rowsOf(daemon, steps, options, images);
+  // The docker CLI's warning about an unresolved image would contradict the refusal.
+  showWarnings(refusal && options.isRelease ? '' : said, warnings);
   // the leader reports only its first refusal, which such a row has already
   if (refusal && rows.every(({ mark }) => mark !== '!')) rows.push(refusal);
   if (
@@ -67,6 +71,7 @@ async function rowsOf(
   daemon: DaemonHost,
   steps: readonly RehearsedCall[],
   { renewsContents, keepsJobs }: PlanOptions,
+  images: Verdict['images'],
 ): Promise<PlanRow[]> {
   const look = async (path: string): Promise<unknown> => {
     const { status, body } = await askHost(daemon, { method: 'GET', path });
@@ -79,7 +84,7 @@ async function rowsOf(
     const found = step.word === '' ? undefined : await look(`/${step.noun}s/${step.word}`);
     const object = found as ApiObject | undefined;
     if (keepsJobs && step.verb === 'remove' && isOneOffJob(object?.Spec)) continue;
-    const row = planRow(step, object, networks, renewsContents);
+    const row = planRow(step, object, networks, renewsContents, images);
     if (row !== undefined) rows.push(row);
   }
   // the CLI sends them in a random order

@@ -1,5 +1,5 @@
 import { startPeriodAdvice } from '../new-defaults.ts';
-import { withKeptDigest } from '../../domain/images/kept-digest.ts';
+import { type SpecImage, withImage, withKeptDigest } from '../../domain/images/kept-digest.ts';
 import type { ApiObject } from '../../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
 import { proxyNetworkNames } from '../../domain/proxy/service.ts';
@@ -24,12 +24,14 @@ export interface PlanRow {
  * @param found the present object
  * @param networks IDs of the cluster's networks, by name
  * @param renewsContents secrets and configs get new content under their names
+ * @param images the image that the manager would give each service; unknown if it is older than 0.5, or refuses the stack
  */
 export function planRow(
   step: RehearsedCall,
   found: ApiObject | undefined,
   networks: ReadonlyMap<string, string>,
   renewsContents = false,
+  images?: ReadonlyMap<string, SpecImage>,
 ): PlanRow | undefined {
   const { noun, verb, word, body } = step;
   const given = (body ?? {}) as { readonly Name?: string };
@@ -43,11 +45,9 @@ export function planRow(
   if (noun === 'service') {
     try {
       const before = verb === 'create' ? undefined : specOf(found?.Spec, '', networks);
-      const spec = specOf(
-        withKeptDigest(body, found?.Spec)?.spec ?? body,
-        step.apiVersion,
-        networks,
-      );
+      const image = images?.get(name);
+      const resolved = image ? withImage(body, image) : withKeptDigest(body, found?.Spec)?.spec;
+      const spec = specOf(resolved ?? body, step.apiVersion, networks);
       checkServiceSpec(spec, before);
       checkServiceLabelNames(spec, before);
       checkHttpLabels(spec.Labels);

@@ -32,6 +32,7 @@ export const jobTemplatesLevel = pullFirstLevel;
 export const encryptionLevel = 27;
 /** Releases store their baseline, their own registries and their warnings. */
 export const baselineLevel = encryptionLevel;
+export const imageErrorsLevel = encryptionLevel;
 
 /**
  * The feature levels of a cluster, and what each adds. A cluster reaches a level when all of its managers support it; decisions

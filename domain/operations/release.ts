@@ -56,7 +56,7 @@ const stack = {
   id,
   services: needs(
     v.array(v.strictObject({ spec: objectOf(), registryAuth: v.optional(text) }), 'array'),
-    'each with its `spec`, and optionally `registryAuth`. Specs refer to secrets, configs and networks by name',
+    'each with its `spec`, and optionally `registryAuth`. Specs refer to secrets, configs and networks by name. A spec’s `ResolveImage` is the `--resolve-image` with which the client has looked up its digest',
   ),
   networks: takes(specs, 'overlay networks to create'),
   secrets: takes(specs, 'secrets to create, or to give new content'),
@@ -135,7 +135,14 @@ export const releaseOperations = {
     feature: [controllersLevel, 'checks of releases'],
     http: { route: 'POST /natswarm/stacks/{id}/check' },
     request: stack,
-    response: v.object({ Steps: lines, Warnings: v.exactOptional(lines) }),
+    response: v.object({
+      Steps: lines,
+      Warnings: v.exactOptional(lines),
+      /** The image that each service would get, by the service's name. */
+      Images: v.exactOptional(
+        v.record(v.string(), v.object({ Image: v.string(), Platforms: v.optional(v.unknown()) })),
+      ),
+    }),
   },
   'release.wait': {
     summary:

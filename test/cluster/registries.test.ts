@@ -150,7 +150,7 @@ test('every way to deploy pins the newest digest with the swarm’s login', asyn
   await removeServices('one', 'shop_web');
 });
 
-test('a deploy with an expired login names the remedy and keeps the digest', async () => {
+test('with an expired login, a deploy fails, and the docker CLI warns and keeps the digest', async () => {
   const image = `${registry}/shop/web:1`;
   const deploy = ['deploy', '--file', `${hosts.dir}/shop/compose.yaml`, 'shop'];
   const run = (...flags: string[]) => manager.daemon.natswarm({}, ...deploy, ...flags);
@@ -160,8 +160,9 @@ test('a deploy with an expired login names the remedy and keeps the digest', asy
   const [before, container] = [await template(), await containerOf(worker, 'shop_web')];
   await setPassword('third');
   try {
-    expect(await run('--dry-run')).toMatchObject({ code: 0 });
-    const result = await run();
+    expect(await run('--dry-run')).toMatchObject({ code: 1 });
+    expect(await run()).toMatchObject({ code: 1 });
+    const result = await manager.daemon.docker('stack', 'deploy', '-dc', ...deploy.slice(2));
     expect(result).toMatchObject({ code: 0 });
     expect(said(result)).toContain(`Run "natswarm registry login ${registry}"`);
     expect(said(result)).toContain('keeps its current digest');

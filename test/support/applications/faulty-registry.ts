@@ -18,7 +18,7 @@ export const insecureRegistries = '--insecure-registry=10.77.0.0/16';
 export const slowPullMs = 90_000;
 
 const slowBytesPerMs = 10;
-const password = 'secret';
+export const password = 'secret';
 /** The bcrypt hash of `password`. The registry accepts no other kind. */
 const passwordHash = '$2b$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW';
 
@@ -29,11 +29,11 @@ export interface FaultyRegistry {
 }
 
 /** Replaces the registry's only user. The registry reads the file again when it has changed. */
-const setUser = (dir: string, user: string): void =>
+export const setUser = (dir: string, user: string): void =>
   writeFileSync(join(dir, 'htpasswd'), `${user}:${passwordHash}\n`);
 
 /** Starts the registry, and resolves with the path of its socket. */
-async function startServer(dir: string, signal: AbortSignal): Promise<string> {
+export async function startServer(dir: string, signal: AbortSignal): Promise<string> {
   const socket = join(dir, 'socket');
   const configFile = join(dir, 'registry.yml');
   const config = {

@@ -107,7 +107,10 @@ test('an image that cannot be had is told with its reason', async () => {
   const h = harness();
   h.client.on('POST create', noImage(), noImage());
   h.failFetch('denied');
-  const failure = new EngineError('No such image: web:1: denied', false);
+  const failure = new EngineError(
+    'No such image: web:1: denied (if the image is private, run "natswarm registry login docker.io")',
+    false,
+  );
   await expect(h.controller.prepare(scope())).rejects.toEqual(failure);
   h.failFetch('');
   await expect(h.controller.prepare(scope())).rejects.toMatchObject({

@@ -1,0 +1,115 @@
+/**
+ * Decides what a deploy runs if its client could not resolve a tag that the swarm has resolved before. The manager repeats the lookup:
+ *
+ * - A digest that it finds is used.
+ * - If the registry is unavailable, the service keeps its digest, so that nothing restarts.
+ * - If the registry refuses every credential, or has lost the service's tag, the deploy fails, because it might run an outdated image.
+ *
+ * Local builds and other tags are left to the nodes. A refusal proves nothing about those, since registries also refuse unknown names.
+ */
+import type { LocalImage, ServiceSpec } from '../model/spec.ts';
+import { plainFields } from '../same-data.ts';
+import { registryHostOf, shortImageName } from '../spec/image.ts';
+import type { View } from '../store/view.ts';
+import { loginFor } from './credentials.ts';
+import { imagesInUse } from './in-use.ts';
+import { imageOf, isSameInFile, keptWarning, type SpecImage, withImage } from './kept-digest.ts';
+
+export type LookupFailure = 'refused' | 'missing' | 'unavailable';
+
+export type Lookup =
+  | { readonly outcome: 'found'; readonly image: SpecImage }
+  | { readonly outcome: LookupFailure };
+
+export interface Resolution {
+  readonly spec: unknown;
+  readonly warning?: string;
+  /** The reason why the release must fail. */
+  readonly imageError?: string;
+}
+
+/** Returns whether the client has tried to resolve the image. It says so in the spec, where earlier managers ignore unknown fields. */
+export function wasLookedUp(spec: unknown, before: ServiceSpec | undefined): boolean {
+  const mode = plainFields(spec)?.['ResolveImage'];
+  return mode === 'always' || (mode === 'changed' && !isSameInFile(spec, before));
+}
+
+export const isDigestOf = (tag: string, image: string): boolean =>
+  shortImageName(image).startsWith(`${shortImageName(tag)}@`);
+
+/**
+ * The containerd store cannot tell a build from an image that a user has pulled. There, only an image that is not older than the service's
+ * counts as a build, so that a forgotten pull cannot downgrade a database.
+ */
+export function withoutEarlierPulls(
+  builds: readonly LocalImage[],
+  pinned: string,
+  held: readonly { readonly id: string; readonly createdAt: number }[],
+): readonly LocalImage[] {
+  // Only that store uses digests as IDs.
+  const running = held.find(({ id }) => pinned.endsWith(`@${id}`));
+  const earlier = held.filter(({ createdAt }) => running && createdAt < running.createdAt);
+  return builds.filter((build) => !earlier.some(({ id }) => id === build.id));
+}
+
+/** Returns whether the swarm has resolved this tag before, and no local build has taken its name. */
+export function isRegistryTag(
+  view: Pick<View, 'list'>,
+  tag: string,
+  builds: readonly LocalImage[],
+): boolean {
+  const prefix = `${shortImageName(tag)}@`;
+  const pinned = [...imagesInUse(view)].filter((image) => image.startsWith(prefix));
+  // In the containerd store, a pulled or pushed image looks like a build, but its ID is its digest.
+  return pinned.length > 0 && builds.every(({ id }) => pinned.includes(prefix + id));
+}
+
+/** Returns the credentials with which the service's tasks would pull, and last the client's own. The empty one is anonymous. */
+export function lookupCredentials(
+  view: View,
+  image: string,
+  sent: string | undefined,
+  before: ServiceSpec | undefined,
+): readonly string[] {
+  const present = before?.TaskTemplate.ContainerSpec;
+  const isSameRegistry = present && registryHostOf(present.Image) === registryHostOf(image);
+  const stored = isSameRegistry ? present.PullOptions?.RegistryAuth : undefined;
+  const all = [loginFor(view, image), sent ?? stored, sent ?? ''];
+  return [...new Set(all.filter((auth) => auth !== undefined))];
+}
+
+/** Combines the lookups with several credentials, in their order. A refusal counts only if all of them were refused. */
+export const decisiveLookup = (lookups: readonly Lookup[]): Lookup =>
+  lookups.find(({ outcome }) => outcome === 'found') ??
+  lookups.find(({ outcome }) => outcome !== 'refused') ?? { outcome: 'refused' };
+
+export function resolutionOf(
+  spec: unknown,
+  before: ServiceSpec | undefined,
+  lookup: Lookup,
+): Resolution {
+  const tag = imageOf(spec).Image;
+  if (lookup.outcome === 'found')
+    return {
+      spec: withImage(spec, lookup.image),
+      warning: `image ${tag} was resolved by the manager, after the client's lookup had failed`,
+    };
+
+  const present = imageOf(before);
+  const hasDigest = isDigestOf(tag, present.Image);
+  const kept = hasDigest ? withImage(spec, present) : spec;
+  const failure = (reason: string): Resolution => {
+    // The docker CLI still looks up an image whose name is new in the file.
+    const alternative = isSameInFile(spec, before)
+      ? ', or add "--resolve-image changed" to keep the current image'
+      : '';
+    return { spec: kept, imageError: `${tag}: ${reason}${alternative}` };
+  };
+  const host = registryHostOf(tag);
+  if (lookup.outcome === 'refused')
+    return failure(`the registry refused every credential. Run "natswarm registry login ${host}"`);
+  if (!hasDigest) return { spec };
+  if (lookup.outcome === 'missing')
+    return failure('the registry no longer has this tag. Push it again');
+  return { spec: kept, warning: keptWarning(tag) };
+}

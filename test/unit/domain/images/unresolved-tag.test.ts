@@ -1,0 +1,74 @@
+import { expect, test } from '@jest/globals';
+import { imageAskFrom } from '../../../../bus/image-bodies.ts';
+import {
+  decisiveLookup,
+  isRegistryTag,
+  resolutionOf,
+  wasLookedUp,
+} from '../../../../domain/images/unresolved-tag.ts';
+import { limits } from '../../../../domain/limits.ts';
+import type { ServiceSpec } from '../../../../domain/model/spec.ts';
+import { releaseOperations } from '../../../../domain/operations/release.ts';
+import { readRequest } from '../../../../domain/operations/request.ts';
+import { convertServiceSpec } from '../../../../domain/spec/service.ts';
+import type { View } from '../../../../domain/store/view.ts';
+
+const digest = `sha256:${'a'.repeat(64)}`;
+const specOf = (Image: string, named = Image): ServiceSpec =>
+  convertServiceSpec(
+    { Labels: { 'com.docker.stack.image': named }, TaskTemplate: { ContainerSpec: { Image } } },
+    { apiVersion: '1.51', newName: () => 'web' },
+  );
+const pinned = specOf(`app:1@${digest}`, 'app:1');
+
+test.each([
+  ['always', 'app:1', true],
+  ['changed', 'app:2', true],
+  ['changed', 'app:1', false],
+  ['never', 'app:2', false],
+  [undefined, 'app:1', false],
+  [['always'], 'app:1', false],
+])('with ResolveImage %j, the client has looked up %s: %s', (ResolveImage, image, expected) => {
+  expect(wasLookedUp({ ...specOf(image), ResolveImage }, pinned)).toBe(expected);
+});
+
+test.each([
+  ['a pinned tag', 'app:1', [], true],
+  ['its full name', 'docker.io/library/app:1', [], true],
+  ['its copy in the containerd store', 'app:1', [digest], true],
+  ['a local build', 'app:1', [`sha256:${'b'.repeat(64)}`], false],
+  ['a tag that was never pinned', 'app:2', [], false],
+])('only a registry’s tag is looked up again: %s', (_, tag, ids, expected) => {
+  const list = (kind: string): object[] => (kind === 'service' ? [{ spec: pinned }] : []);
+  const builds = ids.map((id) => ({ id, key: '', platform: 'linux/amd64' }));
+  expect(isRegistryTag({ list } as Pick<View, 'list'>, tag, builds)).toBe(expected);
+});
+
+test.each([
+  ['refused', 'refused', 'refused'],
+  ['unavailable', 'refused', 'unavailable'],
+  ['refused', 'unavailable', 'unavailable'],
+  ['missing', 'refused', 'missing'],
+] as const)('lookups that are %s and %s count as %s', (first, second, outcome) => {
+  expect(decisiveLookup([{ outcome: first }, { outcome: second }])).toEqual({ outcome });
+});
+
+test('a service never keeps the digest of another tag, and gets no advice to keep it', () => {
+  const spec = specOf('app:2');
+  expect(resolutionOf(spec, pinned, { outcome: 'unavailable' })).toEqual({ spec });
+  const { imageError } = resolutionOf(spec, pinned, { outcome: 'refused' });
+  expect(imageError).toContain('registry login docker.io');
+  expect(imageError).not.toContain('--resolve-image');
+});
+
+test('a client cannot submit an image error', () => {
+  const request = { id: 'shop', services: [{ spec: {}, imageError: 'forged' }] };
+  const definition = releaseOperations['release.submit'];
+  expect(() => readRequest('release.submit', definition, 'http', request)).toThrow('services');
+});
+
+test('a node inspects a bounded number of references', () => {
+  const only = Array.from({ length: limits.imagesListedMax + 1 }, () => 'app:1');
+  expect(imageAskFrom({ list: 1, only })).toEqual({ list: 1, only: only.slice(1) });
+  expect(imageAskFrom({ list: 1, only: 'app:1' })).toBeUndefined();
+});
