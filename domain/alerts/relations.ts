@@ -83,9 +83,9 @@ function isAtWork(view: View, job: Service): boolean {
 
 /** Whether the slot has yet to show that it keeps running. An update also ends a problem, until its tasks have failed in turn. */
 function isOnProbation(view: View, slot: Slot, wasLooping: boolean, now: number): boolean {
-  if (isDone(slot, now)) return false;
-  const { state, forMs } = healthIn(slot, now);
-  if (!isWorking(view, slot, now) || state !== 'up' || forMs < 60_000) return true;
+  if (isDone(view, slot, now)) return false;
+  const { state, forMs } = healthIn(view, slot, now);
+  if (state !== 'up' || forMs < 60_000) return true;
   const last = exitsIn(slot).at(-1);
   return (
     wasLooping && last !== undefined && isFailure(last.state) && now - last.at < failureWindowMs

@@ -47,7 +47,7 @@ function failedMove(view: View, service: Service, now: number): string | undefin
   );
   // with the failure action `continue`, it is never paused
   const isLooping = [...slotsOf(service, moved).values()].some(
-    (slot) => loopIn(slot, now).length > 0,
+    (slot) => loopIn(view, slot, now).length > 0,
   );
   if (!isPaused(service) && !isLooping) return undefined;
   const failed = lastFailure(moved);

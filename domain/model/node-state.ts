@@ -23,6 +23,13 @@ export function absenceOf({
   return { reason, since: meta.updatedAt, until: heldUntil };
 }
 
+/** Returns when a node that is down was last known to work, ms; undefined if it is not down. */
+export function downSince(node: Node | undefined): number | undefined {
+  if (node?.status.state !== 'down') return undefined;
+  const { since = node.meta.updatedAt, graceFrom = since } = absenceOf(node) ?? {};
+  return Math.min(since, graceFrom);
+}
+
 /** The task's grace period on this node has ended. It may stay there all the same (`holdOf`). */
 export const isLostWith = (node: Node | undefined, { id }: Pick<Task, 'id'>): boolean =>
   node === undefined || isGivenUp(node) || absenceOf(node)?.lost?.includes(id) === true;

@@ -1,4 +1,5 @@
 import { isJob, jobRunOf } from '../model/mode.ts';
+import { downSince } from '../model/node-state.ts';
 import type { Service, Task, TaskExit } from '../model/objects.ts';
 import { endedItself } from '../model/task-phase.ts';
 import { compact } from '../spec/compact.ts';
@@ -21,11 +22,12 @@ const exitsAfter = (task: Task): readonly TaskExit[] =>
   [...(task.exits ?? []), ...(endedItself(task) ? [exitOf(task)] : [])].slice(-failuresMin);
 
 /** What the successor of a task carries. A reboot or a lost node does not revive a restart loop that the task has outlived. */
-export function exitsPassedOn(task: Task, now: number): Task['exits'] {
-  const { exits, runningAt, status, meta } = task;
+export function exitsPassedOn(view: View, task: Task, now: number): Task['exits'] {
+  const { exits, runningAt, status, meta, nodeId } = task;
   if (endedItself(task)) return exitsAfter(task);
   if (exits === undefined || runningAt === undefined) return exits;
-  const ranUntil = status.state === 'running' ? now : meta.updatedAt;
+  const ranUntil =
+    status.state === 'running' ? (downSince(view.node(nodeId)) ?? now) : meta.updatedAt;
   return outlives(ranUntil - runningAt, exits) ? [] : exits;
 }
 
@@ -57,18 +59,31 @@ export function hasAttempts(slot: Slot): boolean {
   return run !== undefined && restarts <= (spec?.RestartPolicy?.MaxAttempts || -1);
 }
 
-export function healthIn(slot: Slot, now: number): Health {
-  const { status, meta, runningAt = meta?.updatedAt ?? now, spec } = currentIn(slot) ?? {};
+export function healthIn(view: View, slot: Slot, now: number): Health {
+  const {
+    status,
+    meta,
+    runningAt = meta?.updatedAt ?? now,
+    spec,
+    nodeId = '',
+  } = currentIn(slot) ?? {};
+  const node = view.node(nodeId);
+  const exits = exitsIn(slot);
   const isRunning = status?.state === 'running';
   const since = isRunning ? runningAt : lackingSince(slot);
   const policy = { delayMs: restartDelayMs(spec), hasAttempts: hasAttempts(slot) };
-  return healthOf(
-    { isWanted: !isIdle(slot), isRunning, since, exits: exitsIn(slot), ...policy },
+  const health = healthOf(
+    { isWanted: !isIdle(slot), isRunning, since, exits, downSince: downSince(node), ...policy },
     now,
   );
+  // A node is ready again before it reports what has exited meanwhile, so its outage is no uptime for a replica that has crashed before.
+  const backAt =
+    health.state === 'up' && exits.at(-1)?.state === 'failed' ? node?.backAt : undefined;
+  return backAt === undefined ? health : { ...health, forMs: Math.min(health.forMs, now - backAt) };
 }
 
-export const loopIn = (slot: Slot, now: number): readonly TaskExit[] => healthIn(slot, now).loop;
+export const loopIn = (view: View, slot: Slot, now: number): readonly TaskExit[] =>
+  healthIn(view, slot, now).loop;
 
 /** Of a job, only the last run counts. */
 export function presentSlots(view: View, service: Service): readonly Slot[] {
@@ -77,4 +92,4 @@ export function presentSlots(view: View, service: Service): readonly Slot[] {
 }
 
 export const replicasIn = (view: View, service: Service, now: number): readonly Health[] =>
-  presentSlots(view, service).map((slot) => healthIn(slot, now));
+  presentSlots(view, service).map((slot) => healthIn(view, slot, now));

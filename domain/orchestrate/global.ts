@@ -57,6 +57,15 @@ export function unmatchedText(view: View, { spec }: Service): string | undefined
   return `No node matches ${given.join(' and ')}. Unless that is intended, correct the placement constraints.`;
 }
 
+/** Whether a global service belongs on any node, even one that is down. */
+export function hasEligibleNode(view: View, { spec }: Service): boolean {
+  if (!spec.Mode.Global) return false;
+  const constraints = parseConstraints(spec.TaskTemplate.Placement?.Constraints ?? []);
+  return [...view.list('node')]
+    .filter((node) => recordErrorOf(node) === undefined && node.spec.Availability === 'active')
+    .some((node) => nodeMatches(constraints, node));
+}
+
 const isDrained = ({ spec }: Node): boolean => spec.Availability === 'drain';
 const isPaused = ({ spec }: Node): boolean => spec.Availability === 'pause';
 

@@ -26,11 +26,16 @@ interface Replica {
   readonly delayMs: number;
   /** It belongs to a job that has declared more attempts than it has used. */
   readonly hasAttempts: boolean;
+  /** Since when its node is down. */
+  readonly downSince?: number | undefined;
 }
 
 export interface Health {
-  /** `resting` is between regular runs. `recovering` runs, but has yet to outlive a crash. `ended` will not restart. */
-  readonly state: 'up' | 'resting' | 'recovering' | 'restart-loop' | 'down' | 'ended';
+  /**
+   * `resting` is between regular runs. `recovering` runs, but has yet to outlive a crash. `ended` will not restart.
+   * `unknown` is on a node that is down; the other fields stay as they were when the node went down.
+   */
+  readonly state: 'up' | 'resting' | 'recovering' | 'restart-loop' | 'down' | 'ended' | 'unknown';
   /** Regular runs and the rests between them count together. */
   readonly forMs: number;
   /** The exits of its restart loop, also if the restart policy has given up. */
@@ -44,7 +49,15 @@ export function outlives(runMs: number, exits: readonly TaskExit[]): boolean {
   return state === 'rejected' || runMs >= Math.max(shortRunMs, 2 * ranMs);
 }
 
+/** The clock of a replica stops when its node goes down, because nobody would report an exit. */
 export function healthOf(replica: Replica, now: number): Health {
+  const health = reportedHealthOf(replica, now);
+  const needsNode = health.state !== 'ended' && health.state !== 'resting';
+  if (replica.downSince === undefined || !needsNode) return health;
+  return { ...reportedHealthOf(replica, replica.downSince), state: 'unknown' };
+}
+
+function reportedHealthOf(replica: Replica, now: number): Health {
   const { isWanted, isRunning, since, delayMs, hasAttempts } = replica;
   const exits = replica.exits.slice(-failuresMin);
   const isSchedule = delayMs >= scheduleDelayMs;
@@ -70,11 +83,16 @@ export function healthOf(replica: Replica, now: number): Health {
 }
 
 export const isWell = ({ state }: Health): boolean => state === 'up' || state === 'resting';
+export const isUnknown = ({ state }: Health): boolean => state === 'unknown';
 export const isCrashing = ({ state }: Health): boolean =>
   state === 'recovering' || state === 'restart-loop';
 
+/** Whether all remaining replicas are on nodes that are down. Otherwise, those on live nodes speak for the service. */
+export const areAllUnknown = (replicas: readonly Health[]): boolean =>
+  replicas.some(isUnknown) && replicas.every((one) => isUnknown(one) || one.state === 'ended');
+
 /** How long those replicas that run have all been well, ms. */
 export const wellForMs = (replicas: readonly Health[]): number =>
-  replicas.some(isCrashing)
+  replicas.some(isCrashing) || areAllUnknown(replicas)
     ? 0
     : replicas.filter(isWell).reduce((least, { forMs }) => Math.min(least, forMs), Infinity);

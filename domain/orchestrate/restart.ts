@@ -184,7 +184,10 @@ function respawn(builder: ServicePlanBuilder, slot: Slot, last: Task): void {
   const startAfter = endedItself(last) ? startAfterEnd(last, now) : last.startAfter;
   const restarts = sameVersion ? (last.restarts ?? 0) + (endedItself(last) ? 1 : 0) : 0;
   // scaling and labels make a new version too, but do not end a restart loop
-  const exits = held !== undefined || !builder.isDirty(last) ? exitsPassedOn(last, now) : undefined;
+  const exits =
+    held !== undefined || !builder.isDirty(last)
+      ? exitsPassedOn(builder.view, last, now)
+      : undefined;
   const extras = {
     replaces: last.id,
     ...(startAfter !== undefined && startAfter > now && !updated && { startAfter }),

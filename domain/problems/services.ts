@@ -26,7 +26,7 @@ export function serviceProblems(
   now: number,
 ): { readonly problems: readonly Found[]; readonly shortage: Shortage | undefined } {
   const slots = slotsInUse(view, service);
-  const failing = slots.filter((slot) => healthIn(slot, now).state === 'restart-loop');
+  const failing = slots.filter((slot) => healthIn(view, slot, now).state === 'restart-loop');
   const rest = slots.filter((slot) => !failing.includes(slot));
   const why = unmatchedText(view, service);
   const notice = { kind: 'service-short', severity: 'notice', what: 'runs on no node' } as const;
@@ -98,10 +98,10 @@ function restartLoop(
   failing: readonly Slot[],
   now: number,
 ): Found {
-  const lastAt = (slot: Slot): number => loopIn(slot, now).at(-1)?.at ?? 0;
+  const lastAt = (slot: Slot): number => loopIn(view, slot, now).at(-1)?.at ?? 0;
   const last = failing.reduce((a, b) => (lastAt(b) > lastAt(a) ? b : a));
   const count = failing.reduce((sum, slot) => sum + exitCount(slot), 0);
-  const { state } = loopIn(last, now).at(-1) ?? {};
+  const { state } = loopIn(view, last, now).at(-1) ?? {};
   const noun = state === 'complete' ? 'exits' : 'failures';
   // a task that was rejected has no container
   const logs = state === 'rejected' ? '' : ` Read docker service logs ${service.spec.Name}.`;
@@ -111,7 +111,7 @@ function restartLoop(
     ...(isDown && outage(service)),
     kind: 'tasks-failing',
     what: `is in a restart loop (${failing.length}/${slots.length} tasks failing)`,
-    since: Math.min(...failing.map((slot) => loopIn(slot, now)[0]?.at ?? now)),
+    since: Math.min(...failing.map((slot) => loopIn(view, slot, now)[0]?.at ?? now)),
     why: `${lastExitText(last)}. ${count} ${noun} since the last update.${logs}`,
     missing: failing.filter((slot) => !isWorking(view, slot, now)).length,
   };

@@ -28,9 +28,9 @@ export function runsIn(view: View, task: Task, now: number): boolean {
 }
 
 /** Its task has ended as it was meant to: for good, or until its next run. */
-export const isDone = (slot: Slot, now: number): boolean =>
+export const isDone = (view: View, slot: Slot, now: number): boolean =>
   (isIdle(slot) && completionOf(slot) === newestOf(slot)) ||
-  healthIn(slot, now).state === 'resting';
+  healthIn(view, slot, now).state === 'resting';
 
 /** How long an update may leave a slot empty while its new task starts, ms. */
 const stepMs = 240_000;
@@ -38,7 +38,7 @@ const stepMs = 240_000;
 /** Nothing runs in the slot, it has not done its work, and no update is just replacing its task. */
 export function isLacking(view: View, service: Service, slot: Slot, now: number): boolean {
   const newest = newestOf(slot);
-  if (newest === undefined || isWorking(view, slot, now) || isDone(slot, now)) return false;
+  if (newest === undefined || isWorking(view, slot, now) || isDone(view, slot, now)) return false;
   const isStep =
     isActive(service) &&
     newest.specVersion === service.specVersion &&

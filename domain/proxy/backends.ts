@@ -19,8 +19,8 @@ import { routesOfService, type ServiceRoute } from './routes.ts';
  * Whether the task was created in a restart loop, so that requests should not wait for it. The present time plays no part, because
  * proxies are only updated when the state changes.
  */
-const isInRestartLoop = (task: Task): boolean =>
-  healthIn({ key: task.slot, tasks: [task] }, task.meta.createdAt).state === 'restart-loop';
+const isInRestartLoop = (view: View, task: Task): boolean =>
+  healthIn(view, { key: task.slot, tasks: [task] }, task.meta.createdAt).state === 'restart-loop';
 
 export interface RouteTasks {
   /** They are healthy, and listen on the route's port. */
@@ -62,7 +62,7 @@ export function tasksOf(view: View, route: ServiceRoute): RouteTasks {
     (task) =>
       (task.nodeId === '' ? mayBePlaced(view, task) : isUp(task)) &&
       !task.sockets?.isSettled &&
-      !isInRestartLoop(task),
+      !isInRestartLoop(view, task),
   );
   return { ready, leaving, unready, coming };
 }

@@ -6,13 +6,12 @@ import type { Task } from '../model/objects.ts';
 import { proxyId, type Site, type SiteCheck } from '../model/proxy.ts';
 import { isHere } from '../model/task-phase.ts';
 import { serves } from '../network/table.ts';
-import { loopIn, presentSlots } from '../orchestrate/exits.ts';
+import { healthIn, presentSlots } from '../orchestrate/exits.ts';
 import { wantedOf } from '../orchestrate/slot.ts';
 import { sameData } from '../same-data.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import { proxyServiceOf } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
-import { isDown } from '../model/node-state.ts';
 import { routesOf } from './routes.ts';
 import { sitesOf } from './sites.ts';
 
@@ -96,9 +95,11 @@ export function expectsProbingProxy(view: View, now: number): boolean {
   const service = proxyServiceOf(view);
   // a crashed task is wanted until its successor is created, so its last change counts, and not its age
   const isComing = (task: Task): boolean =>
-    canProbe(view, task) && !isDown(view.node(task.nodeId)) && now - task.meta.updatedAt < startMs;
+    canProbe(view, task) && now - task.meta.updatedAt < startMs;
   return (service ? presentSlots(view, service) : []).some(
-    (slot) => wantedOf(slot).some(isComing) && loopIn(slot, now).length === 0,
+    (slot) =>
+      wantedOf(slot).some(isComing) &&
+      !['restart-loop', 'unknown'].includes(healthIn(view, slot, now).state),
   );
 }
 

@@ -6,7 +6,7 @@ import type { ApiService, ApiTask } from '../model/docker-api.ts';
 import { plainFields, sameData } from '../same-data.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
 import { listed } from '../words.ts';
-import { isJob, isServing, isStranded, serviceStatusOf } from './service-status.ts';
+import { isJob, isLive, isServing, serviceStatusOf } from './service-status.ts';
 
 export interface ObservedStack {
   readonly services: readonly ApiService[];
@@ -56,11 +56,10 @@ function serviceEntry(
   const { Name, Mode, Labels, EndpointSpec } = service.Spec;
   if (isJob(service.Spec) || Mode.Replicated?.Replicas === 0) return undefined;
   const { TaskReason, Desired } = serviceStatusOf(service, tasks, { now });
-  const reported = tasks.filter(isServing);
-  const running = reported.filter((task) => !isStranded(task));
+  const running = tasks.filter(isLive);
   const text = `${Name} (${running.length}/${Desired} running)`;
   if (running.length === 0) {
-    if (reported.length > 0) return { state: 'unknown', text: `${Name} (its node is down)` };
+    if (tasks.some(isServing)) return { state: 'unknown', text: `${Name} (its node is down)` };
     const isServer = Boolean(httpRoutesOf(Labels) ?? EndpointSpec?.Ports?.length);
     return TaskReason === 'exited' && !isServer ? undefined : { state: 'down', text };
   }

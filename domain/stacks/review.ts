@@ -44,7 +44,8 @@ type Verdict = 'settled' | 'open' | { [Field in keyof Release]?: Release[Field] 
  */
 function crashingIn(view: View, stack: string, now: number, earlyUntil = 0): Service | undefined {
   const crashes = (slot: Slot): boolean => {
-    const { state, loop } = healthIn(slot, now);
+    const { state, loop } = healthIn(view, slot, now);
+    if (state === 'unknown') return false;
     const [first, last] = [exitsIn(slot)[0], exitsIn(slot).at(-1)];
     const isEarly = first && first.at < earlyUntil && last?.state === 'failed';
     if (isEarly && last.ranMs < earlyCrashMs && ['recovering', 'down'].includes(state)) return true;

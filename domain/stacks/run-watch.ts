@@ -2,9 +2,8 @@ import type { ApiService, ApiTask } from '../model/docker-api.ts';
 import { wellForMs } from '../orchestrate/health.ts';
 import {
   changedAt,
+  isLive,
   isResting,
-  isServing,
-  isStranded,
   replicasFrom,
   type ServiceStatus,
 } from './service-status.ts';
@@ -18,7 +17,7 @@ export function extentOf(
   { TaskReason, Running, Desired }: ServiceStatus,
   now: number,
 ): Extent | undefined {
-  const hasContainer = tasks.some((task) => isServing(task) && !isStranded(task));
+  const hasContainer = tasks.some(isLive);
   // a global service wants no task on a node where one has ended for good
   const isFinal = ['exited', 'failed'].includes(TaskReason) && Running >= Desired;
   // nor on a node that is not ready for it yet

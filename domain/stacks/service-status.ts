@@ -10,7 +10,14 @@ import {
 } from '../model/convergence.ts';
 import type { ApiService, ApiTask } from '../model/docker-api.ts';
 import type { TaskExit } from '../model/objects.ts';
-import { type Health, healthOf, isWell, restartDelayMs } from '../orchestrate/health.ts';
+import {
+  areAllUnknown,
+  type Health,
+  healthOf,
+  isUnknown,
+  isWell,
+  restartDelayMs,
+} from '../orchestrate/health.ts';
 import { sameData } from '../same-data.ts';
 import { mayFinish } from '../spec/compose-labels.ts';
 import { isJobTemplate } from '../spec/job-template.ts';
@@ -56,7 +63,8 @@ export function serviceStatusOf(
 ): ServiceStatus {
   const { running, desired } = taskCounts(service);
   const slots = slotsOf(service, tasks);
-  const hasLoop = replicas.some(({ state }) => state === 'restart-loop');
+  const judged = areAllUnknown(replicas) ? replicas : replicas.filter((one) => !isUnknown(one));
+  const hasLoop = judged.some(({ state, loop }) => state !== 'ended' && loop.length > 0);
   const exited = slots.filter(([latest]) => latest?.Status.State === 'complete').length;
   const TaskReason = taskReasonOf(service, slots, exited, hasLoop);
   const isSurplus = TaskReason === 'running' && running > desired;
@@ -67,8 +75,8 @@ export function serviceStatusOf(
   const error = suspects.find((task) => task?.Status.Err)?.Status.Err;
   // any later change ends an update, so this covers every task, whatever has started it
   const monitorMs = (service.Spec.UpdateConfig?.Monitor || 5e9) / 1e6 + reportMs;
-  const MonitorMs = (isJob(service.Spec) ? [] : replicas)
-    .filter(({ state }) => state === 'up' || state === 'recovering')
+  const MonitorMs = (isJob(service.Spec) ? [] : judged)
+    .filter(({ state }) => state === 'up' || state === 'recovering' || state === 'unknown')
     .reduce((left, { forMs }) => Math.max(left, monitorMs - forMs), 0);
   return {
     Reason: updateReasonOf(service, ofTasks, isBehind) ?? ofTasks,
@@ -84,7 +92,8 @@ export function serviceStatusOf(
 
 /** The only tasks that it lacks are between two regular runs. */
 export const isResting = (replicas: readonly Health[], desired: number): boolean =>
-  replicas.some(({ state }) => state === 'resting') && replicas.filter(isWell).length >= desired;
+  replicas.some(({ state }) => state === 'resting') &&
+  replicas.filter((one) => isWell(one) || isUnknown(one)).length >= desired;
 
 /** Whether the tasks run, or have exited as their restart policy allows. */
 export const areTasksDone = (reason: ServiceReason): boolean =>
@@ -157,7 +166,8 @@ export function replicasFrom(
     if (task === undefined) return [];
     const ended = slot.filter((one) => hasExited(one) && sameData(one.Spec, task.Spec));
     const run = { isWanted: true, isRunning: isRunning(task), since: changedAt(task) };
-    return healthOf({ ...run, ...policy, exits: ended.map(exitOf).reverse() }, now);
+    const downSince = isStranded(task) ? changedAt(task) : undefined;
+    return healthOf({ ...run, ...policy, downSince, exits: ended.map(exitOf).reverse() }, now);
   });
 }
 
@@ -170,6 +180,7 @@ export const isStranded = (task: ApiTask | undefined): boolean =>
   task?.Status.Reason === 'stranded';
 const isWanted = ({ DesiredState }: ApiTask): boolean => DesiredState !== 'shutdown';
 export const isServing = (task: ApiTask): boolean => isRunning(task) && isWanted(task);
+export const isLive = (task: ApiTask): boolean => isServing(task) && !isStranded(task);
 const isUnscheduled = ({ Status }: ApiTask): boolean =>
   Status.State === 'pending' && Status.Err !== undefined;
 const wasStopped = (task: ApiTask): boolean => !isWanted(task) && task.Status.State !== 'complete';

@@ -5,10 +5,12 @@ import { type Reason, reasonText } from '../model/reason.ts';
 import type { Release } from '../model/release.ts';
 import { endedItself } from '../model/task-phase.ts';
 import { DirtyCheck } from '../orchestrate/dirty.ts';
-import { replicasIn } from '../orchestrate/exits.ts';
+import { presentSlots, replicasIn } from '../orchestrate/exits.ts';
 import { isGated } from '../orchestrate/gates.ts';
-import { wellForMs } from '../orchestrate/health.ts';
+import { hasEligibleNode } from '../orchestrate/global.ts';
+import { areAllUnknown, type Health, isWell, wellForMs } from '../orchestrate/health.ts';
 import { serviceReasons } from '../orchestrate/reasons.ts';
+import { newestOf } from '../orchestrate/slot.ts';
 import { isActive, isPaused, rolloutOf } from '../orchestrate/update-state.ts';
 import { domainsOf } from '../proxy/status.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
@@ -17,6 +19,7 @@ import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { servicesOf } from './content.ts';
 import { progressOf, type ServiceProgress } from './progress.ts';
+import { canEnd } from './service-status.ts';
 import { slowStepOf } from './slow-step.ts';
 import { apiService, apiTask } from './stored-status.ts';
 import { hidesFault } from './switched-off.ts';
@@ -53,6 +56,16 @@ function updateWaitOf(view: View, service: Service, now: number): string | undef
     : gateAmong(reasons);
 }
 
+/** Whether the service should run, but does so on no live node. Docker's task counts can look complete then. */
+function lacksLiveTask(view: View, service: Service, replicas: readonly Health[]): boolean {
+  if (isJob(service) || replicas.some(isWell)) return false;
+  if (areAllUnknown(replicas)) return true;
+  const hasFinished =
+    canEnd(service.spec) &&
+    presentSlots(view, service).some((slot) => newestOf(slot)?.status.state === 'complete');
+  return !hasFinished && hasEligibleNode(view, service);
+}
+
 function standingOf(view: View, service: Service, isRollback: boolean, now: number): Standing {
   const tasks = [...view.tasksOfService(service.id)];
   const check = new DirtyCheck(service);
@@ -64,6 +77,12 @@ function standingOf(view: View, service: Service, isRollback: boolean, now: numb
   const replicas = replicasIn(view, service, now);
   const context = { isRollback, isBehind, now, replicas, gate: updateWaitOf(view, service, now) };
   const progress = progressOf(apiService(service, tasks), tasks.map(apiTask), context);
+  if (progress.state === 'done' && lacksLiveTask(view, service, replicas))
+    return {
+      name: service.spec.Name,
+      state: 'waiting',
+      text: 'no task is running on a node that is up',
+    };
   const slow = progress.state === 'waiting' && slowStepOf(view, service, now);
   return { name: service.spec.Name, ...progress, text: progress.text + (slow ? `: ${slow}` : '') };
 }

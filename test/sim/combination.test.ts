@@ -3,6 +3,7 @@ import { errorText, Fault } from '../../domain/errors.ts';
 import { replicasOf } from '../../domain/orchestrate/sleep.ts';
 import { isFull, range, seedsToRun } from '../support/tier.ts';
 import { replicas, show } from '../unit/domain/orchestrate/world.ts';
+import { checkReleases } from './check/releases.ts';
 import { Guarantees } from './combination/guarantees.ts';
 import { OneOffJobs } from './combination/one-off-jobs.ts';
 import { imageOf, Scenario } from './combination/scenario.ts';
@@ -121,6 +122,7 @@ test.each(seedsToRun([...regressions, 13, 38, 63, 88, ...(isFull ? range(1, 26) 
       jobs?.observe(applied);
       scenario.observe(applied);
       guarantees.check(applied);
+      checkReleases({ applied, store: world.store });
     };
     const history: string[] = [];
     try {

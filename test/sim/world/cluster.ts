@@ -12,6 +12,7 @@ import { simulatedCluster, simulatedNode } from '../../../simulation/first-objec
 import { VirtualClock } from '../../../simulation/virtual-clock.ts';
 import type { Outcome } from '../check/acknowledged.ts';
 import { Audit, type RecordCheck, type Seen } from '../check/audit.ts';
+import { checkReleases } from '../check/releases.ts';
 import { digest } from '../check/digest.ts';
 import { Violation } from '../check/violation.ts';
 import type { SimOptions } from '../options.ts';
@@ -91,7 +92,11 @@ export class Cluster {
     const logRandom = new Random(seed, 'log');
     const faults = { ...noFaults, delayMs: logDelayMs };
     this.log = new SimLog(this.clock, () => logRandom.next(), faults, 1, this.servers);
-    this.audit = new Audit(this.log, [(seen) => this.#traceRecord(seen), ...ports.checks]);
+    this.audit = new Audit(this.log, [
+      (seen) => this.#traceRecord(seen),
+      checkReleases,
+      ...ports.checks,
+    ]);
     this.hosts = ids.map((_, i) => new SimHost(this, i, isManager(i)));
   }
 
