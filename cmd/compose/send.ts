@@ -97,7 +97,7 @@ async function deployRelease(
   interruption.enter(
     `The deploy continues in the background${rollbackOnFailure ? ', and is rolled back if it fails' : ''}. Run "docker stack ps ${stack}" to check progress.`,
   );
-  await untilApplied(stack, call, begun.ID, detach);
+  await untilApplied(api, call, begun.ID, detach);
   for (const step of begun.Steps) say(step);
   showWarnings(said, begun.Warnings);
   if (detach)

@@ -15,6 +15,8 @@ export async function aftermathOf(api: StackApi, release: ReleaseView): Promise<
     ]),
     historyIn(api.call, api.stack).catch(() => undefined),
   ]);
+  if (release.Unapplied)
+    return [...state, ...earlierFaultLines(api.stack, release, history)].map(printableLine);
   const lines =
     release.Outcome === 'rolled-back'
       ? state
@@ -29,10 +31,26 @@ async function stateLines(api: StackApi, release: ReleaseView): Promise<readonly
     api.call('proxy.list', {}).catch(() => undefined),
   ]);
   if (services.length === 0) return [`Stack ${api.stack} has no services now.`];
-  const releasedAt = release.Undone ? undefined : Date.parse(release.CreatedAt);
+  const releasedAt =
+    release.Undone || release.Unapplied ? undefined : Date.parse(release.CreatedAt);
   const lines = impactLines({ services, tasks, domains, releasedAt, now: Date.now() });
   if (lines.length === 0) return [];
   return [`Current state of ${api.stack}:`, ...lines.map((line) => `  ${line}`)];
+}
+
+/** A release that has changed nothing needs a remedy only if the one that it was to replace is faulty. */
+function earlierFaultLines(
+  stack: string,
+  unapplied: ReleaseView,
+  history: StackHistory | undefined,
+): readonly string[] {
+  const current = history?.Releases.find(({ Number: number }) => number === history.Current);
+  if (current === undefined || (current.Outcome !== 'failed' && !current.RestartLoop)) return [];
+  const fault = current.RestartLoop ? 'is in a restart loop' : 'has failed';
+  return [
+    `Release ${current.Number} is still in place, and ${fault}.`,
+    remedyFor(stack, { ...current, ...unapplied, Number: current.Number }, history),
+  ];
 }
 
 /** Says what has become of the release's specs. */

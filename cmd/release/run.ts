@@ -117,7 +117,7 @@ export async function rollback(
     ...submitter(),
   });
   interruption.enter(`The rollback continues in the background. ${look}`);
-  await untilApplied(stack, call, ID, detach);
+  await untilApplied(api, call, ID, detach);
   if (detach) return `Release ${number} has begun. ${look}`;
   await untilEnded(api, call, ID);
   const restored = number === plan.Restores ? '' : `, which restores ${plan.Restores}`;

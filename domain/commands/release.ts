@@ -27,6 +27,7 @@ import {
 } from '../stacks/history.ts';
 import { defaultTargetOf, recordDrift, recordFirst } from './stacks/record.ts';
 import { Restore } from './stacks/restore.ts';
+import { isFaulty } from '../stacks/review.ts';
 import { brokenServices } from '../stacks/standing.ts';
 import { patchOf } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
@@ -198,12 +199,14 @@ export function numbered(view: View, stack: string, number: number): Release {
   throw daemonFault('NotFound', `stack ${stack} has no release ${number}; its releases: ${kept}`);
 }
 
-/** Scripts run `deploy || rollback`. If that deploy has changed nothing, there is nothing to undo. */
+/** Scripts run `deploy || rollback`. If that deploy has changed nothing, a sound release must not be undone in its place. */
 function emptyRollback(draft: Draft, current: Release, unapplied: Release) {
   const { stack } = current;
   draft.warnings.push(
     `release ${unapplied.number} has changed nothing, so ${stack} stays as it is; to go further back, give a number`,
   );
+  for (const { name, text } of brokenServices(draft.view, stack, draft.ctx.now))
+    draft.warnings.push(`${name} has not converged: ${text}`);
   const content = contentOf(draft.view, stack, unfinishedOf(draft.view, stack)?.work?.pruned);
   return { target: current, draft, steps: [], content, isEmpty: true };
 }
@@ -219,7 +222,8 @@ export function rollbackOf(
   const [draft, current] = [new Draft(view, ctx), currentOf(view, stack)];
   const last = releasesOf(view, stack).at(-1);
   const followsUnapplied = last?.isUnapplied && last.restores === undefined;
-  if (to === undefined && followsUnapplied && current && servicesOf(view, stack).length > 0)
+  const mayStay = to === undefined && followsUnapplied && servicesOf(view, stack).length > 0;
+  if (mayStay && current && !isFaulty(view, current, ctx.now))
     return emptyRollback(draft, current, last);
   // the recorded drift may push the oldest release out of the history
   const known = historyOf(view, stack).find(({ number }) => number === to);

@@ -13,7 +13,7 @@ export interface ObservedStack {
   readonly tasks: readonly ApiTask[];
   /** Undefined if the sites could not be read. */
   readonly domains: readonly ApiDomain[] | undefined;
-  /** When the failed release began, ms. Undefined after its automatic rollback, when the specs are no longer the release's. */
+  /** When the failed release began, ms. Undefined if the specs are not the release's, because it was rolled back or never applied. */
   readonly releasedAt: number | undefined;
   readonly now: number;
 }

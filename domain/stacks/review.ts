@@ -73,6 +73,15 @@ export function markOf(
   return isDown ? loop : undefined;
 }
 
+/** Whether the current release has failed or is crashing. A slow start or a lost node is no fault of its version. */
+export function isFaulty(view: View, release: Release, now: number): boolean {
+  if (isGood(release)) return markOf(view, release, now) !== undefined;
+  if (release.failure) return true;
+  // it has yet to succeed, so every crash is an early one
+  if (crashingIn(view, release.stack, now, Infinity)) return true;
+  return serviceStandings(view, release, now).some(({ state }) => state === 'failed');
+}
+
 function ofRelease(view: View, release: Release, now: number): Verdict {
   const { stack, outcome, drifts, endedAt = 0 } = release;
   const loop = markOf(view, release, now);

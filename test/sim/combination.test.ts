@@ -45,8 +45,10 @@ async function disturb(
     jobs?.step();
     await attempt(() => wiretap?.step());
     if (jobs) history.push(...shutdowns.step());
-    if (jobs && (seed + turn) % 10 === 0 && scenario.shop?.deployMissingImage())
-      history.push('deployMissingImage');
+    if (jobs && (seed + turn) % 10 === 0)
+      await attempt(
+        () => scenario.shop?.deployMissingImage() && history.push('deployMissingImage'),
+      );
     if (jobs && scenario.shop && (seed + turn) % 40 === 5) {
       history.push('deployAndRelabel');
       scenario.shop.deployAndRelabel(`good:${world.newId()}`);

@@ -1,7 +1,10 @@
 import { strict as assert } from 'node:assert';
+import { rollbackOf } from '../../../domain/commands/release.ts';
 import { planStack } from '../../../domain/commands/stacks/plan-stack.ts';
 import { Fault } from '../../../domain/errors.ts';
 import type { Service, Task } from '../../../domain/model/objects.ts';
+import { endedItself } from '../../../domain/model/task-phase.ts';
+import { currentOf } from '../../../domain/stacks/history.ts';
 import type { Random } from '../../../simulation/random.ts';
 import type { World } from '../../unit/domain/orchestrate/world.ts';
 import { advanceFetches } from '../../unit/domain/stacks/fetches.ts';
@@ -62,10 +65,33 @@ export class Shop {
     const objects = (): unknown => [...world.store.list('service'), ...world.store.list('task')];
     const before = objects();
     this.#submit('missing:1', { rollbackOnFailure: true }, { FailureAction: 'pause' });
+    assert.deepEqual(objects(), before, 'a missing image has changed the stack');
+    const { failure, loop, number } = currentOf(world.store, 'shop') ?? {};
+    const tasks = [this.app, this.database].flatMap(({ id }) => world.tasks(id));
+    const hasCrashed = tasks.some((task) => endedItself(task) || task.exits?.length);
+    if (this.#wouldGoBack()) {
+      assert(failure ?? loop ?? hasCrashed, `a rollback would undo the sound release ${number}`);
+      this.rollBack();
+      return true;
+    }
+    assert(!failure, `a rollback would keep the failed release ${number}`);
     world.send('release.rollback', { id: 'shop', timeoutMs: 60_000 });
     advanceFetches(world);
-    assert.deepEqual(objects(), before, 'a missing image has changed the stack');
+    assert.deepEqual(objects(), before, 'an empty rollback has changed the stack');
     return true;
+  }
+
+  /** `natswarm release rollback --dry-run shop`. It is refused only if it tries to go back. */
+  #wouldGoBack(): boolean {
+    const { store, now } = this.#world;
+    let count = 0;
+    try {
+      return !rollbackOf(store, { now, newId: () => `planned${++count}` }, 'shop', undefined)
+        .isEmpty;
+    } catch (error) {
+      if (error instanceof Fault) return true;
+      throw error;
+    }
   }
 
   /**
