@@ -2,10 +2,13 @@ import { once } from 'node:events';
 import { mkdtempSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { pipeline, Transform } from 'node:stream';
+import { createInterface } from 'node:readline';
+import { finished, pipeline, Transform } from 'node:stream';
+import { errorText } from '../domain/errors.ts';
 import { entryIn } from '../domain/maps.ts';
 import { within } from '../lib/async.ts';
 import { type Child, outcomeOf as processOutcome, startProcess } from '../lib/process.ts';
+import { progress, showWarning } from './progress.ts';
 import {
   destinationOf,
   loginFailure,
@@ -51,7 +54,8 @@ const masterOptions = [
   'ForwardAgent=no',
   'RemoteCommand=none',
   'RequestTTY=no',
-  'LogLevel=ERROR',
+  // a lower level hides the server's banner, which may ask the user to sign in
+  'LogLevel=INFO',
   'ConnectTimeout=30',
   'ServerAliveInterval=15',
 ].map((option) => `-o${option}`);
@@ -62,7 +66,7 @@ const cleanup = 'read -r _; ssh -F /dev/null -S "$1/control" -O exit master; rm 
 /** Printed before each remote command. What precedes it comes from the login shell's startup files. */
 const marker = 'natswarm-output-follows';
 
-/** Drops everything up to the end of the marker's line. */
+/** Drops everything up to the end of the marker's line, at which it emits `marker`. */
 export function afterMarker(): Transform {
   const line = `${marker}\n`;
   let skipped: Buffer | undefined = Buffer.alloc(0);
@@ -72,10 +76,30 @@ export function afterMarker(): Transform {
       const data = Buffer.concat([skipped.subarray(-line.length), chunk]);
       const at = data.indexOf(line);
       skipped = at < 0 ? data : undefined;
+      if (at >= 0) this.emit('marker');
       done(null, at < 0 ? undefined : data.subarray(at + line.length));
     },
   });
 }
+
+/** A login that takes longer after it has printed a line may be waiting for the user, ms. */
+const noticeMs = 2_000;
+const noticeLinesMax = 100;
+
+/** Shows what ssh prints during a login that does not finish, such as a sign-in link. An ordinary banner stays hidden. */
+function showNotices(ssh: Child, destination: string): void {
+  let count = 0;
+  const show = (line: string): void => {
+    if (ssh.exitCode === null && !ssh.killed) progress(`${destination}: ${printable(line)}`);
+  };
+  createInterface({ input: ssh.stderr }).on('line', (line) => {
+    if (line !== '' && ++count <= noticeLinesMax) setTimeout(show, noticeMs, line).unref();
+  });
+}
+
+/** The default of sshd's `MaxSessions`. */
+const sessionsMax = 10;
+const loginsMax = 32;
 
 export interface LoginOptions {
   /** Fails instead of prompting for a password, a passphrase or a host key. */
@@ -90,14 +114,24 @@ export class SshConnection {
   // TMPDIR may be too long for a socket path
   readonly #dir = mkdtempSync('/tmp/natswarm-ssh-');
   readonly #control = ['-S', join(this.#dir, 'control')];
+  readonly #address: SshAddress;
+  readonly #isBatch: boolean;
   #sockets = 0;
+  #sessions = 0;
   #loginOutput = '';
+  /** A further connection, for the sessions that this one cannot take. */
+  #overflow: Promise<SshConnection> | undefined;
+
+  private constructor(address: SshAddress, isBatch = false) {
+    this.#address = address;
+    this.#isBatch = isBatch;
+  }
 
   /** Logs in once per destination. A failed login may be tried again. */
   static to(address: SshAddress, options: LoginOptions = {}): Promise<SshConnection> {
     const destination = destinationOf(address);
     return entryIn(connections, destination, () =>
-      new SshConnection().#logIn(address, options).catch((error: unknown) => {
+      new SshConnection(address, options.isBatch).#logIn(options.signal).catch((error: unknown) => {
         connections.delete(destination);
         throw error;
       }),
@@ -109,7 +143,8 @@ export class SshConnection {
     connections.delete(destinationOf(address));
   }
 
-  async #logIn(address: SshAddress, { isBatch = false, signal }: LoginOptions): Promise<this> {
+  async #logIn(signal?: AbortSignal): Promise<this> {
+    const [address, isBatch] = [this.#address, this.#isBatch];
     const guard = startProcess(['/bin/sh', '-c', cleanup, 'sh', this.#dir], {
       detached: true,
       stdio: ['pipe', 'ignore', 'ignore'],
@@ -119,7 +154,9 @@ export class SshConnection {
     const options = [...this.#control, ...masterOptions, ...(isBatch ? ['-oBatchMode=yes'] : [])];
     const args = [...options, ...sshArguments(address), `echo ${marker}`];
     // BatchMode does not apply to a jump host, but a detached process has no terminal to prompt on
-    const login = outcomeOf(startSsh(args, isBatch, signal));
+    const ssh = startSsh(args, isBatch, signal);
+    showNotices(ssh, destinationOf(address));
+    const login = outcomeOf(ssh);
     // a jump host's process may outlast ssh
     const { code, stdout, stderr } = await (signal ? within(signal, login) : login);
     this.#loginOutput = stdout;
@@ -134,11 +171,14 @@ export class SshConnection {
     return this.#loginOutput.indexOf(marker) > 0;
   }
 
+  get #hasForcedCommand(): boolean {
+    return !this.#loginOutput.includes(marker);
+  }
+
   /** Starts a remote command. Its output excludes the login shell's. */
   start(argv: readonly string[]): Child {
     const command = shellCommand(argv);
-    // sshd runs a forced command
-    if (!this.#loginOutput.includes(marker)) return this.#client('master', command);
+    if (this.#hasForcedCommand) return this.#client('master', command);
     const child = this.#client('master', `echo ${marker}; exec ${command}`);
     return Object.assign(child, { stdout: pipeline(child.stdout, afterMarker(), () => undefined) });
   }
@@ -156,17 +196,52 @@ export class SshConnection {
   }
 
   /** Like `forward`, but runs the remote docker CLI for each connection: slower, but works through sudo. */
-  async relay(remote: string, start = this.start.bind(this)): Promise<string> {
+  async relay(
+    remote: string,
+    start = (argv: readonly string[], via: SshConnection): Child => via.start(argv),
+  ): Promise<string> {
     const path = this.#newSocket();
-    const server = createServer({ allowHalfOpen: true }, (client) => {
-      const child = start(['docker', '--host', `unix://${remote}`, 'system', 'dial-stdio']);
-      child.on('error', () => client.destroy());
+    const argv = ['docker', '--host', `unix://${remote}`, 'system', 'dial-stdio'];
+    const connect = async (client: Socket): Promise<void> => {
+      client.on('error', () => undefined);
+      const child = await this.#session((via) => start(argv, via));
       client.pipe(child.stdin).on('error', () => undefined);
+      finished(client, () => child.kill());
       pipeline(child.stdout, client, () => client.resume());
-      client.on('close', () => child.kill());
+    };
+    const server = createServer({ allowHalfOpen: true }, (client) => {
+      connect(client).catch(() => client.destroy());
     });
     await once(server.listen(path).unref(), 'listening');
     return path;
+  }
+
+  /** Resolves with a command that has started. sshd limits the sessions of a connection, so this logs in again if it must. */
+  async #session(start: (ssh: SshConnection) => Child, logins = 1): Promise<Child> {
+    if (this.#sessions < sessionsMax) {
+      const child = start(this);
+      this.#sessions += 1;
+      child.once('close', () => (this.#sessions -= 1));
+      const hasStarted = new Promise<boolean>((resolve) => {
+        child.stdout.once('marker', () => resolve(true));
+        child.once('close', () => resolve(false));
+      });
+      if (this.#hasForcedCommand || (await hasStarted)) return child;
+      const isRefused =
+        (await child.ended).code === sshFailed &&
+        (await outcomeOf(this.#client('-O', 'check', 'master'))).code === 0;
+      if (!isRefused) throw new Error('the SSH session has failed');
+    }
+    if (logins >= loginsMax) throw new Error('too many SSH sessions');
+    this.#overflow ??= new SshConnection(this.#address, this.#isBatch)
+      .#logIn()
+      .catch((error: unknown) => {
+        showWarning(
+          `sshd allows no more sessions, and another login has failed: ${errorText(error)}`,
+        );
+        throw error;
+      });
+    return (await this.#overflow).#session(start, logins + 1);
   }
 
   #newSocket(): string {

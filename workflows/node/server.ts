@@ -78,7 +78,7 @@ export class Server {
       factsIn(
         outputOf(await outcomeOf(start(['sh', '-c', script]), input), `the check of ${name}`),
       );
-    const asUser: Start = (argv) => ssh.start(argv);
+    const asUser: Start = (argv, via = ssh) => via.start(argv);
     const login = await read(asUser, loginScript);
     const asRoot = login.uid === '0' ? asUser : await throughSudo(ssh, name, isBatch);
     const tunnel = await ssh.relay(defaultSocket, asRoot);
