@@ -7,7 +7,7 @@ import { pause, systemClock, timeoutSignal } from '../lib/clock.ts';
 import { HttpError } from '../lib/http-error.ts';
 import { firstToEnd } from '../lib/scopes.ts';
 import { withFailover } from './failover.ts';
-import { connectTo, type DaemonHost, defaultHost, hostFrom } from './host.ts';
+import { connectTo, contextAdvice, type DaemonHost, hostFrom, localHost } from './host.ts';
 import { withTunnel } from './tunnel.ts';
 
 /** Deadline of a request without its own signal, ms. Pruning images can take minutes. */
@@ -43,6 +43,8 @@ export async function whileResponsive<T>(
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
   const [done, silent] = [new AbortController(), new AbortController()];
+  // a ping must not queue behind slow requests
+  const unpooled = { ...host, pool: undefined };
   const watch = async (): Promise<never> => {
     for (;;) {
       await pause(systemClock, pingMs.every, done.signal);
@@ -50,7 +52,7 @@ export async function whileResponsive<T>(
       const limit = timeoutSignal(pingMs.limit);
       const ping = { method: 'HEAD', path: '/_ping', signal: firstToEnd([done.signal, limit]) };
       // the work notices a closed socket by itself
-      await send(host, ping).then(
+      await send(unpooled, ping).then(
         (response) => response.destroy(),
         () => undefined,
       );
@@ -90,7 +92,10 @@ const sendUntil = (
   send(host, { ...asked, signal: firstToEnd([end, asked.signal ?? end]) }).catch(
     (error: NodeJS.ErrnoException) => {
       const known = host.tunnel === undefined ? causes : tunnelCauses;
-      throw unreachable(host, known[error.code ?? ''] ?? errorText(error));
+      const cause = known[error.code ?? ''] ?? errorText(error);
+      const isUnchosen = host.isGuess === true || host.from === localHost.from;
+      const advice = isUnchosen ? contextAdvice() : undefined;
+      throw unreachable(host, advice === undefined ? cause : `${cause}\n${advice}`);
     },
   );
 
@@ -106,8 +111,11 @@ function send(
   // if the daemon closed the connection on rejecting an upload, the write error would hide its message
   const connection = upload && { connection: 'keep-alive' };
   const headers = { host: 'natswarm', ...type, ...connection, ...options.headers };
+  const way = host.pool
+    ? { agent: host.pool, socketPath: host.tunnel }
+    : { createConnection: () => connectTo(host) };
   return new Promise((resolve, reject) => {
-    const sent = request({ ...options, headers, createConnection: () => connectTo(host) }, resolve);
+    const sent = request({ ...options, ...way, headers }, resolve);
     sent.on('upgrade', (response, socket, head) => {
       if (head.length > 0) socket.unshift(head);
       resolve(response);
@@ -180,7 +188,7 @@ export async function findHost(flag: string | undefined): Promise<DaemonHost> {
   if (host.from !== 'DOCKER_HOST' && host.isGuess === undefined) return host;
   const { status } = await askHost(host, { method: 'GET', path: '/natswarm/tree' });
   if (status !== 404) return host;
-  if (host.isGuess === true) return { url: defaultHost, from: 'the default' };
+  if (host.isGuess === true) return localHost;
   throw new Error(
     `${host.url} (${host.from}) is a Docker Engine without natswarm; specify the natswarm socket with --host or NATSWARM_HOST`,
   );

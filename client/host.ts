@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import type { Agent } from 'node:http';
 import { connect as connectPlain, type Socket } from 'node:net';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
@@ -7,6 +8,7 @@ import { connect as connectTls } from 'node:tls';
 import type { Command } from 'commander';
 import { errorText } from '../domain/errors.ts';
 import { parseJson } from '../lib/parse-json.ts';
+import { isSsh } from './ssh-address.ts';
 
 export interface DaemonHost {
   /** `unix:///PATH`, `tcp://ADDRESS:PORT` or `ssh://[USER@]HOST[:PORT][/PATH]`. */
@@ -20,6 +22,8 @@ export interface DaemonHost {
   readonly tls?: Tls;
   /** The local socket that leads to the daemon over SSH. */
   readonly tunnel?: string;
+  /** Keeps connections to the tunnel open for further requests. */
+  readonly pool?: Agent | undefined;
 }
 interface Tls {
   /** Contains `ca.pem`, `cert.pem` and `key.pem`, as far as they are needed. */
@@ -30,6 +34,8 @@ type Env = Readonly<Record<string, string | undefined>>;
 
 export const defaultSocket = '/run/natswarm.sock';
 export const defaultHost = `unix://${defaultSocket}`;
+/** The daemon that is used if nothing selects another. */
+export const localHost: DaemonHost = { url: defaultHost, from: 'the default' };
 
 /** For every command that sends requests to a daemon. */
 export const hostFlag = [
@@ -54,7 +60,7 @@ export function hostFrom(flag: string | undefined, env: Env = process.env): Daem
   if (own !== undefined) return withTls({ url: urlOf(own), from: 'NATSWARM_HOST' }, env);
   const docker = env['DOCKER_HOST']?.trim() ?? '';
   if (docker !== '') return withTls({ url: urlOf(docker), from: 'DOCKER_HOST' }, env);
-  return contextHost(env) ?? { url: defaultHost, from: 'the default' };
+  return contextHost(env) ?? localHost;
 }
 
 const urlOf = (text: string): string => (text.startsWith('/') ? `unix://${text}` : text);
@@ -69,23 +75,49 @@ function withTls(host: DaemonHost, env: Env): DaemonHost {
   return { ...host, tls: { dir, isUnchecked: !isChecked } };
 }
 
+function readJson(file: string): unknown {
+  try {
+    return existsSync(file) ? parseJson(readFileSync(file, 'utf8')) : undefined;
+  } catch (error) {
+    throw new Error(`${file}: ${errorText(error)}`, { cause: error });
+  }
+}
+
+interface Context {
+  readonly Name?: string;
+  readonly Endpoints?: { readonly docker?: { Host?: string; SkipTLSVerify?: boolean } };
+}
+
+const contextsDir = (env: Env): string => join(dockerDir(env), 'contexts', 'meta');
+const readContext = (env: Env, id: string): Context | undefined =>
+  readJson(join(contextsDir(env), id, 'meta.json')) as Context | undefined;
+
+/** Advises the Docker contexts that lead to natswarm over SSH, if there are any. Docker Desktop selects another one when it starts or quits. */
+export function contextAdvice(env: Env = process.env): string | undefined {
+  try {
+    const commands = readdirSync(contextsDir(env)).flatMap((id) => {
+      const { Name, Endpoints } = readContext(env, id) ?? {};
+      const url = Endpoints?.docker?.Host ?? '';
+      return isSsh(url) && url.endsWith(defaultSocket) ? `"docker context use ${Name}"` : [];
+    });
+    if (commands.length === 0) return undefined;
+    return `The current Docker context leads to this machine. To use your swarm, run ${commands.toSorted().join(' or ')}.`;
+  } catch {
+    // the advice must not hide the error that it explains
+    return undefined;
+  }
+}
+
 /** The address in docker's current context; undefined for the default context. */
 function contextHost(env: Env): DaemonHost | undefined {
   const dir = dockerDir(env);
-  const read = (file: string): unknown => {
-    try {
-      return existsSync(file) ? parseJson(readFileSync(file, 'utf8')) : undefined;
-    } catch (error) {
-      throw new Error(`${file}: ${errorText(error)}`, { cause: error });
-    }
-  };
-  const config = read(join(dir, 'config.json')) as { readonly currentContext?: string } | undefined;
+  const config = readJson(join(dir, 'config.json')) as
+    | { readonly currentContext?: string }
+    | undefined;
   const name = env['DOCKER_CONTEXT'] || config?.currentContext || 'default';
   if (name === 'default') return undefined;
   const id = createHash('sha256').update(name).digest('hex');
-  const meta = read(join(dir, 'contexts', 'meta', id, 'meta.json')) as
-    | { readonly Endpoints?: { readonly docker?: { Host?: string; SkipTLSVerify?: boolean } } }
-    | undefined;
+  const meta = readContext(env, id);
   const { Host: url, SkipTLSVerify: isUnchecked = false } = meta?.Endpoints?.docker ?? {};
   if (!url)
     throw new Error(

@@ -1,4 +1,4 @@
-import { request } from 'node:http';
+import { Agent, request } from 'node:http';
 import { entryIn } from '../domain/maps.ts';
 import { timeoutSignal } from '../lib/clock.ts';
 import { type DaemonHost, defaultSocket } from './host.ts';
@@ -12,6 +12,17 @@ const probeMs = 5_000;
 export async function withTunnel(host: DaemonHost, socket = defaultSocket): Promise<DaemonHost> {
   if (!isSsh(host.url)) return host;
   return { ...host, tunnel: await entryIn(tunnels, host.url + socket, () => open(host, socket)) };
+}
+
+/** Fewer than the sessions that sshd allows by default. */
+export const poolSize = 8;
+/** Shorter than the time after which the daemon closes an idle connection, ms. */
+const idleMs = 60_000;
+
+/** Makes requests reuse their connections through a tunnel, where each new one costs a round trip. */
+export function withPool(host: DaemonHost): DaemonHost {
+  if (host.tunnel === undefined) return host;
+  return { ...host, pool: new Agent({ keepAlive: true, maxSockets: poolSize, timeout: idleMs }) };
 }
 
 async function open({ url, from }: DaemonHost, usualSocket: string): Promise<string> {
@@ -31,7 +42,7 @@ async function open({ url, from }: DaemonHost, usualSocket: string): Promise<str
     );
   if (!(await fails('-w'))) return ssh.relay(socket);
   if ((await outcomeOf(ssh.sudo(['true']))).code === 0)
-    return ssh.relay(socket, (argv) => ssh.sudo(argv));
+    return ssh.relay(socket, (argv, via) => via.sudo(argv));
   throw failure(
     `permission denied on ${socket}; log in as root, or add the user to the docker group there`,
   );
