@@ -151,10 +151,13 @@ function requireShortName(stack: string, service: string): void {
 
 /** Warnings about a deployed stack's exited services and its volumes. */
 export async function stackWarnings(api: StackApi): Promise<ReadonlySet<string>> {
-  const services = await api.list<ApiService>('services');
-  const exited = exitedServices(services, await api.list<ApiTask>('tasks'));
+  const [services, tasks, volumes = []] = await Promise.all([
+    api.list<ApiService>('services'),
+    api.list<ApiTask>('tasks'),
+    trackedVolumes(api),
+  ]);
+  const exited = exitedServices(services, tasks);
   const own = new Set(services.map(({ Spec }) => Spec.Name));
-  const volumes = (await trackedVolumes(api)) ?? [];
   return new Set([
     ...exited.map(({ name, what, remedy }) => `${name} ${what}. ${remedy}`),
     ...volumes.flatMap(({ Copies, Warnings }) =>

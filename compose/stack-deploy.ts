@@ -1,11 +1,13 @@
 import type { DaemonHost } from '../client/host.ts';
 import { startProcess } from '../lib/process.ts';
+import type { ReadGroups } from './plan/read-ahead.ts';
 
 export interface StackDeployOptions {
   readonly composeFile: readonly string[];
   readonly prune?: boolean;
   readonly resolveImage: string;
   readonly withRegistryAuth?: boolean;
+  readonly expectedReads?: ReadGroups;
 }
 
 /** Variables that lead the docker CLI and Docker Compose to the daemon. */

@@ -19,7 +19,7 @@ export async function submissionOf(
   stack: string,
   options: StackDeployOptions,
 ): Promise<{ readonly submission: Submission; readonly said: string }> {
-  const rehearsal = new Rehearsal(daemon, hasOwnDriver);
+  const rehearsal = new Rehearsal(daemon, options.expectedReads, hasOwnDriver);
   const said = await rehearsal.record((host) =>
     stackDeploy(host, stack, { ...options, prune: false }, 'progress'),
   );
@@ -44,7 +44,7 @@ export async function rehearse(
   stack: string,
   options: StackDeployOptions,
 ): Promise<{ readonly steps: readonly RehearsedCall[]; readonly said: string }> {
-  const rehearsal = new Rehearsal(daemon);
+  const rehearsal = new Rehearsal(daemon, options.expectedReads);
   const said = await rehearsal.record((host) => stackDeploy(host, stack, options, 'ignore'));
   return { steps: rehearsal.steps, said };
 }

@@ -1,12 +1,16 @@
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
-import type { IncomingMessage, Server, ServerResponse } from 'node:http';
+import type { IncomingHttpHeaders, IncomingMessage, Server, ServerResponse } from 'node:http';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { json } from 'node:stream/consumers';
+import { buffer, json } from 'node:stream/consumers';
 import { askHost, openRequest } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
+import { poolSize } from '../../client/tunnel.ts';
+import { entryIn } from '../../domain/maps.ts';
+import { Queue } from '../../lib/async.ts';
+import { type ReadGroups, readsWith } from './read-ahead.ts';
 
 export type Noun = 'service' | 'network' | 'secret' | 'config';
 
@@ -22,6 +26,12 @@ export interface RehearsedCall {
   readonly registryAuth?: string;
 }
 
+interface Reply {
+  readonly status: number;
+  readonly headers: IncomingHttpHeaders;
+  readonly body: Buffer;
+}
+
 const target =
   /^(?:\/v([\d.]+))?\/(service|network|secret|config)s(?:\/([^/?]+))?(\/update)?(?:\?.*)?$/;
 
@@ -31,9 +41,18 @@ export class Rehearsal {
   readonly #daemon: DaemonHost;
   readonly #server: Server;
   readonly #isReal: (call: RehearsedCall) => boolean;
+  readonly #expected: ReadGroups;
+  readonly #reads = new Queue(poolSize);
+  /** By method and URL. Services with the same image therefore get the same digest. */
+  readonly #replies = new Map<string, Promise<Reply>>();
 
   /** @param isReal the calls that are carried out all the same */
-  constructor(daemon: DaemonHost, isReal: (call: RehearsedCall) => boolean = () => false) {
+  constructor(
+    daemon: DaemonHost,
+    expected: ReadGroups = [],
+    isReal: (call: RehearsedCall) => boolean = () => false,
+  ) {
+    this.#expected = expected;
     this.#daemon = daemon;
     this.#isReal = isReal;
     this.#server = createServer((req, res) => {
@@ -77,6 +96,7 @@ export class Rehearsal {
     if (this.#isReal(call)) {
       const asked = { method: 'POST', path: req.url ?? '', body: body as object };
       const answer = await askHost(this.#daemon, asked);
+      this.#replies.clear();
       return send(res, answer.status, JSON.parse(answer.body.toString() || '{}'));
     }
     this.steps.push({ ...call, ...(registryAuth && { registryAuth }) });
@@ -86,8 +106,7 @@ export class Rehearsal {
 
   /** Clients read secrets and configs after they have created them. */
   async #list(noun: Noun, req: IncomingMessage, res: ServerResponse): Promise<void> {
-    const asked = { method: 'GET', path: req.url ?? '' };
-    const { status, body } = await askHost(this.#daemon, asked);
+    const { status, body } = await this.#read(req);
     const found: unknown = JSON.parse(body.toString());
     const made = this.steps.flatMap(({ noun: of, verb, body: Spec }, i) =>
       of === noun && verb === 'create' ? [{ ID: idOf(i + 1), Spec }] : [],
@@ -96,9 +115,23 @@ export class Rehearsal {
   }
 
   async #forward(req: IncomingMessage, res: ServerResponse): Promise<void> {
-    const { method = 'GET', url: path = '', headers } = req;
-    const response = await openRequest(this.#daemon, { method, path, headers });
-    response.pipe(res.writeHead(response.statusCode ?? 502, response.headers));
+    const { status, headers, body } = await this.#read(req);
+    res.writeHead(status, headers).end(body);
+  }
+
+  /** Sends a read, and those that the client is expected to send next. */
+  #read({ method = 'GET', url = '', headers }: IncomingMessage): Promise<Reply> {
+    const ask = async (path: string): Promise<Reply> => {
+      const response = await openRequest(this.#daemon, { method, path, headers });
+      const body = await buffer(response);
+      return { status: response.statusCode ?? 502, headers: response.headers, body };
+    };
+    const replyTo = (path: string): Promise<Reply> =>
+      entryIn(this.#replies, `${method} ${path}`, () => this.#reads.run(() => ask(path)));
+    const reply = replyTo(url);
+    // the client gets their errors when it asks
+    for (const path of readsWith(this.#expected, url)) replyTo(path).catch(() => undefined);
+    return reply;
   }
 }
 
