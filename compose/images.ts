@@ -1,7 +1,6 @@
-import type { DaemonHost } from '../client/host.ts';
-import { outcomeOf, startProcess } from '../lib/process.ts';
-import { dockerAt } from './stack-deploy.ts';
-import type { Program, ReadProject } from './compose.ts';
+import { shortImageName } from '../domain/spec/image.ts';
+import { HttpError } from '../lib/http-error.ts';
+import type { ApiService } from '../domain/model/docker-api.ts';
 import type { ComposeService } from './service.ts';
 import type { StackApi } from './stack-api.ts';
 import type { ComposeProject } from './stack-file.ts';
@@ -15,51 +14,47 @@ export const builtServices = ({ name: project, services = {} }: ComposeProject):
       : [[name, { ...service, image: service.image ?? `${project}-${name}` }] as const],
   );
 
-/** Builds the images of services with `build` in the engine behind the daemon. Rejects if one fails; Compose has shown why. */
-export async function buildImages(
-  program: Program,
-  { project, projectDir }: ReadProject,
-  envFile: readonly string[],
-  host: DaemonHost,
-): Promise<void> {
-  const built = builtServices(project);
-  if (built.length === 0) return;
-  const args = envFile.flatMap((one) => ['--env-file', one]);
-  args.push('--project-directory', projectDir, '--file', '-', 'build');
-  const child = startProcess([...program, ...args], {
-    // with attestations, an image that is built again from the same files is another one
-    env: { ...process.env, ...dockerAt(host), BUILDX_NO_DEFAULT_ATTESTATIONS: '1' },
-    stdio: ['pipe', 'inherit', 'inherit'],
-  });
-  const { name, secrets } = project;
-  const services = Object.fromEntries(
-    built.map(([of, { build, image, platform }]) => [of, { build, image, platform }]),
-  );
-  const { code } = await outcomeOf(child, JSON.stringify({ name, services, secrets }));
-  if (code !== 0) throw new Error('image build failed; nothing was deployed');
+export interface Build {
+  /** The service's name in the Compose file. */
+  readonly service: string;
+  readonly image: string;
+  readonly id: string;
 }
 
-/** Names built images after their content, so that tasks are replaced only if it has changed. */
+/**
+ * Names built images after their content, so that tasks are replaced only if it has changed. A service that names another one's image
+ * gets the same build, as in Docker Compose.
+ */
 export async function withBuiltImages(
   project: ComposeProject,
+  builds: readonly Build[],
   api: StackApi,
-  isDryRun: boolean,
 ): Promise<ComposeProject> {
-  const services: Record<string, ComposeService> = { ...project.services };
-  for (const [name, service] of builtServices(project)) {
-    services[name] = service;
-    const built = await api
-      .get<{ readonly Id: string }>(`/images/${service.image}/json`)
-      .catch((error: unknown) => {
-        if (!isDryRun) throw error;
-      });
-    if (built === undefined) continue;
-    const { repo, tag } = contentName(service.image, built.Id);
-    const query = new URLSearchParams({ repo, tag, 'natswarm-prunable': '1' }).toString();
-    if (!isDryRun) await api.ask('POST', `/images/${built.Id}/tag?${query}`);
-    services[name] = { ...service, image: `${repo}:${tag}` };
+  const named = { ...project.services, ...Object.fromEntries(builtServices(project)) };
+  const entries = Object.entries(named).map(async ([name, service]) => {
+    const { image = '', 'x-original-name': original = name } = service;
+    const own = builds.find((one) => one.service === original);
+    const build = own ?? builds.find((one) => shortImageName(one.image) === shortImageName(image));
+    if (build === undefined || (own === undefined && (await isPinnedTo(api, name, build))))
+      return [name, service] as const;
+    const { repo, tag } = contentName(build.image, build.id);
+    return [name, { ...service, image: `${repo}:${tag}` }] as const;
+  });
+  return { ...project, services: Object.fromEntries(await Promise.all(entries)) };
+}
+
+/** Whether a service already runs this build under its plain name, as versions before 0.5 deploy it. Another name would restart it. */
+async function isPinnedTo(api: StackApi, name: string, { image, id }: Build): Promise<boolean> {
+  try {
+    const { Spec, LocalImages = [] } = await api.get<
+      ApiService & { readonly LocalImages?: readonly { readonly ID: string }[] }
+    >(`/services/${api.stack}_${name}`);
+    const hasName = Spec.TaskTemplate.ContainerSpec?.Image === shortImageName(image);
+    return hasName && LocalImages.some(({ ID }) => ID === id);
+  } catch (error) {
+    if (error instanceof HttpError && error.status === 404) return false;
+    throw error;
   }
-  return { ...project, services };
 }
 
 const tagLengthMax = 128;

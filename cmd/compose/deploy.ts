@@ -19,12 +19,18 @@ import {
   serviceNames,
 } from '../../compose/compose.ts';
 import { withProjectPaths } from '../../compose/directories.ts';
-import { buildImages, builtServices, withBuiltImages } from '../../compose/images.ts';
+import { type BuildInput, buildImages, latestBuilds } from '../../compose/build.ts';
+import { type Build, builtServices, withBuiltImages } from '../../compose/images.ts';
+import { expectedReads } from '../../compose/plan/read-ahead.ts';
+import { type DaemonHost, hostFrom } from '../../client/host.ts';
+import { destinationOf, isSsh, sshAddress } from '../../client/ssh-address.ts';
+import { withPool } from '../../client/tunnel.ts';
+import { listed } from '../../domain/words.ts';
 import { Interruption } from '../../client/interruption.ts';
 import { StackApi } from '../../compose/stack-api.ts';
 import type { ComposeServices } from '../../compose/service.ts';
 import { type StackFile, stackFile } from '../../compose/stack-file.ts';
-import { warn } from '../release/follow.ts';
+import { say, warn } from '../release/follow.ts';
 import { rehearse, rehearsedSubmission } from '../../compose/submission.ts';
 import { unappliedWarnings } from '../../compose/unapplied.ts';
 import { followPins, prepareVolumes } from './data.ts';
@@ -70,7 +76,7 @@ export async function deploy(
   const read = await readProject(compose, sources, given, dir);
   for (const line of read.warnings) warn(line);
   const stack = given ?? read.project.name;
-  const host = await findHost(options.host);
+  const host = await connect(options);
   const api = new StackApi(host, stack);
   // before anything is built: this daemon may be away, or no manager
   const nodes = await api.get<readonly ApiNode[]>('/nodes');
@@ -85,11 +91,8 @@ export async function deploy(
     warn,
   });
   for (const line of await checkVolumeLabels(host, adapted.volumes ?? {})) warn(`Warning: ${line}`);
-  if (build && !dryRun) await buildImages(compose, read, envFile, host);
-  else if (build)
-    for (const [name] of builtServices(read.project))
-      warn(`${name}: build: skipped in a dry run; the plan uses the most recently built image`);
-  const project = build ? await withBuiltImages(adapted, api, dryRun) : adapted;
+  const builds = build && (await buildsOf(api, { ...read, compose, envFile }, dryRun));
+  const project = builds ? await withBuiltImages(adapted, builds, api) : adapted;
   const projectDir = nodes.length > 1 ? read.projectDir : undefined;
   const made = stackFile(project, { projectDir, filesDir: dir, values: read.values });
   const { services = {} } = project;
@@ -98,7 +101,8 @@ export async function deploy(
   for (const [path, content] of made.files) writeFileSync(path, content, { mode: 0o600 });
   const file = join(dir, 'stack.json');
   const write = (part: object): void => writeFileSync(file, JSON.stringify(part), { mode: 0o600 });
-  const planned = { ...options, composeFile: [file] };
+  const reads = expectedReads(stack, made.stack, options.resolveImage);
+  const planned = { ...options, composeFile: [file], expectedReads: reads };
   write(made.stack);
   const data = { client: new Client(host), stack, project, tracked: tracked ?? [], nodes };
   const submission = async () =>
@@ -119,6 +123,29 @@ export async function deploy(
   const sent = sendStack(host, api, made.stack, { ...planned, ...ports });
   const summary = withProjectPaths(sent, services).then((sites) => summaryOf(api, sites, options));
   return printOutcome(summary, unapplied);
+}
+
+async function connect({ host, dryRun }: DeployOptions): Promise<DaemonHost> {
+  const { url } = hostFrom(host);
+  // scripts read the output of a dry run
+  if (isSsh(url) && !dryRun) say(`Connecting to ${destinationOf(sshAddress(url))}`);
+  return withPool(await findHost(host));
+}
+
+async function buildsOf(
+  api: StackApi,
+  input: BuildInput,
+  isDryRun: boolean,
+): Promise<readonly Build[]> {
+  const names = builtServices(input.project).map(([name]) => name);
+  if (names.length === 0) return [];
+  if (isDryRun) {
+    for (const name of names)
+      warn(`${name}: build: skipped in a dry run; the plan uses the most recently built image`);
+    return latestBuilds(api, input);
+  }
+  say(`Building ${listed(names, names.length)}`);
+  return buildImages(api, input);
 }
 
 /** Prints what the translation has ignored or changed. */
