@@ -334,7 +334,7 @@ unpack_binary() (
   ! id _apt >/dev/null 2>&1 || chown _apt "$work"
   (cd "$work" && apt_get download "$1" && dpkg-deb -x ./*.deb tree) || die "could not get $1"
   # an init script may have the same name
-  put_binary "$(find "$work/tree" -type f -path "*bin/$2" -print -quit)" "$2"
+  put_binary "$(find "$work/tree" -type f \( -path "*bin/$2" -o -path "*/cli-plugins/$2" \) -print -quit)" "$2"
 )
 
 # unpack_from_suite NAME: apt does not update an unpacked binary, so the suite stays only if it was there before.

@@ -12,6 +12,7 @@ has_tool() {
     chromium) have chromium-headless-shell || have chromium ;;
     compose) { docker compose version --short || docker-compose version --short; } 2>/dev/null | grep -v '^v\?1\.' ;;
     oldest-compose) [ -x "$TOOLS/oldest-compose/bin/docker-compose" ] ;;
+    buildx) [ -x "$NATSWARM_BIN/docker-buildx" ] ;;
     clients) [ -x "$TOOLS/clients/bin/docker" ] && [ -x "$TOOLS/clients/bin/docker-compose" ] ;;
     traefik) [ -x "$TOOLS/traefik/bin/traefik" ] ;;
     gitea | ttyd) [ -x "$TOOLS/$1/bin/$1" ] ;;
@@ -54,6 +55,7 @@ install_tool() (
     chromium) from_apt chromium-headless-shell ;;
     compose) from_conda compose docker-compose && ln -sf "$TOOLS/compose/bin/docker-compose" "$NATSWARM_BIN/" ;;
     oldest-compose) from_conda oldest-compose docker-compose=2.26.1 ;;
+    buildx) unpack_from_suite docker-buildx ;;
     clients) from_conda clients docker-cli=29 docker-compose=5 ;;
     traefik) from_conda traefik traefik ;;
     gitea) from_conda gitea gitea=1.25.5 ;;

@@ -26,8 +26,7 @@ const failure = (pattern: RegExp): Record<string, unknown> => ({
 });
 const untilPrints = (script: string, text: string): Promise<void> =>
   until(async () => (await run(script)).stdout.includes(text), 20_000, `${text} from ${script}`);
-const logins = async (): Promise<number> =>
-  Number(await on(1, 'journalctl --sync; journalctl -t sshd -t sshd-session | grep -c Accepted'));
+const logins = (): Promise<number> => hosts.host(1).logins();
 const daemons = 'systemctl show natswarm --property InvocationID';
 
 /** Runs a command until `body` ends, then kills it. */

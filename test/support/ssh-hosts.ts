@@ -84,6 +84,12 @@ export class SshHost extends SystemdMachine {
     await this.must(...`iptables --wait -A INPUT -p tcp --dport ${port} -j ACCEPT`.split(' '));
   }
 
+  /** Resolves with the number of SSH logins so far. */
+  async logins(): Promise<number> {
+    const count = 'journalctl --sync; journalctl -t sshd -t sshd-session | grep -c Accepted';
+    return Number(await this.must(...BASH, count));
+  }
+
   /** Makes it a bare server, on which apt can install Docker Engine. */
   async removeEngine(): Promise<void> {
     await this.must(...BASH, removeEngine);

@@ -57,6 +57,13 @@ export class Laptop {
     await appendFile(join(this.home, '.ssh/known_hosts'), `${name} ${hostKey}\n`);
   }
 
+  /** Installs the `compose` and `buildx` tools of deploy/test-tools.sh as plugins of the docker CLI, as Docker Desktop has them. */
+  async installPlugins(): Promise<void> {
+    const script = `mkdir -p ~/.docker/cli-plugins && cd ~/.docker/cli-plugins
+      ln -sf $(command -v docker-buildx docker-compose) .`;
+    await this.must(...BASH, script);
+  }
+
   /** Makes the laptop's natswarm report another version, such as `9.0.0+abcdef0`, for upgrades. */
   async setVersion(version: string): Promise<void> {
     const script = 'sed -i "s/$(natswarm --version)/$0/g" ~/natswarm/dist/cmd/*.js';

@@ -1,0 +1,138 @@
+// Deploys with builds from a laptop. Each test continues from the previous one.
+
+import { afterAll, beforeAll, test as always, expect } from '@jest/globals';
+import { oldestComposeBin } from '../support/compose-files.ts';
+import { BASH, type CommandResult, until, WEB_1 } from '../support/engine.ts';
+import { on, releasedCommand } from '../support/parity/servers.ts';
+import { mustRunLong } from '../support/recovery-site.ts';
+import { type SshHost, type SshHosts, startSshHosts } from '../support/ssh-hosts.ts';
+import { canRunSystemd } from '../support/systemd-machine.ts';
+
+const test = canRunSystemd ? always : always.skip;
+let hosts: SshHosts;
+let server: SshHost;
+
+const run = (script: string): Promise<CommandResult> => hosts.laptop.run(...BASH, script);
+const must = (script: string): Promise<string> => mustRunLong(hosts.laptop, `set -e\n${script}`);
+const containerOf = (service: string): Promise<string> =>
+  on(server, `docker ps --quiet --filter label=com.docker.swarm.service.name=${service}`);
+const pageOf = async (service: string): Promise<string> =>
+  on(server, `docker exec ${await containerOf(service)} cat /www/page`);
+const temporaryTags = (): Promise<string> =>
+  on(server, 'docker image ls --format {{.Tag}} natswarm-build');
+
+const shop = { web: { build: '.', image: 'shop/web' }, worker: { image: 'shop/web' } };
+
+async function checkout(dir: string, page: string, services: object = shop): Promise<void> {
+  await hosts.laptop.write(`${dir}/compose.yaml`, JSON.stringify({ services }));
+  await hosts.laptop.write(`${dir}/Dockerfile`, `FROM ${WEB_1}\nCOPY page /www/\n`);
+  await hosts.laptop.write(`${dir}/page`, page);
+}
+
+/** Runs `$AFTER_BUILD` between a build and the next step of its deploy. */
+const slowDocker = `#!/bin/sh
+PATH=\${PATH#*:}
+"\${0##*/}" "$@" || exit
+case "$*" in *' build') env -u DOCKER_HOST sh -c "$AFTER_BUILD" ;; esac`;
+
+/** Deploys one checkout as `prod`. Just after its build, another one with the same image name is built and deployed. */
+async function overlap(label: string, otherStack: string, path = '$PATH'): Promise<void> {
+  await checkout('one', `one ${label}`);
+  await checkout('other', `other ${label}`);
+  await must(`export PATH=${path} AFTER_BUILD='cd ../other && natswarm deploy ${otherStack}'
+    cd one; PATH=~/slow:$PATH natswarm deploy prod`);
+  for (const service of ['prod_web', 'prod_worker'])
+    expect(await pageOf(service)).toBe(`one ${label}`);
+  expect(await on(server, 'docker run --rm shop/web cat /www/page')).toBe(`other ${label}`);
+  expect(await temporaryTags()).toBe('');
+}
+
+beforeAll(async () => {
+  hosts = await startSshHosts(1);
+  server = hosts.host(1);
+  await hosts.loadImage();
+  await hosts.laptop.write('slow-docker', slowDocker);
+  await must(`natswarm node add --init root@s1
+    for name in docker docker-compose; do install -D slow-docker ~/slow/$name; done`);
+});
+afterAll(() => hosts?.down());
+
+test('a stack that 0.4.0 has built keeps its containers, also those that share an image', async () => {
+  await checkout('one', 'first');
+  await must(`cd one; ${await releasedCommand(hosts, '2ba1786b')} deploy prod`);
+  const before = await on(server, 'docker ps --quiet');
+  await must('cd one; natswarm deploy prod');
+  expect(await on(server, 'docker ps --quiet')).toBe(before);
+});
+
+test('overlapping deploys of two stacks run their own builds of one image name', async () => {
+  await overlap('without buildx', 'staging');
+  expect(await pageOf('staging_web')).toBe('other without buildx');
+});
+
+test('so do those with the oldest Docker Compose', async () => {
+  await overlap('oldest', 'staging', `${oldestComposeBin}:$PATH`);
+  expect(await pageOf('staging_web')).toBe('other oldest');
+});
+
+test('of two checkouts of one stack, the deploy that ends last runs its own build', async () => {
+  await hosts.laptop.installPlugins();
+  await overlap('with buildx', 'prod');
+  expect(await must('natswarm release diff prod')).not.toContain('prod_web');
+});
+
+test('a deploy logs in once, names its steps, and removes only abandoned temporary tags', async () => {
+  const [old, recent] = [25, 23].map((hours) => `${Date.now() - hours * 3_600_000}-0123456789ab-0`);
+  await on(
+    server,
+    `for tag in ${old} ${recent} own; do docker tag ${WEB_1} natswarm-build:$tag; done`,
+  );
+  const [logins, container] = [await server.logins(), await containerOf('prod_web')];
+  expect(await must('cd one; natswarm deploy prod')).toMatch(
+    /^Connecting to root@s1\nBuilding web\n[^]*Resolving image digests\n/,
+  );
+  expect(await server.logins()).toBe(logins + 1);
+  expect(await containerOf('prod_web')).toBe(container);
+  expect((await temporaryTags()).split('\n').toSorted()).toEqual([recent, 'own']);
+});
+
+test.each([10, 2])(
+  'a sudo user outside the docker group builds six services with MaxSessions %i',
+  async (sessions) => {
+    await on(
+      server,
+      `sed -i '1i MaxSessions ${sessions}' /etc/ssh/sshd_config; systemctl restart ssh`,
+    );
+    const names = ['a', 'b', 'c', 'd', 'e', 'f'];
+    for (const name of names) await checkout(`many/${name}`, `${name} ${sessions}`);
+    await checkout('many', '', Object.fromEntries(names.map((name) => [name, { build: name }])));
+    await must('cd many; natswarm deploy --host ssh://ops@s1');
+    for (const name of names) expect(await pageOf(`many_${name}`)).toBe(`${name} ${sessions}`);
+  },
+);
+
+test('a sign-in link is shown while the login waits for it', async () => {
+  await server.write('/etc/ssh/banner', 'To authenticate, visit: https://login.example/a/1\n');
+  const gate =
+    '#!/bin/sh\nuntil [ -e /run/signed-in ]; do sleep 0.1; done; cat /etc/ssh/test_authorized';
+  await server.write('/etc/ssh/gate', gate, '755');
+  const settings = String.raw`Banner /etc/ssh/banner\nAuthorizedKeysFile none\nAuthorizedKeysCommand /etc/ssh/gate\nAuthorizedKeysCommandUser root`;
+  await on(server, `sed -i '1i ${settings}' /etc/ssh/sshd_config; systemctl restart ssh`);
+  const command = must('natswarm release ls prod 2>~/said');
+  const isShown = async (): Promise<boolean> =>
+    (await run('cat ~/said')).stdout.includes('root@s1: To authenticate, visit: https://login');
+  await until(isShown, 20_000, 'the link').finally(() => on(server, 'touch /run/signed-in'));
+  expect(await command).toContain('succeeded');
+});
+
+test.each(['desktop-linux', 'default'])(
+  'after a switch to the context %s, the error names the context of the swarm',
+  async (context) => {
+    await run('docker context create desktop-linux --docker host=unix://$HOME/desktop.sock');
+    await must(`docker context use ${context}`);
+    const { code, stderr } = await run('cd one; natswarm deploy prod');
+    expect(code).toBe(1);
+    const [, remedy = 'false'] = /"(docker context use natswarm-s1)"/.exec(stderr) ?? [];
+    expect(await must(`${remedy}; natswarm release ls prod`)).toContain('succeeded');
+  },
+);
