@@ -43,6 +43,7 @@ const benches: Readonly<Record<string, () => Promise<{ readonly bench: Bench }>>
   probes: () => import('./probes.ts'),
   proxy: () => import('./proxy.ts'),
   schedule: () => import('./schedule.ts'),
+  'ssh-deploy': () => import('./ssh-deploy.ts'),
   stack: () => import('./stack.ts'),
   start: () => import('./start.ts'),
   swarm: () => import('./swarm.ts'),

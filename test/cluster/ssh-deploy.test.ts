@@ -3,7 +3,8 @@
 import { afterAll, beforeAll, test as always, expect } from '@jest/globals';
 import { oldestComposeBin } from '../support/compose-files.ts';
 import { BASH, type CommandResult, until, WEB_1 } from '../support/engine.ts';
-import { on, releasedCommand } from '../support/parity/servers.ts';
+import { on } from '../support/parity/servers.ts';
+import { releasedCommand } from '../support/released-command.ts';
 import { mustRunLong } from '../support/recovery-site.ts';
 import { type SshHost, type SshHosts, startSshHosts } from '../support/ssh-hosts.ts';
 import { canRunSystemd } from '../support/systemd-machine.ts';

@@ -1,11 +1,8 @@
 // Servers with systemd that form a swarm: as `natswarm node add` leaves bare ones, or with Docker's own swarm mode. s1 is the manager.
 
-import { mkdir, rename, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
-import { must } from '../debian-host.ts';
 import { BASH, until } from '../engine.ts';
 import { mustRunLong } from '../recovery-site.ts';
-import { fixtures, releasedProgram } from '../released-program.ts';
+import { releasedCommand } from '../released-command.ts';
 import type { SshHost, SshHosts } from '../ssh-hosts.ts';
 import { isDocker, otherSystem } from './oracle.ts';
 
@@ -52,18 +49,4 @@ async function formDockerSwarm({ all: [manager, ...workers] }: SshHosts): Promis
   const token = await on(manager, 'docker swarm join-token --quiet worker');
   for (const worker of workers)
     await on(worker, `systemctl enable docker; docker swarm join --token ${token} ${manager.ip}`);
-}
-
-/** Puts a release with its own installer on the laptop, and returns its command. */
-export async function releasedCommand({ laptop }: SshHosts, commit: string): Promise<string> {
-  const dir = join(laptop.home, commit);
-  await mkdir(join(dir, 'dist/cmd'), { recursive: true });
-  await rename(releasedProgram(commit, dir), join(dir, 'dist/cmd/cli.js'));
-  // The fixture is a single file, but the installer expects at least one part.
-  await writeFile(join(dir, 'dist/cmd/part-none.js'), '');
-  await writeFile(join(dir, 'package.json'), '{"type":"module"}');
-  await must(['tar', '-xf', join(fixtures, `programs/${commit}-installer.tar.gz`), '-C', dir]);
-  await must(['cp', '-r', join(laptop.home, 'natswarm/dist/page'), join(dir, 'dist')]);
-  await must(['chmod', '-R', 'a+rX', dir]);
-  return `node ${dir}/dist/cmd/cli.js`;
 }
