@@ -1,7 +1,6 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { type Outcome, type ProcessOptions, runProcess } from '../lib/process.ts';
-import { dockerAt } from './stack-deploy.ts';
 import { routeSecretsIn, usingRouteSecrets, withRouteSecrets } from './route-secrets.ts';
 import { type ComposeProject, variablesOf } from './stack-file.ts';
 
@@ -30,13 +29,14 @@ const howToInstall =
   'https://github.com/docker/compose/releases as ~/.docker/cli-plugins/docker-compose and make it executable. ' +
   'docker stack deploy and natswarm plan read stack files without it.';
 
+/** Runs Compose without a daemon. Version 2 and the docker CLI would contact theirs, which may take an SSH login. */
 function run(
-  program: Program,
+  [program, ...subcommand]: Program,
   args: readonly string[],
   options: ProcessOptions & Pick<ComposeOptions, 'input'> = {},
 ): Promise<Outcome> {
   const stdin = options.input === undefined ? 'inherit' : 'pipe';
-  return runProcess([...program, ...args], {
+  return runProcess([program, '--host', 'unix:///dev/null', ...subcommand, ...args], {
     env: process.env,
     stdio: [stdin, 'pipe', 'pipe'],
     ...options,
@@ -45,11 +45,9 @@ function run(
 
 /** Finds the plugin of the docker CLI, or the program by itself. Versions before 2.26 read other files. */
 export async function findCompose(): Promise<Program> {
-  // without the plugin, the docker CLI contacts its daemon, which may take an SSH login
-  const env = { ...process.env, ...dockerAt({ url: 'unix:///dev/null' }) };
   let found = 'which is not installed';
   for (const program of programs) {
-    const { code, stdout } = await run(program, ['version', '--short'], { env }).catch(() => ({
+    const { code, stdout } = await run(program, ['version', '--short']).catch(() => ({
       code: 1,
       stdout: '',
     }));

@@ -71,8 +71,10 @@ test('overlapping deploys of two stacks run their own builds of one image name',
   expect(await pageOf('staging_web')).toBe('other without buildx');
 });
 
-test('so do those with the oldest Docker Compose', async () => {
+test('so do those with the oldest Docker Compose, and each logs in once', async () => {
+  const logins = await server.logins();
   await overlap('oldest', 'staging', `${oldestComposeBin}:$PATH`);
+  expect(await server.logins()).toBe(logins + 2);
   expect(await pageOf('staging_web')).toBe('other oldest');
 });
 
