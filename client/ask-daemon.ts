@@ -7,7 +7,14 @@ import { pause, systemClock, timeoutSignal } from '../lib/clock.ts';
 import { HttpError } from '../lib/http-error.ts';
 import { firstToEnd } from '../lib/scopes.ts';
 import { withFailover } from './failover.ts';
-import { connectTo, contextAdvice, type DaemonHost, hostFrom, localHost } from './host.ts';
+import {
+  connectTo,
+  contextAdvice,
+  type DaemonHost,
+  hostFrom,
+  isRemoteDaemon,
+  localHost,
+} from './host.ts';
 import { withTunnel } from './tunnel.ts';
 
 /** Deadline of a request without its own signal, ms. Pruning images can take minutes. */
@@ -185,7 +192,8 @@ const pathIn = (url: string): string => url.replace(/^unix:\/\//, '');
 /** Finds the daemon. Docker's context counts if natswarm is behind it; rejects if a variable leads to an engine without natswarm. */
 export async function findHost(flag: string | undefined): Promise<DaemonHost> {
   const host = await withTunnel(await withFailover(hostFrom(flag)));
-  if (host.from !== 'DOCKER_HOST' && host.isGuess === undefined) return host;
+  const isDockers = host.from === 'DOCKER_HOST' || host.isGuess !== undefined;
+  if (!isDockers || isRemoteDaemon(host.url)) return host;
   const { status } = await askHost(host, { method: 'GET', path: '/natswarm/tree' });
   if (status !== 404) return host;
   if (host.isGuess === true) return localHost;

@@ -92,13 +92,16 @@ const contextsDir = (env: Env): string => join(dockerDir(env), 'contexts', 'meta
 const readContext = (env: Env, id: string): Context | undefined =>
   readJson(join(contextsDir(env), id, 'meta.json')) as Context | undefined;
 
+/** Whether the address is natswarm's own socket on a server. */
+export const isRemoteDaemon = (url: string): boolean => isSsh(url) && url.endsWith(defaultSocket);
+
 /** Advises the Docker contexts that lead to natswarm over SSH, if there are any. Docker Desktop selects another one when it starts or quits. */
 export function contextAdvice(env: Env = process.env): string | undefined {
   try {
     const commands = readdirSync(contextsDir(env)).flatMap((id) => {
       const { Name, Endpoints } = readContext(env, id) ?? {};
       const url = Endpoints?.docker?.Host ?? '';
-      return isSsh(url) && url.endsWith(defaultSocket) ? `"docker context use ${Name}"` : [];
+      return isRemoteDaemon(url) ? `"docker context use ${Name}"` : [];
     });
     if (commands.length === 0) return undefined;
     return `The current Docker context leads to this machine. To use your swarm, run ${commands.toSorted().join(' or ')}.`;

@@ -6,6 +6,7 @@ import { outcomeOf, SshConnection } from './ssh.ts';
 import { destinationOf, isSsh, sshAddress } from './ssh-address.ts';
 
 const tunnels = new Map<string, Promise<string>>();
+const forwardedTunnels = new Set<string | undefined>();
 const probeMs = 5_000;
 
 /** Opens the tunnel of an `ssh://` host; returns other hosts unchanged. */
@@ -13,6 +14,10 @@ export async function withTunnel(host: DaemonHost, socket = defaultSocket): Prom
   if (!isSsh(host.url)) return host;
   return { ...host, tunnel: await entryIn(tunnels, host.url + socket, () => open(host, socket)) };
 }
+
+/** Whether sshd forwards the tunnel. Otherwise, each connection occupies one of the few sessions that sshd allows. */
+export const isForwarded = (host: DaemonHost): host is DaemonHost & { readonly tunnel: string } =>
+  forwardedTunnels.has(host.tunnel);
 
 /** Fewer than the sessions that sshd allows by default. */
 export const poolSize = 8;
@@ -22,7 +27,8 @@ const idleMs = 60_000;
 /** Makes requests reuse their connections through a tunnel, where each new one costs a round trip. */
 export function withPool(host: DaemonHost): DaemonHost {
   if (host.tunnel === undefined) return host;
-  return { ...host, pool: new Agent({ keepAlive: true, maxSockets: poolSize, timeout: idleMs }) };
+  const sizes = { maxSockets: poolSize, maxFreeSockets: isForwarded(host) ? poolSize : 1 };
+  return { ...host, pool: new Agent({ ...sizes, keepAlive: true, timeout: idleMs }) };
 }
 
 async function open({ url, from }: DaemonHost, usualSocket: string): Promise<string> {
@@ -30,7 +36,10 @@ async function open({ url, from }: DaemonHost, usualSocket: string): Promise<str
   const { socket = usualSocket } = address;
   const ssh = await SshConnection.to(address);
   const forwarded = await ssh.forward(socket);
-  if (!(await isRefused(forwarded))) return forwarded;
+  if (!(await isRefused(forwarded))) {
+    forwardedTunnels.add(forwarded);
+    return forwarded;
+  }
   // sshd does not report why
   const fails = async (test: string): Promise<boolean> =>
     (await outcomeOf(ssh.start(['test', test, socket]))).code === 1;

@@ -5,6 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import type { Client } from '../client/client.ts';
 import type { DaemonHost } from '../client/host.ts';
+import { withSpareConnections } from '../client/spare-connections.ts';
 import { filtered } from '../domain/model/docker-api.ts';
 import { outcomeOf, startProcess } from '../lib/process.ts';
 import type { Program, ReadProject } from './compose.ts';
@@ -23,7 +24,7 @@ export interface BuildInput extends Pick<ReadProject, 'project' | 'projectDir'> 
 /** Builds in the engine behind the daemon, and tags each image after its content. Rejects if a build fails; Compose has shown why. */
 export async function buildImages(client: Client, input: BuildInput): Promise<readonly Build[]> {
   const prefix = `${temporaryRepo}:${Date.now()}-${randomBytes(6).toString('hex')}-`;
-  const isBuilt = await runBuild(client.host, input, prefix);
+  const isBuilt = await withSpareConnections(client.host, (host) => runBuild(host, input, prefix));
   const ids = await temporaryTags(client);
   try {
     if (!isBuilt) throw new Error('image build failed; nothing was deployed');
@@ -66,8 +67,6 @@ async function runBuild(
 ): Promise<boolean> {
   const args = envFile.flatMap((one) => ['--env-file', one]);
   args.push('--project-directory', projectDir, '--file', '-', 'build');
-  // idle connections may occupy SSH sessions, of which a build needs many
-  host.pool?.destroy();
   const child = startProcess([...compose, ...args], {
     // with attestations, an image that is built again from the same files is another one
     env: { ...process.env, ...dockerAt(host), BUILDX_NO_DEFAULT_ATTESTATIONS: '1' },

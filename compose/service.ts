@@ -34,7 +34,7 @@ export interface ComposeService extends ServiceMounts {
   readonly ipc?: string;
   readonly pid?: string;
   readonly volumes_from?: readonly string[];
-  readonly build?: { readonly tags?: readonly string[] };
+  readonly build?: { readonly context?: string; readonly tags?: readonly string[] };
   readonly platform?: string;
   readonly container_name?: string;
   readonly cpus?: number | string;

@@ -48,12 +48,12 @@ export async function* followRelease(
 ): AsyncGenerator<ReleaseView, void> {
   let dueAt = 0;
   const read = async (): Promise<ReleaseView> => {
-    if (performance.now() >= dueAt) {
-      dueAt = performance.now() + attendanceMs.noted;
-      // earlier managers lack the operation, and keep the turn without it
-      await call('release.attend', { id }).catch(() => undefined);
-    }
-    return call('release.get', { id });
+    const isDue = performance.now() >= dueAt;
+    if (isDue) dueAt = performance.now() + attendanceMs.noted;
+    // earlier managers lack the operation, and keep the turn without it
+    const attended = isDue ? call('release.attend', { id }).catch(() => undefined) : undefined;
+    const [release] = await Promise.all([call('release.get', { id }), attended]);
+    return release;
   };
   for await (const release of poll(read, everyMs, signal)) {
     yield release;

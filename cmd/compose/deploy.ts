@@ -5,6 +5,7 @@ import { text } from 'node:stream/consumers';
 import { Client } from '../../client/client.ts';
 import { generalRemarks } from '../../compose/pitfalls.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
+import type { LocalVolume } from '../../domain/operations/local-volume.ts';
 import { traefikLabelWarnings } from '../../domain/proxy/traefik-labels.ts';
 import { findHost } from '../../client/ask-daemon.ts';
 import { plan } from '../plan/run.ts';
@@ -34,7 +35,7 @@ import { say, warn } from '../release/follow.ts';
 import { rehearse, rehearsedSubmission } from '../../compose/submission.ts';
 import { unappliedWarnings } from '../../compose/unapplied.ts';
 import { followPins, prepareVolumes } from './data.ts';
-import { sendStack } from './send.ts';
+import { hasReleases, sendStack } from './send.ts';
 import { checkVolumeLabels } from './volume-labels.ts';
 
 export interface DeployOptions
@@ -79,8 +80,8 @@ export async function deploy(
   const host = await connect(options);
   const api = new StackApi(host, stack);
   // before anything is built: this daemon may be away, or no manager
-  const nodes = await api.get<readonly ApiNode[]>('/nodes');
-  const [isLocal, tracked] = [host.url.startsWith('unix:'), await trackedVolumes(api)];
+  const [nodes, tracked, asRelease] = await swarmFacts(api);
+  const isLocal = host.url.startsWith('unix:');
   const clientDirs = host.tunnel === undefined ? [] : [read.projectDir, homedir()].filter(Boolean);
   const { project: adapted, volumes } = await adaptProject(api, read, {
     nodes,
@@ -120,7 +121,7 @@ export async function deploy(
   if (isLocal) await followPins(data);
   const removeFiles = (): void => rmSync(dir, { recursive: true, force: true });
   const ports = { write, removeFiles, interruption, projectDir: read.projectDir };
-  const sent = sendStack(host, api, made.stack, { ...planned, ...ports });
+  const sent = sendStack(host, api, made.stack, { ...planned, ...ports, asRelease });
   const summary = withProjectPaths(sent, services).then((sites) => summaryOf(api, sites, options));
   return printOutcome(summary, unapplied);
 }
@@ -130,6 +131,16 @@ async function connect({ host, dryRun }: DeployOptions): Promise<DaemonHost> {
   // scripts read the output of a dry run
   if (isSsh(url) && !dryRun) say(`Connecting to ${destinationOf(sshAddress(url))}`);
   return withPool(await findHost(host));
+}
+
+/** Resolves with the nodes, the tracked volumes, and whether the swarm has releases. */
+async function swarmFacts(
+  api: StackApi,
+): Promise<readonly [readonly ApiNode[], readonly LocalVolume[] | undefined, boolean]> {
+  const nodes = api.get<readonly ApiNode[]>('/nodes');
+  const facts = Promise.all([nodes, trackedVolumes(api), hasReleases(api)]);
+  // the error of Docker's own route explains best why a daemon cannot deploy
+  return facts.catch(() => nodes.then(() => facts));
 }
 
 async function buildsOf(

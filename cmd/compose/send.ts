@@ -24,6 +24,8 @@ import {
 import type { Interruption } from '../../client/interruption.ts';
 
 interface Releasing extends ApplyOptions, StackDeployOptions {
+  /** Whether the swarm has releases. */
+  readonly asRelease: boolean;
   readonly replace?: boolean;
   readonly projectDir: string;
   readonly interruption: Interruption;
@@ -40,7 +42,8 @@ export async function sendStack(
   content: Fields,
   options: Releasing,
 ): Promise<readonly string[]> {
-  if (await deployRelease(host, api, options)) return options.detach ? [] : siteLines(api);
+  if (options.asRelease && (await deployRelease(host, api, options)))
+    return options.detach ? [] : siteLines(api);
   const send = async (part: Fields): Promise<void> => {
     options.write(part);
     const alone = { ...options, prune: false };
@@ -51,7 +54,7 @@ export async function sendStack(
 }
 
 /** Earlier daemons lack the route, and a swarm with an earlier manager refuses it. */
-const hasReleases = (api: StackApi): Promise<boolean> =>
+export const hasReleases = (api: StackApi): Promise<boolean> =>
   historyIn(api.call, api.stack).then(
     () => true,
     (error: unknown) => {
@@ -60,7 +63,7 @@ const hasReleases = (api: StackApi): Promise<boolean> =>
     },
   );
 
-/** Resolves with false, without a change, if the swarm cannot take the stack as a release. */
+/** Resolves with false, without a change, if the stack is too large for a release. */
 async function deployRelease(
   host: DaemonHost,
   api: StackApi,
@@ -68,7 +71,6 @@ async function deployRelease(
 ): Promise<boolean> {
   const { prune, detach, rollbackOnFailure, replace, timeout, interruption } = options;
   const { stack } = api;
-  if (!(await hasReleases(api))) return false;
   const [{ submission, said }, commit] = await Promise.all([
     whileResponsive(host, () => submissionOf(host, stack, options)),
     commitIn(options.projectDir),

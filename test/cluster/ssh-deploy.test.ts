@@ -124,7 +124,8 @@ test('a sign-in link is shown while the login waits for it', async () => {
   const command = must('natswarm release ls prod 2>~/said');
   const isShown = async (): Promise<boolean> =>
     (await run('cat ~/said')).stdout.includes('root@s1: To authenticate, visit: https://login');
-  await until(isShown, 20_000, 'the link').finally(() => on(server, 'touch /run/signed-in'));
+  await until(isShown, 20_000, 'the link');
+  await on(server, 'touch /run/signed-in');
   expect(await command).toContain('succeeded');
 });
 
