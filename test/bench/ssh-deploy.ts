@@ -7,7 +7,7 @@ import { releasedCommand } from '../support/released-command.ts';
 import { type SshHost, type SshHosts, startSshHosts } from '../support/ssh-hosts.ts';
 import { median, timed } from './statistics.ts';
 
-const rounds = Number(process.env['SSH_DEPLOY_ROUNDS'] ?? 3);
+const rounds = 3;
 const roundTripsMs = { Near: 0, Far: 100 } as const;
 const delayedPort = 2_222;
 
