@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
-import { readdirSync, type Stats, statSync } from 'node:fs';
-import { basename, join, relative } from 'node:path';
+import { existsSync, readdirSync, type Stats, statSync } from 'node:fs';
+import { basename, dirname, join, relative } from 'node:path';
 import type { ApiService } from '../domain/model/docker-api.ts';
 import { isWithin } from '../domain/volumes/directories.ts';
 import { type ComposeMount, pathOfMount, pathWithin, realPath } from './project-path.ts';
@@ -44,7 +44,20 @@ export function isBound(
   );
 }
 
-const escaped = (text: string): string => text.replaceAll('$', () => '$$');
+export const escaped = (text: string): string => text.replaceAll('$', () => '$$');
+
+/** Returns the mode in octal, without the write bits of group and others, which depend on the umask of the checkout. */
+export const portableMode = (mode: number): string => (mode & 0o755).toString(8);
+
+const metadataName = /^(?:\.DS_Store|Thumbs\.db|desktop\.ini)$|:Zone\.Identifier$/i;
+
+/** Whether macOS or Windows has created the file for its own use. `._NAME` counts only beside `NAME`, whose attributes it holds. */
+export function isMetadataFile(path: string, exists: (path: string) => boolean): boolean {
+  const name = basename(path);
+  const described = name.replace(/^\._/, '');
+  if (metadataName.test(described)) return true;
+  return described !== name && exists(join(dirname(path), described));
+}
 
 /** Mounts the files in the service. A private one becomes a secret, because the API shows configs. */
 export function withFiles(
@@ -62,16 +75,16 @@ export function withFiles(
     // the swarm refuses empty content, but not a template that yields nothing
     const content =
       stats.size > 0 ? { file: escaped(path) } : { content: '{{""}}', template_driver: 'golang' };
-    contents[kind][name] = { name, ...content };
+    contents[kind][name] = { name, ...content, 'x-project-file': true };
     const owner = kind === 'secrets' && { uid: `${stats.uid}`, gid: `${stats.gid}` };
-    uses[kind].push({ source: name, target, mode: (stats.mode & 0o777).toString(8), ...owner });
+    uses[kind].push({ source: name, target, mode: portableMode(stats.mode), ...owner });
   }
   const filled = Object.entries(uses).filter(([, all]) => all.length > 0);
   return { ...service, ...Object.fromEntries(filled) };
 }
 
 /**
- * The files below a mount's source, or why they cannot be sent.
+ * The files below a mount's source, without metadata files, or why they cannot be sent.
  * @param skipped directories that are mounted in another way
  */
 export function filesOf(
@@ -93,7 +106,7 @@ export function filesOf(
       open.push(
         ...readdirSync(path)
           .map((name) => join(path, name))
-          .filter((one) => !skipped.includes(one)),
+          .filter((one) => !skipped.includes(one) && !isMetadataFile(one, existsSync)),
       );
     else if (!stats.isFile()) return `${shown} is a socket or a device`;
     else if (stats.size > fileBytesMax)

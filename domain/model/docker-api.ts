@@ -43,7 +43,15 @@ export interface Port {
   readonly PublishMode?: string;
 }
 interface Reference {
-  readonly File?: { readonly Name?: string; readonly Mode?: number } | null | undefined;
+  readonly File?:
+    | {
+        readonly Name?: string;
+        readonly UID?: string;
+        readonly GID?: string;
+        readonly Mode?: number;
+      }
+    | null
+    | undefined;
   readonly SecretID?: string;
   readonly SecretName?: string;
   readonly ConfigID?: string;
