@@ -14,6 +14,7 @@ import { clientMounts } from './client-mounts.ts';
 import type { ReadProject } from './compose.ts';
 import { requireStorable, withExecutableConfigs } from './content-files.ts';
 import { refuseDependencyCycle } from './dependency-cycle.ts';
+import { withDeployedFiles } from './deployed-files.ts';
 import { untrackedWarnings, withDirectoriesListed } from './directories.ts';
 import { refuseTemplateDependencies } from './job-templates.ts';
 import { mapped } from './kept-fields.ts';
@@ -124,7 +125,7 @@ export async function adaptProject(
     here && isAbsolute(path) ? resolvedPath(path, known) : path;
   const before = { stack, services, tracked: tracked ?? [], resolve };
   for (const line of leftBehindWarnings(project, before)) warn(line);
-  return { project, volumes: portable.volumes };
+  return { project: await withDeployedFiles(project, api, target), volumes: portable.volumes };
 }
 
 function refuseFields(refused: readonly string[]): void {
