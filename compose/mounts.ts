@@ -16,7 +16,7 @@ export interface ServiceMounts {
     readonly 'x-on-pinned-node'?: boolean;
     /** For a pinned service: the source, relative to the project. */
     readonly 'x-project-path'?: string;
-    readonly volume?: { readonly subpath?: string };
+    readonly volume?: { readonly subpath?: string; readonly nocopy?: boolean };
     /** It is read-only here, and writable in the service that `volumes_from` names. */
     readonly 'x-written-elsewhere'?: boolean;
     readonly tmpfs?: { readonly size?: string; readonly mode?: number };

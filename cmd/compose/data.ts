@@ -7,6 +7,7 @@ import { showStatus, showWarning } from '../../client/progress.ts';
 import type { DirectoryVolume } from '../../compose/portable-mounts.ts';
 import type { ComposeProject } from '../../compose/stack-file.ts';
 import type { Submission } from '../../compose/submission.ts';
+import { ownerWarnings } from '../../compose/volume-owners.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { LocalVolume } from '../../domain/operations/local-volume.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
@@ -59,7 +60,7 @@ function startingNow(spec: ServiceSpec): ServiceSpec {
  * @param tempDir is removed at the end
  */
 export async function prepareVolumes(
-  { client, project, tracked }: DataSteps,
+  { client, stack, project, tracked }: DataSteps,
   directories: readonly DirectoryVolume[],
   submission: () => Promise<Submission>,
   { dryRun, tempDir }: { readonly dryRun: boolean; readonly tempDir: string },
@@ -102,6 +103,8 @@ export async function prepareVolumes(
     if (tasks.some(({ deleted }) => deleted?.includes(name)))
       showWarning(`volume ${name} was removed from its node, and starts with only what ${dir} has`);
     showStatus(`${dryRun ? 'Would copy' : 'Copying'} ${dir} to the volume ${name} on ${node}`);
+    for (const line of ownerWarnings(project.services ?? {}, volume, { stack, node }))
+      showWarning(line);
     if (dryRun) continue;
     const archive = Readable.from(archiveOf(volume, tempDir));
     await importArchive(client, name, archive, { to: node, implicit: true }).catch(
@@ -126,9 +129,12 @@ async function* archiveOf(
   for (const path of absent) mkdirSync(join(empty, path), { recursive: true });
   const parts = [
     ...(existsSync(dir) ? ['-C', dir, '.'] : []),
-    ...(absent.length > 0 ? ['-C', empty, '--', ...absent] : []),
+    // A name may begin with a dash, and bsdtar takes a `--` in this place for a file.
+    ...(absent.length > 0 ? ['-C', empty, ...absent.map((path) => `./${path}`)] : []),
   ];
-  const tar = startProcess(['tar', '--create', '--numeric-owner', '--file=-', ...parts]);
+  // Otherwise the tar of macOS adds a `._NAME` for each file with extended attributes, and omits real files with such names.
+  const env = { ...process.env, COPYFILE_DISABLE: '1' };
+  const tar = startProcess(['tar', '--create', '--numeric-owner', '--file=-', ...parts], { env });
   const trailerBytes = 20_480;
   let held = Buffer.alloc(0);
   for await (const chunk of tar.stdout as AsyncIterable<Buffer>) {
