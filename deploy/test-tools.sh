@@ -74,6 +74,7 @@ install_tool() (
     smtp) from_apt python3-aiosmtpd ;;
     musl) from_apt musl-tools ;;
     cp-8) from_conda coreutils coreutils=8.31 && ln -sf "$TOOLS/coreutils/bin/cp" "$NATSWARM_BIN/cp-8" ;;
+    bsdtar) from_apt libarchive-tools ;;
     xfs) from_apt xfsprogs ;;
     python) from_apt python3 ;;
     ssh) with_no_service_start from_apt openssh-client openssh-server sudo ;;

@@ -52,7 +52,7 @@ require('node:http').createServer((req, res) => {
 
 /** Runs until the engine's namespaces end. With `loginFile`, it requires the `USER:PASSWORD` that is in it. */
 export async function startRegistry(
-  engine: Engine,
+  engine: Pick<Engine, 'enter'>,
   port: number,
   address = '127.0.0.1',
   loginFile = '',
