@@ -1,6 +1,5 @@
 import { appendFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import process from 'node:process';
 import { BASH, SLEEP, WEB_1, WEB_2 } from '../support/engine.ts';
 import { lastRelease } from '../support/outages/systems.ts';
 import { releasedCommand } from '../support/released-command.ts';
