@@ -44,6 +44,12 @@ const pingMs = { every: 2_000, limit: 8_000 } as const;
 /** The daemon has not answered a ping in time. It may only be busy. */
 export class Unresponsive extends Error {}
 
+class TunnelLost extends Error {}
+
+/** Whether the SSH connection is gone. It is never opened again, so waiting does not help. */
+export const isTunnelLost = (error: unknown): boolean =>
+  error instanceof TunnelLost || (error instanceof Error && isTunnelLost(error.cause));
+
 /** Runs work that may rightly take long, and aborts it when the daemon no longer responds at all. */
 export async function whileResponsive<T>(
   host: DaemonHost,
@@ -100,6 +106,8 @@ const sendUntil = (
     (error: NodeJS.ErrnoException) => {
       const known = host.tunnel === undefined ? causes : tunnelCauses;
       const cause = known[error.code ?? ''] ?? errorText(error);
+      if (host.tunnel !== undefined && error.code === 'ECONNREFUSED')
+        throw new TunnelLost(unreachable(host, cause).message);
       const isUnchosen = host.isGuess === true || host.from === localHost.from;
       const advice = isUnchosen ? contextAdvice() : undefined;
       throw unreachable(host, advice === undefined ? cause : `${cause}\n${advice}`);

@@ -1,3 +1,4 @@
+import { isTunnelLost } from '../../client/ask-daemon.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { isUnavailable, retry } from '../../client/wait.ts';
 import { failureReport, type Named } from '../../compose/failure.ts';
@@ -27,14 +28,20 @@ export const isTooLarge = (error: unknown): boolean =>
   (error instanceof HttpError && error.status === 413) || hasReason(error, 'too-large');
 
 /** Repeats a request for up to `limitMs` while no manager responds: that is not a failure of the release. */
-export function patiently({ call }: StackApi, limitMs: number): ReleaseCall {
+export function patiently({ call, stack }: StackApi, limitMs: number): ReleaseCall {
   return (name, request) => {
     const narrator = new Narrator(say);
     return retry(() => call(name, request), {
       limitMs,
       mayPass: isUnavailable,
-      onRetry: (error) =>
-        narrator.show([['the swarm', { state: 'waiting', text: userMessage(error) }]]),
+      onRetry: (error) => {
+        if (isTunnelLost(error))
+          throw new Error(
+            `the SSH connection was lost. A release that has begun continues; "natswarm release ls ${stack}" shows its outcome`,
+          );
+        const [text = ''] = userMessage(error).split('\n');
+        narrator.show([['the swarm', { state: 'waiting', text }]]);
+      },
     });
   };
 }

@@ -99,6 +99,23 @@ test('a deploy logs in once, names its steps, and removes only abandoned tempora
   expect((await temporaryTags()).split('\n').toSorted()).toEqual([recent, 'own']);
 });
 
+test('a deploy that loses its SSH connection says so at once, and its release continues', async () => {
+  await checkout('one', 'disconnected');
+  const deploy = run('cd one; natswarm deploy prod >~/progress');
+  const isUpdating = async (): Promise<boolean> =>
+    (await run('grep updating ~/progress')).code === 0;
+  await until(isUpdating, 60_000, 'the update');
+  await on(server, 'kill $(ps -o pid= --ppid $(systemctl show --value --property MainPID ssh))');
+  expect(await deploy).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/SSH connection was lost.*"natswarm release ls prod"/),
+  });
+  const hasEnded = async (): Promise<boolean> =>
+    !(await must('natswarm release ls prod')).includes('running');
+  await until(hasEnded, 30_000, 'the end of the release');
+  expect(await pageOf('prod_web')).toBe('disconnected');
+});
+
 test.each([10, 2])(
   'a sudo user outside the docker group builds six services with MaxSessions %i',
   async (sessions) => {
