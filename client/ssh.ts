@@ -46,10 +46,10 @@ const startSsh = (args: readonly string[], detached: boolean, scope?: AbortSigna
     stderrMax: outputLengthMax,
   });
 
-/** After the login and its prompts, the master moves to the background, where Ctrl+C does not reach it. */
 const masterOptions = [
   'ControlMaster=yes',
-  'ControlPersist=yes',
+  // with this setting, ssh would discard the messages of a ProxyCommand or a jump host
+  'ControlPersist=no',
   'ClearAllForwardings=yes',
   'ForwardAgent=no',
   'RemoteCommand=none',
@@ -95,6 +95,28 @@ function showNotices(ssh: Child, destination: string): void {
   createInterface({ input: ssh.stderr }).on('line', (line) => {
     if (line !== '' && ++count <= noticeLinesMax) setTimeout(show, noticeMs, line).unref();
   });
+}
+
+/** The time for the last messages of a failed login, ms. A proxy may keep the pipe open for much longer. */
+const lastWordsMs = 500;
+
+/** Logs in, after which the master moves to the background, where Ctrl+C does not reach it. Resolves with the outcome of a failure. */
+async function startMaster(
+  address: SshAddress,
+  options: readonly string[],
+  isBatch: boolean,
+  scope: AbortSignal | undefined,
+): Promise<Outcome | undefined> {
+  // BatchMode does not apply to a jump host, but a detached process has no terminal to prompt on
+  const ssh = startSsh([...options, '-f', '-N', ...sshArguments(address)], isBatch, scope);
+  showNotices(ssh, destinationOf(address));
+  ssh.stdin.end();
+  for (const pipe of [ssh.stdout, ssh.stderr]) (pipe as Socket).unref();
+  await once(ssh, 'exit');
+  if (ssh.exitCode === 0) return undefined;
+  const timer = setTimeout(() => ssh.stderr.destroy(), lastWordsMs);
+  const { stderr } = await ssh.ended.finally(() => clearTimeout(timer));
+  return { code: sshFailed, stdout: '', stderr: printable(stderr) };
 }
 
 /** The default of sshd's `MaxSessions`. */
@@ -152,12 +174,9 @@ export class SshConnection {
     guard.unref();
     (guard.stdin as Socket).unref();
     const options = [...this.#control, ...masterOptions, ...(isBatch ? ['-oBatchMode=yes'] : [])];
-    const args = [...options, ...sshArguments(address), `echo ${marker}`];
-    // BatchMode does not apply to a jump host, but a detached process has no terminal to prompt on
-    const ssh = startSsh(args, isBatch, signal);
-    showNotices(ssh, destinationOf(address));
-    const login = outcomeOf(ssh);
-    // a jump host's process may outlast ssh
+    const login = startMaster(address, options, isBatch, signal).then(
+      (failure) => failure ?? outcomeOf(this.#client('master', `echo ${marker}`)),
+    );
     const { code, stdout, stderr } = await (signal ? within(signal, login) : login);
     this.#loginOutput = stdout;
     if (code === 0) return this;
