@@ -6,11 +6,15 @@ import { randomBytes } from 'node:crypto';
 import type { Client } from '../client/client.ts';
 import type { DaemonHost } from '../client/host.ts';
 import { withSpareConnections } from '../client/spare-connections.ts';
-import { filtered } from '../domain/model/docker-api.ts';
+import { type ApiService, filtered } from '../domain/model/docker-api.ts';
+import { shortImageName } from '../domain/spec/image.ts';
 import { outcomeOf, startProcess } from '../lib/process.ts';
+import { buildRounds, type BuildTarget, buildTargets } from './build-order.ts';
 import type { Program, ReadProject } from './compose.ts';
 import { type Build, builtServices, contentName } from './images.ts';
+import type { StackApi } from './stack-api.ts';
 import { dockerAt } from './stack-deploy.ts';
+import { swarmName } from './swarm-names.ts';
 
 const temporaryRepo = 'natswarm-build';
 /** A temporary tag of this age was left by a command that was killed, ms. */
@@ -21,27 +25,81 @@ export interface BuildInput extends Pick<ReadProject, 'project' | 'projectDir'> 
   readonly envFile: readonly string[];
 }
 
+interface ApiImage {
+  readonly Id: string;
+  readonly Config?: { readonly Labels?: Readonly<Record<string, string>> | null };
+}
+
 /** Builds in the engine behind the daemon, and tags each image after its content. Rejects if a build fails; Compose has shown why. */
-export async function buildImages(client: Client, input: BuildInput): Promise<readonly Build[]> {
+export async function buildImages(api: StackApi, input: BuildInput): Promise<readonly Build[]> {
+  const builds: Build[] = [];
+  for (const round of buildRounds(buildTargets(input.project))) {
+    const built = await buildTogether(api, input, round);
+    const bases = new Set(round.flatMap((target) => target.bases));
+    await Promise.all(Array.from(bases, (base) => requireOwnBase(api, base, builds)));
+    builds.push(...built);
+  }
+  return builds;
+}
+
+/** A Dockerfile names its base by the tag that other deploys move, so this checks afterwards that none has. */
+async function requireOwnBase(
+  client: Client,
+  base: string,
+  builds: readonly Build[],
+): Promise<void> {
+  const own = builds.filter(({ image }) => shortImageName(image) === base);
+  const { Id } = await client.get<ApiImage>(`/images/${base}/json`);
+  if (own.length > 0 && own.every(({ id }) => id !== Id))
+    throw new Error(
+      `another build has replaced the base image ${base} meanwhile; nothing was deployed. Deploy again`,
+    );
+}
+
+/** Of services that share a build, selects the one that has built the deployed image. Compose labels an image with that name. */
+async function builderOf(api: StackApi, { services }: BuildTarget): Promise<string> {
+  const [first = ''] = services;
+  if (services.length === 1) return first;
+  const names = services.map((name) => `${api.stack}_${swarmName(name)}`);
+  const deployed = (await api.list<ApiService>('services')).find(({ Spec }) =>
+    names.includes(Spec.Name),
+  );
+  const name = deployed?.Spec.TaskTemplate.ContainerSpec?.Image;
+  const image = name ? await imageNamed(api, name) : undefined;
+  return (
+    services.find((one) => one === image?.Config?.Labels?.['com.docker.compose.service']) ?? first
+  );
+}
+
+const imageNamed = (client: Client, name: string): Promise<ApiImage | undefined> =>
+  client.get<ApiImage>(`/images/${name}/json`).catch(() => undefined);
+
+async function buildTogether(
+  api: StackApi,
+  input: BuildInput,
+  targets: readonly BuildTarget[],
+): Promise<readonly Build[]> {
   const prefix = `${temporaryRepo}:${Date.now()}-${randomBytes(6).toString('hex')}-`;
-  const isBuilt = await withSpareConnections(client.host, (host) => runBuild(host, input, prefix));
-  const ids = await temporaryTags(client);
+  const builders = await Promise.all(targets.map((target) => builderOf(api, target)));
+  const tags = new Map(builders.map((service, i) => [service, prefix + i]));
+  const isBuilt = await withSpareConnections(api.host, (host) => runBuild(host, input, tags));
+  const ids = await temporaryTags(api);
   try {
     if (!isBuilt) throw new Error('image build failed; nothing was deployed');
     return await Promise.all(
-      builtServices(input.project).map(async ([service, { image }], i): Promise<Build> => {
+      targets.map(async ({ services, image }, i): Promise<Build> => {
         const id = ids.get(prefix + i);
         if (id === undefined)
-          throw new Error(`the manager lacks the image built for ${service}; nothing was deployed`);
+          throw new Error(`the manager lacks this build of ${image}; nothing was deployed`);
         const query = new URLSearchParams({ ...contentName(image, id), 'natswarm-prunable': '1' });
-        await client.ask('POST', `/images/${id}/tag?${query.toString()}`);
-        return { service, image, id };
+        await api.ask('POST', `/images/${id}/tag?${query.toString()}`);
+        return { services, image, id };
       }),
     );
   } finally {
     const spent = [...ids.keys()].filter((tag) => tag.startsWith(prefix) || isAbandoned(tag));
     // a later deploy removes a tag that remains
-    await Promise.allSettled(spent.map((tag) => client.ask('DELETE', `/images/${tag}?noprune=1`)));
+    await Promise.allSettled(spent.map((tag) => api.ask('DELETE', `/images/${tag}?noprune=1`)));
   }
 }
 
@@ -59,14 +117,14 @@ async function temporaryTags(client: Client): Promise<ReadonlyMap<string, string
   return new Map(tags.filter(([tag]) => tag.startsWith(`${temporaryRepo}:`)));
 }
 
-/** Resolves with whether all builds have succeeded. The temporary tag of each is the prefix and its index. */
+/** Builds the services that have a temporary tag, and resolves with whether all builds have succeeded. */
 async function runBuild(
   host: DaemonHost,
   { compose, project, projectDir, envFile }: BuildInput,
-  prefix: string,
+  tags: ReadonlyMap<string, string>,
 ): Promise<boolean> {
   const args = envFile.flatMap((one) => ['--env-file', one]);
-  args.push('--project-directory', projectDir, '--file', '-', 'build');
+  args.push('--project-directory', projectDir, '--file', '-', 'build', ...tags.keys());
   const child = startProcess([...compose, ...args], {
     // with attestations, an image that is built again from the same files is another one
     env: { ...process.env, ...dockerAt(host), BUILDX_NO_DEFAULT_ATTESTATIONS: '1' },
@@ -74,9 +132,13 @@ async function runBuild(
   });
   const { name, secrets } = project;
   const services = Object.fromEntries(
-    builtServices(project).map(([service, { build, image, platform }], i) => [
+    builtServices(project).map(([service, { build, image, platform }]) => [
       service,
-      { build: { ...build, tags: [...(build?.tags ?? []), prefix + i] }, image, platform },
+      {
+        build: { ...build, tags: (build?.tags ?? []).concat(tags.get(service) ?? []) },
+        image,
+        platform,
+      },
     ]),
   );
   const { code } = await outcomeOf(child, JSON.stringify({ name, services, secrets }));
@@ -88,11 +150,9 @@ export async function latestBuilds(
   client: Client,
   { project }: BuildInput,
 ): Promise<readonly Build[]> {
-  const found = builtServices(project).map(([service, { image }]) =>
-    client.get<{ readonly Id: string }>(`/images/${image}/json`).then(
-      ({ Id: id }): readonly Build[] => [{ service, image, id }],
-      () => [],
-    ),
-  );
+  const found = buildTargets(project).map(async ({ services, image }) => {
+    const id = (await imageNamed(client, image))?.Id;
+    return id === undefined ? [] : [{ services, image, id }];
+  });
   return (await Promise.all(found)).flat();
 }

@@ -15,8 +15,8 @@ export const builtServices = ({ name: project, services = {} }: ComposeProject):
   );
 
 export interface Build {
-  /** The service's name in the Compose file. */
-  readonly service: string;
+  /** The services' names in the Compose file. */
+  readonly services: readonly string[];
   readonly image: string;
   readonly id: string;
 }
@@ -33,7 +33,7 @@ export async function withBuiltImages(
   const named = { ...project.services, ...Object.fromEntries(builtServices(project)) };
   const entries = Object.entries(named).map(async ([name, service]) => {
     const { image = '', 'x-original-name': original = name } = service;
-    const own = builds.find((one) => one.service === original);
+    const own = builds.find((one) => one.services.includes(original));
     const build = own ?? builds.find((one) => shortImageName(one.image) === shortImageName(image));
     if (build === undefined || (own === undefined && (await isPinnedTo(api, name, build))))
       return [name, service] as const;

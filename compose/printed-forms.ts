@@ -35,3 +35,12 @@ export function deviceOf(device: ComposeDevice | string): ComposeDevice {
     : rest;
   return { source, target, permissions };
 }
+
+export interface ComposeBuild {
+  readonly context?: string;
+  readonly dockerfile?: string;
+  readonly dockerfile_inline?: string;
+  readonly args?: Readonly<Record<string, string | null>>;
+  readonly additional_contexts?: Readonly<Record<string, string>>;
+  readonly tags?: readonly string[];
+}

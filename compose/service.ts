@@ -4,7 +4,13 @@ import { isSecurityOption } from '../domain/spec/engine-labels.ts';
 import { type Fields, filledOnly, keptFields, mapped, type Note } from './kept-fields.ts';
 import { mountsOf, type ServiceMounts } from './mounts.ts';
 import { type ComposePort, portsOf } from './ports.ts';
-import { type ComposeDevice, deviceOf, type FileUse, modeBits } from './printed-forms.ts';
+import {
+  type ComposeBuild,
+  type ComposeDevice,
+  deviceOf,
+  type FileUse,
+  modeBits,
+} from './printed-forms.ts';
 
 type Texts = Readonly<Record<string, string>>;
 interface Amounts {
@@ -34,7 +40,7 @@ export interface ComposeService extends ServiceMounts {
   readonly ipc?: string;
   readonly pid?: string;
   readonly volumes_from?: readonly string[];
-  readonly build?: { readonly context?: string; readonly tags?: readonly string[] };
+  readonly build?: ComposeBuild;
   readonly platform?: string;
   readonly container_name?: string;
   readonly cpus?: number | string;

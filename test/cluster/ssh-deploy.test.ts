@@ -12,6 +12,7 @@ import { canRunSystemd } from '../support/systemd-machine.ts';
 const test = canRunSystemd ? always : always.skip;
 let hosts: SshHosts;
 let server: SshHost;
+let released: string;
 
 const run = (script: string): Promise<CommandResult> => hosts.laptop.run(...BASH, script);
 const must = (script: string): Promise<string> => mustRunLong(hosts.laptop, `set -e\n${script}`);
@@ -34,7 +35,7 @@ async function checkout(dir: string, page: string, services: object = shop): Pro
 const slowDocker = `#!/bin/sh
 PATH=\${PATH#*:}
 "\${0##*/}" "$@" || exit
-case "$*" in *' build') env -u DOCKER_HOST sh -c "$AFTER_BUILD" ;; esac`;
+case "$*" in *' build '*) env -u DOCKER_HOST sh -c "$AFTER_BUILD" ;; esac`;
 
 /** Deploys one checkout as `prod`. Just after its build, another one with the same image name is built and deployed. */
 async function overlap(label: string, otherStack: string, path = '$PATH'): Promise<void> {
@@ -51,6 +52,7 @@ async function overlap(label: string, otherStack: string, path = '$PATH'): Promi
 beforeAll(async () => {
   hosts = await startSshHosts(1);
   server = hosts.host(1);
+  released = await releasedCommand(hosts, '2ba1786b');
   await hosts.loadImage();
   await hosts.laptop.write('slow-docker', slowDocker);
   await must(`natswarm node add --init root@s1
@@ -60,7 +62,7 @@ afterAll(() => hosts?.down());
 
 test('a stack that 0.4.0 has built keeps its containers, also those that share an image', async () => {
   await checkout('one', 'first');
-  await must(`cd one; ${await releasedCommand(hosts, '2ba1786b')} deploy prod`);
+  await must(`cd one; ${released} deploy prod`);
   const before = await on(server, 'docker ps --quiet');
   await must('cd one; natswarm deploy prod');
   expect(await on(server, 'docker ps --quiet')).toBe(before);
@@ -82,6 +84,32 @@ test('of two checkouts of one stack, the deploy that ends last runs its own buil
   await hosts.laptop.installPlugins();
   await overlap('with buildx', 'prod');
   expect(await must('natswarm release diff prod')).not.toContain('prod_web');
+});
+
+test('services with the same build keep the image that 0.4.0 gave them, and the dry run agrees', async () => {
+  await hosts.laptop.installPlugins();
+  const app = { build: '.', image: 'shop/app' };
+  await checkout('twins', 'twins', { b: app });
+  await must(`cd twins; ${released} deploy`);
+  const before = await containerOf('twins_b');
+  await checkout('twins', 'twins', { a: app, b: app });
+  expect(await must('cd twins; natswarm deploy; natswarm deploy --dry-run')).toContain(
+    'Nothing would change',
+  );
+  expect(await containerOf('twins_b')).toBe(before);
+});
+
+test('an image gets this deploy’s build of its base, or the deploy fails', async () => {
+  await checkout('based', 'based', { web: shop.web, child: { build: 'child' } });
+  await hosts.laptop.write('based/child/Dockerfile', 'FROM shop/web\n');
+  await must('cd based; natswarm deploy');
+  expect(await pageOf('based_child')).toBe('based');
+  const overlapped = `cd based; AFTER_BUILD='docker tag ${WEB_1} shop/web' PATH=~/slow:$PATH natswarm deploy`;
+  expect(await run(overlapped)).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('replaced the base image shop/web'),
+  });
+  expect(await pageOf('based_child')).toBe('based');
 });
 
 test('a deploy logs in once, names its steps, and removes only abandoned temporary tags', async () => {
@@ -144,6 +172,15 @@ test('a sign-in link is shown while the login waits for it', async () => {
   await until(isShown, 20_000, 'the link');
   await on(server, 'touch /run/signed-in');
   expect(await command).toContain('succeeded');
+});
+
+test('the sign-in link of a proxy command is shown too', async () => {
+  const proxy =
+    'echo Open https://proxy.example >&2; until grep -q proxy.example ~/said; do sleep 0.1; done; exec ssh -W localhost:22 root@s1';
+  await hosts.laptop.write('proxy', proxy);
+  await must(String.raw`printf 'Host gated\n HostKeyAlias s1\n ProxyCommand sh proxy\n' >>~/.ssh/config
+    natswarm tree --host ssh://root@gated 2>~/said`);
+  expect(await must('cat ~/said')).toContain('root@gated: Open https://proxy.example');
 });
 
 test.each(['desktop-linux', 'default'])(
