@@ -2,7 +2,7 @@
 
 import { userMessage } from '../../client/user-message.ts';
 import type { StackApi } from '../../compose/stack-api.ts';
-import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
+import type { ApiNode, ApiService, ApiTask } from '../../domain/model/docker-api.ts';
 import { printableLine } from '../../domain/printable.ts';
 import { impactLines } from '../../domain/stacks/impact.ts';
 import { historyIn, type ReleaseView, type StackHistory } from '../../sdk/release.ts';
@@ -15,7 +15,11 @@ export async function aftermathOf(api: StackApi, release: ReleaseView): Promise<
     ]),
     historyIn(api.call, api.stack).catch(() => undefined),
   ]);
-  if (release.Unapplied)
+  // a deploy of the same version shares the number of a listed release
+  const isRepeat = history?.Releases.some(
+    ({ ID, Number: number }) => number === release.Number && ID !== release.ID,
+  );
+  if (release.Unapplied || isRepeat)
     return [...state, ...earlierFaultLines(api.stack, release, history)].map(printableLine);
   const lines =
     release.Outcome === 'rolled-back'
@@ -25,15 +29,17 @@ export async function aftermathOf(api: StackApi, release: ReleaseView): Promise<
 }
 
 async function stateLines(api: StackApi, release: ReleaseView): Promise<readonly string[]> {
-  const [services, tasks, domains] = await Promise.all([
+  const [services, tasks, domains, nodes] = await Promise.all([
     api.list<ApiService>('services'),
     api.list<ApiTask>('tasks'),
     api.call('proxy.list', {}).catch(() => undefined),
+    api.get<readonly ApiNode[]>('/nodes').catch(() => []),
   ]);
   if (services.length === 0) return [`Stack ${api.stack} has no services now.`];
   const releasedAt =
     release.Undone || release.Unapplied ? undefined : Date.parse(release.CreatedAt);
-  const lines = impactLines({ services, tasks, domains, releasedAt, now: Date.now() });
+  const downIds = nodes.flatMap(({ ID, Status }) => (Status.State === 'down' ? ID : []));
+  const lines = impactLines({ services, tasks, domains, downIds, releasedAt, now: Date.now() });
   if (lines.length === 0) return [];
   return [`Current state of ${api.stack}:`, ...lines.map((line) => `  ${line}`)];
 }

@@ -27,7 +27,7 @@ import {
 } from '../stacks/history.ts';
 import { defaultTargetOf, recordDrift, recordFirst } from './stacks/record.ts';
 import { Restore } from './stacks/restore.ts';
-import { isFaulty } from '../stacks/review.ts';
+import { isFaulty, isStrandedRepeat } from '../stacks/review.ts';
 import { brokenServices } from '../stacks/standing.ts';
 import { patchOf } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
@@ -200,10 +200,11 @@ export function numbered(view: View, stack: string, number: number): Release {
 }
 
 /** Scripts run `deploy || rollback`. If that deploy has changed nothing, a sound release must not be undone in its place. */
-function emptyRollback(draft: Draft, current: Release, unapplied: Release) {
+function emptyRollback(draft: Draft, current: Release, last: Release) {
   const { stack } = current;
+  const subject = last.isRepeat ? 'the last deploy' : `release ${last.number}`;
   draft.warnings.push(
-    `release ${unapplied.number} has changed nothing, so ${stack} stays as it is; to go further back, give a number`,
+    `${subject} has changed nothing, so ${stack} stays as it is; to go further back, give a number`,
   );
   for (const { name, text } of brokenServices(draft.view, stack, draft.ctx.now))
     draft.warnings.push(`${name} has not converged: ${text}`);
@@ -221,8 +222,11 @@ export function rollbackOf(
 ) {
   const [draft, current] = [new Draft(view, ctx), currentOf(view, stack)];
   const last = releasesOf(view, stack).at(-1);
-  const followsUnapplied = last?.isUnapplied && last.restores === undefined;
-  const mayStay = to === undefined && followsUnapplied && servicesOf(view, stack).length > 0;
+  const isBlameless =
+    last &&
+    last.restores === undefined &&
+    (last.isUnapplied || isStrandedRepeat(view, last, ctx.now));
+  const mayStay = to === undefined && isBlameless && servicesOf(view, stack).length > 0;
   if (mayStay && current && !isFaulty(view, current, ctx.now))
     return emptyRollback(draft, current, last);
   // the recorded drift may push the oldest release out of the history

@@ -13,6 +13,8 @@ export interface ObservedStack {
   readonly tasks: readonly ApiTask[];
   /** Undefined if the sites could not be read. */
   readonly domains: readonly ApiDomain[] | undefined;
+  /** The nodes that are down. Their tasks do not show that during the grace period. */
+  readonly downIds?: readonly string[];
   /** When the failed release began, ms. Undefined if the specs are not the release's, because it was rolled back or never applied. */
   readonly releasedAt: number | undefined;
   readonly now: number;
@@ -51,12 +53,12 @@ export function impactLines(stack: ObservedStack): readonly string[] {
 function serviceEntry(
   service: ApiService,
   tasks: readonly ApiTask[],
-  { releasedAt, now }: ObservedStack,
+  { downIds = [], releasedAt, now }: ObservedStack,
 ): Entry | undefined {
   const { Name, Mode, Labels, EndpointSpec } = service.Spec;
   if (isJob(service.Spec) || Mode.Replicated?.Replicas === 0) return undefined;
   const { TaskReason, Desired } = serviceStatusOf(service, tasks, { now });
-  const running = tasks.filter(isLive);
+  const running = tasks.filter((task) => isLive(task) && !downIds.includes(task.NodeID ?? ''));
   const text = `${Name} (${running.length}/${Desired} running)`;
   if (running.length === 0) {
     if (tasks.some(isServing)) return { state: 'unknown', text: `${Name} (its node is down)` };

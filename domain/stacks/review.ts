@@ -2,8 +2,8 @@ import { controllersLevel, levelOf } from '../format/levels.ts';
 import { isJob } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import type { Release, StackContent } from '../model/release.ts';
-import { exitsIn, healthIn, presentSlots } from '../orchestrate/exits.ts';
-import { earlyCrashMs } from '../orchestrate/health.ts';
+import { exitsIn, healthIn, presentSlots, replicasIn } from '../orchestrate/exits.ts';
+import { earlyCrashMs, isUnknown } from '../orchestrate/health.ts';
 import type { Plan } from '../orchestrate/plan.ts';
 import type { Slot } from '../orchestrate/slot.ts';
 import { patchOf } from '../store/changes.ts';
@@ -80,6 +80,15 @@ export function isFaulty(view: View, release: Release, now: number): boolean {
   // it has yet to succeed, so every crash is an early one
   if (crashingIn(view, release.stack, now, Infinity)) return true;
   return serviceStandings(view, release, now).some(({ state }) => state === 'failed');
+}
+
+/** Whether a deploy of the same version has failed only for services that have a replica on a lost node. */
+export function isStrandedRepeat(view: View, { isRepeat, failure }: Release, now: number): boolean {
+  if (!isRepeat || failure === undefined) return false;
+  return failure.services.every(({ name }) => {
+    const service = view.serviceByName(name);
+    return service !== undefined && replicasIn(view, service, now).some(isUnknown);
+  });
 }
 
 function ofRelease(view: View, release: Release, now: number): Verdict {

@@ -91,9 +91,21 @@ test.each([
   ['a partial automatic rollback', { Undone: { Steps: [], Errors: ['x'] } }, 'rollback shop 2"'],
   ['a first release', { Number: 1 }, '"natswarm deploy"'],
 ])('%s ends with the command to run', async (_, release, command) => {
-  const Releases = [2, 1].map((Number) => ({ Number, Outcome: 'succeeded' }));
+  const Releases = [2, 1].map((Number) => ({ ID: failed.ID, Number, Outcome: 'succeeded' }));
   const history = [{ ID: 'shop', Drift: [], Releases }];
   expect(await ending({ '/natswarm/releases': history }, release)).toContain(command);
+});
+
+test('an unchanged deploy that fails during a node’s grace period names the node, and advises no rollback', async () => {
+  const Releases = [3, 2].map((Number) => ({ ID: `r${Number}`, Number, Outcome: 'succeeded' }));
+  const text = await ending({
+    '/natswarm/releases': [{ ID: 'shop', Current: 3, Drift: [], Releases }],
+    '/services': [web],
+    '/tasks': [{ ...task('new'), NodeID: 'n' }],
+    '/nodes': [{ ID: 'n', Status: { State: 'down' } }],
+    [sitesPath]: [],
+  });
+  expect(text).toBe('Current state of shop:\n  Unknown: web (its node is down)');
 });
 
 function healthReport(Id: string, outputs: readonly unknown[]): Promise<string> {

@@ -112,3 +112,12 @@ test.each([
     });
   },
 );
+
+test('it keeps a release whose unchanged deploy has failed only for a lost node', () => {
+  shop.deploy(stack('web:2'));
+  shop.world.lose('n2');
+  const repeat = shop.submit(stack('web:2'), { timeoutMs: 30_000 });
+  expect(shop.finish(repeat)).toMatchObject({ isRepeat: true, outcome: 'failed' });
+  shop.finish(shop.world.send('release.rollback', { id: 'shop', timeoutMs: 30_000 }).id);
+  expect(shop.service('web').spec.TaskTemplate.ContainerSpec.Image).toBe('web:2');
+});
