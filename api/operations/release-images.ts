@@ -10,6 +10,7 @@ import {
   lookupCredentials,
   resolutionOf,
   wasLookedUp,
+  withKeptPlatforms,
   withoutEarlierPulls,
 } from '../../domain/images/unresolved-tag.ts';
 import { entryIn } from '../../domain/maps.ts';
@@ -72,7 +73,8 @@ export async function resolveService(
 ): Promise<ResolvedService> {
   const before = service?.spec;
   const { Image: image } = imageOf(spec);
-  if (isPinned(image) || !wasLookedUp(spec, before)) return withImages(deps, spec, service, true);
+  if (isPinned(image)) return { spec: withKeptPlatforms(spec, before), warnings: [] };
+  if (!wasLookedUp(spec, before)) return withImages(deps, spec, service, true);
   const { warnings = [], ...local } = await imagesMeant(deps, spec, before);
   const offered = local.images ?? before?.TaskTemplate.ContainerSpec.LocalImages ?? [];
   const view = await deps.swarm.read();

@@ -10,6 +10,7 @@ import type { DaemonHost } from '../../client/host.ts';
 import { poolSize } from '../../client/tunnel.ts';
 import { entryIn } from '../../domain/maps.ts';
 import { Queue } from '../../lib/async.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
 import { type ReadGroups, readsWith } from './read-ahead.ts';
 
 export type Noun = 'service' | 'network' | 'secret' | 'config';
@@ -31,6 +32,9 @@ interface Reply {
   readonly headers: IncomingHttpHeaders;
   readonly body: Buffer;
 }
+
+/** The engine waits for a registry's response without a limit. After this time, the registry counts as unavailable, ms. */
+const lookupLimitMs = 30_000;
 
 const target =
   /^(?:\/v([\d.]+))?\/(service|network|secret|config)s(?:\/([^/?]+))?(\/update)?(?:\?.*)?$/;
@@ -122,7 +126,8 @@ export class Rehearsal {
   /** Sends a read, and those that the client is expected to send next. */
   #read({ method = 'GET', url = '', headers }: IncomingMessage): Promise<Reply> {
     const ask = async (path: string): Promise<Reply> => {
-      const response = await openRequest(this.#daemon, { method, path, headers });
+      const limit = path.includes('/distribution/') && { signal: timeoutSignal(lookupLimitMs) };
+      const response = await openRequest(this.#daemon, { method, path, headers, ...limit });
       const body = await buffer(response);
       return { status: response.statusCode ?? 502, headers: response.headers, body };
     };

@@ -34,6 +34,14 @@ export function wasLookedUp(spec: unknown, before: ServiceSpec | undefined): boo
   return mode === 'always' || (mode === 'changed' && !isSameInFile(spec, before));
 }
 
+/** If the docker CLI keeps a digest, or cannot look it up, it omits the image's platforms. Without them, the spec would be a new version. */
+export function withKeptPlatforms(spec: unknown, before: ServiceSpec | undefined): unknown {
+  const [sent, present] = [imageOf(spec), imageOf(before)];
+  const isFromDeploy = plainFields(spec)?.['ResolveImage'] !== undefined;
+  const isOmitted = sent.Image === present.Image && sent.Platforms === undefined;
+  return isFromDeploy && isOmitted ? withImage(spec, present) : spec;
+}
+
 export const isDigestOf = (tag: string, image: string): boolean =>
   shortImageName(image).startsWith(`${shortImageName(tag)}@`);
 

@@ -25,7 +25,7 @@ let worker: Host;
 let dir: string;
 let registry: string;
 let isPublic = true;
-let fault: number | 'disconnect' | undefined;
+let fault: number | 'disconnect' | 'silence' | undefined;
 
 /** Starts a proxy in front of the registry. While the registry is public, the proxy logs in for its clients. */
 async function startFront(socketPath: string): Promise<string> {
@@ -33,7 +33,8 @@ async function startFront(socketPath: string): Promise<string> {
   const authorization = `Basic ${btoa(`ci:${password}`)}`;
   const server = createServer((req, res) => {
     if (fault === 'disconnect') return void res.destroy();
-    if (fault && req.url !== '/v2/') return void res.writeHead(fault).end('try again later');
+    if (fault && req.url !== '/v2/')
+      return void (fault === 'silence' || res.writeHead(fault).end('try again later'));
     const headers = { ...req.headers, ...(isPublic && { authorization }) };
     const upstream = request({ socketPath, method: req.method, path: req.url, headers }, (reply) =>
       reply.pipe(res.writeHead(reply.statusCode ?? 502, reply.headers)),
@@ -132,7 +133,7 @@ afterAll(async () => {
   await hosts?.down();
 });
 
-test.each([429, 503, 'disconnect'] as const)(
+test.each([429, 503, 'disconnect', 'silence'] as const)(
   'an unchanged service keeps its container while a public registry fails with %s',
   async (kind) => {
     const [db, web] = await containers();
@@ -147,6 +148,15 @@ test.each([429, 503, 'disconnect'] as const)(
     await exits(0, deploy('--dry-run'));
   },
 );
+
+test('--resolve-image changed keeps the platforms with the digest, so it adds no release', async () => {
+  const releases = async (): Promise<number> =>
+    (await exits(0, manager.daemon.natswarm({}, 'release', 'ls', 'shop'))).split('\n').length;
+  const before = await releases();
+  await exits(0, deploy('--resolve-image=changed', '--dry-run'));
+  await exits(0, deploy('--resolve-image=changed'));
+  expect(await releases()).toBe(before);
+});
 
 test('a deploy fails if the registry has lost the tag', async () => {
   const before = await containers();
