@@ -2,13 +2,12 @@ import { once } from 'node:events';
 import { mkdtempSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
 import { finished, pipeline, Transform } from 'node:stream';
 import { errorText } from '../domain/errors.ts';
 import { entryIn } from '../domain/maps.ts';
 import { within } from '../lib/async.ts';
 import { type Child, outcomeOf as processOutcome, startProcess } from '../lib/process.ts';
-import { progress, showWarning } from './progress.ts';
+import { showWarning } from './progress.ts';
 import {
   destinationOf,
   loginFailure,
@@ -17,6 +16,7 @@ import {
   shellCommand,
   sshArguments,
 } from './ssh-address.ts';
+import { showNotices } from './ssh-notices.ts';
 
 export interface Outcome {
   readonly code: number;
@@ -48,7 +48,7 @@ const startSsh = (args: readonly string[], detached: boolean, scope?: AbortSigna
 
 const masterOptions = [
   'ControlMaster=yes',
-  // with this setting, ssh would discard the messages of a ProxyCommand or a jump host
+  // a persistent master discards the messages of a ProxyCommand or a jump host
   'ControlPersist=no',
   'ClearAllForwardings=yes',
   'ForwardAgent=no',
@@ -79,21 +79,6 @@ export function afterMarker(): Transform {
       if (at >= 0) this.emit('marker');
       done(null, at < 0 ? undefined : data.subarray(at + line.length));
     },
-  });
-}
-
-/** A login that takes longer after it has printed a line may be waiting for the user, ms. */
-const noticeMs = 2_000;
-const noticeLinesMax = 100;
-
-/** Shows what ssh prints during a login that does not finish, such as a sign-in link. An ordinary banner stays hidden. */
-function showNotices(ssh: Child, destination: string): void {
-  let count = 0;
-  const show = (line: string): void => {
-    if (ssh.exitCode === null && !ssh.killed) progress(`${destination}: ${printable(line)}`);
-  };
-  createInterface({ input: ssh.stderr }).on('line', (line) => {
-    if (line !== '' && ++count <= noticeLinesMax) setTimeout(show, noticeMs, line).unref();
   });
 }
 
