@@ -42,7 +42,7 @@ function dockerfileOf({
   }
 }
 
-/** Returns the images in `FROM` and `--from`, without the names of stages and named contexts. */
+/** Returns the images in `FROM` and `--from` up to the target stage, without the names of stages and named contexts. */
 function imagesUsedBy(build: ComposeBuild): readonly string[] {
   const args = new Map<string, string>();
   const expanded = (word: string): string =>
@@ -60,6 +60,7 @@ function imagesUsedBy(build: ComposeBuild): readonly string[] {
     const [name = '', value] = first.split('=');
     if (/^ARG$/i.test(instruction) && value !== undefined) args.set(name, expanded(value));
     const isFrom = /^FROM$/i.test(instruction);
+    if (isFrom && build.target !== undefined && named.includes(shortImageName(build.target))) break;
     const source = isFrom ? first : /[-,=]from=([^\s,]+)/.exec(line)?.[1];
     if (source === undefined || instruction.startsWith('#')) continue;
     const image = shortImageName(expanded(source));

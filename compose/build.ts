@@ -81,8 +81,9 @@ async function buildTogether(
 ): Promise<readonly Build[]> {
   const prefix = `${temporaryRepo}:${Date.now()}-${randomBytes(6).toString('hex')}-`;
   const builders = await Promise.all(targets.map((target) => builderOf(api, target)));
-  const tags = new Map(builders.map((service, i) => [service, prefix + i]));
-  const isBuilt = await withSpareConnections(api.host, (host) => runBuild(host, input, tags));
+  const isBuilt = await withSpareConnections(api.host, (host) =>
+    runBuild(host, input, builders, prefix),
+  );
   const ids = await temporaryTags(api);
   try {
     if (!isBuilt) throw new Error('image build failed; nothing was deployed');
@@ -117,14 +118,15 @@ async function temporaryTags(client: Client): Promise<ReadonlyMap<string, string
   return new Map(tags.filter(([tag]) => tag.startsWith(`${temporaryRepo}:`)));
 }
 
-/** Builds the services that have a temporary tag, and resolves with whether all builds have succeeded. */
+/** Builds these services, and resolves with whether all have succeeded. The temporary tag of each is the prefix and its index. */
 async function runBuild(
   host: DaemonHost,
   { compose, project, projectDir, envFile }: BuildInput,
-  tags: ReadonlyMap<string, string>,
+  builders: readonly string[],
+  prefix: string,
 ): Promise<boolean> {
   const args = envFile.flatMap((one) => ['--env-file', one]);
-  args.push('--project-directory', projectDir, '--file', '-', 'build', ...tags.keys());
+  args.push('--project-directory', projectDir, '--file', '-', 'build', ...builders);
   const child = startProcess([...compose, ...args], {
     // with attestations, an image that is built again from the same files is another one
     env: { ...process.env, ...dockerAt(host), BUILDX_NO_DEFAULT_ATTESTATIONS: '1' },
@@ -132,14 +134,15 @@ async function runBuild(
   });
   const { name, secrets } = project;
   const services = Object.fromEntries(
-    builtServices(project).map(([service, { build, image, platform }]) => [
-      service,
-      {
-        build: { ...build, tags: (build?.tags ?? []).concat(tags.get(service) ?? []) },
-        image,
-        platform,
-      },
-    ]),
+    builtServices(project).map(([service, { build, image, platform }], i) => {
+      const index = builders.indexOf(service);
+      // Compose also builds the others if they are additional contexts, which must not move their tags
+      const [first, ...tags] =
+        index < 0
+          ? [prefix + (builders.length + i)]
+          : [image, ...(build?.tags ?? []), prefix + index];
+      return [service, { build: { ...build, tags }, image: first, platform }];
+    }),
   );
   const { code } = await outcomeOf(child, JSON.stringify({ name, services, secrets }));
   return code === 0;

@@ -40,6 +40,7 @@ export interface ComposeBuild {
   readonly context?: string;
   readonly dockerfile?: string;
   readonly dockerfile_inline?: string;
+  readonly target?: string;
   readonly args?: Readonly<Record<string, string | null>>;
   readonly additional_contexts?: Readonly<Record<string, string>>;
   readonly tags?: readonly string[];

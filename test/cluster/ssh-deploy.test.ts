@@ -100,10 +100,18 @@ test('services with the same build keep the image that 0.4.0 gave them, and the 
 });
 
 test('an image gets this deploy’s build of its base, or the deploy fails', async () => {
-  await checkout('based', 'based', { web: shop.web, child: { build: 'child' } });
+  const linked = { context: 'child', additional_contexts: { 'shop/web': 'service:worker' } };
+  await checkout('based', 'based', {
+    web: shop.web,
+    worker: shop.web,
+    child: { build: 'child' },
+    linked: { build: linked },
+  });
   await hosts.laptop.write('based/child/Dockerfile', 'FROM shop/web\n');
   await must('cd based; natswarm deploy');
   expect(await pageOf('based_child')).toBe('based');
+  expect(await pageOf('based_linked')).toBe('based');
+  expect(await temporaryTags()).toBe('');
   const overlapped = `cd based; AFTER_BUILD='docker tag ${WEB_1} shop/web' PATH=~/slow:$PATH natswarm deploy`;
   expect(await run(overlapped)).toMatchObject({
     code: 1,

@@ -15,6 +15,7 @@ const withChild = (dockerfile: string, more: ComposeBuild = {}): ComposeServices
 
 test.each<[string, ComposeBuild]>([
   ['FROM base', {}],
+  ['FROM alpine AS first\nFROM base AS second', { target: 'second' }],
   ['\uFEFFfrom --platform=linux/amd64 docker.io/library/base:latest AS base\r\n', {}],
   ['FROM alpine\nCOPY --from=base /app /app', {}],
   ['FROM alpine\nRUN --mount=type=bind,from=base,target=/b true', {}],
@@ -26,6 +27,7 @@ test.each<[string, ComposeBuild]>([
 
 test.each<[string, ComposeBuild]>([
   ['FROM base:2', {}],
+  ['FROM alpine AS first\nFROM base AS second', { target: 'first' }],
   ['FROM alpine AS base\nFROM base\nCOPY --from=base /a /a', {}],
   ['FROM alpine\n# COPY --from=base /a /a', {}],
   ['FROM base', { additional_contexts: { base: 'service:base' } }],
