@@ -184,11 +184,11 @@ test('a sign-in link is shown while the login waits for it', async () => {
 
 test('the sign-in link of a proxy command is shown too', async () => {
   const proxy =
-    'echo Open https://proxy.example >&2; until grep -q proxy.example ~/said; do sleep 0.1; done; exec ssh -W localhost:22 root@s1';
+    'echo Open https://access.example >&2; until grep -q access.example ~/said; do sleep 0.1; done; exec ssh -W localhost:22 root@s1';
   await hosts.laptop.write('proxy', proxy);
   await must(String.raw`printf 'Host gated\n HostKeyAlias s1\n ProxyCommand sh proxy\n' >>~/.ssh/config
     natswarm tree --host ssh://root@gated 2>~/said`);
-  expect(await must('cat ~/said')).toContain('root@gated: Open https://proxy.example');
+  expect(await must('cat ~/said')).toContain('root@gated: Open https://access.example');
 });
 
 test.each(['desktop-linux', 'default'])(

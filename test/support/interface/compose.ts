@@ -15,6 +15,7 @@ export interface Target {
 
 /** Replays what Docker Compose has read of the fixture, and keeps the folder of the file that `docker stack deploy` is given. */
 const dockerScript = `#!/bin/sh
+[ "$1" != --host ] || shift 2
 case "$*" in
   'compose version'*) echo 2.40.0 ;;
   compose*) cat "$TMPDIR/project.json" ;;
