@@ -3,36 +3,33 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { builtEntry, type Daemon, startDaemon } from '../support/daemon.ts';
-import {
-  type CommandResult,
-  type Engine,
-  loadImages,
-  run,
-  SLEEP,
-  startEngine,
-} from '../support/engine.ts';
+import { builtEntry } from '../support/daemon.ts';
+import { type CommandResult, loadImages, run, SLEEP } from '../support/engine.ts';
+import { type OneManager, startManager } from '../support/one-manager.ts';
 import { releasedProgram } from '../support/released-program.ts';
 
 let dir: string;
-let engine: Engine;
-let daemon: Daemon;
+let manager: OneManager;
 let entry: string;
 
 beforeEach(async () => {
   dir = await mkdtemp('/dev/shm/natswarm-hurried-fix-');
-  engine = await startEngine({ name: 'hurried-fix' });
-  await loadImages(engine);
 });
 afterEach(async () => {
-  await daemon?.stop();
-  await engine?.stop();
+  await manager?.stop();
   if (dir !== undefined) await rm(dir, { recursive: true, force: true });
 });
 
 const natswarm = (...args: string[]): Promise<CommandResult> =>
   run(
-    [process.execPath, entry, ...args, `--host=unix://${daemon.socket}`, '--timeout=60s', 'shop'],
+    [
+      process.execPath,
+      entry,
+      ...args,
+      `--host=unix://${manager.daemon.socket}`,
+      '--timeout=60s',
+      'shop',
+    ],
     { timeoutMs: 120_000 },
   );
 
@@ -54,8 +51,8 @@ test.each([
   'a rollback by %s restores release 1',
   async (version, report) => {
     entry = version === 'current' ? builtEntry : releasedProgram(version, dir);
-    daemon = await startDaemon(engine, { runDir: join(dir, 'run'), entry });
-    await daemon.mustDocker('swarm', 'init', '--advertise-addr', '127.0.0.1');
+    manager = await startManager('hurried-fix', { runDir: join(dir, 'run'), entry });
+    await loadImages(manager.engine);
     const first = await deploy(SLEEP, 'true');
     expect(first).toMatchObject({ code: 0 });
     expect(first.stdout.includes('shop: verifying')).toBe(version === 'current');
@@ -69,7 +66,7 @@ test.each([
       code: 0,
       stdout: expect.stringContaining('which restores 1'),
     });
-    expect(await engine.mustDocker('ps', '--filter=health=healthy')).toContain('shop_web');
+    expect(await manager.engine.mustDocker('ps', '--filter=health=healthy')).toContain('shop_web');
   },
   300_000,
 );
