@@ -78,7 +78,7 @@ install_tool() (
     xfs) from_apt xfsprogs ;;
     python) from_apt python3 ;;
     ssh) with_no_service_start from_apt openssh-client openssh-server sudo ;;
-    pebble | openssl | sqlite3 | tcpdump | ufw) from_apt "$1" ;;
+    pebble | openssl | sqlite3 | strace | tcpdump | ufw) from_apt "$1" ;;
     cfssl) from_apt golang-cfssl ;;
     prometheus | docker-registry) apt_get update && unpack_binary "$1" "$1" ;;
     debian) test/support/bare-root.sh "${TMPDIR:-/tmp}" && lts_node ;;
