@@ -1,4 +1,12 @@
 import { limits } from '../../domain/limits.ts';
+import {
+  electionForced,
+  noBackoff,
+  reasonToWait,
+  serverResponded,
+  stallBegan,
+  stallEnded,
+} from '../../domain/members/election-backoff.ts';
 import { type Clock, pause, tick } from '../../lib/clock.ts';
 import { background } from '../../lib/report.ts';
 import { askServers, leads, metaGroup, type ServerReport } from './jsz.ts';
@@ -10,6 +18,7 @@ import {
   nextStep,
   type Poke,
   type Sighting,
+  type VoteAnswer,
 } from './raft-probe.ts';
 
 export interface AcceleratorOptions {
@@ -17,6 +26,10 @@ export interface AcceleratorOptions {
   readonly system: NatsLink;
   /** The raft group: of the log (`raftGroupOf`), or `_meta_`. While it is unknown nothing is done. */
   readonly group: () => string | undefined;
+  /** The other of the two groups; by default, `_meta_`. A server whose disk blocks one group still responds in the other. */
+  readonly otherGroup?: () => string | undefined;
+  /** How long recent commits took, ms; 0 if unknown. */
+  readonly commitMs?: () => number;
   /** Time without a successful commit, ms; 0 if there is no problem, or nothing is sent. */
   readonly stalledForMs: () => number;
   readonly clock: Clock;
@@ -26,23 +39,27 @@ export interface AcceleratorOptions {
 
 /** Longer than a commit takes under load; what a poke by false alarm costs is 250 ms. */
 const stalledMs = 600;
-/** Time for the responses to one request, ms; a slower server counts as lost. */
+/** Time for the responses to one request, ms; a server that responds to no request in this time counts as lost. */
 const windowMs = 80;
+/** Later responses are timed for so long, ms. */
+const lateMs = 3_000;
 const againMs = 25;
-/** Per stall. If these fail, JetStream's own election follows. */
-const pokesMax = 8;
+/** The servers are watched for so long before a backoff ends, ms. */
+const lookAheadMs = 1_000;
 /** The log's raft group is renamed with its number of copies. So it is looked up shortly before a poke would be due, and otherwise rarely, ms. */
 const lookUpMs = { stalled: 450, again: 2_000, idle: 30_000 } as const;
 
 /**
  * Shortens JetStream's election after the loss of a leader from 4–8 s to about 1 s. Safety does not depend on it: it only
- * raises a raft group's term, as any candidate without a chance does. It does nothing when servers respond in an unknown form.
+ * raises a raft group's term, as any candidate without a chance does. It does nothing when servers respond in an unknown form,
+ * and backs off when they are slow.
  */
 export class Accelerator {
   readonly #options: AcceleratorOptions;
   readonly #held = new Set<string>();
   #last: Poke | undefined;
-  #pokes = 0;
+  #backoff = noBackoff;
+  #busySince: number | undefined;
 
   constructor(options: AcceleratorOptions) {
     this.#options = options;
@@ -52,16 +69,22 @@ export class Accelerator {
   async run(scope: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     while (!scope.aborted) {
-      if (this.#isStalled()) {
-        await this.#help().catch((error: unknown) => this.#reportOnce(String(error)));
-        await pause(clock, againMs, scope);
-      } else {
-        this.#held.clear();
-        this.#pokes = 0;
-        this.#last = undefined;
-        await tick(clock, stalledMs - this.#options.stalledForMs(), scope);
-      }
+      if (this.#isStalled()) await this.#watchStall(scope);
+      else await tick(clock, stalledMs - this.#options.stalledForMs(), scope);
     }
+  }
+
+  async #watchStall(scope: AbortSignal): Promise<void> {
+    const { clock, commitMs } = this.#options;
+    this.#held.clear();
+    this.#last = undefined;
+    this.#busySince = undefined;
+    this.#backoff = stallBegan(this.#backoff, commitMs?.() ?? 0, clock.now());
+    do {
+      await this.#help().catch((error: unknown) => this.#reportOnce(String(error)));
+      await pause(clock, againMs, scope);
+    } while (!scope.aborted && this.#isStalled());
+    this.#backoff = stallEnded(this.#backoff, clock.now());
   }
 
   #isStalled(): boolean {
@@ -70,7 +93,14 @@ export class Accelerator {
 
   async #help(): Promise<void> {
     const group = this.#options.group();
-    if (group === undefined || this.#pokes >= pokesMax) return;
+    if (group === undefined) return;
+    // Requests would only add to the load of slow servers.
+    const reason = reasonToWait(this.#backoff, this.#options.clock.now() + lookAheadMs);
+    if (reason !== undefined) {
+      this.#busySince = undefined;
+      this.#reportOnce(reason, group);
+      return;
+    }
     const sighting = await this.#look(group);
     // Commits may go on by now.
     if (sighting !== undefined && this.#isStalled())
@@ -79,33 +109,57 @@ export class Accelerator {
 
   /** Undefined without a connection. */
   async #look(group: string): Promise<Sighting | undefined> {
+    const { system, clock, otherGroup } = this.#options;
+    const answersSoFar = this.#askTerms(group);
+    const othersSoFar = this.#askTerms(otherGroup?.() ?? metaGroup);
+    // the next round tries again
+    const servers = await findServers(system).catch(() => undefined);
+    if (servers === undefined) return undefined;
+    const now = clock.now();
+    const answers = answersSoFar();
+    const alive = new Set([...answers, ...othersSoFar()].map((answer) => answer?.peer));
+    const members = servers.filter(
+      ({ stream }) => group === metaGroup || stream?.stream_raft_group === group,
+    );
+    const isBusy = servers.length < alive.size || answers.length < members.length;
+    this.#busySince = isBusy ? (this.#busySince ?? now) : undefined;
+    return {
+      answers,
+      isLed: servers.some((server) => leads(server, group)),
+      busySince: this.#busySince,
+      now,
+    };
+  }
+
+  /** Returns a view of the responses that have arrived. The time of each, however late, informs the backoff. */
+  #askTerms(group: string): () => readonly (VoteAnswer | undefined)[] {
     const { system, clock } = this.#options;
-    try {
-      const [answers, servers] = await Promise.all([
-        system.requestMany(voteSubject(group), encodeVoteRequest(0n), limits.managersMax, windowMs),
-        findServers(system),
-      ]);
-      return {
-        answers: answers.map(({ data }) => decodeVoteAnswer(data)),
-        isLed: servers.some((server) => leads(server, group)),
-        now: clock.now(),
-      };
-    } catch {
-      // the next round tries again
-      return undefined;
-    }
+    const askedAt = clock.now();
+    let answers: readonly (VoteAnswer | undefined)[] = [];
+    system
+      .requestMany(voteSubject(group), encodeVoteRequest(0n), limits.managersMax, lateMs, (all) => {
+        answers = all.map(({ data }) => decodeVoteAnswer(data));
+        this.#backoff = serverResponded(this.#backoff, clock.now() - askedAt, clock.now());
+        return false;
+      })
+      // without a connection, there are no responses
+      .catch(() => undefined);
+    return () => answers;
   }
 
   #do(step: ElectionStep, group: string): void {
     const { system, clock, report } = this.#options;
+    const reason = reasonToWait(this.#backoff, clock.now());
     if (step.kind === 'wait') {
       this.#last = step.last;
       if (step.reason !== 'poked') this.#reportOnce(step.reason, group);
+    } else if (reason !== undefined) {
+      this.#reportOnce(reason, group);
     } else if (system.isConnected()) {
       system.connection().publish(voteSubject(group), encodeVoteRequest(step.term));
       this.#last = { term: step.term, at: clock.now() };
-      this.#pokes += 1;
-      report('election_poked', { group, term: Number(step.term), poke: this.#pokes });
+      this.#backoff = electionForced(this.#backoff, clock.now());
+      report('election_poked', { group, term: Number(step.term), poke: this.#backoff.attempts });
     }
   }
 
@@ -121,7 +175,7 @@ export const testedServers: readonly string[] = ['2.15.1'];
 
 /** Watches the log's group and the servers' own until the scope ends, while all servers have a tested version. */
 export function accelerateElections(
-  options: Omit<AcceleratorOptions, 'group'>,
+  options: Omit<AcceleratorOptions, 'group' | 'otherGroup'>,
   scope: AbortSignal,
 ): void {
   const { system, clock, stalledForMs, report } = options;
@@ -152,10 +206,16 @@ export function accelerateElections(
     }
   };
   background(learn(), report, 'log_group_not_found');
-  for (const name of [() => group, () => metaGroup])
+  const log = (): string | undefined => group;
+  const meta = (): string => metaGroup;
+  for (const [name, otherGroup] of [
+    [log, meta],
+    [meta, log],
+  ] as const)
     background(
       new Accelerator({
         ...options,
+        otherGroup,
         group: () => (untested === '' ? name() : undefined),
       }).run(scope),
       report,

@@ -20,6 +20,8 @@ export const logNames = { stream: 'log', subject: 'log.append', tail: 'log.tail'
  * on its way to a lost leader is never answered, so this is a part of every failover. Large records take their time.
  */
 const appendTimeoutMs = (bytes: number): number => 400 + bytes / 2_048;
+/** More appends than time out before a stall is noticed. */
+const appendsTimed = 4;
 const requestTimeoutMs = 2_000;
 /** Short: a request to a lost leader should reach the next one soon. */
 const boundsTimeoutMs = 500;
@@ -64,6 +66,7 @@ export function streamConfig(
 export class NatsLog implements StateLog {
   readonly #link: NatsLink;
   readonly #stall = new Stall();
+  #recentAppendsMs: readonly number[] = [];
   readonly #onError: (error: Error) => void;
   #publisher: { readonly connection: NatsConnection; readonly client: JetStreamClient } | undefined;
 
@@ -103,8 +106,19 @@ export class NatsLog implements StateLog {
     return this.#stall.forMs();
   }
 
+  /** Duration of the fastest of the last appends, ms, so that a large record or a lost leader does not count; 0 if there were too few. */
+  commitMs(): number {
+    return this.#recentAppendsMs.length < appendsTimed ? 0 : Math.min(...this.#recentAppendsMs);
+  }
+
   append(expectedLast: number, data: Uint8Array): Promise<AppendOutcome> {
     return this.#stall.watch(this.#append(expectedLast, data), ({ kind }) => kind === 'committed');
+  }
+
+  #timeAppend(beganAt: number): void {
+    this.#recentAppendsMs = [...this.#recentAppendsMs, performance.now() - beganAt].slice(
+      -appendsTimed,
+    );
   }
 
   /**
@@ -112,17 +126,21 @@ export class NatsLog implements StateLog {
    * written, and `lastMsgID` can break all replicas of a stream for good.
    */
   async #append(expectedLast: number, data: Uint8Array): Promise<AppendOutcome> {
+    const beganAt = performance.now();
     try {
       const { stream, seq, duplicate } = await this.#client().publish(logNames.subject, data, {
         timeout: appendTimeoutMs(data.length),
         expect: { lastSequence: expectedLast },
       });
+      this.#timeAppend(beganAt);
       // only an acknowledgement of the one sequence that it can have counts
       return stream === logNames.stream && seq === expectedLast + 1 && !duplicate
         ? { kind: 'committed', seq }
         : { kind: 'unknown', cause: `acknowledged as ${seq}` };
     } catch (error) {
-      return { kind: 'unknown', cause: toBusError(error).message };
+      const { code, message } = toBusError(error);
+      if (code === 'timeout') this.#timeAppend(beganAt);
+      return { kind: 'unknown', cause: message };
     }
   }
 

@@ -21,6 +21,8 @@ export interface Sighting {
   readonly answers: readonly (VoteAnswer | undefined)[];
   /** A server reports itself as the leader of the group. */
   readonly isLed: boolean;
+  /** Since when a server responds to some requests only: it is alive, but waits for its disk. It may be the leader. */
+  readonly busySince?: number | undefined;
   /** ms on the clock's scale. */
   readonly now: number;
 }
@@ -28,7 +30,7 @@ export interface Sighting {
 export type ElectionStep =
   | { readonly kind: 'poke'; readonly term: bigint }
   | { readonly kind: 'wait'; readonly reason: WaitReason; readonly last: Poke | undefined };
-export type WaitReason = 'unknown form' | 'led' | 'too few answers' | 'poked';
+export type WaitReason = 'unknown form' | 'led' | 'busy' | 'too few answers' | 'poked';
 
 /** An unused name. The candidate's log is empty, so no peer may vote for it. */
 const candidate = 'natswarm';
@@ -43,6 +45,8 @@ const termMax = 2n ** 48n;
 /** How long survivors may take to agree once one campaigns (their spread is 100 ms to 800 ms), and to begin. */
 const agreeMs = 300;
 const campaignMs = 1_000;
+/** A disk that blocks its server for longer has stalled. */
+const busyMs = 1_000;
 /** A single peer cannot elect a leader, and a group of two has no majority without the other. */
 const answersMin = 2;
 
@@ -71,12 +75,17 @@ export function decodeVoteAnswer(data: Uint8Array): VoteAnswer | undefined {
 /**
  * Decides what to do about a group whose commits have stalled. A poke is a request with the highest term + 1: no peer can vote
  * for it, but survivors with the newer log campaign soon after. Another one follows when a campaign failed, or none began;
- * never while a leader responds.
+ * never while a leader responds, or a server may be storing a record or a vote.
  */
-export function nextStep({ answers, isLed, now }: Sighting, last: Poke | undefined): ElectionStep {
+export function nextStep(
+  { answers, isLed, busySince, now }: Sighting,
+  last: Poke | undefined,
+): ElectionStep {
   const terms = answers.map((answer) => answer?.term);
   if (terms.includes(undefined)) return { kind: 'wait', reason: 'unknown form', last };
   if (isLed) return { kind: 'wait', reason: 'led', last };
+  if (busySince !== undefined && now - busySince < busyMs)
+    return { kind: 'wait', reason: 'busy', last };
   const peers = new Set(answers.map((answer) => answer?.peer));
   if (peers.size < answersMin) return { kind: 'wait', reason: 'too few answers', last };
   const highest = terms.reduce<bigint>((max, term = 0n) => (term > max ? term : max), 0n);

@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import { expect, test } from '@jest/globals';
 import {
   Accelerator,
@@ -5,6 +6,7 @@ import {
   accelerateElections,
   testedServers,
 } from '../../../../bus/nats/accelerator.ts';
+import { pause } from '../../../../lib/clock.ts';
 import { runUntil } from '../../../../simulation/drive.ts';
 import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 
@@ -65,33 +67,126 @@ test('raft messages are sent to tested versions of nats-server only, and the log
   expect(await stallWith([])).toMatchObject({ asksForVotes: false });
 });
 
-test('the second loss of a leader is handled as fast as the first', async () => {
+/** How long a server takes to respond, ms. Its disk delays the log's group and its report, but not the idle `_meta_` group. */
+interface Server {
+  readonly logMs: number;
+  readonly metaMs: number;
+}
+const fast: Server = { logMs: 1, metaMs: 1 };
+
+interface Scenario {
+  /** The live servers, none of which reports that it leads. */
+  readonly servers: (pokes: number) => readonly Server[];
+  readonly stalledForMs?: (now: number, pokes: number) => number;
+  readonly commitMs?: number;
+}
+
+/** The times of all pokes; by default, of a stall that never ends. */
+async function pokesUntil(end: number, scenario: Scenario): Promise<readonly number[]> {
+  const { servers, stalledForMs = (now) => now, commitMs = 5 } = scenario;
   const clock = new VirtualClock();
   const scope = new AbortController();
+  setMaxListeners(0, scope.signal);
   const pokedAt: number[] = [];
-  const periodMs = 10_000;
-  const losses = (): number => Math.floor(clock.now() / periodMs) + 1;
-  const answerOf = (peer: string) => {
+  const responseOf = (n: number): object => {
     const data = Buffer.alloc(17);
-    data.writeBigUInt64LE(BigInt(10 * losses()));
-    data.write(peer, 8);
-    return { data };
+    data.writeBigUInt64LE(BigInt(10 * pokedAt.length + 1));
+    data.write(`${n}`.repeat(8), 8);
+    const account_details = [{ stream_detail: [{ name: 'log', stream_raft_group: 'log' }] }];
+    return { data, json: () => ({ server: { name: `${n}` }, data: { account_details } }) };
+  };
+  const requestMany = async (
+    subject: string,
+    _data: unknown,
+    _max: number,
+    timeoutMs: number,
+    onResponse?: (all: readonly object[]) => boolean,
+  ): Promise<readonly object[]> => {
+    const responses: object[] = [];
+    const arrivals = servers(pokedAt.length).map(async ({ logMs, metaMs }, n) => {
+      const ms = subject.endsWith('_meta_') ? metaMs : logMs;
+      if (ms > timeoutMs) return;
+      await pause(clock, ms, scope.signal);
+      responses.push(responseOf(n));
+      onResponse?.(responses);
+    });
+    await Promise.all([...arrivals, pause(clock, timeoutMs, scope.signal)]);
+    return responses;
   };
   const run = new Accelerator({
     clock,
-    stalledForMs: () => (pokedAt.length < losses() ? clock.now() % periodMs : 0),
+    stalledForMs: () => stalledForMs(clock.now(), pokedAt.length),
+    commitMs: () => commitMs,
     group: () => 'log',
     system: {
-      requestMany: async (subject: string) =>
-        subject.startsWith('$SYS.') ? [] : ['aaaaaaaa', 'bbbbbbbb'].map(answerOf),
+      requestMany,
       isConnected: () => true,
-      connection: () => ({ publish: () => pokedAt.push(clock.now() % periodMs) }),
+      connection: () => ({ publish: () => pokedAt.push(clock.now()) }),
     },
     report: () => undefined,
   } as unknown as AcceleratorOptions).run(scope.signal);
-  await runUntil(clock, 2 * periodMs);
+  await runUntil(clock, end);
+  const pokes = [...pokedAt];
   scope.abort();
   await run;
-  expect(pokedAt).toHaveLength(2);
-  expect(Math.max(...pokedAt)).toBeLessThan(700);
+  return pokes;
+}
+
+const survivors = (): readonly Server[] => [fast, fast];
+
+test('later losses of a leader are handled as fast as the first', async () => {
+  const periodMs = 10_000;
+  const pokedAt = await pokesUntil(6 * periodMs, {
+    servers: survivors,
+    stalledForMs: (now, pokes) => (pokes <= now / periodMs ? now % periodMs : 0),
+  });
+  expect(pokedAt).toHaveLength(6);
+  expect(Math.max(...pokedAt.map((at) => at % periodMs))).toBeLessThan(700);
+});
+
+test.each([
+  ['one long stall', (now: number): number => now],
+  ['a new stall every second', (now: number): number => now % 1_000],
+])(
+  'after three attempts in %s, the servers have time for their own election',
+  async (_, stalledForMs) => {
+    const [, , third = 0, ...later] = await pokesUntil(120_000, {
+      servers: survivors,
+      stalledForMs,
+    });
+    expect(third).toBeLessThan(3_000);
+    expect(later).toHaveLength(2);
+    expect(later[0]).toBeGreaterThanOrEqual(third + 15_000);
+  },
+);
+
+test('no election is forced if commits were slow before the stall', async () => {
+  expect(await pokesUntil(30_000, { servers: survivors, commitMs: 200 })).toEqual([]);
+});
+
+test('servers that are slow to store the new term get no second one', async () => {
+  const servers = (pokes: number): readonly Server[] => [
+    fast,
+    fast,
+    pokes === 0 ? fast : { logMs: 200, metaMs: 200 },
+  ];
+  expect(await pokesUntil(30_000, { servers })).toHaveLength(1);
+});
+
+test.each([300, 500, 900])(
+  'a leader that waits %d ms for its disk is not deposed',
+  async (logMs) => {
+    expect(await pokesUntil(30_000, { servers: () => [fast, fast, { ...fast, logMs }] })).toEqual(
+      [],
+    );
+  },
+);
+
+test('a leader whose disk has stalled is still replaced early', async () => {
+  const servers = (): readonly Server[] => [
+    fast,
+    fast,
+    { ...fast, logMs: Number.POSITIVE_INFINITY },
+  ];
+  expect(await pokesUntil(1_800, { servers })).toHaveLength(1);
 });
