@@ -221,6 +221,12 @@ export const settings = {
     help: 'path to the nats-server binary',
     fallback: undefined,
   }),
+  fastElections: setting({
+    flag: 'fast-elections [BOOL]',
+    help: 'force an early election when the state log loses its leader; false waits for nats-server (4s to 9s)',
+    fallback: true,
+    parse: truth,
+  }),
   preferOfflineImage: setting({
     flag: 'prefer-offline-image [BOOL]',
     help: 'do not pull images that are already present',

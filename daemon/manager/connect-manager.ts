@@ -56,8 +56,10 @@ export async function connectManager(
       clock: systemClock,
       report,
       stalledForMs: () => stateLog.stalledForMs(),
+      commitMs: () => stateLog.commitMs(),
     };
-    if (identity.form === 'several') accelerateElections(elections, scope);
+    if (identity.form === 'several' && wiring.config.fastElections)
+      accelerateElections(elections, scope);
     return {
       bus,
       log: stateLog,
