@@ -46,6 +46,7 @@ const benches: Readonly<Record<string, () => Promise<{ readonly bench: Bench }>>
   'ssh-deploy': () => import('./ssh-deploy.ts'),
   stack: () => import('./stack.ts'),
   start: () => import('./start.ts'),
+  starved: () => import('./starved.ts'),
   swarm: () => import('./swarm.ts'),
   volumes: () => import('./volumes.ts'),
   wake: () => import('./wake.ts'),

@@ -114,53 +114,71 @@ export const overloadCpu: Disturbance = async ({ victim }, ms) => {
   writeFileSync(quota, isV1 ? '-1' : 'max');
 };
 
-/** Sets the round-trip time between all hosts. Not every kernel has netem, so it needs Debian's vde-switch and vde-wirefilter. */
+/** Sets the round-trip time between all hosts during `work`, once per set of hosts. Not every kernel has netem, so it needs Debian's vde-switch and vde-wirefilter. */
+export async function withDelay<T>(
+  hosts: Hosts,
+  roundTripMs: number,
+  work: () => Promise<T>,
+): Promise<T> {
+  await must([...BASH, 'hash vde_switch wirefilter']);
+  const ip = (commands: readonly string[]): Promise<string> =>
+    must([...hosts.fabric.enter, 'ip', '-batch', '-'], { input: `${commands.join('\n')}\n` });
+  const children: ChildProcess[] = [];
+  try {
+    for (const { name, dir } of hosts.all) {
+      await ip([
+        `link add br-${name} up type bridge`,
+        `tuntap add a-${name} mode tap`,
+        `tuntap add b-${name} mode tap`,
+        `link set a-${name} master br-${name} up`,
+        `link set b-${name} master fab0 up`,
+      ]);
+      const hub = `${dir}/vde`;
+      children.push(
+        startOnFabric(hosts, 'vde_switch', '--hub', '--tap', `a-${name}`, '--sock', hub),
+      );
+      await until(() => existsSync(`${hub}/ctl`), 5_000, 'vde_switch');
+      // a round trip passes two links twice
+      children.push(
+        startOnFabric(
+          hosts,
+          'wirefilter',
+          '-v',
+          `${hub}:tap://b-${name}`,
+          '-d',
+          `${roundTripMs / 4}`,
+        ),
+      );
+    }
+    const isWired = async (): Promise<boolean> => !(await ip(['link show'])).includes('NO-CARRIER');
+    await until(isWired, 5_000, 'wirefilter');
+    await ip(hosts.all.map(({ name }) => `link set p-${name} master br-${name}`));
+    const ping = must([
+      ...hosts.host(1).engine.enterNetwork,
+      'busybox',
+      'ping',
+      '-c',
+      '5',
+      hosts.host(2).ip,
+    ]);
+    const [report, result] = await Promise.all([ping, work()]);
+    const isAccurate = Math.abs(Number(/= ([\d.]+)\//.exec(report)?.[1]) / roundTripMs - 1) < 0.1;
+    if (!isAccurate) throw new Error(`the round trip is not ${roundTripMs} ms: ${report}`);
+    await ip(
+      hosts.all
+        .filter(({ powered }) => powered)
+        .map(({ name }) => `link set p-${name} master fab0`),
+    );
+    return result;
+  } finally {
+    for (const child of children) child.kill('SIGKILL');
+  }
+}
+
 export const delay =
   (roundTripMs: number): Disturbance =>
-  async ({ hosts, victim, leader }, ms) => {
-    await must([...BASH, 'hash vde_switch wirefilter']);
-    const ip = (commands: readonly string[]): Promise<string> =>
-      must([...hosts.fabric.enter, 'ip', '-batch', '-'], { input: `${commands.join('\n')}\n` });
-    const children: ChildProcess[] = [];
-    try {
-      for (const { name, dir } of hosts.all) {
-        await ip([
-          `link add br-${name} up type bridge`,
-          `tuntap add a-${name} mode tap`,
-          `tuntap add b-${name} mode tap`,
-          `link set a-${name} master br-${name} up`,
-          `link set b-${name} master fab0 up`,
-        ]);
-        const hub = `${dir}/vde`;
-        children.push(
-          startOnFabric(hosts, 'vde_switch', '--hub', '--tap', `a-${name}`, '--sock', hub),
-        );
-        await until(() => existsSync(`${hub}/ctl`), 5_000, 'vde_switch');
-        // a round trip passes two links twice
-        children.push(
-          startOnFabric(
-            hosts,
-            'wirefilter',
-            '-v',
-            `${hub}:tap://b-${name}`,
-            '-d',
-            `${roundTripMs / 4}`,
-          ),
-        );
-      }
-      const isWired = async (): Promise<boolean> =>
-        !(await ip(['link show'])).includes('NO-CARRIER');
-      await until(isWired, 5_000, 'wirefilter');
-      await ip(hosts.all.map(({ name }) => `link set p-${name} master br-${name}`));
-      const ping = must([...victim.engine.enterNetwork, 'busybox', 'ping', '-c', '5', leader.ip]);
-      const [report] = await Promise.all([ping, sleep(ms)]);
-      const isAccurate = Math.abs(Number(/= ([\d.]+)\//.exec(report)?.[1]) / roundTripMs - 1) < 0.1;
-      if (!isAccurate) throw new Error(`the round trip is not ${roundTripMs} ms: ${report}`);
-      await ip(hosts.all.map(({ name }) => `link set p-${name} master fab0`));
-    } finally {
-      for (const child of children) child.kill('SIGKILL');
-    }
-  };
+  ({ hosts }, ms) =>
+    withDelay(hosts, roundTripMs, () => sleep(ms));
 
 /** Its input stays open, because vde's programs exit at the end of it. */
 const startOnFabric = ({ fabric }: Hosts, ...argv: readonly string[]): ChildProcess =>

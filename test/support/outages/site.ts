@@ -67,7 +67,7 @@ export async function startSite(
 }
 
 /** Returns the leader. */
-async function form(system: System, { all }: Hosts): Promise<Host> {
+export async function form(system: System, { all }: Hosts): Promise<Host> {
   const [first, ...others] = all as readonly [Host, ...Host[]];
   const api = endpointOf(system, first);
   await api.mustDocker('swarm', 'init', `--advertise-addr=${first.ip}`);
