@@ -11,7 +11,7 @@ export class LocalTable {
   /** The log record that it corresponds to; undefined while rows are missing. */
   index: number | undefined;
   /** Resolves when the netplane has applied all changes that it received. */
-  applied: Promise<unknown> = Promise.resolve();
+  applied: Promise<void> = Promise.resolve();
 
   get digest(): number {
     return this.#digest.total;

@@ -132,7 +132,8 @@ export class NetworkTables {
       const change = table.news(networkId);
       if (change !== undefined) {
         given.add(networkId);
-        table.applied = Promise.all([table.applied, netplane.apply(change)]);
+        // the result is dropped, because it would contain all earlier results
+        table.applied = Promise.all([table.applied, netplane.apply(change)]).then(() => undefined);
       }
     }
     this.#confirm(networkId, table, index);
