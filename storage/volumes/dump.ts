@@ -131,7 +131,7 @@ export async function copyTarDump(
     if (dump.stdout.readableEnded) await dump.done;
     const text = errorText(error);
     const isZlib = (error as NodeJS.ErrnoException).code?.startsWith('Z_');
-    throw isZlib || text.startsWith('tar failed') ? notTar(text) : error;
+    throw isZlib || text.startsWith('tar failed:') ? notTar(text) : error;
   });
   if (!trailer.isComplete) throw notTar('it is empty or cut off');
   await eachFile(dir, scope, (file) => matcher.addPresent(file));

@@ -7,6 +7,7 @@ import { parseSummary, summaryFlags } from '../../domain/volumes/disk-usage.ts';
 import { mountsBelow } from '../mounts.ts';
 import { type Exit, failureOf, startProcess } from '../../lib/process.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
+import { bulkCommand, oomKills } from './bulk-programs.ts';
 import { type Sandbox, sandboxed } from './sandbox.ts';
 
 export interface LaunchOptions {
@@ -36,8 +37,8 @@ export function requireSuccess(name: string, exit: Exit, tolerated = 0): void {
   if (exit.code !== 0 && exit.code !== tolerated) throw failure(name, exit);
 }
 
-const failure = (name: string, exit: Exit): Error =>
-  new Error(`${name} failed: ${failureOf(exit).replaceAll(/\s+/g, ' ')}`, { cause: exit });
+const failure = (name: string, exit: Exit, outcome = 'failed'): Error =>
+  new Error(`${name} ${outcome}: ${failureOf(exit).replaceAll(/\s+/g, ' ')}`, { cause: exit });
 
 /** The exit code with which a program has failed. */
 export const exitCodeIn = (error: unknown): unknown =>
@@ -48,12 +49,13 @@ export interface Limit {
   readonly why?: string | Error | undefined;
 }
 
-/** Starts a program that ends with the scope, and with this process. */
+/** Starts a bulk program that ends with the scope, and with this process. */
 export function launch(
   command: readonly string[],
   { scope, cwd, env, name = command[0] ?? '', tolerated, giveUpOn, sandbox }: LaunchOptions,
 ): Launched {
-  const child = startProcess(sandbox ? sandboxed(command, sandbox) : command, {
+  const killsBefore = oomKills();
+  const child = startProcess(bulkCommand(sandbox ? sandboxed(command, sandbox) : command), {
     cwd,
     env: { PATH: process.env['PATH'], ...env },
     stdio: ['pipe', 'pipe', 'pipe', 'pipe'],
@@ -65,6 +67,9 @@ export function launch(
   child.stdout.on('close', () => child.stdout.readableEnded || stdout.end());
   const done = child.ended.then((exit) => {
     if (giveUpOn?.test(exit.stderr)) throw failure(name, exit);
+    // even a tolerated exit code may stand for a killed child
+    if (exit.code !== 0 && oomKills() > killsBefore)
+      throw failure(name, exit, 'failed because the node ran out of memory');
     requireSuccess(name, exit, tolerated);
   });
   // callers may read the output first

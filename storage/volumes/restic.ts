@@ -210,7 +210,7 @@ export class Repository {
           },
           ...(isDir && { cwd: source }),
         });
-        const written = isDir || source(restic).then(() => restic.stdin.end());
+        const written = isDir || feed(restic, source);
         const ended = restic.done.then(
           () => undefined,
           (error: Error) => (exitCodeIn(error) === unreadable ? error : Promise.reject(error)),
@@ -388,6 +388,19 @@ export class Repository {
     done.catch(() => undefined);
     return { ...restic, done };
   }
+}
+
+/** Lets `source` write restic's input, and closes it. */
+async function feed(
+  restic: Launched,
+  source: (restic: Launched) => Promise<unknown>,
+): Promise<void> {
+  await source(restic).catch(async (error: unknown) => {
+    // restic's own failure explains a broken pipe
+    if (!restic.stdin.writable) await restic.done;
+    throw error;
+  });
+  restic.stdin.end();
 }
 
 /** The content of a snapshot that has only tags. restic refuses to store nothing. */
