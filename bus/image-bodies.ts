@@ -69,7 +69,7 @@ const imageAsk = v.union([
   }),
   v.object({ names: countWithin(1, limits.imagesNamedMax) }),
   v.object({ fetched: countWithin(1, limits.imagesListedMax), keep: v.exactOptional(keep) }),
-  v.object({ remove: cutList(image, limits.imagesListedMax) }),
+  v.object({ remove: cutList(image, limits.imagesListedMax), keep: v.exactOptional(keep) }),
   cleanupAsk,
 ]);
 export const imageAskFrom = reader(imageAsk);

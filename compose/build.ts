@@ -81,6 +81,7 @@ async function buildTogether(
 ): Promise<readonly Build[]> {
   const prefix = `${temporaryRepo}:${Date.now()}-${randomBytes(6).toString('hex')}-`;
   const builders = await Promise.all(targets.map((target) => builderOf(api, target)));
+  const begunAt = performance.now();
   const isBuilt = await withSpareConnections(api.host, (host) =>
     runBuild(host, input, builders, prefix),
   );
@@ -92,7 +93,12 @@ async function buildTogether(
         const id = ids.get(prefix + i);
         if (id === undefined)
           throw new Error(`the manager lacks this build of ${image}; nothing was deployed`);
-        const query = new URLSearchParams({ ...contentName(image, id), 'natswarm-prunable': '1' });
+        const query = new URLSearchParams({
+          ...contentName(image, id),
+          'natswarm-prunable': '1',
+          // a duration, because the node's clock may differ
+          'natswarm-build-ms': String(Math.floor(performance.now() - begunAt)),
+        });
         await api.ask('POST', `/images/${id}/tag?${query.toString()}`);
         return { services, image, id };
       }),

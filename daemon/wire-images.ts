@@ -38,9 +38,9 @@ export function pullTracker(
   files: NodeFiles,
   report: Report,
   origin: 'registry' | 'build',
-): (image: string) => ReturnType<ImageCleanup['trackPull']> {
+): (image: string, buildMs?: number) => ReturnType<ImageCleanup['trackPull']> {
   const cleanup = cleanupOf(new EngineClient(config.engineSocket), files, report);
-  return (image) => cleanup.trackPull(image, origin === 'registry');
+  return (image, buildMs) => cleanup.trackPull(image, origin === 'registry', buildMs);
 }
 
 /** Images that the node gives to others and gets from them while its agent runs. */

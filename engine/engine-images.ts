@@ -19,6 +19,7 @@ type Engine = Pick<EngineClient, 'send'>;
 /** The parts of the engine's `GET /images/json` that are used here. */
 export interface ListedImage {
   readonly Id: string;
+  readonly ParentId?: string;
   readonly RepoTags?: readonly string[] | null;
   readonly RepoDigests?: readonly string[] | null;
   readonly Size: number;

@@ -1,4 +1,5 @@
 import {
+  type CleanupAsk,
   imageAskFrom,
   type ImageList,
   type ImageNamesReply,
@@ -59,7 +60,7 @@ export class ImageHandler {
     if ('names' in ask) return this.#names(ask.names);
     if ('fetched' in ask) return firstOf(await this.#images.fetched(ask.keep), ask.fetched);
     if ('cleanup' in ask) return { removed: (await this.#images.cleanUp?.(ask)) ?? [] };
-    if ('remove' in ask) return { removed: await this.#remove(ask.remove) };
+    if ('remove' in ask) return { removed: await this.#remove(ask.remove, ask.keep) };
     const [offer, ...more] = await this.#images.offers(ask.image, ask.pins ?? []);
     return offer === undefined ? {} : { offer, more };
   }
@@ -72,10 +73,10 @@ export class ImageHandler {
   }
 
   /** Leaves out those that containers use. */
-  async #remove(images: readonly string[]): Promise<readonly string[]> {
+  async #remove(images: readonly string[], keep?: CleanupAsk['keep']): Promise<readonly string[]> {
     const removed: string[] = [];
     for (const image of images)
-      await this.#images.remove(image).then(
+      await this.#images.remove(image, keep).then(
         () => removed.push(image),
         () => undefined,
       );

@@ -8,7 +8,9 @@ export const imageTagRoutes = (deps: Deps): Routes => ({
     const { id, query } = call;
     if (query.get('natswarm-prunable') !== '1') return passThrough(deps, call);
     const [repo, tag] = [query.get('repo'), query.get('tag') || 'latest'];
-    const record = await deps.trackImage(`${repo}:${tag}`);
+    // absent before 0.5
+    const buildMs = Number(/^\d{1,8}$/.exec(query.get('natswarm-build-ms'))?.[0] ?? 0);
+    const record = await deps.trackImage(`${repo}:${tag}`, buildMs);
     await tagImage(deps.engine, id, repo, tag);
     await record();
     return { status: 201 };

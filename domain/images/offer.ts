@@ -29,6 +29,8 @@ export interface InspectedImage {
   readonly Id: string;
   readonly RepoTags?: readonly string[] | null;
   readonly RepoDigests?: readonly string[] | null;
+  /** Set by the legacy builder and by `docker commit`. */
+  readonly Parent?: string;
   readonly Created?: string;
   readonly Metadata?: { readonly LastTagTime?: string };
   readonly Architecture: string;

@@ -17,6 +17,8 @@ export interface ImageRecord {
   readonly at?: string;
   /** A task has pulled it from a registry. The containerd store reveals that only in an export. */
   readonly origin?: 'registry';
+  /** The short IDs of the intermediate images of its build; see `build-steps.ts`. */
+  readonly steps?: string;
 }
 
 export type EngineImage = Pick<InspectedImage, 'Id' | 'RepoTags' | 'RepoDigests'>;

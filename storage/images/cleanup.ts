@@ -3,6 +3,16 @@ import { EngineError } from '../../actors/agent/ports/executor.ts';
 import type { CleanupAsk, ImageList } from '../../bus/image-bodies.ts';
 import { errorText } from '../../domain/errors.ts';
 import {
+  type BuildPeriod,
+  isNameless,
+  isOwnStep,
+  orphanedSteps,
+  stepsMax,
+  stepsText,
+  withoutRemoved,
+} from '../../domain/images/build-steps.ts';
+import type { InspectedImage } from '../../domain/images/offer.ts';
+import {
   currentRecord,
   type ImageRecord,
   ownReferences,
@@ -28,6 +38,7 @@ import {
 } from '../../engine/engine-images.ts';
 
 type Engine = Pick<EngineClient, 'send' | 'json'>;
+type UsageTest = (image: ListedImage) => Promise<boolean>;
 
 /** An image that has just arrived may be about to be deployed, ms. */
 const graceMs = 600_000;
@@ -52,13 +63,20 @@ export class ImageCleanup {
   }
 
   /** Never throws: the task can start without the record. */
-  record(image: string, id: string, replacedId: string | undefined, isPulled = false): void {
+  record(
+    image: string,
+    id: string,
+    replacedId: string | undefined,
+    isPulled = false,
+    steps: readonly string[] = [],
+  ): void {
     const name = image.includes('@') ? '' : shortImageName(image);
     const added = {
       name,
       id,
       at: new Date(this.#wallNow()).toISOString(),
       ...(isPulled && { origin: 'registry' as const }),
+      ...(steps.length > 0 && { steps: stepsText(steps) }),
     };
     try {
       this.#records.write(withRecord(this.#records.read(), added, replacedId));
@@ -79,18 +97,38 @@ export class ImageCleanup {
     }
   }
 
-  /** Called before natswarm pulls or tags an image. Resolves with the function to call after its success. Neither rejects. */
-  async trackPull(image: string, isPulled = false): Promise<() => Promise<void>> {
-    const inspect = (): Promise<string | undefined> =>
-      inspectImage(this.#engine, image).then((found) => found?.Id);
-    const before = inspect();
+  /**
+   * Called before natswarm pulls or tags an image. Resolves with the function to call after its success. Neither rejects.
+   * @param buildMs how long ago the image's build began
+   */
+  async trackPull(image: string, isPulled = false, buildMs = 0): Promise<() => Promise<void>> {
+    const now = this.#wallNow();
+    const before = inspectImage(this.#engine, image);
     await Promise.allSettled([before]);
-    return () =>
-      Promise.all([inspect(), before]).then(
-        ([id, replacedId]) =>
-          id === undefined ? undefined : this.record(image, id, replacedId, isPulled),
-        (error: unknown) => this.#report('image_not_recorded', { image, error }, 'warn'),
-      );
+    return async () => {
+      try {
+        const found = await inspectImage(this.#engine, image);
+        if (found === undefined) return;
+        const steps = await this.#stepsOf(found, { from: now - buildMs, to: now });
+        this.record(image, found.Id, (await before)?.Id, isPulled, steps);
+      } catch (error) {
+        this.#report('image_not_recorded', { image, error }, 'warn');
+      }
+    };
+  }
+
+  /** Resolves with the IDs of the intermediate images that natswarm has built for an image, the nearest first. */
+  async #stepsOf(image: InspectedImage, period: BuildPeriod): Promise<readonly string[]> {
+    const records = this.#records.read();
+    const steps: string[] = [];
+    let parentId = image.Parent;
+    while (parentId && steps.length < stepsMax) {
+      const parent = await inspectImage(this.#engine, parentId);
+      if (parent === undefined || !isOwnStep(records, parent, period)) break;
+      steps.push(parentId);
+      parentId = parent.Parent;
+    }
+    return steps;
   }
 
   /** Called when the engine's images change: a tag that was removed is the user's if it returns. Never rejects. */
@@ -113,21 +151,23 @@ export class ImageCleanup {
    * @param keep absent from managers of earlier versions, which filter by tag and so get only tags
    */
   async removable(keep?: CleanupAsk['keep']): Promise<ImageList['images']> {
-    const images = await this.#recordedImages();
-    if (images.length === 0) return [];
-    const containers = await listContainers(this.#engine, { all: true });
-    const isUsed = referredToBy(keep?.references ?? []);
-    const ofContainers = new Set(containers.map(({ ImageID }) => ImageID));
-    const records = this.#records.read();
+    const before = this.#records.read();
+    if (before.length === 0) return [];
+    const remaining = await this.#allImages();
+    const records = before.flatMap((one) => currentRecord(one, remaining.get(one.id)));
+    this.#replace(before, records);
+    // this list omits intermediate images
+    const images = await listImages(this.#engine, { 'shared-size': 'true' });
+    const isUsed = await this.#usageTest(keep);
     const found: ImageList['images'][number][] = [];
     for (const image of images.toSorted((a, b) => a.Created - b.Created)) {
-      const { Id: id, Size, SharedSize = 0, Created } = image;
-      if (ofContainers.has(id) || isUsed(image)) continue;
-      if (await this.#isPinned(id, keep?.keys ?? [])) continue;
+      const { Id: id, Created } = image;
       const own = ownReferences(records, image);
+      if (own.length === 0 || (await isUsed(image))) continue;
       const hasUserTag = tagsOf(image).some((tag) => !own.includes(tag));
+      const freed = hasUserTag ? 0 : await simulateRemoval(records, remaining, image, isUsed);
       for (const name of own) {
-        const bytes = !hasUserTag && name === own.at(-1) ? Size - Math.max(0, SharedSize) : 0;
+        const bytes = name === own.at(-1) ? freed : 0;
         if (keep !== undefined || name !== id)
           found.push({ name, id, bytes, createdAt: Created * 1_000 });
       }
@@ -135,8 +175,11 @@ export class ImageCleanup {
     return found;
   }
 
-  /** Removes a name that `removable` has listed, and the image with its last tag. Rejects if the engine refuses. */
-  async remove(name: string): Promise<void> {
+  /**
+   * Removes a name that `removable` has listed, and with the last tag the image and its build steps. Rejects if the engine refuses.
+   * @param keep absent from managers before 0.5. The steps then stay, because any of them may be pinned
+   */
+  async remove(name: string, keep?: CleanupAsk['keep']): Promise<void> {
     const image = await inspectImage(this.#engine, name);
     if (image === undefined || !ownReferences(this.#records.read(), image).includes(name))
       throw new EngineError(`${name} was not pulled, fetched or built by natswarm`, false);
@@ -147,10 +190,36 @@ export class ImageCleanup {
     if (isLeftOver && name !== image.Id)
       await removeImage(this.#engine, image.Id, { noprune: 1 }).catch(ignoreRefusal);
     const left = isLeftOver ? await inspectImage(this.#engine, image.Id) : rest;
+    this.#report('image_removed', { image: image.Id, names: name === image.Id ? [] : [name] });
+    if (left === undefined) return this.#removeSteps(image, keep);
     this.#records.write(
       this.#records.read().flatMap((one) => (one.id === image.Id ? currentRecord(one, left) : one)),
     );
-    this.#report('image_removed', { image: image.Id, names: name === image.Id ? [] : [name] });
+  }
+
+  /** Removes the unused build steps of a removed image, and updates the records. */
+  async #removeSteps(image: InspectedImage, keep?: CleanupAsk['keep']): Promise<void> {
+    const records = this.#records.read();
+    const removedIds = [image.Id];
+    let parentId = image.Parent ?? '';
+    try {
+      if (parentId === '' || keep === undefined) return;
+      const isUsed = await this.#usageTest(keep);
+      for (const step of orphanedSteps(records, await this.#allImages(), parentId)) {
+        if (await isUsed(step)) return;
+        // a removal by ID would also remove a tag that was added meanwhile
+        const current = await inspectImage(this.#engine, step.Id);
+        if (current === undefined || !isNameless(current)) return;
+        await removeImage(this.#engine, step.Id, { noprune: 1 });
+        this.#report('image_removed', { image: step.Id, names: [] });
+        removedIds.push(step.Id);
+        parentId = step.ParentId ?? '';
+      }
+    } catch (error) {
+      ignoreRefusal(error);
+    } finally {
+      this.#records.write(withoutRemoved(this.#records.read(), removedIds, parentId));
+    }
   }
 
   /** Automatic cleanup. Resolves with the ID of the removed image, if any. After an error it removes nothing. */
@@ -160,7 +229,7 @@ export class ImageCleanup {
       if (100 * (1 - free / size) < percent) return [];
       for (const { name, id } of await this.removable(keep)) {
         if (this.#isNew(id)) continue;
-        if (await this.remove(name).then(() => true, ignoreRefusal)) return [id];
+        if (await this.remove(name, keep).then(() => true, ignoreRefusal)) return [id];
       }
     } catch (error) {
       this.#report('image_cleanup_failed', { error: errorText(error) }, 'warn');
@@ -168,15 +237,19 @@ export class ImageCleanup {
     return [];
   }
 
-  /** Also drops what is no longer true from the records. */
-  async #recordedImages(): Promise<readonly ListedImage[]> {
-    const before = this.#records.read();
-    if (before.length === 0) return [];
-    const listed = await listImages(this.#engine, { 'shared-size': 'true' });
-    const byId = new Map(listed.map((image) => [image.Id, image]));
-    const current = before.flatMap((one) => currentRecord(one, byId.get(one.id)));
-    this.#replace(before, current);
-    return listed.filter((image) => current.some(({ id }) => id === image.Id));
+  /** Resolves with the engine's images by ID, including intermediate ones. */
+  async #allImages(): Promise<Map<string, ListedImage>> {
+    const listed = await listImages(this.#engine, { all: 'true' });
+    return new Map(listed.map((image) => [image.Id, image]));
+  }
+
+  /** Resolves with a test of whether a container, a service or a release uses an image. */
+  async #usageTest(keep?: CleanupAsk['keep']): Promise<UsageTest> {
+    const containers = await listContainers(this.#engine, { all: true });
+    const ofContainers = new Set(containers.map(({ ImageID }) => ImageID));
+    const isReferred = referredToBy(keep?.references ?? []);
+    return async (image) =>
+      ofContainers.has(image.Id) || isReferred(image) || this.#isPinned(image.Id, keep?.keys ?? []);
   }
 
   #replace(before: readonly ImageRecord[], current: readonly ImageRecord[]): void {
@@ -197,6 +270,30 @@ export class ImageCleanup {
     const variants = image === undefined ? [] : await variantsOf(this.#engine, image);
     return variants.some((one) => keys.includes(keyOf(one)));
   }
+}
+
+/** Applies the removal of an image and its build steps to `remaining`, and resolves with the bytes that it frees. */
+async function simulateRemoval(
+  records: readonly ImageRecord[],
+  remaining: Map<string, ListedImage>,
+  image: ListedImage,
+  isUsed: UsageTest,
+): Promise<number> {
+  const { Id, Size, SharedSize = 0 } = image;
+  const isParent = [...remaining.values()].some(({ ParentId }) => ParentId === Id);
+  if (isParent) {
+    remaining.set(Id, { ...image, RepoTags: [], RepoDigests: [] });
+    return 0;
+  }
+  remaining.delete(Id);
+  let parentId = image.ParentId ?? '';
+  if (parentId === '') return Size - Math.max(0, SharedSize);
+  for (const step of orphanedSteps(records, remaining, parentId)) {
+    if (await isUsed(step)) break;
+    remaining.delete(step.Id);
+    parentId = step.ParentId ?? '';
+  }
+  return Math.max(0, Size - (remaining.get(parentId)?.Size ?? 0));
 }
 
 /** The image is in use, or gone. */

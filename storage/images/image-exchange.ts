@@ -149,8 +149,8 @@ export class EngineImages implements ImageExchange {
     return this.#options.cleanup.removable(keep);
   }
 
-  remove(image: string): Promise<void> {
-    return this.#options.cleanup.remove(image);
+  remove(image: string, keep?: CleanupAsk['keep']): Promise<void> {
+    return this.#options.cleanup.remove(image, keep);
   }
 
   async has(image: string, key: string): Promise<boolean> {

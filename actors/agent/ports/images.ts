@@ -20,7 +20,7 @@ export interface ImageExchange {
   /** The unused images that natswarm has pulled or fetched, with the space that only they take. */
   fetched(keep?: CleanupAsk['keep']): Promise<ImageList['images']>;
   /** Removes the name of such an image, and the image if it has no other. Rejects if a container uses it. */
-  remove(image: string): Promise<void>;
+  remove(image: string, keep?: CleanupAsk['keep']): Promise<void>;
   /** Resolves with the IDs of the removed images. */
   cleanUp?(ask: CleanupAsk): Promise<readonly string[]>;
   /** Whether the engine has this very image under the name. */

@@ -81,7 +81,12 @@ export async function pruneImages(
       const unused = images.filter(({ name }) => !used.has(name));
       if (isDry || unused.length === 0) return { nodeId, ...rest, images: unused };
       const remove = unused.map(({ name }) => name);
-      const answer = await answerOf(bus, nodeId, { remove }, removeLimitMs);
+      const answer = await answerOf(
+        bus,
+        nodeId,
+        { remove, keep: imagesToKeep(view) },
+        removeLimitMs,
+      );
       const removed = removedImagesFrom(answer);
       if (removed !== undefined)
         return { nodeId, ...rest, images: unused.filter(({ name }) => removed.includes(name)) };
