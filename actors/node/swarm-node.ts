@@ -99,8 +99,7 @@ export class SwarmNode {
       onChanges: (applied) => {
         for (const listener of this.#listeners) listener(applied);
       },
-      untilSession: () =>
-        this.#until(({ hasSession }) => hasSession, sessionPatienceMs).catch(() => undefined),
+      untilSession: () => this.#untilSession(),
     });
     this.#steps = new NodeSteps({
       ports,
@@ -284,6 +283,9 @@ export class SwarmNode {
     }
   }
   async attach(ask: AttachAsk): Promise<ContainerPlace> {
+    // After a restart, the API is served before the agent has connected.
+    if (this.#parts.agent === undefined && this.#own.current !== undefined && !this.#own.isLocked)
+      await this.#untilSession();
     const { agent } = this.#parts;
     if (agent === undefined) throw daemonFault('Unavailable', dockerTexts.notInSwarm);
     return agent.attach(ask);
@@ -372,6 +374,10 @@ export class SwarmNode {
   /** Renews the certificate now, if this node is in a swarm. */
   renew(): void {
     this.#ports.registry.send(renewalAddress, { type: 'renew' });
+  }
+
+  async #untilSession(): Promise<void> {
+    await this.#until(({ hasSession }) => hasSession, sessionPatienceMs).catch(() => undefined);
   }
 
   /** The manager as soon as it runs; Docker's 503 texts outside a swarm and when it does not come up. */
