@@ -3,7 +3,7 @@ import { follow, runTool } from './run.ts';
 
 /**
  * - `port`: of a bridge's port, as when a container starts.
- * - `flush`: the engine's table is gone, as after `nft flush ruleset`.
+ * - `flush`: the engine's table or rules that DNS needs are gone, as after `nft flush ruleset`.
  * - `jump`: the jump to DOCKER-USER has moved, as when the engine starts.
  */
 export type Change = 'port' | 'flush' | 'jump' | 'other';
@@ -24,7 +24,10 @@ const harmless = [
   // the engine has such a rule for each container
   /^\w+ rule ip6? raw PREROUTING /,
 ];
-const flush = /^delete chain ip filter FORWARD\b/;
+const flush = [
+  /^delete chain ip filter FORWARD\b/,
+  /^delete rule ip (?:natswarm dns_redirect|filter INPUT) /,
+];
 const jump = /^(?:add|insert) rule ip6? filter FORWARD .*jump DOCKER-USER\b/;
 
 /** Output of `ip monitor` about the engine's devices of containers, and what bridges report when their ports change. */
@@ -43,7 +46,7 @@ export const monitorChanges: Monitor = ({ onChange, onFailure }, scope) => {
   const ip = ['ip', '-4', '-oneline', 'monitor', 'link', 'address', 'route', 'rule', 'netconf'];
   const onRules = (line: string): void => {
     if (jump.test(line)) onChange('jump');
-    else if (!matches(line, harmless)) onChange(flush.test(line) ? 'flush' : 'other');
+    else if (!matches(line, harmless)) onChange(matches(line, flush) ? 'flush' : 'other');
   };
   const pids = [
     follow(ip, (line) => onChange(matches(line, port) ? 'port' : 'other'), onFailure, scope),

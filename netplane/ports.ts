@@ -7,7 +7,7 @@ import type { Monitor } from './monitor.ts';
 
 /** The name server for containers, at the gateway address of each of their networks. */
 export interface DnsListener {
-  /** Whether it also serves sockets that systemd holds. */
+  /** Whether it serves sockets that systemd holds, instead of listening at the gateways. */
   readonly isHeld?: boolean;
   listen(address: string): Promise<void>;
   close(address: string): Promise<void>;

@@ -5,6 +5,7 @@ import { rowKey } from '../domain/model/network-rows.ts';
 import { Rounds } from '../lib/async.ts';
 import { Cuts } from './connections/cuts.ts';
 import { isHeldVerdict } from './connections/held.ts';
+import { strayQueries } from './connections/stray-queries.ts';
 import type { Entries, EntryChanges } from './tables/ledger.ts';
 import type { HostPorts } from './host-ports.ts';
 import { Pace } from './pace.ts';
@@ -15,7 +16,7 @@ import { Rules } from './firewall/rules.ts';
 import { type Mesh, type Shape, sourcePorts, type Underlay } from './firewall/ruleset.ts';
 import type { Sleepers } from './connections/sleepers.ts';
 import type { Touched } from './tables/tables.ts';
-import { tracesOf } from './tables/traces.ts';
+import { gatewayOf, tracesOf } from './tables/traces.ts';
 
 export interface TrafficOptions extends Omit<PlaneParts, 'machine'> {
   readonly machine: Pick<
@@ -141,7 +142,26 @@ export class Traffic {
     const shape = await this.#shape();
     // in the same turn as the update, so that no port of a newer table is missing
     this.#rules.elements.set(new Map([['closed', hostPorts.closed().flatMap(closedPort)]]));
-    return this.#rules.update(shape);
+    const wasLoaded = this.#rules.isLoaded;
+    const udpPorts = await this.#rules.update(shape);
+    if (!wasLoaded && shape.hasHeldDns && !shape.hasZones) await this.#cutStrayQueries();
+    return udpPorts;
+  }
+
+  /** Conntrack zones make this unnecessary (dns-rules.ts). Never rejects. */
+  async #cutStrayQueries(): Promise<void> {
+    const { presences, self, machine, problems } = this.#options;
+    const gateways = [...presences.values()].flatMap(
+      ({ table, subnet }) => gatewayOf(table, self, subnet) ?? [],
+    );
+    try {
+      const { text } = await machine.connections(undefined, false);
+      const lines = strayQueries(text, new Set(gateways));
+      if (lines.length > 0) await machine.conntrack(lines);
+      problems.resolve('connections');
+    } catch (error) {
+      problems.report('connections', error);
+    }
   }
 
   async #updatePeers(): Promise<void> {

@@ -60,9 +60,12 @@ export class DnsResponder {
     this.#options = options;
   }
 
-  /** Starts listening at an address of this machine. Rejects if that fails; a second call does nothing. */
+  /**
+   * Starts listening at an address of this machine. Rejects if that fails; a second call does nothing. With held sockets, queries are
+   * redirected to those, and the port stays free for a server that listens on all addresses.
+   */
   async listen(address: string): Promise<void> {
-    if (this.#listeners.has(address)) return;
+    if (this.#listeners.has(heldDns.address) || this.#listeners.has(address)) return;
     const { port = 53 } = this.#options;
     const { udp, tcp } = this.#open(address);
     try {
@@ -73,13 +76,8 @@ export class DnsResponder {
       await once(tcp, 'listening');
     } catch (error) {
       await this.close(address);
-      // Queries are redirected to the held sockets, so another server may have the port.
-      if (!this.isHeld) throw error;
+      throw error;
     }
-  }
-
-  get isHeld(): boolean {
-    return this.#listeners.has(heldDns.address);
   }
 
   /** Answers on sockets that outlive this process, beginning with the queries that have waited there. */

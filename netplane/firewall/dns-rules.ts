@@ -8,7 +8,7 @@ delete table ip natswarm_probe`;
 
 /**
  * Redirects queries for any gateway to the held sockets, which accept nothing else. Proxies keep one UDP socket open, and the kernel keeps
- * its first translation. In a conntrack zone of their own, such flows start anew when an upgrade adds these rules or a downgrade removes them.
+ * its first translation. In a conntrack zone of their own, such flows start anew whenever these rules are added or removed.
  */
 export const heldDnsRules = (bridges: string, hasZones = false): string => `
   chain dns_redirect {

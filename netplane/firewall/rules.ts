@@ -23,6 +23,11 @@ export class Rules {
     this.#isEmpty = isEmpty;
   }
 
+  /** Whether the rules are loaded, as far as is known. */
+  get isLoaded(): boolean {
+    return this.#there !== undefined;
+  }
+
   /** Whether another program has deleted or flushed one of the loaded tables. */
   async isDamaged(): Promise<boolean> {
     const loaded = this.#there?.text.match(/(?<=^table )\w+/gm);
