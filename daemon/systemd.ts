@@ -8,6 +8,7 @@ export const unitFiles: readonly string[] = [
   'natswarm-dns.socket',
   'natswarm-dns.service',
   'natswarm-shutdown.service',
+  'natswarm-docker.socket.d/restarts.conf',
   'docker.service.d/zz-natswarm-shutdown.conf',
 ];
 

@@ -239,7 +239,8 @@ test(
   async () => {
     const [exporting = '', switching = ''] = guide('/root/new-swarm').split('\n');
     expect(await on(worker, exporting)).toContain(switching.trim());
-    await killAfter('disable --now natswarm-docker.socket', worker, switching);
+    const disabling = 'disable --now natswarm-docker.socket --job-mode=ignore-requirements';
+    await killAfter(disabling, worker, switching);
     await killAfter('daemon-reload', worker, switching);
     const join = await switchFirst(switching);
     await on(manager, `docker start alone; ${join}; ${join}; docker exec alone true`);

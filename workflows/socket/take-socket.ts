@@ -223,7 +223,8 @@ async function startOwnSocket(machine: ServiceMachine): Promise<void> {
 /** Stops everything that clients could start again in between. */
 async function moveBack(machine: ServiceMachine, isRunning: boolean): Promise<void> {
   const engine = await engineUnits(machine);
-  await machine.systemctl('disable', '--now', ownUnit);
+  // By default, the daemon would stop with its socket, and containers would have no DNS while the engine restarts.
+  await machine.systemctl('disable', '--now', ownUnit, '--job-mode=ignore-requirements');
   await restoreFiles(machine);
   await machine.systemctl('daemon-reload');
   // A daemon in a restart loop starts the engine each time, which cancels a stop but not a restart.
