@@ -68,7 +68,8 @@ test('DNS and the sockets survive restarts in quick succession while clients con
   await host.write('/srv/client', client);
   await on(host, 'systemd-run --unit client sh /srv/client');
   for (const units of ['natswarm-dns', "'natswarm*'"]) {
-    await on(host, `for n in $(seq 7); do systemctl restart ${units}; done`);
+    const restart = `systemctl restart ${units} || { journalctl -o cat -n 50 _PID=1; exit 1; }`;
+    await on(host, `for n in $(seq 7); do ${restart}; done`);
     await expectWorking();
   }
 });
