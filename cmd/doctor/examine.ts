@@ -58,7 +58,7 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
   findings.push(
     ...(await programFindings(info?.ServerVersion, settings.natsServer, isWorker)),
     runcFinding(await (info === undefined ? localRunc() : engineRunc(host))),
-    ...(await machineFindings(stateDir)),
+    ...(await machineFindings(stateDir, isWorker)),
     // The check of other firewalls reports a ruleset that cannot be read.
     ...bypassedRuleFindings(await run(['nft', '--terse', 'list', 'ruleset']).catch(() => '')),
   );

@@ -1,17 +1,19 @@
 import { readdir } from 'node:fs/promises';
-import { roomOf } from '../../domain/disk-room.ts';
 import type { Finding } from '../../domain/model/finding.ts';
 import { endText } from '../../domain/problems/cluster.ts';
 import { certificateTimes } from '../../daemon/node-figures.ts';
 import { ifMissing } from '../../lib/missing.ts';
-import { spaceOf } from '../../storage/disk-space.ts';
 import { NodeFiles } from '../../daemon/node/node-files.ts';
+import { diskFinding } from './disk.ts';
 import { unchecked } from './finding.ts';
 import { networksFindings } from './networks.ts';
 
-export const machineFindings = async (stateDir: string): Promise<readonly Finding[]> => [
+export const machineFindings = async (
+  stateDir: string,
+  isWorker: boolean,
+): Promise<readonly Finding[]> => [
   ...(await networksFindings(stateDir)),
-  await disk(stateDir).catch(unchecked('disk', 'disk')),
+  await diskFinding(stateDir, isWorker).catch(unchecked('disk', 'disk')),
   ...(await readdir(stateDir)
     .catch(ifMissing([]))
     .then(
@@ -32,16 +34,4 @@ export function certificate(stateDir: string, now: number): readonly Finding[] {
       ? 'renewal is failing: check below whether this node can reach a manager'
       : 'run docker swarm join on this node, with a token of docker swarm join-token: it keeps its identity';
   return [{ ...finding, verdict: endsAt > now ? 'warning' : 'bad', todo }];
-}
-
-async function disk(stateDir: string): Promise<Finding> {
-  const check = { id: 'disk', of: 'disk' };
-  const space = await spaceOf(stateDir).catch(ifMissing(undefined));
-  if (space === undefined)
-    return { ...check, verdict: 'unknown', said: `${stateDir} does not exist` };
-  const said = `${Math.round(space.free / 2 ** 20)} MiB available for ${stateDir}`;
-  const room = roomOf(space, 'enough');
-  if (room === 'enough') return { ...check, verdict: 'ok', said };
-  const todo = 'free up disk space: as it runs out, a manager rejects status reports and commands';
-  return { ...check, verdict: room === 'none' ? 'bad' : 'warning', said, todo };
 }
