@@ -55,3 +55,8 @@ export const modeReplyFrom = reader(v.object({ mode: v.picklist(trafficModes) })
 export const tunnelReportFrom = reader(
   v.object({ error: v.exactOptional(cutLine(limits.statusTextLengthMax)), unreachable: nodeIds }),
 );
+
+/** A manager's reply to `present`. */
+export const presenceFrom = reader(
+  v.object({ writeError: v.exactOptional(cutLine(limits.statusTextLengthMax)) }),
+);

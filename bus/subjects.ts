@@ -42,7 +42,7 @@
  * | `natswarm.v1.manager.<node>.canvass` | request | a manager that would lead | "do you hear a leader?" |
  * | `natswarm.v1.manager.<node>.abdicate` | message | a leader that stops | others need not wait for its silence |
  * | `natswarm.v1.manager.<node>.excuse` | message | a manager | its server closes nodes' connections on purpose |
- * | `natswarm.v1.manager.<node>.present` | request | managers | whether it runs, so that only one reports the loss of quorum |
+ * | `natswarm.v1.manager.<node>.present` | request | managers | whether it runs, so that only one reports the loss of quorum; its write error |
  * | `natswarm.v1.manager.<node>.command` | request | managers | a command, to the manager that is thought to lead |
  * | `natswarm.v1.manager.<node>.index` | request | managers | how far the state is, asked of the leader |
  * | `natswarm.v1.manager.<node>.missed` | request | managers | what a client has missed, where the manager that it asked does not know it |

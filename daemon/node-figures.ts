@@ -13,8 +13,9 @@ export async function nodeFigures(stateDir: string, files: NodeFiles): Promise<N
   const certificates = certificateTimes(files);
   const leaderChanges = await readings.leaderChanges.now();
   const busConnections = await readings.busConnections.now();
+  const writeError = await readings.writeError.now();
   return {
-    ...compact({ disk, certificates, leaderChanges, busConnections }),
+    ...compact({ disk, certificates, leaderChanges, busConnections, writeError }),
     queues: {
       commands: (await readings.commandsQueued.now()) ?? 0,
       statuses: (await readings.statusesQueued.now()) ?? 0,

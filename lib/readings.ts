@@ -1,16 +1,16 @@
-type Read = () => number | Promise<number>;
+type Read<T> = () => T | undefined | Promise<T>;
 
-/** A number of this process that is read only when somebody wants to know. */
-class Reading {
-  #read: Read | undefined;
+/** A value of this process that is read only when somebody wants to know. */
+class Reading<T = number> {
+  #read: Read<T> | undefined;
 
-  /** Sets the function that returns the number. */
-  from(read: Read): void {
+  /** Sets the function that returns the value. */
+  from(read: Read<T>): void {
     this.#read = read;
   }
 
-  /** Undefined if no part has the number, or if that part does not answer. */
-  async now(): Promise<number | undefined> {
+  /** Undefined if no part has the value, or if that part does not answer. */
+  async now(): Promise<T | undefined> {
     try {
       return await this.#read?.();
     } catch {
@@ -29,4 +29,6 @@ export const readings = {
   commandsQueued: new Reading(),
   /** Tasks whose newest status the leader has not acknowledged. */
   statusesQueued: new Reading(),
+  /** Why this manager's nats-server has stopped writing. */
+  writeError: new Reading<{ readonly nodeId: string; readonly error: string }>(),
 } as const;

@@ -93,6 +93,7 @@ export class Manager {
     for (const end of [off, this.#useWatch.start()])
       this.#scope.signal.addEventListener('abort', end, { once: true });
     readings.leaderChanges.from(() => this.#replica.epoch);
+    readings.writeError.from(() => this.#options.writeError?.());
     this.#leadership.start();
     const hasLeader = (): boolean => this.leaderId() !== '';
     const alerts = new OwnAlerts({ ...this.#options, view: this.view(), hasLeader });

@@ -82,7 +82,7 @@ export interface ManagerOptions extends Runtime {
   readonly recoveryStore?: () => Promise<RecoveryStore>;
   readonly sendAlert?: (to: Destination, message: Envelope) => Promise<Delivery>;
   /** What only this manager knows of its state directory and its certificate. */
-  readonly ownFigures?: () => Promise<Pick<KnownState, 'disk' | 'certificates'>>;
+  readonly ownFigures?: () => Promise<Pick<KnownState, 'disk' | 'certificates' | 'writeError'>>;
   /** Without it secrets have no drivers. */
   readonly secretDrivers?: SecretDrivers;
   /** Without it there are no networks of Docker plugins. */
@@ -95,6 +95,8 @@ export interface ManagerOptions extends Runtime {
   readonly checkpointEvery?: number;
   /** The space on this manager's disk; absent: enough for everything. */
   readonly diskRoom?: () => Room;
+  /** Why this manager's nats-server has stopped writing, if it has. */
+  readonly writeError?: () => KnownState['writeError'];
   /** Where the leader's actors are reached. */
   readonly registry: Registry;
   readonly emit: (event: ManagerEvent) => void;

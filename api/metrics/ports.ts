@@ -1,5 +1,5 @@
 import type { DiskSpace } from '../../domain/disk-room.ts';
-import type { CertificateTimes } from '../../domain/problems/problem.ts';
+import type { CertificateTimes, WriteError } from '../../domain/problems/problem.ts';
 
 /** Metrics of this node that are not in the swarm's state. */
 export interface NodeFigures {
@@ -7,6 +7,7 @@ export interface NodeFigures {
   readonly disk?: DiskSpace;
   /** Absent outside of a swarm. */
   readonly certificates?: CertificateTimes;
+  readonly writeError?: WriteError;
   readonly leaderChanges?: number;
   readonly busConnections?: number;
   /** Lengths of the queues, by name. */

@@ -1,4 +1,5 @@
 import { compareText } from '../../domain/ids.ts';
+import { stallCause } from '../../domain/members/stalls.ts';
 import type { Node, NodeDescription } from '../../domain/model/objects.ts';
 import { filled, metaOf } from './meta.ts';
 import { fieldsOrNone, readDescription, readNodeSpec, textOf } from './readable.ts';
@@ -42,23 +43,30 @@ const pluginsView = (plugins: NodeDescription['engine']['plugins']) =>
     .map(({ type, name }) => ({ Type: type, Name: name }))
     .sort((a, b) => compareText(a.Type, b.Type) || compareText(a.Name, b.Name));
 
+function stallMessage(stored: unknown): string | undefined {
+  if (!stored) return undefined;
+  return `its state log replica is stalled: ${stallCause({ error: textOf(fieldsOrNone(stored)['error']) })}`;
+}
+
 /** Node of Docker's API (swarm-compat §2.5). */
 export function nodeView(node: Node, leaderId: string) {
   const status = fieldsOrNone(node.status);
   const manager = typeof node.manager === 'object' ? fieldsOrNone(node.manager) : undefined;
+  const stall = stallMessage(manager?.['stall']);
   return {
     ...metaOf(node),
     Spec: specView(node.spec),
     Description: descriptionView(node.description),
     Status: {
       State: textOf(status['state']),
-      ...filled('Message', textOf(manager?.['notice'] ?? status['message'])),
+      ...filled('Message', textOf(stall ?? manager?.['notice'] ?? status['message'])),
       ...filled('Addr', textOf(status['addr'])),
     },
     ...(manager && {
       ManagerStatus: {
         ...(node.id === leaderId ? { Leader: true } : {}),
-        Reachability: textOf(manager['reachability']),
+        // as in Swarm, so that clients of any version leave it out of the quorum
+        Reachability: stall ? 'unreachable' : textOf(manager['reachability']),
         Addr: textOf(manager['addr']),
       },
     }),

@@ -23,6 +23,8 @@ export interface LogGroupOptions {
 /** Some hundredths of a second of a busy log. */
 const behindMax = 64;
 const answersTimeoutMs = 1_000;
+/** A replica that has not responded to the log's leader for this long has missed ten heartbeats. */
+const silentNs = 10e9;
 
 /** The servers of JetStream's group and of the log's stream. */
 export class NatsLogGroup implements LogGroup {
@@ -101,6 +103,7 @@ function surveyOf(health: ClusterHealth): LogSurvey {
     online,
     copy: copyOn(health, name, peer),
     hasAllRecords: hasAllRecords(health, name, peer),
+    lastRecord: lastRecordOn(health, name, peer),
   });
   return {
     replicas: health.replicas,
@@ -125,6 +128,14 @@ function copyOn(health: ClusterHealth, name: string, peer: string): LogServer['c
   const has = replica.current && !replica.offline && replica.lag <= behindMax;
   const hasAll = own !== undefined && leading !== undefined && leading.last - own.last <= behindMax;
   return has && hasAll ? 'current' : 'behind';
+}
+
+function lastRecordOn(health: ClusterHealth, name: string, peer: string): number | undefined {
+  const own = health.copies.find(({ server }) => server === name);
+  if (own !== undefined) return own.last;
+  const { lag = 0, active = 0 } = health.streamReplicas.find((one) => one.peer === peer) ?? {};
+  // A server on a hung disk sends no report, but the log's leader knows that it acknowledges nothing.
+  return lag > 0 && (health.answered.includes(name) || active > silentNs) ? 0 : undefined;
 }
 
 function hasAllRecords(health: ClusterHealth, name: string, peer: string): boolean {

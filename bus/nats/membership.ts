@@ -7,7 +7,8 @@ import type { NatsLink } from './link.ts';
 import { logNames } from './log.ts';
 
 /** A member of a raft group, as its leader sees it: with its name ('' until the leader has seen it since its start) and its lag. */
-export type RaftMember = Required<Pick<RaftPeer, 'name' | 'peer' | 'current' | 'offline' | 'lag'>>;
+export type RaftMember = Required<Pick<RaftPeer, 'name' | 'peer' | 'current' | 'offline' | 'lag'>> &
+  Partial<Pick<RaftPeer, 'active'>>;
 
 /** One server's copy of the log. `last` is `first` − 1 when it is empty. */
 export interface Copy {

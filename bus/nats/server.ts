@@ -21,6 +21,7 @@ import { ServerError } from './errors.ts';
 import { callJetStream } from './jetstream.ts';
 import { connectLink, type NatsLink } from './link.ts';
 import type { OwnUsers } from './users.ts';
+import { writeErrorIn } from './write-errors.ts';
 
 export type { ClusterOptions, WebSocketOptions } from './config.ts';
 type ServerExit = Pick<Exit, 'code' | 'signal'>;
@@ -56,9 +57,6 @@ const reloadTimeoutMs = 10_000;
 const pollMs = 20;
 /** nats-server's last line of a reload. */
 const reloadDone = 'Reloaded server configuration';
-/** `will be DISABLED`: a single server continues without writing. */
-const storeGivenUp =
-  /^JetStream (out of |file resource limits exceeded|failed to store .*no space left)/;
 const takenOut = 'our server was removed from the cluster';
 /** It warns that host names are not checked, although the other's key is pinned. */
 const pinsInstead = 'TLS certificate chain and hostname of solicited routes will not be verified';
@@ -94,8 +92,9 @@ export class NatsServer {
   readonly address: string;
   readonly exited: Promise<ServerExit>;
   readonly #storeLost = new Latch();
-  /** Resolves when the server continues without its store, usually for want of space; only a restart opens it again. */
-  readonly storeLost: Promise<void> = this.#storeLost.opened;
+  #writeError: string | undefined;
+  /** Resolves with the write error after which the server continues without its store; only a restart opens it again. */
+  readonly storeLost: Promise<string> = this.#storeLost.opened.then(() => this.#writeError ?? '');
   readonly #removed = new Latch();
   /** Resolves when the other servers have removed this one: its store is useless then. */
   readonly removed: Promise<void> = this.#removed.opened;
@@ -222,7 +221,8 @@ export class NatsServer {
         const level = isExpected ? 'debug' : told;
         if (level === 'error') this.#complaint = text;
         if (text.startsWith(reloadFailed) || text.startsWith(reloadDone)) this.#onReload(text);
-        if (storeGivenUp.test(text)) this.#storeLost.open();
+        this.#writeError ??= writeErrorIn(text);
+        if (this.#writeError !== undefined) this.#storeLost.open();
         if (text.includes(takenOut)) this.#removed.open();
         logger(level, text);
       });

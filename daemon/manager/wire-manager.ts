@@ -15,6 +15,7 @@ import type { Report } from '../../lib/report.ts';
 import { actorLog } from '../log.ts';
 import { externalCas, type ManagerWiring, newId, tlsOf } from '../wiring.ts';
 import { spaceOf } from '../../storage/disk-space.ts';
+import { probeWrite } from '../../storage/probe-write.ts';
 import { nodeFigures } from '../node-figures.ts';
 import { managerPlace } from '../node/found-cluster.ts';
 import { mendCertificate } from '../node/own-certificate.ts';
@@ -76,6 +77,7 @@ export function managerPorts(
       },
     }),
     space: spaceOf,
+    probeWrite,
     dirs: { state: config.stateDir, stores: files.path('store') },
     featureLevel: config.featureLevel,
     clock: systemClock,

@@ -8,7 +8,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The swarm has no leader and cannot accept commands. Containers keep running.
-          todo: Start the managers that are down. Quorum requires more than half of them.
+          todo: Run natswarm doctor on each manager. More than half of them must be up, reach each other, and have disks that are writable and fast enough.
       - alert: SwarmManagerUnreachable
         expr: max(natswarm_managers{reachability="unreachable"}) > 0
         for: 1m
@@ -16,6 +16,13 @@ groups:
         annotations:
           summary: '{{ $value }} managers are unreachable.'
           todo: Find them with docker node ls, and run natswarm doctor on each.
+      - alert: SwarmReplicaStalled
+        expr: max(natswarm_troubles{kind="replica-stalled"}) > 0
+        for: 30s
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} managers no longer store the state log, and do not count toward the quorum.'
+          todo: natswarm doctor names the managers and the cause. Check their disks.
       - alert: SwarmNodeDown
         expr: max(natswarm_troubles{kind="node-down"}) > 0
         for: 30s

@@ -2,7 +2,7 @@ import { Fault } from '../errors.ts';
 import { levelOf } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import { majorityOf } from '../majority.ts';
-import { isVoter } from '../members/form.ts';
+import { countsForQuorum, isVoter } from '../members/form.ts';
 import type { Node, Task } from '../model/objects.ts';
 import type { NodeSpec } from '../model/spec.ts';
 import { checkLabelNames } from '../spec/known-labels.ts';
@@ -25,7 +25,7 @@ function checkDemotion(view: View, node: Node): void {
     if (other.spec.Role === 'manager' && other.manager?.leaving !== true) staying += 1;
     if (!isVoter(other)) continue;
     voters += 1;
-    if (other.manager?.reachability === 'reachable') reachable += 1;
+    if (countsForQuorum(other)) reachable += 1;
   }
   if (staying === 0)
     throw new Fault('FailedPrecondition', 'attempting to demote the last manager of the swarm');

@@ -106,3 +106,7 @@ export const membershipEnded = ({ id, spec }: Node, as: Pick<NodeSpec, 'Role'> =
     pins: undefined,
     pinsSeenAt: undefined,
   });
+
+/** Whether a manager can help to commit a record, as far as the leader knows. */
+export const countsForQuorum = ({ manager }: Node): boolean =>
+  manager?.reachability === 'reachable' && manager.stall === undefined;

@@ -21,6 +21,8 @@ export interface LogServer {
   readonly copy: 'none' | 'behind' | 'current';
   /** Its replica has every record. JetStream calls a new one current only after the next record, or two heartbeats. */
   readonly hasAllRecords?: boolean;
+  /** The last record in its replica; 0 if the replica is out of service, and absent if that is unknown. */
+  readonly lastRecord?: number | undefined;
 }
 export interface LogSurvey {
   /** The configured number of copies. */
@@ -137,8 +139,10 @@ function planDeparture(node: PlacedManager, survey: LogSurvey): MemberStep {
   const members = survey.servers.length;
   const rest = survey.servers.filter((server) => server !== own);
   const up = rest.filter(({ online }) => online).length;
+  // a stalled server may not vote, and the group would never settle with it
+  const isWorking = own.online && node.manager.stall === undefined;
   // the present group must agree on the removal, and the remaining one must work
-  const needed = Math.max(majorityOf(members) - (own.online ? 1 : 0), majorityOf(members - 1));
+  const needed = Math.max(majorityOf(members) - (isWorking ? 1 : 0), majorityOf(members - 1));
   const copies = rest.filter(({ copy }) => copy !== 'none').length;
   const current = rest.filter(({ online, copy }) => online && copy === 'current').length;
   if (up < needed || current < majorityOf(copies))
@@ -148,7 +152,7 @@ function planDeparture(node: PlacedManager, survey: LogSurvey): MemberStep {
     node.manager.leaving === true
       ? { step: 'forget', server: own.peer }
       : { step: 'mark-leaving', nodeId: node.id };
-  if (!own.online) return forget;
+  if (!isWorking) return forget;
   if (survey.unsettledUp !== undefined) return waitSettled(survey.unsettledUp);
   const step = planReplicas(survey);
   if (step.step !== 'none') return step;

@@ -154,10 +154,21 @@ export interface ManagerPlace {
   /** Its log membership ends, even if the node has become a manager again in the meantime. */
   readonly leaving?: true;
   readonly reachability: 'unknown' | 'reachable' | 'unreachable';
+  /** Set while it responds, but its replica stores no records. */
+  readonly stall?: ReplicaStall;
   /** The last reported start of its server. */
   readonly start?: Start;
   /** A notice for operators, shown as the node's message. */
   readonly notice?: string;
+}
+
+/** A replica of the state log that stands still. */
+export interface ReplicaStall {
+  /** ms. */
+  readonly since: number;
+  readonly lastRecord?: number;
+  /** The write error that its nats-server has logged. */
+  readonly error?: string;
 }
 
 export type ManagerTold = Pick<ManagerPlace, 'addr' | 'bus' | 'route' | 'featureLevel'>;

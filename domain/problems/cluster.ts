@@ -4,6 +4,7 @@ import { isVoter, placedManagers } from '../members/form.ts';
 import type { View } from '../store/view.ts';
 import { counted } from '../words.ts';
 import type { CertificateTimes, KnownState, Found } from './problem.ts';
+import { ownReplicaProblems } from './replicas.ts';
 
 const swarmName = 'The swarm';
 /** Every manager sees such a problem alike. */
@@ -11,10 +12,10 @@ export const isOfSwarm = ({ name }: Found): boolean => name === swarmName;
 
 /** What is wrong with the cluster itself, and with this manager. */
 export function clusterProblems(
-  { view, isLocked = false, leaderLostAt: since, disk, certificates }: KnownState,
+  { view, isLocked = false, leaderLostAt: since, disk, certificates, writeError }: KnownState,
   now: number,
 ): readonly Found[] {
-  const problems: Found[] = [];
+  const problems: Found[] = ownReplicaProblems(view, writeError);
   if (isLocked)
     problems.push({
       kind: 'manager-locked',
@@ -77,5 +78,5 @@ function neededManagers(view: View | undefined): string {
   const voters = view === undefined ? 0 : placedManagers(view).filter(isVoter).length;
   return voters <= 1
     ? 'Its manager cannot write the state log. Run natswarm doctor for details.'
-    : `${majorityOf(voters)} of ${voters} managers must be up and reach each other. Start those that are down.`;
+    : `${majorityOf(voters)} of ${voters} managers must be up, reach each other, and have disks that are writable and fast enough. Run natswarm doctor on each manager to find the cause.`;
 }

@@ -2,7 +2,7 @@ import { majorityOf } from '../majority.ts';
 import { isHome } from '../store/homes.ts';
 import { dataPathsOf } from '../volumes/bound-data.ts';
 import { isRebooting } from '../spec/reboot-labels.ts';
-import { isVoter, placedManagers } from '../members/form.ts';
+import { countsForQuorum, isVoter, placedManagers } from '../members/form.ts';
 import { nodeNameOf } from '../model/node-names.ts';
 import type { Node, Task } from '../model/objects.ts';
 import { isNodeUp } from '../store/lookups.ts';
@@ -85,8 +85,13 @@ function problemOf(view: View, group: readonly [Lost, ...Lost[]]): Found {
 function whyOf(view: View, kind: Kind, nodes: readonly Node[], first: Node): string {
   if (kind === 'manager-unreachable') {
     const voters = placedManagers(view).filter(isVoter);
-    const up = voters.filter(({ manager }) => manager.reachability !== 'unreachable').length;
-    return `${up} of ${voters.length} managers are reachable; quorum requires ${majorityOf(voters.length)}. Start the others, or demote them.`;
+    const up = voters.filter(countsForQuorum).length;
+    // a manager on a slow disk misses heartbeats although it runs
+    const remedy =
+      first.status.state !== 'down' && first.stoppedAt === undefined
+        ? 'Run natswarm doctor on the others to check their disks and network.'
+        : 'Start the others, or demote them.';
+    return `${up} of ${voters.length} managers are reachable; quorum requires ${majorityOf(voters.length)}. ${remedy}`;
   }
   if (kind === 'node-resting')
     return `Disconnected ${first.outages?.length ?? 0} times within a few minutes, so new tasks prefer other nodes for now. Check its network and power.`;

@@ -17,6 +17,7 @@ interface Kind {
 const kinds = {
   'no-leader': { severity: 'critical' },
   'manager-unreachable': { severity: 'warning', noun: 'node' },
+  'replica-stalled': { severity: 'warning', noun: 'node', next: 'natswarm doctor' },
   'disk-low': { severity: 'warning', next: 'natswarm node df' },
   'manager-locked': { severity: 'warning', next: 'docker swarm unlock' },
   'certificate-ending': { severity: 'warning' },
@@ -96,6 +97,13 @@ export interface KnownState {
   /** The file system with this manager's state. */
   readonly disk?: DiskSpace;
   readonly certificates?: CertificateTimes;
+  readonly writeError?: WriteError;
+}
+
+/** Why this manager's nats-server has stopped writing. */
+export interface WriteError {
+  readonly nodeId: string;
+  readonly error: string;
 }
 
 /** Of this node, ms since 1970. */

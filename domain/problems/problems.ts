@@ -20,6 +20,7 @@ import { PlaceSearch } from './place-search.ts';
 import { portProblems } from './ports.ts';
 import { recoveryProblems } from './recovery.ts';
 import { isUndone, releaseProblems } from './releases.ts';
+import { replicaProblems } from './replicas.ts';
 import { serviceProblems } from './services.ts';
 import { type Shortage, shortageProblems } from './shortage.ts';
 import { type Found, kindOf, type KnownState, type Problem, problemKinds } from './problem.ts';
@@ -36,6 +37,7 @@ export function problems(state: KnownState, now: number): readonly Problem[] {
   if (view !== undefined) {
     found.push(
       ...nodeProblems(view, now),
+      ...replicaProblems(view),
       ...encryptionProblems(view, now),
       ...diskProblems(view),
       ...ofServices(view, now),

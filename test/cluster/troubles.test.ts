@@ -182,7 +182,7 @@ const table: readonly Row[] = [
     trouble: 'most managers are lost',
     isLast: true,
     cause: () => hosts.cut(two),
-    page: /^The swarm has no leader\. 2 of 3 managers must be up and reach each other\. Start those that are down/m,
+    page: /^The swarm has no leader\. 2 of 3 managers must be up, reach each other, and have disks that are writable and fast enough\. Run natswarm doctor/m,
     alert: 'SwarmHasNoLeader',
     says: /swarm does not have a leader.*more than half of the managers are online/,
   },

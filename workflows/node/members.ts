@@ -9,6 +9,7 @@ export const destinationLabel = 'ssh.destination';
 
 export type Member = ApiNode & {
   readonly Description: { readonly Engine?: { readonly EngineVersion?: string } };
+  readonly Status: { readonly Message?: string };
   readonly ManagerStatus?: { readonly Reachability: string; readonly Addr: string };
 };
 
@@ -70,8 +71,12 @@ function named(nodes: readonly Member[], name: string): Member {
 }
 
 /** Managers first, because workers may be older than managers: unreachable ones, then followers, then the leader. */
-const rank = (node: Member): number =>
-  node.ManagerStatus === undefined ? 3 : node.ManagerStatus.Leader ? 2 : Number(isReachable(node));
+function rank(node: Member): number {
+  if (node.ManagerStatus === undefined) return 3;
+  // a leader whose replica is stalled is unreachable too
+  if (!isReachable(node)) return 0;
+  return node.ManagerStatus.Leader ? 2 : 1;
+}
 
 export interface Step {
   readonly node: Member;
@@ -135,5 +140,14 @@ export function quorumObstacle(nodes: readonly Member[], id: string): string | u
   const lost = others.filter((node) => !isReachable(node));
   const keepsMajority = others.length - lost.length > managers.length / 2;
   if (others.length === managers.length || lost.length === 0 || keepsMajority) return undefined;
-  return `restarting this manager would lose the quorum. First recover or remove the unreachable managers: ${lost.map(nameOfMember).join(', ')}`;
+  const refusal = `restarting this manager would lose the quorum. First recover or remove the unreachable managers: ${lost.map(nameOfMember).join(', ')}`;
+  return [refusal, ...lost.flatMap((node) => localRemedy(node) ?? [])].join('\n');
+}
+
+/** Explains a manager that runs outside the quorum. Its disk may be too broken for a drain or an installation. */
+export function localRemedy(node: Member): string | undefined {
+  const { ManagerStatus, Status } = node;
+  if (ManagerStatus?.Reachability !== 'unreachable' || Status.State !== 'ready') return undefined;
+  const cause = Status.Message ? ` (${printable(Status.Message)})` : '';
+  return `${nameOfMember(node)} does not count toward the quorum${cause}. Run "natswarm doctor" on it, and "systemctl reboot" if its disk is read-only.`;
 }

@@ -1,9 +1,11 @@
 import { destinationOf, type SshAddress } from '../../client/ssh-address.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { isConfirmed } from '../../client/confirm.ts';
+import { progress } from '../../client/progress.ts';
 import type { Ask } from '../../client/client.ts';
 import {
   labelCommand,
+  localRemedy,
   type Member,
   nameOfMember,
   quorumObstacle,
@@ -31,6 +33,8 @@ export async function reachAll(
   const trusted = trust.map((destination) => destinationOf(serverAddress(destination)));
   const checked: (readonly [Server, Member])[] = [];
   for (const { node, address } of steps) {
+    const remedy = localRemedy(node);
+    if (remedy !== undefined) progress(`Warning: ${remedy}`);
     const { server, isTrusted } = await connect(node, address, trusted).catch((error: unknown) => {
       throw new Error(`${userMessage(error)}\n${unchanged}`);
     });

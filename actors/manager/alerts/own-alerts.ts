@@ -17,7 +17,7 @@ import { isAlerting, lookEveryMs, sendDue } from './send.ts';
 interface OwnAlertsPorts
   extends Pick<
     ManagerOptions,
-    'nodeId' | 'bus' | 'clock' | 'wallNow' | 'report' | 'sendAlert' | 'ownFigures'
+    'nodeId' | 'bus' | 'clock' | 'wallNow' | 'report' | 'sendAlert' | 'ownFigures' | 'writeError'
   > {
   readonly view: View;
   readonly hasLeader: () => boolean;
@@ -38,8 +38,10 @@ export class OwnAlerts {
 
   /** Until the scope ends. */
   async run(scope: AbortSignal): Promise<void> {
-    const { bus, nodeId, clock, view, report } = this.#ports;
-    const end = bus.subscribe(subjects.manager(nodeId, 'present'), ({ reply }) => reply?.({}));
+    const { bus, nodeId, clock, view, report, writeError } = this.#ports;
+    const end = bus.subscribe(subjects.manager(nodeId, 'present'), ({ reply }) =>
+      reply?.(compact({ writeError: writeError?.()?.error })),
+    );
     try {
       for (; !scope.aborted; await tick(clock, lookEveryMs(view), scope))
         // nothing else would report a lost quorum, so a failure ends only this look

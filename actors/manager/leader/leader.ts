@@ -32,6 +32,7 @@ import { featureLevelOf } from './reconcile/feature-level.ts';
 import { imageCleanupOf } from './reconcile/image-cleanup.ts';
 import { Leases } from './reconcile/leases.ts';
 import { type LogServersEvent, LogServersReconciler } from './reconcile/log-servers.ts';
+import { logReplicasOf } from './reconcile/log-replicas.ts';
 import { nodeDisksOf } from './reconcile/node-disks.ts';
 import { type ClusterReconciler, Reconcilers } from './reconcile/reconciler.ts';
 import { recoveryJobsOf } from './reconcile/recovery-jobs.ts';
@@ -139,6 +140,7 @@ export class Leader {
         schedulerOf(shared),
         ...(ca === undefined ? [] : [ca]),
         this.#logServers,
+        logReplicasOf(shared),
         featureLevelOf(shared),
         this.#autoscaler,
         new UpdateChecks(shared),

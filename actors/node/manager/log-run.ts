@@ -103,6 +103,7 @@ export class LogRun {
       stateLog: log,
       group,
       journal: ports.files.journal(generation),
+      writeError: () => this.#own.writeError,
       emit: (event) => this.#onEvent(event),
       report: this.#report,
     };

@@ -1,4 +1,5 @@
 import type { ManagerTold } from '../../../domain/model/objects.ts';
+import type { WriteError } from '../../../domain/problems/problem.ts';
 import { Latch } from '../../../lib/async.ts';
 import { aborted } from '../../../lib/clock.ts';
 import type { Manager } from '../../manager/manager.ts';
@@ -37,6 +38,10 @@ export class OwnManager {
   readonly served = new Latch();
   send: (event: ManagerLifeEvent) => void = () => undefined;
   isFounding: boolean;
+  /** Why the server has stopped writing; undefined once it has started again. */
+  writeError: WriteError | undefined;
+  /** The server's consecutive write errors, and when the last one was, on the clock. */
+  writeFailures = { count: 0, at: 0 };
   readonly #options: OwnManagerOptions;
   readonly #listeners = new Set<(manager: Manager | undefined) => void>();
   #identity: NodeIdentity;
@@ -67,6 +72,7 @@ export class OwnManager {
   }
 
   serverUp(): void {
+    this.writeError = undefined;
     this.send({ type: 'serverUp' });
     this.emit({ type: 'part.up', part: 'bus-server' });
     this.served.open();

@@ -61,8 +61,8 @@ export interface ManagerClient {
 export interface OwnServer {
   /** Resolves when it has ended by itself, with the reason. */
   readonly exited: Promise<string>;
-  /** Resolves when the server has given up its store, usually for lack of space. It runs on; only a new start opens the store. */
-  readonly storeLost: Promise<void>;
+  /** Resolves with the write error after which the server has given up its store. It runs on; only a new start opens the store. */
+  readonly storeLost: Promise<string>;
   /** Resolves when the other servers have removed it: its store is no longer of use. */
   readonly removed: Promise<void>;
   stop(graceMs?: number): Promise<void>;
@@ -157,6 +157,8 @@ export interface ManagerPorts extends Omit<Runtime, 'report'> {
   >;
   /** Returns the space on the folder's disk. */
   readonly space: (dir: string) => Promise<DiskSpace>;
+  /** Rejects unless a write with fsync succeeds in the folder. */
+  readonly probeWrite: (dir: string) => Promise<unknown>;
   /** The folders of the manager's state and of its server's stores. */
   readonly dirs: { readonly state: string; readonly stores: string };
   /** The highest feature level that this version supports. */

@@ -1,4 +1,6 @@
 import type { DiskSpace } from '../../../domain/disk-room.ts';
+import { errorText } from '../../../domain/errors.ts';
+import { type Backoff, backoffMs } from '../../../lib/async.ts';
 import { aborted, pause } from '../../../lib/clock.ts';
 import type { OwnManager } from './own-manager.ts';
 import type { StartCheck } from './start-check/start-check.ts';
@@ -16,6 +18,10 @@ const releaseMs = 5_000;
  */
 const unusedStopMs = 200;
 const roomToDo = 'free some space on this disk; the log is reopened automatically';
+const diskToDo = 'check this disk; the log is reopened automatically once it is writable';
+/** Pauses before a restart after a write error, since each restart disconnects nodes. Errors within `quietMs` are consecutive. */
+const repairs: Backoff = { firstMs: roomEveryMs, maxMs: 300_000 };
+const quietMs = 2 * repairs.maxMs;
 
 interface ServerEnd {
   readonly why: string;
@@ -41,12 +47,12 @@ export async function checkDisk(
   if (!(await startCheck.passes(scope))) await aborted(scope);
 }
 
-/** Runs this manager's server until `scope` ends. Rejects when it must start again, after a full disk once there is space. */
+/** Runs this manager's server until `scope` ends. Rejects when it must start again, after a write error once the disk is writable. */
 export async function runServer(own: OwnManager, scope: AbortSignal): Promise<void> {
   try {
     await serve(own, scope);
   } catch (error) {
-    if (isFull(error) && !scope.aborted) await untilRoom(own, scope);
+    if (isFull(error) && !scope.aborted) await untilWritable(own, errorText(error), scope);
     throw error;
   }
 }
@@ -60,7 +66,7 @@ async function serve(own: OwnManager, scope: AbortSignal): Promise<void> {
   own.serverUp();
   const end = await Promise.race<ServerEnd | undefined>([
     server.exited.then((why) => ({ why })),
-    server.storeLost.then(() => untilRoom(own, scope)),
+    server.storeLost.then((cause) => untilWritable(own, cause, scope)),
     server.removed.then(() => untilReleased(own, scope)),
     aborted(scope),
   ]);
@@ -81,23 +87,50 @@ async function untilReleased(
   return { why, isRemoved: true };
 }
 
-/** Without space a new start would fail, too. Meanwhile the server runs on for the bus, and other servers keep the log. */
-async function untilRoom(
-  { ports, emit }: OwnManager,
+/** A new start would fail on a disk that is full or read-only. Meanwhile the server runs on for the bus, and other servers keep the log. */
+async function untilWritable(
+  own: OwnManager,
+  cause: string,
   scope: AbortSignal,
 ): Promise<ServerEnd | undefined> {
+  if (scope.aborted) return undefined;
+  const { ports, emit } = own;
   const dir = ports.dirs.stores;
-  for (let isReported = false; !scope.aborted; isReported = true) {
-    const disk = await ports.space(dir);
-    const neededBytes = roomOf(disk);
-    const fields = { dir, freeBytes: disk.free, neededBytes, todo: roomToDo };
-    if (!isReported) {
-      ports.reportOf('bus-server')('log_store_failed', fields, 'warn');
-      const error = new Error(`insufficient disk space for the log in ${dir}: ${roomToDo}`);
-      emit({ type: 'part.failed', part: 'bus-server', error });
-    } else if (disk.free >= neededBytes)
-      return { why: 'nats-server ran out of disk space; space is available again' };
+  own.writeError = { nodeId: own.identity.nodeId, error: cause };
+  const disk = await ports.space(dir).catch(() => undefined);
+  const lacksRoom = disk !== undefined && disk.free < roomOf(disk);
+  const [what, todo] =
+    lacksRoom || isFull(cause)
+      ? [`insufficient disk space for the log in ${dir}`, roomToDo]
+      : [`nats-server cannot write the log in ${dir} (${cause})`, diskToDo];
+  const space = disk && { freeBytes: disk.free, neededBytes: roomOf(disk) };
+  ports.reportOf('bus-server')('log_store_failed', { dir, error: cause, ...space, todo }, 'warn');
+  emit({ type: 'part.failed', part: 'bus-server', error: new Error(`${what}: ${todo}`) });
+  await pause(ports.clock, lacksRoom ? roomEveryMs : backoffMs(repairs, countFailure(own)), scope);
+  while (!scope.aborted) {
+    if (await isWritable(own))
+      return { why: `nats-server is restarting after a write error: ${cause}` };
     await pause(ports.clock, roomEveryMs, scope);
   }
   return undefined;
+}
+
+/** Returns the number of consecutive write errors, including this one. */
+function countFailure(own: OwnManager): number {
+  const { count, at } = own.writeFailures;
+  const now = own.ports.clock.now();
+  own.writeFailures = { count: now - at < quietMs ? count + 1 : 1, at: now };
+  return own.writeFailures.count;
+}
+
+async function isWritable({ ports }: OwnManager): Promise<boolean> {
+  try {
+    const disk = await ports.space(ports.dirs.stores);
+    if (disk.free < roomOf(disk)) return false;
+    await ports.probeWrite(ports.dirs.stores);
+    return true;
+  } catch (error) {
+    // a disk that was full at the first start has no such folder yet, and the next start creates it
+    return (error as { readonly code?: string }).code === 'ENOENT';
+  }
 }

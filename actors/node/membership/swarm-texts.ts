@@ -1,5 +1,5 @@
 import { majorityOf } from '../../../domain/majority.ts';
-import { isVoter, placedManagers } from '../../../domain/members/form.ts';
+import { countsForQuorum, isVoter, placedManagers } from '../../../domain/members/form.ts';
 import type { View } from '../../../domain/store/view.ts';
 import { nodeLossNote, swarmLossNote } from '../../../domain/tracking/consequences.ts';
 
@@ -38,9 +38,8 @@ export const dockerTexts = {
 export function leaveWarning(view: View | undefined, nodeId = ''): string {
   if (view === undefined) return dockerTexts.lastManager;
   const voters = placedManagers(view).filter(isVoter);
-  const reachable = voters.filter(({ manager }) => manager.reachability === 'reachable').length;
   if (voters.length <= 1) return dockerTexts.lastManager + swarmLossNote(view);
-  const left = reachable - 1;
+  const left = voters.filter((node) => node.id !== nodeId && countsForQuorum(node)).length;
   const loses = left < majorityOf(voters.length);
   const note = nodeLossNote(view, nodeId);
   return `${dockerTexts.leavingManager}${

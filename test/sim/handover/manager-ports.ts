@@ -61,6 +61,7 @@ export function managerPorts(
       newUnlockKey: () => `SWMKEY-1-${random.id()}`,
       ca: { tools: simulatedCa(random), ask: () => Promise.resolve(undefined) },
     }),
+    probeWrite: () => Promise.resolve(),
     space: () => Promise.resolve(plenty),
     dirs: { state: 'state', stores: 'stores' },
     featureLevel: newestLevel,

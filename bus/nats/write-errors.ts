@@ -1,0 +1,11 @@
+/** The lines after which nats-server writes no more until it restarts. They are anchored, because other lines quote what clients send. */
+const givenUp: readonly RegExp[] = [
+  /^(RAFT|Filestore) \[[^\]]*\] Critical write error: /,
+  /^JetStream (stream '[^']*'|cluster meta group) critical write error: /,
+  /^JetStream (out of |file resource limits exceeded|failed to store .*no space left)/,
+  /^File ?system permission denied while writing/,
+];
+
+/** The innermost cause in such a line, such as `read-only file system`; undefined for other lines. */
+export const writeErrorIn = (line: string): string | undefined =>
+  givenUp.some((pattern) => pattern.test(line)) ? line.split(': ').at(-1) : undefined;
