@@ -1,7 +1,8 @@
 // A host's disk: an ext4 file system on an image file, mounted in the host's own namespace only, so that it is gone with
 // the host's last process, and nothing has to be cleaned up.
 
-import { rm } from 'node:fs/promises';
+import { rm, writeFile } from 'node:fs/promises';
+import { basename } from 'node:path';
 import { run, until } from '../engine.ts';
 import { must } from './processes.ts';
 
@@ -37,6 +38,13 @@ export class Disk {
     await until(isFree, 30_000, `${this.#image} to be free`);
     await must([...enter, 'mkdir', '-p', this.dir]);
     await must([...enter, 'mount', '-o', 'loop', this.#image, this.dir]);
+  }
+
+  /** Reports a file system error, after which the kernel refuses all writes until the next boot. */
+  async turnReadOnly(enter: readonly string[]): Promise<void> {
+    await must([...enter, 'mount', '-o', 'remount,errors=remount-ro', this.dir]);
+    const { stdout } = await run(['losetup', '-n', '-O', 'NAME', '--associated', this.#image]);
+    await writeFile(`/sys/fs/ext4/${basename(stdout.trim())}/trigger_fs_error`, 'test');
   }
 }
 
