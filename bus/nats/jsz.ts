@@ -83,3 +83,13 @@ export function leads({ server, meta, stream }: ServerReport, group: string): bo
   if (group === metaGroup) return meta?.leader === server;
   return stream?.stream_raft_group === group && stream.cluster?.leader === server;
 }
+
+/** The report of the meta group's leader. A leader that has had a write error names itself until it restarts, so a majority decides between rivals. */
+export function metaLeaderIn(reports: readonly ServerReport[]): ServerReport | undefined {
+  const claimants = reports.filter((report) => leads(report, metaGroup));
+  if (claimants.length === 1) return claimants[0];
+  return claimants.find(({ server, meta }) => {
+    const supporters = reports.filter((report) => report.meta?.leader === server);
+    return supporters.length > Math.max(reports.length, meta?.cluster_size ?? 0) / 2;
+  });
+}

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { ClusterInfo, StreamInfo } from '@nats-io/jetstream';
 import { BusError } from '../ports.ts';
 import { callJetStream } from './jetstream.ts';
-import { askServers, leads, metaGroup, type RaftPeer, type ServerReport } from './jsz.ts';
+import { askServers, metaLeaderIn, type RaftPeer, type ServerReport } from './jsz.ts';
 import type { NatsLink } from './link.ts';
 import { logNames } from './log.ts';
 
@@ -20,7 +20,7 @@ export interface Copy {
 }
 
 export interface ClusterHealth {
-  /** Undefined unless exactly one server reports itself as the leader. */
+  /** Undefined if there is none, or if the servers disagree. */
   readonly metaLeader: string | undefined;
   /** Members of the meta group, its leader counted; 0 without a leader. */
   readonly metaSize: number;
@@ -63,8 +63,7 @@ export async function clusterHealth(
     askServers(system, servers, patienceMs, hasAllMembers),
   ]);
   const group = info?.cluster as StreamGroup | undefined;
-  const leaders = reports.filter((report) => leads(report, metaGroup));
-  const meta = leaders.length === 1 ? leaders[0]?.meta : undefined;
+  const meta = metaLeaderIn(reports)?.meta;
   return {
     metaLeader: meta?.leader,
     metaSize: meta?.cluster_size ?? 0,
@@ -81,7 +80,7 @@ export async function clusterHealth(
 
 /** The server of a joining manager is counted before it has routes. Waiting for it would delay its own replica. */
 function hasAllMembers(reports: readonly ServerReport[]): boolean {
-  const meta = reports.find((report) => leads(report, metaGroup))?.meta;
+  const meta = metaLeaderIn(reports)?.meta;
   const answered = new Set(reports.map(({ server }) => server));
   return meta?.replicas?.every(({ name }) => answered.has(name)) === true;
 }

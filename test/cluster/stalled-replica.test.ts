@@ -1,4 +1,4 @@
-// One of three managers can no longer write. Each test leaves the swarm healthy.
+// One of three managers can no longer write.
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { failOneWrite, untilDoctorSays } from '../support/disk-faults.ts';
@@ -6,7 +6,6 @@ import { until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import {
   logLeaderOf,
-  managersSeenBy,
   nodeIdOf,
   said,
   swarmOfManagers,
@@ -28,16 +27,24 @@ async function logLeader(): Promise<Host> {
 
 const untilUnreachable = (seenBy: Host, { name }: Host): Promise<void> =>
   until(
-    async () => (await managersSeenBy(seenBy))[name] === 'Unreachable',
+    async () =>
+      (await seenBy.mustDocker(
+        'node',
+        'inspect',
+        '--format={{.ManagerStatus.Reachability}}',
+        name,
+      )) === 'unreachable',
     120_000,
     `${name} to be unreachable`,
   );
 
-beforeAll(async () => {
+async function startSwarm(): Promise<void> {
   hosts = await startHosts(3, { diskMiB: 512 });
   await hosts.startDaemons();
   await swarmOfManagers(hosts.all);
-}, 300_000);
+}
+
+beforeAll(startSwarm, 300_000);
 afterAll(() => hosts?.down());
 
 test("a read-only disk of the swarm's leader is reported with its cause, and the quorum is protected", async () => {
@@ -100,21 +107,28 @@ test('a replica on a hung disk is reported, and catches up without a restart', a
   expect(hung.pid('server')).toBe(server);
 }, 400_000);
 
-test("the log's leader can be demoted after its disk has turned read-only", async () => {
-  const broken = await logLeader();
-  const [one, other] = besides(broken);
-  await broken.disk?.turnReadOnly(broken.engine.enter);
-  await until(
-    () =>
-      writeOne(one).then(
-        () => true,
-        () => false,
-      ),
-    60_000,
-    'a write',
-  );
-  await untilUnreachable(one, broken);
-  await one.mustDocker('node', 'demote', broken.name);
-  await untilManagers([one, other]);
-  await writeOne(other);
-}, 400_000);
+// The API does not show which manager leads JetStream's meta group, so each gets a turn.
+test.each([1, 2, 3])(
+  'manager %i can be demoted after its disk has turned read-only',
+  async (index) => {
+    await hosts.down();
+    await startSwarm();
+    const broken = hosts.host(index);
+    const [one, other] = besides(broken);
+    await broken.disk?.turnReadOnly(broken.engine.enter);
+    await until(
+      () =>
+        writeOne(one).then(
+          () => true,
+          () => false,
+        ),
+      60_000,
+      'a write',
+    );
+    await untilUnreachable(one, broken);
+    await one.mustDocker('node', 'demote', broken.name);
+    await untilManagers([one, other]);
+    await writeOne(other);
+  },
+  400_000,
+);

@@ -31,7 +31,7 @@ export async function untilDoctorSays(host: Host, pattern: RegExp): Promise<stri
     output = (await host.doctor()).stdout;
     return pattern.test(output);
   };
-  await until(matches, 100_000, String(pattern)).catch((error: Error) => {
+  await until(matches, 20_000, String(pattern)).catch((error: Error) => {
     throw new Error(`${error.message}\n${output}`);
   });
   return output;
