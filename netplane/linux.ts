@@ -124,7 +124,7 @@ export const linuxMachine = (
     listenersIn(await run(['ss', withPrograms ? '-HlntuSp' : '-HlntuS'])),
   routing,
   routes: mainRoutes,
-  firewall: (hasIpv6) => engineFirewall.look(hasIpv6),
+  firewall: (needsIpv6) => engineFirewall.look(needsIpv6),
   open: (opening) => engineFirewall.setOpening(opening, true),
   close: (opening) => engineFirewall.setOpening(opening, false),
   acceptPackets: (devices) => hostFirewall.acceptPackets(devices),

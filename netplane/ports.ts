@@ -100,8 +100,8 @@ export interface Machine {
   routing(): Promise<Routing>;
   /** The main routing table of a family (IPv4 when absent) without default routes. */
   routes(family?: 'ipv6'): Promise<readonly Way[]>;
-  /** @param hasIpv6 whether to read ip6tables, too */
-  firewall(hasIpv6: boolean): Promise<Firewall>;
+  /** @param needsIpv6 whether a failure of ip6tables is an error */
+  firewall(needsIpv6: boolean): Promise<Firewall>;
   open(opening: Opening): Promise<void>;
   close(opening: Opening): Promise<void>;
   /** Makes the machine's other firewalls accept the networks' packets. `bridges` is a wildcard. */

@@ -40,9 +40,9 @@ export class EngineFirewall {
 
   /**
    * Repairs the engine's iptables rules, and returns the firewall's state.
-   * @param hasIpv6 whether to include ip6tables
+   * @param needsIpv6 whether natswarm has rules in ip6tables. Otherwise, a failure there must not hold up the repair for IPv4
    */
-  async look(hasIpv6 = false): Promise<Firewall> {
+  async look(needsIpv6 = false): Promise<Firewall> {
     const found = await this.#ipv4.read();
     const ofNftables = isWhole(found) ? undefined : await this.#ofNftables();
     if (ofNftables !== undefined) {
@@ -53,8 +53,10 @@ export class EngineFirewall {
       return ofNftables;
     }
     const { filter, nat } = await this.#ipv4.repair(found);
-    if (!hasIpv6) this.#ipv6.forget();
-    const ofIpv6 = hasIpv6 ? await this.#ofIpv6() : {};
+    const ofIpv6 = await this.#ofIpv6().catch((error: unknown) => {
+      if (needsIpv6) throw error;
+      return {};
+    });
     this.#usesProxies = !filter.includes('-N DOCKER-USER');
     if (this.#usesProxies) return { published: await this.#proxies(), ...ofIpv6 };
     const open = new Set([...dnsOpenings(filter), ...forwardOpenings(filter, '')]);

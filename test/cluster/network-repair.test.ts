@@ -71,7 +71,7 @@ async function repairMs(host: Host, damage: string, probe: string): Promise<numb
 }
 
 const allRules =
-  "{ nft list tables | grep natswarm; iptables -S; iptables -t nat -S; } | grep -E 'natswarm|DOCKER|ns-.* 53' | sort";
+  "{ nft list tables | grep natswarm; iptables -S; iptables -t nat -S; ip6tables -S; ip6tables -t nat -S; } | grep -E 'natswarm|DOCKER|ns-.* 53' | sort";
 
 beforeAll(async () => {
   hosts = await startHosts(2, { hasFirewall: false });

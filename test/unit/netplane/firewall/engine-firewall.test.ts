@@ -35,7 +35,8 @@ test('what another program has removed of the engine’s rules is put back, once
   const run: RunProgram = ([program, ...args], input = '') => {
     if (program === 'iptables')
       return Promise.resolve(args.includes('nat') ? rules.nat : rules.filter);
-    if (program === 'nft') return Promise.reject(new Error('No such file or directory'));
+    if (program !== 'iptables-restore')
+      return Promise.reject(new Error('No such file or directory'));
     restored.push(input);
     rules = whole;
     return Promise.resolve('');
