@@ -37,12 +37,22 @@ export function requireSuccess(name: string, exit: Exit, tolerated = 0): void {
   if (exit.code !== 0 && exit.code !== tolerated) throw failure(name, exit);
 }
 
-const failure = (name: string, exit: Exit, outcome = 'failed'): Error =>
-  new Error(`${name} ${outcome}: ${failureOf(exit).replaceAll(/\s+/g, ' ')}`, { cause: exit });
+const failure = (name: string, exit: Exit): Error =>
+  new Error(`${name} failed: ${failureOf(exit).replaceAll(/\s+/g, ' ')}`, { cause: exit });
+
+interface FailureCause {
+  readonly code?: Exit['code'];
+  readonly isOutOfMemory?: boolean;
+}
+
+const causeOf = (error: unknown): FailureCause | undefined =>
+  (error as Error).cause as FailureCause | undefined;
 
 /** The exit code with which a program has failed. */
-export const exitCodeIn = (error: unknown): unknown =>
-  ((error as Error).cause as Exit | undefined)?.code;
+export const exitCodeIn = (error: unknown): unknown => causeOf(error)?.code;
+
+/** Whether the kernel has killed the program for lack of memory. That proves nothing about the data that it was reading. */
+export const isOutOfMemory = (error: unknown): boolean => causeOf(error)?.isOutOfMemory === true;
 
 export interface Limit {
   readonly ms?: number | undefined;
@@ -69,7 +79,9 @@ export function launch(
     if (giveUpOn?.test(exit.stderr)) throw failure(name, exit);
     // even a tolerated exit code may stand for a killed child
     if (exit.code !== 0 && oomKills() > killsBefore)
-      throw failure(name, exit, 'failed because the node ran out of memory');
+      throw new Error(`${name} failed because the node ran out of memory`, {
+        cause: { code: exit.code, isOutOfMemory: true },
+      });
     requireSuccess(name, exit, tolerated);
   });
   // callers may read the output first

@@ -15,6 +15,7 @@ import {
 } from '../../domain/backups/snapshots.ts';
 import {
   exitCodeIn,
+  isOutOfMemory,
   launch,
   type Launched,
   type LaunchOptions,
@@ -298,6 +299,8 @@ export class Repository {
   /** restic uploads nothing that its index lists, so a new snapshot may rely on a file that the storage has lost. */
   async #check(scope: AbortSignal): Promise<void> {
     await this.#run(['check', '--no-lock'], scope).catch((error: unknown) => {
+      if (isOutOfMemory(error))
+        throw new Error(`the snapshot is stored, but could not be checked: ${errorText(error)}`);
       throw new Error(
         `the repository does not pass its check, so the snapshot may not restore. If it is damaged, run "restic repair index" and "restic repair snapshots --forget", and back up again: ${errorText(error)}`,
       );
@@ -382,7 +385,7 @@ export class Repository {
     });
     const done = restic.done.catch((error: unknown) => {
       // not the whole exit, whose output may have credentials
-      const cause = { code: exitCodeIn(error) };
+      const cause = { code: exitCodeIn(error), isOutOfMemory: isOutOfMemory(error) };
       throw new Error(withoutCredentials(readable(errorText(error))), { cause });
     });
     done.catch(() => undefined);

@@ -36,7 +36,7 @@ import { pause, systemClock, timeoutSignal } from '../../lib/clock.ts';
 import { tailWith } from '../../lib/process.ts';
 import { noContainer } from './backup-controller.ts';
 import { plainVolume } from './engine-volumes.ts';
-import { withPrograms } from './programs.ts';
+import { isOutOfMemory, withPrograms } from './programs.ts';
 import { containersUsing } from './stores.ts';
 import { restoreSnapshot } from './restore.ts';
 import { withAttributeRetry } from './sandbox.ts';
@@ -146,8 +146,9 @@ export class VerifyController implements Controller {
       });
       if (await readNote(spare, 'file')) this.#files.add(scratch);
     }).catch((error: unknown) => {
+      const verdict = isOutOfMemory(error) ? 'could not be tested' : 'does not restore';
       throw new Error(
-        `snapshot ${snapshot.slice(0, 8)} of ${source} does not restore: ${errorText(error)}`,
+        `snapshot ${snapshot.slice(0, 8)} of ${source} ${verdict}: ${errorText(error)}`,
       );
     });
   }

@@ -75,6 +75,21 @@ test('the kernel kills a backup during its freeze, the application resumes, and 
   expect(locksOf('files')).toEqual([]);
 });
 
+test('a check that runs out of memory does not call the repository damaged', async () => {
+  const untilChecking = node.hold('case "$*" in *"check --no-lock"*) ;; *) false ;; esac');
+  // the first snapshot expires no other, so the repository is checked
+  await node.serve('checked');
+  const outcome = backUp('checked', '--pause').catch(String);
+  await untilChecking();
+  limitMemory();
+  node.release();
+  const message = await outcome;
+  liftLimit();
+  await expectApplicationToRun();
+  expect(message).toMatch(outOfMemory);
+  expect(message).not.toContain('repair');
+});
+
 test('restic has normal priority in all threads, and a killed dump reports the cause and leaves no lasting lock', async () => {
   await node.serve('dumped');
   const dump = '--dump=until [ -e /data/go ]; do sleep 0.1; done; head -c 100000000 /dev/urandom';
