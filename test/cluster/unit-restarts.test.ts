@@ -77,11 +77,17 @@ test('DNS and the sockets survive restarts in quick succession while clients con
 test('the manual’s recipe stops Docker and its containers cleanly, and brings everything back', async () => {
   const database = (name: string): string =>
     `--name ${name} --mount source=${name},target=/data ${SLEEP} \
-      sh -c 'trap "sleep 1; rm /data/open; touch /data/closed; exit 0" TERM; touch /data/open; sleep 999 & wait'`;
+      sh -c 'trap "sleep 5; rm /data/open; touch /data/closed; exit 0" TERM; touch /data/open; sleep 999 & wait'`;
   const bothOpen = 'ls /var/lib/docker/volumes/{task,standalone}/_data/open';
   await on(host, `${create} --restart-condition on-failure ${database('task')}`);
   await on(host, `docker run -d --network net --restart unless-stopped ${database('standalone')}`);
   await untilOn(host, bothOpen);
+  // stands for containers that need more than the default of 90 s
+  await host.write(
+    '/etc/systemd/system/docker.service.d/short.conf',
+    '[Service]\nTimeoutStopSec=2',
+  );
+  await on(host, 'systemctl daemon-reload');
 
   await follow('systemctl reload docker');
   await follow('systemctl stop docker');
