@@ -12,6 +12,7 @@ import { keepingContainers } from '../../workflows/socket/live-restore.ts';
 import {
   answers,
   holdingSignals,
+  removeFile,
   systemctl,
   thisMachine,
 } from '../../workflows/socket/service-manager.ts';
@@ -90,7 +91,10 @@ async function removeService(): Promise<void> {
     const units = files.filter((file) => !file.endsWith('.conf'));
     if (units.length > 0) await systemctl('--quiet', 'disable', '--now', ...units);
   }
-  for (const file of files) remove(join(unitDir, file));
+  for (const path of files.map((file) => join(unitDir, file))) {
+    removeFile(path);
+    say(`removed ${path}`);
+  }
   remove(ownSocket);
   if (hasSystemd()) await systemctl('daemon-reload');
 }

@@ -13,8 +13,8 @@ import type { ServiceMachine } from './take-socket.ts';
 /** Limit for an engine with many containers, ms. */
 const limitsMs = { systemctl: 180_000, answer: 60_000 } as const;
 
-/** An empty folder of drop-ins is removed. */
-function remove(path: string): void {
+/** Also removes a folder of drop-ins that is empty afterwards. */
+export function removeFile(path: string): void {
   rmSync(path, { force: true });
   const dir = dirname(path);
   if (dir.endsWith('.d') && existsSync(dir) && readdirSync(dir).length === 0) rmdirSync(dir);
@@ -73,7 +73,7 @@ export async function holdingSignals(work: (scope: AbortSignal) => Promise<void>
 export const thisMachine = (isAgreed: boolean): ServiceMachine => ({
   read: (path) => (existsSync(path) ? readText(path) : ''),
   write(path, text) {
-    if (text === '') return remove(path);
+    if (text === '') return removeFile(path);
     mkdirSync(dirname(path), { recursive: true });
     writeFile(path, text);
   },
