@@ -24,6 +24,8 @@ echo "release=$VERSION_ID"
 echo "cpu=$(uname -m)"
 [ ! -d /run/systemd/system ] || echo init=systemd
 [ ! -e /usr/lib/natswarm ] || echo "package=$(/usr/bin/natswarm --version)"
+state=$(cat /var/lib/natswarm/state-dir 2>/dev/null || echo /var/lib/natswarm)
+[ ! -e "$state/node.json" ] || [ -w "$state" ] || echo "readOnlyState=$state"
 [ ! -e /var/lib/natswarm/node.json ] || echo "nodeId=$(sed -n 's/.*"nodeId": *"\\([a-z0-9]*\\)".*/\\1/p' /var/lib/natswarm/node.json)"`;
 
 /** Reads the installer's functions from its input. An unsupported system may lack bash. */
@@ -51,6 +53,8 @@ export interface Facts {
   readonly engineObstacle?: string;
   /** Why this version cannot read the node's state; empty if it can. */
   readonly stateObstacle?: string;
+  /** The node's state directory, if its file system is read-only. */
+  readonly readOnlyState?: string;
   /** On the disk of the engine's data. */
   readonly freeKiB?: string;
   /** The engine's volumes that have data, separated by spaces. */
@@ -94,6 +98,8 @@ export function installObstacle(facts: Facts, version: string): string | undefin
     return `unsupported architecture (${cpu}). Use an amd64 or arm64 server, ${manually}`;
   if (facts.init !== 'systemd')
     return `systemd is not running. Use a server with systemd, ${manually}`;
+  if (facts.readOnlyState !== undefined)
+    return `${facts.readOnlyState} is read-only, so natswarm would not start again. Check the disk with dmesg, and run "natswarm node reboot" or "systemctl reboot" first`;
   // before the package, whose remedy would be to install this version
   if (facts.stateObstacle) return `${facts.stateObstacle} on this workstation`;
   if (facts.package !== undefined && facts.package !== version)

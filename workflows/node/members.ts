@@ -140,14 +140,15 @@ export function quorumObstacle(nodes: readonly Member[], id: string): string | u
   const lost = others.filter((node) => !isReachable(node));
   const keepsMajority = others.length - lost.length > managers.length / 2;
   if (others.length === managers.length || lost.length === 0 || keepsMajority) return undefined;
-  const refusal = `restarting this manager would lose the quorum. First recover or remove the unreachable managers: ${lost.map(nameOfMember).join(', ')}`;
+  const refusal = `stopping this manager would lose the quorum. First recover or remove the unreachable managers: ${lost.map(nameOfMember).join(', ')}`;
   return [refusal, ...lost.flatMap((node) => localRemedy(node) ?? [])].join('\n');
 }
 
 /** Explains a manager that runs outside the quorum. Its disk may be too broken for a drain or an installation. */
 export function localRemedy(node: Member): string | undefined {
   const { ManagerStatus, Status } = node;
-  if (ManagerStatus?.Reachability !== 'unreachable' || Status.State !== 'ready') return undefined;
+  // without a leader, every node's state is unknown
+  if (ManagerStatus?.Reachability !== 'unreachable' || Status.State === 'down') return undefined;
   const cause = Status.Message ? ` (${printable(Status.Message)})` : '';
   return `${nameOfMember(node)} does not count toward the quorum${cause}. Run "natswarm doctor" on it, and "systemctl reboot" if its disk is read-only.`;
 }

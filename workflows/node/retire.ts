@@ -89,7 +89,11 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
       throw server.failure(error, 'The node gets no new tasks. Run the command again to continue.');
     });
   const advice = `This command's Docker context led to that node. For a new one, run "natswarm node add ${heir?.name} --init".`;
-  return [await remove(swarm, node), ...(heir ? [advice] : [])].join('\n');
+  const isMember = !canLeave(server);
+  const localStep = `Its disk is read-only, so it could not leave. If you keep the server, repair the disk, and run "${server.docker} swarm leave --force".`;
+  return [await remove(swarm, node, isMember), isMember && localStep, heir && advice]
+    .filter(Boolean)
+    .join('\n');
 }
 
 function requireDispensable(dependents: Dependents, { abandon = [] }: RetireOptions): void {
@@ -176,6 +180,8 @@ async function empty(
   await swarm.untilHealthy(awaited);
 }
 
+const canLeave = ({ facts }: Server): boolean => facts.readOnlyState === undefined;
+
 async function leave(swarm: Maintenance, server: Server, node: Member): Promise<void> {
   const until = (what: string, isSo: (one: Member) => boolean) => {
     const look = () =>
@@ -187,12 +193,13 @@ async function leave(swarm: Maintenance, server: Server, node: Member): Promise<
   };
   if (node.Spec.Role === 'manager') await swarm.update(node, { Role: 'worker' });
   await until('to become a worker', ({ ManagerStatus }) => ManagerStatus === undefined);
+  if (!canLeave(server)) return;
   await server.ask('POST', '/swarm/leave?force=true');
   await until('to leave', ({ Status }) => Status.State !== 'ready');
 }
 
-async function remove(swarm: Maintenance, node: Member): Promise<string> {
-  await swarm.ask('DELETE', `/nodes/${node.ID}`);
+async function remove(swarm: Maintenance, node: Member, force = false): Promise<string> {
+  await swarm.ask('DELETE', `/nodes/${node.ID}?force=${force}`);
   knownServers().update((all) => all.filter(({ nodeId }) => nodeId !== node.ID));
   return `Retired ${nameOfMember(node)}. Its disk keeps the old copies of its volumes; erase it before you give the server away.`;
 }

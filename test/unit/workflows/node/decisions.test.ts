@@ -112,6 +112,7 @@ test.each([
   ['dockerSwarm=active', 'natswarm migrate'],
   ['stateObstacle=', 'none'],
   ['package=1.3.0\nstateObstacle=Install 1.3.0', 'Install 1.3.0 on this workstation'],
+  ['readOnlyState=/srv/state', '/srv/state is read-only'],
   ['engineObstacle=', 'none'],
   ['engineObstacle=remove tini', 'remove tini'],
 ])('obstacle of a server with %j: %s', (lines, obstacle) => {
