@@ -4,6 +4,7 @@ import type { TreeOfNode } from '../../api/routes/tree.ts';
 import type { ApiInfo } from '../../api/view/info.ts';
 import { getJson } from '../../client/client.ts';
 import { errorText } from '../../domain/errors.ts';
+import { reasonByText } from '../../domain/fault-reasons.ts';
 import { findHost } from '../../client/ask-daemon.ts';
 import { addDaemonOptions, type Config, readConfig } from '../../daemon/config.ts';
 import type { Finding } from '../../domain/model/finding.ts';
@@ -97,6 +98,9 @@ const away = (said: string): Finding => ({
     : 'start natswarm daemon, or specify its socket with --host',
 });
 
+const leaderlessToDo =
+  'run natswarm doctor on each manager: one whose disk is read-only, full or slow counts as offline';
+
 function daemonFindings({
   ServerVersion = '',
   LiveRestoreEnabled,
@@ -107,7 +111,13 @@ function daemonFindings({
   return [
     complaint === ''
       ? { id: 'daemon', of: 'daemon', verdict: 'ok', said: `responding; swarm: ${state}` }
-      : { id: 'daemon', of: 'daemon', verdict: 'bad', said: complaint },
+      : {
+          id: 'daemon',
+          of: 'daemon',
+          verdict: 'bad',
+          said: complaint,
+          ...(reasonByText(complaint) === 'no-leader' && { todo: leaderlessToDo }),
+        },
     LiveRestoreEnabled === true
       ? { id: 'engine', of: 'engine', verdict: 'ok', said: engine }
       : {
