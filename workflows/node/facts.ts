@@ -25,7 +25,8 @@ echo "cpu=$(uname -m)"
 [ ! -d /run/systemd/system ] || echo init=systemd
 [ ! -e /usr/lib/natswarm ] || echo "package=$(/usr/bin/natswarm --version)"
 state=$(cat /var/lib/natswarm/state-dir 2>/dev/null || echo /var/lib/natswarm)
-[ ! -e "$state/node.json" ] || [ -w "$state" ] || echo "readOnlyState=$state"
+# after an ext4 error, "test -w" may still succeed, so a file is opened for writing
+[ ! -e "$state/node.json" ] || dd of="$state/node.json" conv=nocreat,notrunc count=0 2>/dev/null </dev/null || echo "readOnlyState=$state"
 [ ! -e /var/lib/natswarm/node.json ] || echo "nodeId=$(sed -n 's/.*"nodeId": *"\\([a-z0-9]*\\)".*/\\1/p' /var/lib/natswarm/node.json)"`;
 
 /** Reads the installer's functions from its input. An unsupported system may lack bash. */
