@@ -20,7 +20,8 @@ let container: string;
 const groupFile = (name: string): string => join(cgroup.top, node.engine.netns, name);
 const usedBytes = (): number =>
   Number(readFileSync(groupFile('memory.stat'), 'utf8').match(`\\b${cgroup.used} (\\d+)`)?.[1]);
-const limitMemory = (): void => writeFileSync(groupFile(cgroup.limit), `${usedBytes() + 30e6}`);
+const limitMemory = (freeBytes = 30e6): void =>
+  writeFileSync(groupFile(cgroup.limit), `${usedBytes() + freeBytes}`);
 const liftLimit = (): void => writeFileSync(groupFile(cgroup.limit), cgroup.none);
 const locksOf = (volume: string): string[] => readdirSync(join(node.repositories, volume, 'locks'));
 const backUp = (volume: string, method: string): Promise<string> =>
@@ -76,12 +77,13 @@ test('the kernel kills a backup during its freeze, the application resumes, and 
 });
 
 test('a check that runs out of memory does not call the repository damaged', async () => {
-  const untilChecking = node.hold('case "$*" in *"check --no-lock"*) ;; *) false ;; esac');
-  // the first snapshot expires no other, so the repository is checked
   await node.serve('checked');
+  node.watchAllPrograms();
+  // the first snapshot expires no other, so the repository is checked
+  const untilChecking = node.hold('case "$*" in *"check --no-lock"*) ;; *) false ;; esac');
   const outcome = backUp('checked', '--pause').catch(String);
   await untilChecking();
-  limitMemory();
+  limitMemory(15e6);
   node.release();
   const message = await outcome;
   liftLimit();

@@ -10,11 +10,11 @@ import { said } from './swarm-hosts.ts';
 import { shellIn } from './volumes.ts';
 
 /** Each program of a backup starts in a sandbox, so this can hold a backup at any step. */
-const holdingScript = (dir: string): string => `#!/bin/sh
+const holdingScript = (dir: string, program = 'unshare'): string => `#!/bin/sh
 while [ -e ${dir}/hold ] && condition=$(cat ${dir}/hold) && eval "$condition"; do
   printf %s "$condition" >${dir}/held; sleep 0.05
 done 2>/dev/null
-exec /usr/bin/unshare "$@"`;
+exec /usr/bin/${program} "$@"`;
 
 /** Conditions for `hold`. */
 export const steps = {
@@ -91,6 +91,12 @@ export class BackupNode {
     // a program that the previous condition holds may write the file once more
     const isHeld = (): boolean => existsSync(held) && readFileSync(held, 'utf8') === condition;
     return () => until(isHeld, 120_000, 'the step to hold');
+  }
+
+  /** Lets `hold` also see the programs that need no namespaces, such as `restic check`. */
+  watchAllPrograms(): void {
+    const { dir } = this.engine;
+    writeFileSync(join(dir, 'bin/nice'), holdingScript(dir, 'nice'), { mode: 0o755 });
   }
 
   release(): void {
