@@ -20,7 +20,7 @@ beforeAll(async () => {
   const { entering } = hosts.host(3);
   const disk = new Disk(join(hosts.dir, 's3', 'state.img'), '/var/lib/natswarm', 2_048);
   await disk.make();
-  await disk.mount(entering);
+  await disk.plugIn(entering);
   await must('natswarm node add --init --manager root@s1 root@s2 root@s3');
   await disk.turnReadOnly(entering);
   await must('echo x | docker config create after-the-fault -');

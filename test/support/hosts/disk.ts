@@ -40,6 +40,19 @@ export class Disk {
     await must([...enter, 'mount', '-o', 'loop', this.#image, this.dir]);
   }
 
+  /** As `mount`, for a server with systemd, whose /dev has no loop devices. */
+  async plugIn(enter: readonly string[]): Promise<void> {
+    const device = (await must(['losetup', '--find', '--show', this.#image])).trim();
+    try {
+      const numbers = await must(['stat', '--format=%Hr %Lr', device]);
+      await must([...enter, 'mknod', device, 'b', ...numbers.split(' ')]);
+      await must([...enter, 'mount', device, this.dir]);
+    } finally {
+      // the kernel frees the device when it is no longer mounted
+      await must(['losetup', '--detach', device]);
+    }
+  }
+
   /** Reports a file system error, after which the kernel refuses all writes until the next boot. */
   async turnReadOnly(enter: readonly string[]): Promise<void> {
     await must([...enter, 'mount', '-o', 'remount,errors=remount-ro', this.dir]);
