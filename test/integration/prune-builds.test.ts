@@ -50,9 +50,9 @@ const build = async (...steps: string[]): Promise<string> =>
 
 /** Pushes all builds out of the stack's history, and removes Compose's own tag. */
 async function retireBuilds(): Promise<void> {
-  for (let n = 0; n < 10; n++) await release({ image: SLEEP, environment: { n } }, '--detach');
-  // the last good release is retained beyond the limit
+  // the last good release is retained beyond the limit, so one without a build must succeed first
   await release({ image: SLEEP });
+  for (let n = 0; n < 10; n++) await release({ image: SLEEP, environment: { n } }, '--detach');
   await daemon.mustDocker('rmi', 'web');
 }
 
