@@ -172,11 +172,14 @@ test('with an expired login, a deploy fails, and the docker CLI warns and keeps 
     await setPassword('second');
   }
 
-  // without a lookup the docker CLI drops the platforms, as the dry run predicts
+  // Without a lookup, the image keeps its digest and its platforms, as the dry run predicts.
   const unresolved = '--resolve-image=changed';
-  expect(said(await run(unresolved, '--dry-run'))).toContain('Platforms');
+  expect(before).toContain('Platforms');
+  const predicted = said(await run(unresolved, '--dry-run'));
+  expect(predicted).toContain('its tasks keep running');
+  expect(predicted).not.toContain('Platforms');
   await mustRun(manager, ...deploy, unresolved);
-  expect(await template()).not.toContain('Platforms');
+  expect(await template()).toBe(before);
   expect(await containerOf(worker, 'shop_web')).toBe(container);
   expect(await run(unresolved, '--dry-run')).toMatchObject({ code: 0 });
 
