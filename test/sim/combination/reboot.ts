@@ -10,7 +10,7 @@ import { isJob } from '../../../domain/model/mode.ts';
 import type { Node, Service } from '../../../domain/model/objects.ts';
 import { isPaused } from '../../../domain/orchestrate/update-state.ts';
 import { apiService, apiTask } from '../../../domain/stacks/stored-status.ts';
-import { mountsOf } from '../../../domain/volumes/mounts.ts';
+import { slotsMounting } from '../../../domain/volumes/claims.ts';
 import { containersOf, isUp, lacksContainers } from './containers.ts';
 import { imageOf, type Scenario } from './scenario.ts';
 
@@ -85,8 +85,11 @@ export async function reboot(scenario: Scenario, id: string): Promise<Error | un
   const isMovingElsewhere = (service: Service): boolean =>
     elsewhere.includes(service.id) &&
     containersOf(world, service).length > 0 &&
-    mountsOf(service).length > 0 &&
-    [...world.store.list('home')].some(({ transfer }) => transfer !== undefined);
+    [...world.store.list('home')].some(
+      (volume) =>
+        volume.transfer !== undefined &&
+        slotsMounting(world.store, volume.id).some((slot) => slot.serviceId === service.id),
+    );
   const beganAt = world.now;
   const hasAppFailed = (): boolean =>
     shop !== undefined &&

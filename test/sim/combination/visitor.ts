@@ -112,8 +112,9 @@ export class Visitor {
    */
   #isAt(backend: string, task: Task): boolean {
     const { virtualIps = [] } = this.#world.service('web').endpoint ?? {};
+    const isPortUnknown = task.sockets === undefined && !isUp(this.#world, task.nodeId);
     return [...(task.addresses ?? []), ...virtualIps].some(({ address }) =>
-      task.sockets ? backend === `${address}:${portOf(task)}` : backend.startsWith(`${address}:`),
+      isPortUnknown ? backend.startsWith(`${address}:`) : backend === `${address}:${portOf(task)}`,
     );
   }
 }
