@@ -1,10 +1,11 @@
 /** The spec of a job that is dispatched from a template. The values come from an untrusted program. */
 import { limits } from '../limits.ts';
 import type { ServiceSpec } from '../model/spec.ts';
+import { printableLine } from '../printable.ts';
 import { invalid } from '../spec/faults.ts';
 import { quote } from '../spec/go-text.ts';
 import { defaultRetention } from '../spec/job-labels.ts';
-import { jobTemplateLabels, parametersIn } from '../spec/job-template.ts';
+import { dispatchLabels, jobTemplateLabels, parametersIn } from '../spec/job-template.ts';
 import { isTemplate } from '../spec/template/template.ts';
 import { volumeLabels } from '../spec/volume-labels.ts';
 
@@ -17,7 +18,11 @@ const omittedLabels: readonly string[] = [
 ];
 
 /** Throws `InvalidArgument` for values that the template does not accept. */
-export function dispatchedSpec(template: ServiceSpec, Name: string, values: Values): ServiceSpec {
+export function dispatchedSpec(
+  template: ServiceSpec,
+  { name: Name, key }: Record<'name' | 'key', string>,
+  values: Values,
+): ServiceSpec {
   const { Labels, Mode, TaskTemplate } = template;
   const { ContainerSpec, RestartPolicy } = TaskTemplate;
   const defaults = (ContainerSpec.Env ?? []).filter(
@@ -29,7 +34,13 @@ export function dispatchedSpec(template: ServiceSpec, Name: string, values: Valu
   const { MaxAttempts = 0, Condition } = RestartPolicy ?? {};
   return {
     Name,
-    Labels: { ...defaultRetention, ...Object.fromEntries(labels) },
+    Labels: {
+      ...defaultRetention,
+      ...Object.fromEntries(labels),
+      [dispatchLabels.template]: template.Name,
+      // The docker CLI prints labels unchanged.
+      [dispatchLabels.key]: printableLine(key),
+    },
     Mode: { ReplicatedJob: { MaxConcurrent: replicas, TotalCompletions: replicas } },
     // The virtual IPs of retained jobs would exhaust a subnet.
     EndpointSpec: { Mode: 'dnsrr' },

@@ -41,13 +41,13 @@ export const serviceDispatch: Command = command(
   'service.dispatch',
   { template: field.id, name: field.id, jobDigest: field.id, key: field.id, env: field.raw },
   (view, ctx, body) => {
-    const { template, name, jobDigest, key } = body;
+    const { template, jobDigest, key } = body;
     requireFeature(view, jobTemplatesLevel, 'job templates');
     const known = dispatchedJob(view, body);
     if (known !== undefined) return { changes: [], result: { id: known.id } };
     const source = jobTemplateNamed(view, template)?.spec;
     if (source === undefined) throw new Fault('NotFound', `job template ${template} not found`);
-    const spec = dispatchedSpec(source, name, plainFields(body.env) ?? {});
+    const spec = dispatchedSpec(source, body, plainFields(body.env) ?? {});
     const unfinished = [...view.where('service', 'unfinished', template)];
     checkRoom(template, unfinished.length, [...view.where('service', 'template', template)].length);
     const dispatch = {

@@ -8,6 +8,12 @@ export const jobTemplateLabels = {
   concurrency: 'natswarm.job.concurrency',
 } as const;
 
+/** The leader sets these on each dispatched job. Users cannot, but they can filter by them. */
+export const dispatchLabels = {
+  template: 'natswarm.job.template',
+  key: 'natswarm.job.key',
+} as const;
+
 export const isJobTemplate = (spec: { readonly Labels?: Labels | null | undefined }): boolean =>
   spec.Labels?.[jobTemplateLabels.parameters] !== undefined;
 
