@@ -18,3 +18,15 @@ export const isWaiting = (task: Task): boolean =>
 /** The task ended by itself, not by a manager's request or with its node. */
 export const endedItself = ({ status: { state }, endedInOutage }: Task): boolean =>
   !endedInOutage && (state === 'complete' || state === 'failed' || state === 'rejected');
+
+/**
+ * Nodes of all versions send no code for the engine's refusal, only Swarm's fixed words. Any other failure may follow a start. So may a
+ * rejection with an exit code: a daemon that stopped before it had reported the start finds the container's exit afterwards.
+ */
+export const isStartFailure = ({ state, err = '', container }: Task['status']): boolean =>
+  (state === 'rejected' && !container?.exitCode) ||
+  (state === 'failed' && err.startsWith('starting container failed'));
+
+/** Whether the task's container is known to have started. A short task may never be reported as running. */
+export const hasStarted = (task: Task): boolean =>
+  task.runningAt !== undefined || (endedItself(task) && !isStartFailure(task.status));

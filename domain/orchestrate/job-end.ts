@@ -5,6 +5,7 @@ import type { JobEnd } from '../model/job-end.ts';
 import { jobEndOf, jobRunOf } from '../model/mode.ts';
 import { isDown } from '../model/node-state.ts';
 import type { Service, Task } from '../model/objects.ts';
+import { isStartFailure } from '../model/task-phase.ts';
 import { printableLine } from '../printable.ts';
 import { hasOutcome, jobDurationIn, removalObstacle } from '../spec/job-labels.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
@@ -73,14 +74,6 @@ function verdictOfTasks({ service, slots, view }: ServicePlanBuilder): Verdict |
   const hasOtherRun = mayAnyHaveRun([...slots.values()].flatMap(({ tasks }) => tasks));
   return hasOtherRun ? { ...first, outcome: 'failed' } : first;
 }
-
-/**
- * Nodes of all versions send no code for the engine's refusal, only Swarm's fixed words. Any other failure may follow a start. So may a
- * rejection with an exit code: a daemon that stopped before it had reported the start finds the container's exit afterwards.
- */
-const isStartFailure = ({ state, err = '', container }: Task['status']): boolean =>
-  (state === 'rejected' && !container?.exitCode) ||
-  (state === 'failed' && err.startsWith('starting container failed'));
 
 /** A short task may never be reported as running, so only its failure can show that it did not start. */
 const mayHaveRun = ({ nodeId, runningAt, status }: Task): boolean =>

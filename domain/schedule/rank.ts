@@ -28,6 +28,8 @@ export interface Ranking {
   readonly accepts: (host: LoadedNode) => boolean;
   /** IDs of the nodes that have fetched the image in advance. */
   readonly prepared?: ReadonlySet<string> | undefined;
+  /** IDs of the nodes on which other jobs of the task's template could not start. */
+  readonly avoided?: ReadonlySet<string> | undefined;
 }
 
 /** The ranking of nodes for a task and all others with the same spec. */
@@ -66,15 +68,17 @@ export type Picker = Generator<LoadedNode, void>;
 
 export const isFlapping = ({ node }: LoadedNode): boolean => node.restUntil !== undefined;
 
-/** Flapping nodes get only the tasks that no other node accepts. */
+/** Flapping and avoided nodes get only the tasks that no other node accepts. */
 export function* pickHosts(
   set: NodeSet,
   ranking: Ranking,
   preferences: Placement['Preferences'],
 ): Picker {
-  for (const flapping of [false, true]) {
+  const isLastResort = (host: LoadedNode): boolean =>
+    isFlapping(host) || ranking.avoided?.has(host.node.id) === true;
+  for (const isLast of [false, true]) {
     const accepts = (host: LoadedNode): boolean =>
-      isFlapping(host) === flapping && ranking.accepts(host);
+      isLastResort(host) === isLast && ranking.accepts(host);
     yield* pickAmong(set, { ...ranking, accepts }, preferences);
   }
 }

@@ -9,6 +9,7 @@ import { type Affinity, affinityOf, anyHasAffinity } from './affinity.ts';
 import { holdsPlace } from './claims.ts';
 import { makeRoom } from './displace.ts';
 import { explainNone, explainRefusal } from './explain.ts';
+import { FailedStarts } from './failed-starts.ts';
 import { type Filter, filtersOf } from './filter.ts';
 import { loadedNodeOf, loadOf } from './load.ts';
 import { type Needs, needsOf } from '../spec/needs.ts';
@@ -51,6 +52,7 @@ interface Proposal {
 export class Scheduler {
   readonly #nodes = new NodeSet();
   readonly #waiting = new WaitingTasks();
+  readonly #failedStarts = new FailedStarts();
   #proposals: Proposal[] = [];
   /** Capacity that displaced tasks will free, reserved for the tasks that need it. */
   readonly #held: { readonly host: LoadedNode; readonly needs: Needs }[] = [];
@@ -188,7 +190,10 @@ export class Scheduler {
     let done = 0;
     if (group.stuck?.room !== this.#room) {
       delete group.stuck;
-      const filters = filtersOf(first, draft.view, draft.volumes);
+      const filters = [
+        ...filtersOf(first, draft.view, draft.volumes),
+        ...this.#failedStarts.filtersFor(first, draft.view, draft.now),
+      ];
       const tried = ids.slice(0, roomIn(draft));
       done = this.#place(group, first, tried, filters, draft);
       if (done < tried.length) {
@@ -236,8 +241,11 @@ export class Scheduler {
   ): number {
     const { serviceId, spec } = first;
     const load = { serviceId, needs: needsOf(first), active: true, priority: group.priority };
-    const prepared = preparedNodes(draft.view, first);
-    const ranking = { ...rankingFor(first, filters, draft.now, this.#realUse), prepared };
+    const ranking = {
+      ...rankingFor(first, filters, draft.now, this.#realUse),
+      prepared: preparedNodes(draft.view, first),
+      avoided: this.#failedStarts.avoidedBy(first, draft.now),
+    };
     const picker = pickHosts(this.#nodes, ranking, spec.Placement?.Preferences);
     const status: TaskStatus = {
       state: 'assigned',
@@ -350,6 +358,7 @@ export class Scheduler {
     const host = this.#nodes.host(after.nodeId);
     if (host === undefined) return;
     if (isFailure(after.status.state)) host.fail(groupKey(after), after.meta.updatedAt);
+    this.#failedStarts.observe(after);
     // a task of lower priority that took the place would soon be displaced
     if (before !== undefined && isWanted(after.desired) && after.desired !== 'complete')
       this.#left.set(after.id, { host, load: loadOf(before) });
