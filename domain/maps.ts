@@ -21,3 +21,10 @@ export function setNewest<K, V>(map: Map<K, V>, key: K, value: V, sizeMax: numbe
   map.set(key, value);
   if (map.size > sizeMax) map.delete(map.keys().next().value as K);
 }
+
+/** Adds to a counter, and removes it at 0. */
+export function addTo<K>(counts: Map<K, number>, key: K, by: number): void {
+  const count = (counts.get(key) ?? 0) + by;
+  if (count === 0) counts.delete(key);
+  else counts.set(key, count);
+}

@@ -2,7 +2,7 @@ import { assert } from '../assert.ts';
 import { errorText } from '../errors.ts';
 import { levelOf } from '../format/levels.ts';
 import { limits } from '../limits.ts';
-import { entryIn } from '../maps.ts';
+import { addTo, entryIn } from '../maps.ts';
 import {
   type AddressRange,
   addressRanges,
@@ -10,6 +10,7 @@ import {
   type DualAddress,
   type ServiceEndpoint,
 } from '../model/network.ts';
+import { isJob } from '../model/mode.ts';
 import type { Node, Service, Task, TaskStatus } from '../model/objects.ts';
 import { isMeshPort, isOpen, portKey } from '../model/ports.ts';
 import { type Reason, ReasonCounts, reasonText } from '../model/reason.ts';
@@ -35,12 +36,19 @@ export interface AllocationTables extends SpecialNetworks {
   readonly ingressLevel: number;
   /** Addresses of each overlay network, by its ID. */
   readonly addresses: ReadonlyMap<string, UniqueNumbers>;
+  /** How many of them the tasks of jobs have. */
+  readonly heldByJobs: ReadonlyMap<string, number>;
   readonly meshIndexes: UniqueNumbers;
   lastPort: number;
   /** Ports on which programs of hosts listen, such as `tcp/30000`. */
   readonly heldPorts: ReadonlySet<string>;
 }
-export type Allocated = 'node' | 'service' | 'task';
+/** In the order of a pass. Running tasks are reached through their services' virtual IPs, and the tasks of jobs can wait. */
+export const allocated = ['node', 'service', 'task', 'job task'] as const;
+export type Allocated = (typeof allocated)[number];
+
+/** Of the addresses that a network's services do not use, jobs get this share. The rest is for restarts, updates and scaling. */
+const jobsShare = 0.75;
 
 /** The range from which published ports are allocated, as in Swarm. */
 const chosenPorts = { first: 30_000, last: 32_767 } as const;
@@ -79,6 +87,9 @@ export class AllocationPass {
   readonly #now: number;
   readonly #changesMax: number;
   readonly #drawn = new Map<UniqueNumbers, Set<number>>();
+  readonly #heldByJobs: Map<string, number>;
+  /** By network: whether a service other than a job uses it. */
+  readonly #hasServices = new Map<string, boolean>();
   readonly #ports = new Set<string>();
   /** Services that lack some of their allocations. */
   readonly #lacking = new Map<string, Lack>();
@@ -87,6 +98,7 @@ export class AllocationPass {
   constructor(view: View, tables: AllocationTables, now: number, changesMax: number) {
     this.#view = view;
     this.#tables = tables;
+    this.#heldByJobs = new Map(tables.heldByJobs);
     this.#now = now;
     this.#changesMax = changesMax;
   }
@@ -197,11 +209,15 @@ export class AllocationPass {
     const networks = networksOfTask(task, this.#tables);
     const ofPlugins = pluginNetworksOf(task, this.#tables);
     const wanted = new Map(task.spec.Networks?.map(({ Target, Address }) => [Target, Address]));
+    const all = [...networks, ...ofPlugins];
+    const asJob = task.run === undefined ? [] : all;
     const [lack] = [
       this.#lacking.get(task.serviceId),
-      ...[...networks, ...ofPlugins].map((id) => this.#lackOf(id, wanted.get(id))),
+      ...all.map((id) => this.#lackOf(id, wanted.get(id))),
+      ...asJob.map((id) => (wanted.get(id) ? undefined : this.#lackForJobs(id))),
     ].filter((each) => each !== undefined);
     if (lack !== undefined) return this.#explain(task, lack);
+    for (const id of asJob) addTo(this.#heldByJobs, id, 1);
     const addresses = networks.map((id) => this.#addressOn(id, wanted.get(id)));
     const pluginAddresses = ofPlugins.map((id) =>
       this.#withIpv6(this.#addressOn(id, wanted.get(id))),
@@ -240,9 +256,22 @@ export class AllocationPass {
     if (pool === undefined) return soon;
     if (wanted !== undefined && !pool.isFree(ipv4Number(wanted) ?? NaN, this.#drawnFrom(pool)))
       return { kind: 'address-taken', address: wanted, network: spec.Name };
-    return pool.isEmpty(this.#drawnFrom(pool))
+    return pool.freeCount(this.#drawnFrom(pool)) === 0
       ? { kind: 'network-full', network: spec.Name, range: rangesText(ranges) }
       : undefined;
+  }
+
+  /** Keeps a network's last addresses for its services. One job may always run, because an update may wait for it. */
+  #lackForJobs(networkId: string): Lack | undefined {
+    const pool = this.#tables.addresses.get(networkId);
+    const held = this.#heldByJobs.get(networkId) ?? 0;
+    if (pool === undefined || held === 0) return undefined;
+    if (held + 1 <= jobsShare * (held + pool.freeCount(this.#drawnFrom(pool)))) return undefined;
+    const hasServices = entryIn(this.#hasServices, networkId, () =>
+      [...this.#view.where('service', 'network', networkId)].some((one) => !isJob(one)),
+    );
+    const network = this.#view.get('network', networkId)?.spec.Name ?? networkId;
+    return hasServices ? { kind: 'addresses-reserved', network } : undefined;
   }
 
   /** Allocates an address on a network that has a free one. */

@@ -1,5 +1,6 @@
 import { otherNetworksLevel } from '../format/levels.ts';
 import { limits } from '../limits.ts';
+import { addTo } from '../maps.ts';
 import { addressRanges, isOverlay, type NetworkAddress } from '../model/network.ts';
 import type { Network, Node, Service, Task } from '../model/objects.ts';
 import type { Reason } from '../model/reason.ts';
@@ -12,6 +13,7 @@ import type { Context, View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
 import {
   type Allocated,
+  allocated,
   AllocationPass,
   type AllocationTables,
   ingressPoolFor,
@@ -47,9 +49,11 @@ const heldByService = (service: Service | undefined): readonly NetworkAddress[] 
 export class Allocator {
   readonly #tables: { -readonly [K in keyof AllocationTables]: AllocationTables[K] } & {
     readonly addresses: Map<string, UniqueNumbers>;
+    readonly heldByJobs: Map<string, number>;
     readonly locals: Set<string>;
   } = {
     addresses: new Map(),
+    heldByJobs: new Map(),
     meshIndexes: new NumberPool({ first: 1, last: limits.meshNodesMax }),
     ingress: undefined,
     ingressLevel: 0,
@@ -63,6 +67,7 @@ export class Allocator {
     node: new Set(),
     service: new Set(),
     task: new Set(),
+    'job task': new Set(),
   };
 
   constructor(view: View) {
@@ -105,8 +110,7 @@ export class Allocator {
     changesMax: number = limits.transactionChangesMax,
   ): AllocatorPass {
     const pass = new AllocationPass(view, this.#tables, now, changesMax);
-    // services before their tasks, because running tasks are reached through virtual IPs
-    for (const kind of ['node', 'service', 'task'] as const)
+    for (const kind of allocated)
       for (const id of this.#waiting[kind]) {
         if (pass.isFull) break;
         pass.allocate(kind, id);
@@ -144,9 +148,15 @@ export class Allocator {
   }
 
   #seeTask(id: string, before: Task | undefined, after: Task | undefined): boolean {
-    const isFreed = this.#move(heldByTask(before), heldByTask(after));
+    const [had, has] = [heldByTask(before), heldByTask(after)];
+    const isFreed = this.#move(had, has);
+    const isOfJob = (after ?? before)?.run !== undefined;
+    if (isOfJob) {
+      for (const { networkId } of had) addTo(this.#tables.heldByJobs, networkId, -1);
+      for (const { networkId } of has) addTo(this.#tables.heldByJobs, networkId, 1);
+    }
     const waits = after?.status.state === 'new' && isWanted(after.desired);
-    return this.#wait('task', id, waits) || isFreed;
+    return this.#wait(isOfJob ? 'job task' : 'task', id, waits) || isFreed;
   }
 
   #seeService(id: string, before: Service | undefined, after: Service | undefined): boolean {

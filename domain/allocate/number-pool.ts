@@ -2,7 +2,7 @@ import { isIn, type Range, sizeOf } from '../ipv4.ts';
 
 export type UniqueNumbers = Pick<
   NumberPool,
-  'has' | 'take' | 'skip' | 'giveBack' | 'isEmpty' | 'isFree' | 'find'
+  'has' | 'take' | 'skip' | 'giveBack' | 'freeCount' | 'isFree' | 'find'
 >;
 
 /** Allocates unique numbers in turn: a released number is reused after all others. */
@@ -40,8 +40,8 @@ export class NumberPool {
   }
 
   /** @param drawn numbers found before that are not taken yet */
-  isEmpty(drawn: ReadonlySet<number>): boolean {
-    return this.#taken.size + drawn.size >= sizeOf(this.#range) - this.#reserved.size;
+  freeCount(drawn: ReadonlySet<number>): number {
+    return Math.max(0, sizeOf(this.#range) - this.#reserved.size - this.#taken.size - drawn.size);
   }
 
   /** @param drawn as above */
@@ -51,7 +51,7 @@ export class NumberPool {
 
   /** Finds a free number; returns undefined if there is none. */
   find(drawn: ReadonlySet<number>): number | undefined {
-    if (this.isEmpty(drawn)) return undefined;
+    if (this.freeCount(drawn) === 0) return undefined;
     for (;;) {
       const number = isIn(this.#range, this.#next) ? this.#next : this.#range.first;
       this.#next = number + 1;

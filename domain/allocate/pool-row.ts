@@ -21,8 +21,8 @@ export class PoolRow implements UniqueNumbers {
     this.#with(number)?.giveBack(number);
   }
 
-  isEmpty(drawn: ReadonlySet<number>): boolean {
-    return this.#pools.every((pool) => pool.isEmpty(drawnFrom(pool, drawn)));
+  freeCount(drawn: ReadonlySet<number>): number {
+    return this.#pools.reduce((sum, pool) => sum + pool.freeCount(drawnFrom(pool, drawn)), 0);
   }
   isFree(number: number, drawn: ReadonlySet<number>): boolean {
     return this.#with(number)?.isFree(number, drawn) === true;

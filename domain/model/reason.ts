@@ -60,6 +60,8 @@ const texts = {
     `waiting for the plugin of network ${network}${error === undefined ? '' : `: ${error}`}`,
   'network-full': ({ network, range }: OfNetwork & { readonly range: string }) =>
     `no address is free on network ${network} (${range})`,
+  'addresses-reserved': ({ network }: OfNetwork) =>
+    `the last addresses of network ${network} are reserved for its services`,
   'address-taken': ({ network, address }: OfNetwork & { readonly address: string }) =>
     `the address ${address} is in use on network ${network}`,
   'port-taken': ({ port, service }: { readonly port: string; readonly service: string }) =>

@@ -1,3 +1,4 @@
+import { addTo } from '../maps.ts';
 import type { Node } from '../model/objects.ts';
 import { type Needs, resourceCountOf } from '../spec/needs.ts';
 
@@ -76,13 +77,6 @@ export class Capacity {
       addTo(this.#ports, `${key}@${address}`, sign);
     }
   }
-}
-
-/** Adds to a counter, and removes it at 0. */
-export function addTo<K>(counts: Map<K, number>, key: K, by: number): void {
-  const count = (counts.get(key) ?? 0) + by;
-  if (count === 0) counts.delete(key);
-  else counts.set(key, count);
 }
 
 const nothing = { nanoCpus: 0, memoryBytes: 0 } as const;

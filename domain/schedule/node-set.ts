@@ -1,8 +1,8 @@
 import { limits } from '../limits.ts';
-import { entryIn, setNewest } from '../maps.ts';
+import { addTo, entryIn, setNewest } from '../maps.ts';
 import { isSchedulable } from '../model/node-state.ts';
 import type { Node } from '../model/objects.ts';
-import { addTo, Capacity } from './capacity.ts';
+import { Capacity } from './capacity.ts';
 import type { Needs } from '../spec/needs.ts';
 import { recordErrorOf } from '../model/record-error.ts';
 

@@ -22,7 +22,7 @@ test('what was drawn and is not taken yet is not drawn again', () => {
   const drawn = new Set([1, 3]);
   expect(pool.find(drawn)).toBe(2);
   drawn.add(2);
-  expect(pool.isEmpty(drawn)).toBe(true);
+  expect(pool.freeCount(drawn)).toBe(0);
   expect(pool.find(drawn)).toBeUndefined();
   expect(pool.find(none)).toBeDefined();
 });
