@@ -2,10 +2,11 @@ import { imageIdentity } from '../images/in-use.ts';
 import { limits } from '../limits.ts';
 import { setNewest } from '../maps.ts';
 import type { Task } from '../model/objects.ts';
-import { hasStarted, isHere, isStartFailure } from '../model/task-phase.ts';
+import { hasStarted, isStartFailure } from '../model/task-phase.ts';
 import { dispatchLabels } from '../spec/job-template.ts';
-import type { View } from '../store/view.ts';
 import { type Filter, onNode } from './filter.ts';
+import type { NodeSet } from './node-set.ts';
+import type { PassDraft } from './pass.ts';
 
 /** How long a template's jobs avoid a node. The time doubles whenever the next attempt there fails too, ms. */
 const avoidedMs = { first: 300_000, max: 3_600_000 } as const;
@@ -57,13 +58,17 @@ export class FailedStarts {
    * Excludes those nodes while the template has a job on another one, whose place will become free. Otherwise, a broken node would fail
    * the whole queue while the others are full.
    */
-  filtersFor(task: Task, view: View, now: number): readonly Filter[] {
+  filtersFor(task: Task, nodes: NodeSet, { view, now }: PassDraft): readonly Filter[] {
     const avoided = this.avoidedBy(task, now);
     if (avoided === undefined) return [];
-    for (const { id } of view.where('service', 'unfinished', templateOf(task) ?? ''))
-      for (const other of view.tasksOfService(id))
-        if (isHere(other) && !avoided.has(other.nodeId))
-          return [onNode((node) => !avoided.has(node.id), 'jobs recently failed to start on')];
-    return [];
+    const isSibling = (id: string): boolean =>
+      view.service(id)?.dispatch?.template === templateOf(task);
+    const hasOther = [...nodes.hosts()].some(
+      ({ node, isReady, activeOf }) =>
+        isReady && !avoided.has(node.id) && [...activeOf.keys()].some(isSibling),
+    );
+    return hasOther
+      ? [onNode(({ id }) => !avoided.has(id), 'jobs recently failed to start on')]
+      : [];
   }
 }

@@ -192,7 +192,7 @@ export class Scheduler {
       delete group.stuck;
       const filters = [
         ...filtersOf(first, draft.view, draft.volumes),
-        ...this.#failedStarts.filtersFor(first, draft.view, draft.now),
+        ...this.#failedStarts.filtersFor(first, this.#nodes, draft),
       ];
       const tried = ids.slice(0, roomIn(draft));
       done = this.#place(group, first, tried, filters, draft);
