@@ -57,11 +57,12 @@ const cleanupAsk = v.object({ cleanup: countWithin(1, 99), keep });
 export type CleanupAsk = Readonly<v.InferOutput<typeof cleanupAsk>>;
 
 /**
- * What managers ask a node: to offer an image, to fetch one, to list all, to name those that others can get, to list those that may be removed, or
- * to remove some of these.
+ * What managers ask a node: to offer an image, to say whether it has a build, to fetch one, to list all, to name those that others can get, to list
+ * those that may be removed, or to remove some of these.
  */
 const imageAsk = v.union([
   v.object({ image, pins: v.exactOptional(pins) }),
+  v.object({ locate: image, pins }),
   v.object({ push: image, sources }),
   v.object({
     list: countWithin(1, limits.imagesListedMax),
@@ -73,6 +74,11 @@ const imageAsk = v.union([
   cleanupAsk,
 ]);
 export const imageAskFrom = reader(imageAsk);
+
+const locateReply = v.object({ ok: v.literal(true), hasBuild: v.boolean() });
+/** Undefined for anything but a valid response. */
+export const hasBuildFrom = (body: unknown): boolean | undefined =>
+  readAs(locateReply, body)?.hasBuild;
 
 /** Asks a node to get an image for a release. An empty credential stands for none. */
 const prefetchAsk = v.object({

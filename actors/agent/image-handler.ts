@@ -56,6 +56,8 @@ export class ImageHandler {
     const ask = imageAskFrom(body);
     if (ask === undefined) throw new Fault('InvalidArgument', 'not a request about images');
     if ('push' in ask) return { push: await this.#push(ask.push, ask.sources) };
+    if ('locate' in ask)
+      return { hasBuild: (await this.#images.locate(ask.locate, ask.pins)) !== undefined };
     if ('list' in ask) return firstOf(await this.#images.list(ask.only), ask.list);
     if ('names' in ask) return this.#names(ask.names);
     if ('fetched' in ask) return firstOf(await this.#images.fetched(ask.keep), ask.fetched);

@@ -33,6 +33,8 @@ export const encryptionLevel = 27;
 /** Releases store their baseline, their own registries and their warnings. */
 export const baselineLevel = encryptionLevel;
 export const imageErrorsLevel = encryptionLevel;
+/** Job templates store why their jobs cannot start, and releases fetch their images first. */
+export const jobQueuesLevel = encryptionLevel;
 
 /**
  * The feature levels of a cluster, and what each adds. A cluster reaches a level when all of its managers support it; decisions

@@ -10,3 +10,20 @@ export interface JobDispatch {
   /** Applies once the template is gone. */
   readonly concurrency: number;
 }
+
+/** No node has the local build that a template pins. */
+export interface MissingBuild {
+  /** Its `imageIdentity`. The record applies only while the template has that image. */
+  readonly image: string;
+  /** ms. */
+  readonly since: number;
+}
+
+/** A template's job could not start, and no later one has. It is stored, because jobs are removed after their retention. */
+export interface FailedStart {
+  /** The record applies only while the template has this version. */
+  readonly specVersion: number;
+  /** ms. */
+  readonly since: number;
+  readonly cause: string;
+}

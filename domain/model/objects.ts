@@ -1,4 +1,4 @@
-import type { JobDispatch } from './job-dispatch.ts';
+import type { FailedStart, JobDispatch, MissingBuild } from './job-dispatch.ts';
 import type { FoundPort, TaskSockets } from './sockets.ts';
 import type { DesiredState } from '../task-state.ts';
 import type {
@@ -290,6 +290,10 @@ export interface Service extends Stored {
   /** Marks a one-off job: the digest of the spec that its caller wrote, or of the values that it passed to a template. */
   readonly jobDigest?: string;
   readonly dispatch?: JobDispatch;
+  /** Of a job template. Read it with `missingBuildOf`. */
+  readonly missingBuild?: MissingBuild;
+  /** Of a job template. Read it with `failedStartOf`. */
+  readonly failedStart?: FailedStart;
   /** The first failure of the runs that their successors have replaced while they were retried, ms. */
   readonly failingSince?: number;
   /** When the next scheduled run is due, ms; absent until it is computed. */

@@ -11,7 +11,9 @@ import { hasOutcome, jobDurationIn, removalObstacle } from '../spec/job-labels.t
 import { scheduleOf } from '../spec/schedule-labels.ts';
 import { hostOfNode, tasksOfRun } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
-import { isFailure, isTerminal } from '../task-state.ts';
+import { isFailure, isTerminal, isWanted, taskStateRank } from '../task-state.ts';
+import { recordStart } from './failed-start.ts';
+import { isChangingImage } from './job-image.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { completionOf, isIdle, newestOf } from './slot.ts';
 
@@ -31,8 +33,8 @@ export function concludeJob(builder: ServicePlanBuilder): void {
     if (!hasOutcome(service) || levelOf(view.cluster()) < jobResultsLevel) return;
     const verdict = verdictOfTasks(builder) ?? verdictOfDeadline(builder);
     if (verdict === undefined) return;
-    // it may quote a node
-    const cause = printableLine(causeFor(builder, verdict).slice(0, limits.clientEventTextMax));
+    recordStart(builder, verdict.outcome, shown(verdict.cause));
+    const cause = shown(causeFor(builder, verdict));
     builder.patchService({ jobEnd: { ...verdict, cause, run: jobRunOf(service), at: now } });
   }
   for (const slot of builder.slots.values())
@@ -40,6 +42,9 @@ export function concludeJob(builder: ServicePlanBuilder): void {
       if (task.status.state !== 'complete') builder.shutdown(slot, task);
   builder.wake(expiryOf(builder.service));
 }
+
+/** A cause may quote a node. */
+const shown = (cause: string): string => printableLine(cause.slice(0, limits.clientEventTextMax));
 
 /** The engine's errors quote images, paths and commands, which the caller of a template may not see. */
 function causeFor(
@@ -62,10 +67,12 @@ export function cancellationOf(view: View, job: Service, at: number): JobEnd {
   return { run: jobRunOf(job), at, outcome, cause: 'cancelled', isCancelled: true };
 }
 
-function verdictOfTasks({ service, slots, view }: ServicePlanBuilder): Verdict | undefined {
+function verdictOfTasks(builder: ServicePlanBuilder): Verdict | undefined {
+  const { service, slots, view } = builder;
   const total = service.spec.Mode.ReplicatedJob?.TotalCompletions ?? 0;
   const open = [...slots.values()].filter((slot) => completionOf(slot) === undefined);
   if (slots.size < total || !open.every(isIdle)) return undefined;
+  if (open.some((slot) => isChangingImage(builder, slot))) return undefined;
   if (open.length === 0) return { outcome: 'succeeded', cause: 'exited with code 0', exitCode: 0 };
   const verdicts = open.flatMap((slot) => newestOf(slot) ?? []).map((one) => failureOf(view, one));
   const [first] = verdicts;
@@ -81,6 +88,14 @@ const mayHaveRun = ({ nodeId, runningAt, status }: Task): boolean =>
 
 const mayAnyHaveRun = (tasks: readonly Task[]): boolean =>
   tasks.some(mayHaveRun) || isPruned(tasks);
+
+/** Whether no task of the job has started, as far as their nodes have reported. */
+export function hasNeverStarted(view: View, job: Service): boolean {
+  const tasks = tasksOfRun(view, job);
+  const isOnItsWay = ({ desired, status }: Task): boolean =>
+    isWanted(desired) && taskStateRank[status.state] < taskStateRank.ready;
+  return !isPruned(tasks) && tasks.every((task) => isOnItsWay(task) || !mayHaveRun(task));
+}
 
 function failureOf(view: View, task: Task): Verdict {
   const { state, err, message, container } = task.status;

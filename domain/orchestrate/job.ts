@@ -10,6 +10,7 @@ import { exitsIn } from './exits.ts';
 import { reconcileGlobal } from './global.ts';
 import { historyLimit } from './history.ts';
 import { concludeJob } from './job-end.ts';
+import { changeImage } from './job-image.ts';
 import { nextInQueue } from './job-queue.ts';
 import { repairSlot } from './restart.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
@@ -62,6 +63,7 @@ function freePlace(builder: ServicePlanBuilder): void {
 }
 
 function advanceRun(builder: ServicePlanBuilder): void {
+  for (const slot of builder.slots.values()) changeImage(builder, slot);
   const { ReplicatedJob: replicated } = builder.service.spec.Mode;
   const slots =
     replicated === undefined ? reconcileGlobal(builder) : slotsAtWork(builder, replicated);

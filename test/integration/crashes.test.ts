@@ -96,6 +96,7 @@ const others = [
   'manager/leader/dispatcher',
   'manager/leader/feature-level',
   'manager/leader/image-cleanup',
+  'manager/leader/job-builds',
   'manager/leader/log-replicas',
   'manager/leader/log-servers',
   'manager/leader/network-feed',

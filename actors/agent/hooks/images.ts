@@ -8,6 +8,7 @@ import {
   platformName,
 } from '../../../domain/images/offer.ts';
 import type { Task } from '../../../domain/model/objects.ts';
+import { dispatchLabels } from '../../../domain/spec/job-template.ts';
 import { backoffMs } from '../../../lib/async.ts';
 import { pause } from '../../../lib/clock.ts';
 import { abortedError, EngineError } from '../ports/executor.ts';
@@ -56,7 +57,11 @@ export class ImagesHook implements TaskHook {
     const own = platformName({ os: node.Platform.OS, architecture: node.Platform.Architecture });
     const pins = all.filter(({ platform }) => platform === own);
     if (pins[0] === undefined) return undefined;
-    const gone = `no node has the pinned build ${pins[0].id.slice(7, 19)} ("docker service update --force" pins the newest)`;
+    const remedy =
+      task.serviceLabels[dispatchLabels.template] === undefined
+        ? '"docker service update --force" pins the newest'
+        : 'deploy its template again';
+    const gone = `no node has the pinned build ${pins[0].id.slice(7, 19)} (${remedy})`;
     const wait = this.#waiter(task, scope);
     for (;;) {
       const here = await this.#images.locate(image, pins);

@@ -33,6 +33,7 @@ import { imageCleanupOf } from './reconcile/image-cleanup.ts';
 import { Leases } from './reconcile/leases.ts';
 import { type LogServersEvent, LogServersReconciler } from './reconcile/log-servers.ts';
 import { logReplicasOf } from './reconcile/log-replicas.ts';
+import { jobBuildsOf } from './reconcile/job-builds.ts';
 import { nodeDisksOf } from './reconcile/node-disks.ts';
 import { type ClusterReconciler, Reconcilers } from './reconcile/reconciler.ts';
 import { recoveryJobsOf } from './reconcile/recovery-jobs.ts';
@@ -149,6 +150,7 @@ export class Leader {
         ...storageReconcilers({ ...shared, scope: this.#scope.signal }),
         new Certificates(shared),
         imageCleanupOf(shared),
+        jobBuildsOf(shared),
         new ReleaseFetches({ ...shared, run: this.commands.run }),
         alertsOf(shared),
         stoppedHostsOf(shared),

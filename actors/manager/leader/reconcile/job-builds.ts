@@ -1,0 +1,67 @@
+import { hasBuildFrom } from '../../../../bus/image-bodies.ts';
+import type { Bus } from '../../../../bus/ports.ts';
+import { subjects } from '../../../../bus/subjects.ts';
+import { buildsToWatch, planBuilds } from '../../../../domain/images/job-builds.ts';
+import { isDown } from '../../../../domain/model/node-state.ts';
+import type { ContainerSpec } from '../../../../domain/model/spec.ts';
+import { isJobTemplate } from '../../../../domain/spec/job-template.ts';
+import { inTurn } from '../../remote/trees.ts';
+import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
+
+const everyMs = 30_000;
+const answerMs = 5_000;
+
+/** Asks the nodes whether they still have the local builds of job templates. While one has it, only that node is asked. */
+export function jobBuildsOf(
+  ports: ReconcilerPorts & { readonly bus: Pick<Bus, 'request'> },
+): ClusterReconciler {
+  const { bus, view, now } = ports;
+  const name = 'job-builds';
+  /** The last node that had each build. */
+  const holders = new Map<string, string>();
+
+  /** Resolves with undefined if the node does not respond. */
+  const hasBuild = async (id: string, build: ContainerSpec): Promise<boolean | undefined> => {
+    const ask = { locate: build.Image, pins: build.LocalImages };
+    const node = view.node(id);
+    if (node === undefined || isDown(node)) return undefined;
+    return bus
+      .request(subjects.node(id, 'image'), ask, answerMs)
+      .then(hasBuildFrom, () => undefined);
+  };
+
+  const stateOf = async (image: string, build: ContainerSpec) => {
+    if (await hasBuild(holders.get(image) ?? '', build)) return 'present';
+    const ids = Array.from(view.list('node'), ({ id }) => id);
+    const answers = await inTurn(ids, (id) => hasBuild(id, build));
+    const holder = ids[answers.indexOf(true)];
+    if (holder === undefined) return answers.includes(undefined) ? undefined : 'gone';
+    holders.set(image, holder);
+    return 'present';
+  };
+
+  return {
+    name,
+    observe: (applied) =>
+      applied.some(
+        ({ kind, before, after }) =>
+          kind === 'cluster' ||
+          (kind === 'service' && after && isJobTemplate(after.spec) && after.spec !== before?.spec),
+      ),
+    async plan() {
+      const builds = buildsToWatch(view);
+      for (const image of holders.keys()) if (!builds.has(image)) holders.delete(image);
+      if (builds.size === 0) return { gone: false, idle: true };
+      const states = new Map<string, 'present' | 'gone'>();
+      const look = async ([image, build]: readonly [string, ContainerSpec]): Promise<void> => {
+        const state = await stateOf(image, build);
+        if (state !== undefined) states.set(image, state);
+      };
+      await Promise.all([...builds].map(look));
+      const outcome = await commitPlan(ports, { part: name }, (state, ctx) => ({
+        changes: planBuilds(state, states, ctx.now),
+      }));
+      return { ...outcome, wakeAt: outcome.wakeAt ?? now() + everyMs };
+    },
+  };
+}

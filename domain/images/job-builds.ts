@@ -1,0 +1,87 @@
+/** No container protects the local build of an idle job template, so a prune removes it. The leader watches for that. */
+import { jobQueuesLevel, levelOf } from '../format/levels.ts';
+import type { MissingBuild } from '../model/job-dispatch.ts';
+import { jobEndOf, jobRunOf } from '../model/mode.ts';
+import type { Service } from '../model/objects.ts';
+import type { ContainerSpec, ServiceSpec } from '../model/spec.ts';
+import { hasNeverStarted } from '../orchestrate/job-end.ts';
+import { compact } from '../spec/compact.ts';
+import { isJobTemplate } from '../spec/job-template.ts';
+import { type Change, patchOf } from '../store/changes.ts';
+import type { View } from '../store/view.ts';
+import { imageIdentity } from './in-use.ts';
+
+/** By `imageIdentity`. A build is `gone` only if every node of the swarm has said so. Unknown builds have no entry. */
+export type BuildStates = ReadonlyMap<string, 'present' | 'gone'>;
+
+const containerOf = ({ spec }: Service): ContainerSpec => spec.TaskTemplate.ContainerSpec;
+const imageOf = (service: Service): string => imageIdentity(containerOf(service));
+
+const templatesIn = (view: View): readonly Service[] =>
+  levelOf(view.cluster()) < jobQueuesLevel
+    ? []
+    : [...view.list('service')].filter(({ spec }) => isJobTemplate(spec));
+
+export const missingBuildOf = (template: Service): MissingBuild | undefined =>
+  template.missingBuild?.image === imageOf(template) ? template.missingBuild : undefined;
+
+/** Returns the jobs that have another image than their template, and could still take that one. */
+const outdatedJobsOf = (view: View, template: Service): readonly Service[] =>
+  [...view.where('service', 'unfinished', template.spec.Name)].filter(
+    (job) =>
+      imageOf(job) !== imageOf(template) &&
+      jobEndOf(job) === undefined &&
+      hasNeverStarted(view, job),
+  );
+
+/** Returns the local builds of the templates and of their outdated jobs, by `imageIdentity`. */
+export const buildsToWatch = (view: View): ReadonlyMap<string, ContainerSpec> =>
+  new Map(
+    templatesIn(view)
+      .flatMap((template) => [template, ...outdatedJobsOf(view, template)])
+      .filter((service) => containerOf(service).LocalImages?.length)
+      .map((service) => [imageOf(service), containerOf(service)]),
+  );
+
+/** Records which templates have lost their build, and gives a template's new image to the jobs that wait for a lost one. */
+export function planBuilds(view: View, states: BuildStates, now: number): readonly Change[] {
+  return templatesIn(view).flatMap((template) => {
+    const image = imageOf(template);
+    const state = states.get(image);
+    if (state === 'gone')
+      return missingBuildOf(template)
+        ? []
+        : [patchOf('service', template.id, { missingBuild: { image, since: now } })];
+    const isMissing = state === undefined && missingBuildOf(template) !== undefined;
+    if (isMissing) return [];
+    const lacking = outdatedJobsOf(view, template).filter(
+      (job) => states.get(imageOf(job)) === 'gone',
+    );
+    return [
+      ...(template.missingBuild
+        ? [patchOf('service', template.id, { missingBuild: undefined })]
+        : []),
+      ...lacking.map((job) => renewed(job, template.spec, now)),
+    ];
+  });
+}
+
+/** The job stays in its run. Its deadline begins again, so that the wait cannot make it stop halfway. */
+const renewed = (job: Service, template: ServiceSpec, now: number): Change =>
+  patchOf('service', job.id, {
+    spec: withImageOf(template, job.spec),
+    specVersion: job.specVersion + 1,
+    runVersion: jobRunOf(job),
+    ...(job.executedAt !== undefined && { executedAt: now }),
+  });
+
+function withImageOf({ TaskTemplate: source }: ServiceSpec, spec: ServiceSpec): ServiceSpec {
+  const { Image, LocalImages, PullOptions } = source.ContainerSpec;
+  const { ContainerSpec, Placement } = spec.TaskTemplate;
+  const TaskTemplate = {
+    ...spec.TaskTemplate,
+    ContainerSpec: compact({ ...ContainerSpec, Image, LocalImages, PullOptions }),
+    Placement: compact({ ...Placement, Platforms: source.Placement?.Platforms }),
+  };
+  return { ...spec, TaskTemplate };
+}
