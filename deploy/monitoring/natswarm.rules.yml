@@ -120,6 +120,13 @@ groups:
         annotations:
           summary: '{{ $value }} jobs have failed for good, or keep failing.'
           todo: Find them with natswarm doctor on a manager, and run them again with docker service update --force NAME.
+      - alert: SwarmJobsBlocked
+        expr: max(natswarm_troubles{kind="jobs-blocked"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} job templates cannot start their jobs, or have a full queue.'
+          todo: Run natswarm doctor on a manager for the cause.
       - alert: SwarmRunMissed
         expr: max(natswarm_troubles{kind="run-missed"}) > 0
         labels: { severity: warning }

@@ -56,6 +56,9 @@ function isBusy(view: View, service: Service, since: number): boolean {
 export function graceOf(view: View, problem: Problem, now: number): number | undefined {
   const { kind, ids, missing, subjects, causes = [], since = 0 } = problem;
   const nodes = [...subjects, ...causes].map(parts).filter(([noun]) => noun === 'node');
+  // a reboot pauses a node until its running jobs have ended
+  if (kind === 'jobs-blocked' && [...view.list('node')].some(isRebooting))
+    return plannedMs.unstarted;
   const isOfReboot =
     kind === 'no-leader' || kind === 'domain-failing'
       ? [...view.list('node')].some(isRebooting)
@@ -130,7 +133,7 @@ function endingOfService(
 function endingOfSubject(view: View, subject: string, now: number): string | undefined {
   const [noun, id] = parts(subject);
   if (noun === 'node') return view.node(id) ? undefined : 'The node was removed.';
-  if (['service', 'down', 'update', 'job-failed', 'run-missed'].includes(noun))
+  if (['service', 'down', 'update', 'jobs-blocked', 'job-failed', 'run-missed'].includes(noun))
     return endingOfService(view, view.service(id), now);
   if (noun === 'domain-failing')
     return domainsOf(view, now).some(({ ID }) => ID === id) ? undefined : 'Its route was removed.';

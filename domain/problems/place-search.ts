@@ -1,5 +1,6 @@
 import { nodeNameOf } from '../model/node-names.ts';
 import type { Task } from '../model/objects.ts';
+import { isHere } from '../model/task-phase.ts';
 import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
 import { filtersOf } from '../schedule/filter.ts';
 import { loadedNodes } from '../schedule/load.ts';
@@ -21,6 +22,7 @@ const rounded = (value: number): string => String(Math.floor(Math.max(0, value) 
 export class PlaceSearch {
   readonly #view: View;
   #nodes: NodeSet | undefined;
+  #withoutJobs: readonly LoadedNode[] | undefined;
 
   constructor(view: View) {
     this.#view = view;
@@ -41,6 +43,19 @@ export class PlaceSearch {
     const filters = filtersOf(task, this.#view).filter(({ isAboutRoom }) => isAboutRoom !== true);
     const fitting = hosts.filter((host) => filters.every((filter) => filter.accepts(host)));
     return lackingRoom(needsOf(task), fitting) ?? `a node: ${task.status.err}`;
+  }
+
+  /** Whether the task will get its addresses and its node when running jobs have ended. */
+  waitsForJobs(task: Task): boolean {
+    const view = this.#view;
+    if (this.#withoutJobs === undefined) {
+      const tasks = [...view.list('task')].filter(isHere);
+      const ofServices = tasks.filter(({ run }) => run === undefined);
+      const hasJobs = ofServices.length < tasks.length;
+      this.#withoutJobs = hasJobs ? [...loadedNodes(view, ofServices).hosts()] : [];
+    }
+    const filters = filtersOf(task, view);
+    return this.#withoutJobs.some((host) => filters.every((filter) => filter.accepts(host)));
   }
 }
 

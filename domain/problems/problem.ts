@@ -34,6 +34,7 @@ const kinds = {
   'release-failed': { severity: 'warning' },
   'volume-left-behind': { severity: 'warning', next: 'natswarm volume ls' },
   'backup-failed': { severity: 'warning', next: 'natswarm recovery status' },
+  'jobs-blocked': { severity: 'warning' },
   'job-failed': { severity: 'warning' },
   'run-missed': { severity: 'warning' },
   'consumer-stalled': { severity: 'warning', next: 'natswarm client ls' },

@@ -3,6 +3,7 @@ import { compareText } from '../ids.ts';
 import { isJob } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
+import { isJobTemplate } from '../spec/job-template.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
 import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
@@ -13,6 +14,7 @@ import { diskProblems } from './disks.ts';
 import { dockerSocketNotices } from './docker-socket.ts';
 import { domainProblems } from './domains.ts';
 import { encryptionProblems } from './encryption.ts';
+import { templateProblems } from './job-templates.ts';
 import { jobProblems, retriedJobProblems } from './jobs.ts';
 import { nodeProblems } from './nodes.ts';
 import { proxyNotices, recoveryNotices, volumeNotices } from './notices.ts';
@@ -94,6 +96,8 @@ function ofServices(view: View, now: number): readonly Found[] {
       found.push(...dockerSocketNotices(view, service));
       if (backupPlanOf(service.spec.TaskTemplate))
         found.push(...backupProblems(view, service, now));
+      else if (isJobTemplate(service.spec))
+        found.push(...templateProblems(view, service, places, now));
       else if (isJob(service)) found.push(...ofJob(view, service, now));
       else {
         const own = serviceProblems(view, service, places, now);

@@ -18,11 +18,11 @@ export const loadOf = (task: Task): Load => ({
   priority: priorityOf(task.serviceLabels),
 });
 
-/** All nodes, with the load of their tasks. */
-export function loadedNodes(view: View): NodeSet {
+/** All nodes, with the load of their tasks, or of some of them. */
+export function loadedNodes(view: View, tasks: Iterable<Task> = view.list('task')): NodeSet {
   const nodes = new NodeSet();
   for (const node of view.list('node')) nodes.put(node);
-  for (const task of view.list('task')) {
+  for (const task of tasks) {
     const host = loadedNodeOf(nodes, task);
     if (host !== undefined) nodes.add(host, loadOf(task));
   }
