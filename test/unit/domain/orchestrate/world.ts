@@ -61,6 +61,8 @@ export class World {
   clockOffsetMs = 0;
   /** Of a task when it is assigned. */
   fate: (task: Task) => Fate = () => forever;
+  /** A task stays in `preparing` while its node cannot get its image. */
+  hasImage: (task: Task) => boolean = () => true;
   /** How long a container takes to stop. */
   stopMs: (task: Task) => number = () => 0;
   /** How many of a plan's changes are written; the leader dies then. */
@@ -311,6 +313,7 @@ export class World {
     if (this.store.node(task.nodeId)?.status.state !== 'ready') return never;
     const fate = this.fate(task);
     if (task.desired === 'shutdown' || task.desired === 'remove') return this.#stop(task);
+    if (state === 'preparing' && !this.hasImage(task)) return never;
     const next = this.#advance(task, fate);
     if (next === undefined) return 'fails' in fate ? never : this.#live(task, fate);
     if (next === state) return never;
