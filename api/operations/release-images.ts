@@ -19,6 +19,7 @@ import { runsPlugin } from '../../domain/model/plugin.ts';
 import type { StackContent } from '../../domain/model/release.ts';
 import type { LocalImage, TaskSpec } from '../../domain/model/spec.ts';
 import { registryHostOf, shortImageName } from '../../domain/spec/image.ts';
+import { isJobTemplate } from '../../domain/spec/job-template.ts';
 import type { View } from '../../domain/store/view.ts';
 import { isPinned } from '../../engine/docker-config.ts';
 import { lookUpImage } from '../../engine/registry.ts';
@@ -88,7 +89,10 @@ export async function resolveService(
 const templatesOf = ({ services }: StackContent): readonly TaskSpec[] =>
   services.map(({ spec }) => spec.TaskTemplate).filter((template) => !runsPlugin(template));
 
-/** Throws if an image that a rollback needs is gone. Resolves with warnings about those that some nodes may not get. */
+/**
+ * Throws if an image that a rollback needs is gone. Resolves with warnings about those that some nodes may not get, and about those of
+ * job templates, which must not keep a rollback from repairing the services.
+ */
 export async function checkImages(
   deps: Deps,
   view: View,
@@ -109,17 +113,20 @@ export async function checkImages(
   const lookUp = sharedLookups(deps);
   const check = async (template: TaskSpec): Promise<string[]> => {
     const { Image, LocalImages, PullOptions } = template.ContainerSpec;
-    const gone = (where: string, advice = ''): Error =>
-      daemonFault(
+    const gone = (where: string, advice = ''): string[] => {
+      const { spec } = wanted.services.find((one) => one.spec.TaskTemplate === template) ?? {};
+      if (spec && isJobTemplate(spec))
+        return [`image ${Image} is ${where}, so the jobs of ${spec.Name} may not start`];
+      throw daemonFault(
         'FailedPrecondition',
         `image ${Image} is ${where}, so nothing was changed${advice}`,
       );
-    if (LocalImages) {
-      await swarm.pushImage(Image, [], LocalImages).catch(() => {
-        throw gone('on no node that responds');
-      });
-      return [];
-    }
+    };
+    if (LocalImages)
+      return swarm.pushImage(Image, [], LocalImages).then(
+        () => [],
+        () => gone('on no node that responds'),
+      );
     const hasImage = ({ id }: Node): boolean => held.has(`${id} ${shortImageName(Image)}`);
     // Nodes may fetch a tag from each other, but never a digest.
     if (!isPinned(Image) && ready.some(hasImage)) return [];
@@ -131,12 +138,12 @@ export async function checkImages(
     if (holders === 'some')
       return [`image ${Image} cannot be pulled, so its tasks start only on the nodes that have it`];
     if (outcome === 'refused')
-      throw gone(
+      return gone(
         'refused by its registry',
         `. Run "natswarm registry login ${registryHostOf(Image)}", or add --ignore-images`,
       );
     if (outcome === 'missing')
-      throw gone('not served by its registry', '. If the nodes have it, add --ignore-images');
+      return gone('not served by its registry', '. If the nodes have it, add --ignore-images');
     return [`the registry of image ${Image} does not respond, so its tasks may not start`];
   };
   return [...new Set((await Promise.all(needed.map(check))).flat())];

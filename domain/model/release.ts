@@ -118,6 +118,8 @@ export interface OwnRegistry {
 export interface ReleaseFetch {
   /** When the release continues without the images. */
   readonly until: number;
+  /** None of the release's services existed when it began. */
+  readonly isFirst?: true;
   readonly progress: readonly {
     readonly name: string;
     readonly state: 'done' | 'waiting' | 'failed';

@@ -1,5 +1,5 @@
 /** Which images a release fetches before it changes anything, and on which nodes. */
-import { levelOf, pullFirstLevel } from '../format/levels.ts';
+import { jobQueuesLevel, levelOf, pullFirstLevel } from '../format/levels.ts';
 import { imageIdentity } from '../images/in-use.ts';
 import { isGlobal, isJob } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
@@ -14,6 +14,7 @@ import { loadedNodeOf, loadedNodes, loadOf } from '../schedule/load.ts';
 import type { LoadedNode, NodeSet } from '../schedule/node-set.ts';
 import { pickHosts, rankingFor } from '../schedule/rank.ts';
 import { unknownUse } from '../schedule/real-use.ts';
+import { isJobTemplate } from '../spec/job-template.ts';
 import { startsAfter } from '../spec/labels.ts';
 import type { View } from '../store/view.ts';
 
@@ -53,6 +54,31 @@ export function servicesToFetch(
     hosts ??= loadedNodes(view);
     const found = likelyNodes(view, hosts, { id, meta, specVersion: 0, ...present, spec }, now);
     return found.nodeIds.length > 0 || fitsNoPlatform(view, spec) ? found : [];
+  });
+}
+
+/** Returns the job templates to which this content gives a new image. They have no task that would show a wrong tag. */
+export function templatesToFetch(
+  view: View,
+  { services }: StackContent,
+  now: number,
+): readonly ServiceNodes[] {
+  if (levelOf(view.cluster()) < jobQueuesLevel) return [];
+  const meta = { version: 0, createdAt: now, updatedAt: now };
+  return services.flatMap(({ id, spec }) => {
+    const present = view.service(id)?.spec.TaskTemplate;
+    if (!isJobTemplate(spec) || (present && imageOf(present) === imageOf(spec.TaskTemplate)))
+      return [];
+    const task = { id: '', meta, ...newTask({ id, meta, specVersion: 0, spec }, 0, now, {}) };
+    // Running jobs may fill the nodes now, and will leave them.
+    const filters = filtersOf(task, view).filter(({ isAboutRoom }) => !isAboutRoom);
+    const nodeIds = [...loadedNodes(view).byLoad()]
+      .filter((host) => filters.every((filter) => filter.accepts(host)))
+      .slice(0, 1 + sparePlaces)
+      .map(({ node }) => node.id);
+    return nodeIds.length > 0 || fitsNoPlatform(view, spec)
+      ? { serviceId: id, nodeIds, needed: 1 }
+      : [];
   });
 }
 

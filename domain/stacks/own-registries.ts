@@ -10,6 +10,7 @@ import { runningTasksOf } from '../orchestrate/own-registry.ts';
 import { claimsOf } from '../proxy/routes.ts';
 import { sameData } from '../same-data.ts';
 import { registryHostOf } from '../spec/image.ts';
+import { isJobTemplate } from '../spec/job-template.ts';
 import { startsAfter } from '../spec/labels.ts';
 import { serviceMeant } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
@@ -69,7 +70,7 @@ export function ownRegistriesOf(
     return isChanged && !isJob({ spec }) && spec.Mode.Replicated?.Replicas !== 0;
   });
   return services.flatMap(({ id: serviceId, spec }) => {
-    if (view.service(serviceId) === undefined) return [];
+    if (view.service(serviceId) === undefined && !isJobTemplate(spec)) return [];
     const registry = registryIn(spec);
     const address = addressOf(registry);
     const usesItAlready = runningTasksOf(view, serviceId).some(

@@ -58,7 +58,7 @@ export function planFetch(
   const { id, fetch, content, isUnapplied } = release;
   if (fetch === undefined) return { changes: [] };
   // Somebody has removed the stack, and the release must not bring it back.
-  if (!content.services.some((one) => view.service(one.id)))
+  if (!fetch.isFirst && !content.services.some((one) => view.service(one.id)))
     return { changes: [ended(release, 'cancelled', now)] };
 
   const fetches = fetchesOf(view, release);

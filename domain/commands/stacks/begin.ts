@@ -1,12 +1,12 @@
 /** Begins a release that has been decided, at once or after its images are fetched. */
 import { baselineLevel, levelOf } from '../../format/levels.ts';
 import { limits } from '../../limits.ts';
-import type { Release, ReleaseRequest } from '../../model/release.ts';
+import type { Release, ReleaseRequest, ServiceNodes } from '../../model/release.ts';
 import { printableLine } from '../../printable.ts';
 import { compact } from '../../spec/compact.ts';
 import { fetchingOf, queueOf, trimmed, unfinishedOf } from '../../stacks/history.ts';
 import { baselineOf } from '../../stacks/interim.ts';
-import { servicesToFetch } from '../../stacks/likely-nodes.ts';
+import { servicesToFetch, templatesToFetch } from '../../stacks/likely-nodes.ts';
 import { ownRegistriesOf } from '../../stacks/own-registries.ts';
 import { failUnapplied } from '../../stacks/plan-fetch.ts';
 import { ended, failureOf } from '../../stacks/plan-release.ts';
@@ -61,6 +61,17 @@ const unappliedFields = ({ commit, restores, content }: OwnFields): OwnFields =>
   isUnapplied: true,
 });
 
+/** A rollback has services to repair, so it does not wait for the images of job templates. */
+const imagesToFetch = (
+  view: View,
+  stack: string,
+  { content, restores }: OwnFields,
+  now: number,
+): readonly ServiceNodes[] => [
+  ...servicesToFetch(view, stack, content, now),
+  ...(restores === undefined ? templatesToFetch(view, content, now) : []),
+];
+
 export function begin(
   view: View,
   given: Submitter,
@@ -99,19 +110,20 @@ export function begin(
   }
 
   const release = add(draft, given, fields);
-  const likelyNodes = (
-    needsImages ? servicesToFetch(view, given.id, own.content, ctx.now) : []
-  ).filter(({ serviceId }) => !ownRegistries.some((one) => one.serviceId === serviceId));
+  const likelyNodes = (needsImages ? imagesToFetch(view, given.id, own, ctx.now) : []).filter(
+    ({ serviceId }) => !ownRegistries.some((one) => one.serviceId === serviceId),
+  );
   if (likelyNodes.length === 0 || !surelyFits(draft.changes))
     return { changes: draft.changes, result: resultOf(release) };
 
   // So far, it was a rehearsal. Only the history and the request are stored, and the request is decided again later.
   const waiting = new Draft(view, ctx);
   waiting.apply(...recorded);
+  const isFirst = !own.content.services.some(({ id }) => view.service(id));
   const unapplied = add(waiting, given, {
     ...unappliedFields(own),
     likelyNodes,
-    fetch: { until: deadline, progress: [] },
+    fetch: { until: deadline, progress: [], ...(isFirst && { isFirst }) },
     request: {
       command,
       json: JSON.stringify({ ...given, to: own.restores, by: ctx.sender }),

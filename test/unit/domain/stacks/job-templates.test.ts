@@ -117,3 +117,49 @@ test('waiting jobs follow a directory to another node, and finished ones do not 
     '1,succeeded,n2',
   ]);
 });
+
+describe('the image of a template', () => {
+  const imageOf = () => shop.service('render')?.spec.TaskTemplate.ContainerSpec.Image;
+
+  test.each([
+    ['a changed template', [web, template({ Image: 'render:1' })], 'render:1'],
+    ['a new template', [web], undefined],
+    ['a first deploy', [], undefined],
+  ])('is fetched first, so that a wrong tag changes nothing: %s', (_, before, image) => {
+    if (before.length > 0) shop.deploy(before);
+    const release = shop.deploy([web, template({ Image: 'missing:2' })]);
+    expect(release).toMatchObject({
+      outcome: 'failed',
+      failure: { services: [{ name: 'shop_render' }] },
+    });
+    expect(imageOf()).toBe(image);
+    expect(shop.deploy([web, template({ Image: 'render:2' })]).outcome).toBe('succeeded');
+    expect(imageOf()).toBe('render:2');
+  });
+
+  test('is fetched while jobs fill all nodes', () => {
+    const full = { Resources: { Reservations: { NanoCPUs: 8e9 } } };
+    shop.deploy([template({ Image: 'render:1' }, full, { 'natswarm.job.concurrency': '2' })]);
+    dispatch('a', 'b');
+    expect(shop.deploy([template({ Image: 'missing:2' }, full)]).outcome).toBe('failed');
+  });
+
+  test('is not fetched from a registry that the same release starts', () => {
+    const Ports = [{ Protocol: 'tcp', TargetPort: 5_000, PublishedPort: 5_000 }];
+    const registry = service('registry', 'registry:2', {}, { EndpointSpec: { Ports } });
+    shop.registry = () => ({ state: 'failed', error: 'connection refused' });
+    const release = shop.deploy([registry, template({ Image: 'localhost:5000/render' })]);
+    expect(release.outcome).toBe('succeeded');
+  });
+
+  test('fails neither a rollback nor an automatic one', () => {
+    shop.deploy([web, template({ Image: 'render:1' })]);
+    shop.registry = (image) =>
+      image === 'render:1' ? { state: 'failed', error: 'manifest unknown' } : { state: 'here' };
+    const changed = template({ Image: 'render:2' });
+    const broken = shop.deploy([service('web', 'broken'), changed], { rollbackOnFailure: true });
+    expect([broken.outcome, imageOf()]).toEqual(['rolled-back', 'render:1']);
+    shop.deploy([service('web', 'web:2'), changed]);
+    expect([shop.rollBack().outcome, imageOf()]).toEqual(['succeeded', 'render:1']);
+  });
+});
