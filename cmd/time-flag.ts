@@ -11,6 +11,9 @@ export function timeFlag(text: string): Date {
   throw new InvalidArgumentError(`expected 90s, 30m, 2h, 3d or a time, got "${text}".`);
 }
 
+/** Parses the value of a flag for a wait that 0 skips, ms. */
+export const waitIn = (text: string): number => (durationIn(text) === 0 ? 0 : limitIn(text));
+
 /** Parses the value of a flag such as `--timeout`, ms. */
 export function limitIn(text: string): number {
   const ms = durationIn(text);

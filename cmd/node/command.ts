@@ -4,7 +4,7 @@ import { repeatable } from '../../daemon/option-values.ts';
 import { formatOption } from '../docker-compat.ts';
 import { noTakeSocketFlag, ofNewEngines } from '../install/socket-flags.ts';
 import { reporting } from '../reporting.ts';
-import { limitIn } from '../time-flag.ts';
+import { limitIn, waitIn } from '../time-flag.ts';
 import type { AddOptions } from '../../workflows/node/add.ts';
 import type { DfOptions } from './df.ts';
 import type { RebootOptions } from '../../workflows/node/reboot.ts';
@@ -25,6 +25,14 @@ const withMaintenanceOptions = (command: Command): Command =>
     .addOption(
       new Option('--timeout <DURATION>', 'maximum time to wait for tasks in each step')
         .argParser(limitIn)
+        .default(600_000, '10m'),
+    )
+    .addOption(
+      new Option(
+        '--job-timeout <DURATION>',
+        "maximum time to wait for a node's running jobs; 0 stops them at once",
+      )
+        .argParser(waitIn)
         .default(600_000, '10m'),
     )
     .addOption(trustOption())

@@ -17,6 +17,8 @@ export interface MaintenanceOptions {
   readonly trust?: readonly string[];
   /** How long each step may wait for tasks, ms. */
   readonly timeout: number;
+  /** How long to wait for a node's running jobs, ms. */
+  readonly jobTimeout: number;
 }
 
 export type Dependents = ResponseOf<'node.dependents'>;
@@ -59,7 +61,7 @@ export class Maintenance<Access extends SwarmAccess = ManagerAccess> {
   readonly #limitS: number;
   readonly #watch = new RunWatch();
 
-  constructor(access: Access, { timeout }: MaintenanceOptions) {
+  constructor(access: Access, { timeout }: Pick<MaintenanceOptions, 'timeout'>) {
     [this.access, this.ask, this.call] = [access, access.ask, access.call];
     this.#limitS = timeout / 1_000;
   }

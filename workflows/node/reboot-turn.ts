@@ -3,6 +3,7 @@ import { errorText } from '../../domain/errors.ts';
 import { rebootLabels } from '../../domain/spec/reboot-labels.ts';
 import type { Health, Maintenance, SwarmAccess } from './maintenance.ts';
 import { type Member, nameOfMember } from './members.ts';
+import { type JobWait, pauseForJobs } from './running-jobs.ts';
 
 export const labelOf = ({ Spec }: Member, name: keyof typeof rebootLabels): string | undefined =>
   Spec.Labels?.[rebootLabels[name]];
@@ -32,7 +33,7 @@ export class RebootTurn {
       this.#node.Spec.Availability) as Member['Spec']['Availability'];
   }
 
-  async vacate(): Promise<void> {
+  async vacate(jobWait: JobWait): Promise<void> {
     const [swarm, node] = [this.#swarm, this.#node];
     const held = node.Spec.Availability === 'drain' ? 'drain' : 'pause';
     const own = [...this.#before].flatMap(([name, runs]) => (runs === 'wholly' ? name : []));
@@ -40,10 +41,13 @@ export class RebootTurn {
       [rebootLabels.availability]: this.#availability,
       [rebootLabels.services]: own.join(),
     };
-    await swarm.update(node, { Availability: held }, labels);
+    await pauseForJobs(swarm.access, node, jobWait, {
+      begin: () => swarm.update(node, { Availability: held }, labels),
+      undo: () => this.#restore(Object.keys(labels)),
+    });
     await swarm.evacuate(node, this.#before).catch(async (error: unknown) => {
       // what has failed elsewhere may need this node. It is still to be rebooted
-      const late = await this.#giveBack([rebootLabels.availability, rebootLabels.services]).then(
+      const late = await this.#giveBack(Object.keys(labels)).then(
         () => '',
         (second: unknown) => `; then ${errorText(second)}`,
       );
@@ -69,7 +73,11 @@ export class RebootTurn {
         );
       });
     }
-    const removed = labels.map((label) => [label, undefined] as const);
-    await swarm.update(node, { Availability }, Object.fromEntries(removed));
+    await this.#restore(labels);
+  }
+
+  #restore(labels: readonly string[]): Promise<void> {
+    const removed = Object.fromEntries(labels.map((label) => [label, undefined]));
+    return this.#swarm.update(this.#node, { Availability: this.#availability }, removed);
   }
 }

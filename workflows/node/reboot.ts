@@ -17,6 +17,7 @@ import {
 import { labelOf, RebootTurn } from './reboot-turn.ts';
 import { beforeRestart, reachAll, unlock } from './reach.ts';
 import { destinationsOf } from './record.ts';
+import { type JobWait, jobsText, runningJobsOn } from './running-jobs.ts';
 import { outputOf, Server } from './server.ts';
 import { untilReady } from './wait.ts';
 
@@ -70,11 +71,12 @@ export async function rebootNodes(
   const interruption = new Interruption('Interrupted. Run the command again to continue.');
   for (const [{ facts }, node] of checked)
     if (!begun.includes(node)) await swarm.update(node, {}, { [rebootLabels.boot]: facts.boot });
+  const jobWait = { limitMs: options.jobTimeout, cancellable: interruption.cancellable };
   const total = counted(checked.length, 'node');
   for (const [done, [server, node]] of checked.entries()) {
     const advice = `after finishing ${done} of ${total}. Services of ${nameOfMember(node)} may be stopped. Run the command again to continue.`;
     interruption.enter(`Interrupted ${advice}`);
-    await reboot(swarm, server, node, node.ID === ownId).catch((error: unknown) => {
+    await reboot(swarm, server, node, jobWait, node.ID === ownId).catch((error: unknown) => {
       throw server.failure(error, `Stopped ${advice}`);
     });
   }
@@ -84,12 +86,20 @@ export async function rebootNodes(
 async function planFor(swarm: Maintenance, node: Member): Promise<string> {
   if (labelOf(node, 'availability')) return `${nameOfMember(node)}: finish its interrupted reboot`;
   const dependents = await swarm.call('node.dependents', { id: node.ID });
+  const running = await runningJobsOn(swarm.access, node.ID);
+  const jobs = jobsText(running);
   const namesOf = (moves: boolean): string =>
-    dependents.Services.filter(({ Kind, HasData }) => (Kind === 'stateless' && !HasData) === moves)
+    dependents.Services.filter(({ Name }) => !running.some((job) => job.Name === Name))
+      .filter(({ Kind, HasData }) => (Kind === 'stateless' && !HasData) === moves)
       .map(({ Name }) => Name)
       .join(', ');
   const [moving, stopping] = [namesOf(true), namesOf(false)];
-  return `${nameOfMember(node)}: ${[moving && `move ${moving}`, stopping && `stop ${stopping}`, 'reboot'].filter(Boolean).join('; ')}`;
+  const steps = [
+    jobs && `wait for ${jobs}`,
+    moving && `move ${moving}`,
+    stopping && `stop ${stopping}`,
+  ];
+  return `${nameOfMember(node)}: ${[...steps.filter(Boolean), 'reboot'].join('; ')}`;
 }
 
 /** @param isOwn the command uses this node's API */
@@ -97,13 +107,14 @@ async function reboot(
   swarm: Maintenance,
   before: Server,
   node: Member,
+  jobWait: JobWait,
   isOwn: boolean,
 ): Promise<void> {
   const turn = await RebootTurn.of(swarm, node);
   let server = before;
   if ((labelOf(node, 'boot') ?? before.facts.boot) === before.facts.boot) {
     const key = await beforeRestart(before, node, swarm.ask);
-    await turn.vacate();
+    await turn.vacate(jobWait);
     const obstacle = quorumObstacle(await swarm.nodes(), node.ID);
     if (obstacle !== undefined) throw new Error(obstacle);
     server = await restart(before);

@@ -1,6 +1,7 @@
 import { relative } from 'node:path';
 import { findHost } from '../../client/ask-daemon.ts';
 import { Client } from '../../client/client.ts';
+import { Interruption } from '../../client/interruption.ts';
 import { knownServers } from '../../client/known-servers.ts';
 import { progress, showStatus } from '../../client/progress.ts';
 import { waitFor } from '../../client/wait.ts';
@@ -26,6 +27,7 @@ import {
   stepsFor,
 } from './members.ts';
 import { reachAll } from './reach.ts';
+import { jobsText, pauseForJobs, runningJobsOn } from './running-jobs.ts';
 import type { Server } from './server.ts';
 
 export interface RetireOptions extends MaintenanceOptions {
@@ -73,7 +75,12 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
   const heir = successor && (await reach(successor));
   if (heir) swarm.access.host = heir.host;
   const images = await imagesOnlyOn(swarm, node);
-  const plan = planText(node, dependents, images);
+  const plan = planText(
+    node,
+    dependents,
+    images,
+    jobsText(await runningJobsOn(swarm.access, node.ID)),
+  );
   if (node.ManagerStatus && others.length === 2)
     progress('Warning: the two remaining managers tolerate no failure. Add a third one.');
   if (options.dryRun) return `${plan}\n\n${unchanged}`;
@@ -86,7 +93,7 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
   await empty(swarm, node, images, options)
     .then(() => leave(swarm, server, node))
     .catch((error: unknown) => {
-      throw server.failure(error, 'The node gets no new tasks. Run the command again to continue.');
+      throw server.failure(error, 'The node may be paused. Run the command again to continue.');
     });
   const advice = `This command's Docker context led to that node. For a new one, run "natswarm node add ${heir?.name} --init".`;
   const isMember = !canLeave(server);
@@ -130,9 +137,15 @@ async function imagesOnlyOn(swarm: Maintenance, { ID }: Member): Promise<readonl
   );
 }
 
-function planText(node: Member, dependents: Dependents, images: readonly string[]): string {
+function planText(
+  node: Member,
+  dependents: Dependents,
+  images: readonly string[],
+  jobs: string,
+): string {
   return [
     `Retire ${nameOfMember(node)}: ${node.ManagerStatus ? 'drain, demote' : 'drain'} and remove it.`,
+    ...section('Wait for these jobs:', jobs ? [jobs] : []),
     ...section('Copy these images:', images),
     ...section('Move these volumes:', dependents.Volumes),
     ...section(
@@ -148,6 +161,18 @@ function planText(node: Member, dependents: Dependents, images: readonly string[
     .join('\n');
 }
 
+async function pause(swarm: Maintenance, node: Member, options: RetireOptions): Promise<void> {
+  const interruption = new Interruption('Interrupted. The node may still be paused.');
+  const set = async (Availability: 'active' | 'pause'): Promise<void> => {
+    if (node.Spec.Availability === 'active') await swarm.update(node, { Availability });
+  };
+  const wait = { limitMs: options.jobTimeout, cancellable: interruption.cancellable };
+  await pauseForJobs(swarm.access, node, wait, {
+    begin: () => set('pause'),
+    undo: () => set('active'),
+  }).finally(() => interruption.close());
+}
+
 async function empty(
   swarm: Maintenance,
   node: Member,
@@ -161,7 +186,7 @@ async function empty(
   const awaited = new Map(await swarm.healthAround(dependents));
   // a global service may have no other node
   for (const { Name, Kind } of dependents.Services) if (Kind === 'global') awaited.delete(Name);
-  if (node.Spec.Availability === 'active') await swarm.update(node, { Availability: 'pause' });
+  await pause(swarm, node, options);
   for (const image of images) {
     showStatus(`copying image ${image}`);
     const failed = (await followPush(swarm.call, image, { nodes: [heir] }, () => false)).find(

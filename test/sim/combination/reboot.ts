@@ -11,11 +11,18 @@ import type { Node, Service } from '../../../domain/model/objects.ts';
 import { isPaused } from '../../../domain/orchestrate/update-state.ts';
 import { apiService, apiTask } from '../../../domain/stacks/stored-status.ts';
 import { slotsMounting } from '../../../domain/volumes/claims.ts';
+import { isHere } from '../../../domain/model/task-phase.ts';
+import { isWanted } from '../../../domain/task-state.ts';
 import { containersOf, isUp, lacksContainers } from './containers.ts';
 import { imageOf, type Scenario } from './scenario.ts';
 
-/** The real operations and commands, on the simulated clock. */
-function accessTo(scenario: Scenario): SwarmAccess {
+const jobLimitMs = 30_000;
+
+/**
+ * The real operations and commands, on the simulated clock.
+ * @param onStop is called before each request that may stop a task
+ */
+function accessTo(scenario: Scenario, onStop: () => void): SwarmAccess {
   const { world } = scenario;
   const { store } = world;
   const swarm = {
@@ -28,6 +35,7 @@ function accessTo(scenario: Scenario): SwarmAccess {
     const { pathname, searchParams } = new URL(path, 'http://manager');
     const [, noun, id = ''] = pathname.split('/');
     const node = store.node(id) as Node;
+    if ((spec as Node['spec']).Availability === 'drain') onStop();
     if (method === 'POST')
       return world.send('node.update', { id, version: node.meta.version, spec });
     if (noun === 'nodes') return nodeView(node, '');
@@ -41,8 +49,10 @@ function accessTo(scenario: Scenario): SwarmAccess {
   return {
     ask: async (method, path, body) =>
       respond(method, path, JSON.parse(JSON.stringify(body ?? {}))) as never,
-    call: (name, request) =>
-      (maintenanceHandlers[name] as (...all: unknown[]) => never)(deps, request, {}),
+    call(name, request) {
+      if (name === 'node.evacuate') onStop();
+      return (maintenanceHandlers[name] as (...all: unknown[]) => never)(deps, request, {});
+    },
     now: () => world.now,
     progress: () => undefined,
     async waitFor(what, look, limitS = 0) {
@@ -98,10 +108,20 @@ export async function reboot(scenario: Scenario, id: string): Promise<Error | un
       .tasks(shop.app.id)
       .some(({ status }) => status.state === 'failed' && status.at >= beganAt);
   let wasHarmful = false;
-  const swarm = new Maintenance(accessTo(scenario), { timeout: 120_000 });
+  const onStop = (): void => {
+    const jobs = [...world.store.tasksOfNode(id)].filter(
+      (task) => task.run !== undefined && isWanted(task.desired) && isHere(task),
+    );
+    const mayStop = jobs.length === 0 || world.now - beganAt >= jobLimitMs || !isUp(world, id);
+    assert(mayStop, `the reboot has not waited for ${jobs[0]?.serviceName}`);
+  };
+  const swarm = new Maintenance(accessTo(scenario, onStop), { timeout: 120_000 });
   const run = async (): Promise<undefined> => {
     const turn = await RebootTurn.of(swarm, await swarm.ask<Member>('GET', `/nodes/${id}`));
-    await turn.vacate();
+    await turn.vacate({
+      limitMs: jobLimitMs,
+      cancellable: (step) => step(new AbortController().signal),
+    });
     wasHarmful = hasAppFailed();
     world.lose(id);
     await scenario.run(scenario.random.pick([20_000, 100_000]));
