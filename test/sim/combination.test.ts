@@ -4,6 +4,7 @@ import { replicasOf } from '../../domain/orchestrate/sleep.ts';
 import { isFull, range, seedsToRun } from '../support/tier.ts';
 import { replicas, show } from '../unit/domain/orchestrate/world.ts';
 import { checkReleases } from './check/releases.ts';
+import { BuiltJobs } from './combination/built-jobs.ts';
 import { Guarantees } from './combination/guarantees.ts';
 import { OneOffJobs } from './combination/one-off-jobs.ts';
 import { imageOf, Scenario } from './combination/scenario.ts';
@@ -29,6 +30,7 @@ async function disturb(
   history: string[],
   jobs?: OneOffJobs,
   wiretap?: Wiretap,
+  built?: BuiltJobs,
 ): Promise<void> {
   const { random, world, features } = scenario;
   // a subset for each seed, so that no operation hides what another would show
@@ -43,6 +45,7 @@ async function disturb(
   const shutdowns = new Shutdowns(scenario, seed);
   for (const turn of range(0, 40)) {
     jobs?.step();
+    await built?.step();
     await attempt(() => wiretap?.step());
     if (jobs) history.push(...shutdowns.step());
     if (jobs && (seed + turn) % 10 === 0)
@@ -119,7 +122,9 @@ test.each(seedsToRun([...regressions, 13, 38, 63, 88, ...(isFull ? range(1, 26) 
     const jobs = seed % 2 === 1 ? new OneOffJobs(world, seed) : undefined;
     // only a routed scenario has the ingress network, which the tunnel needs
     const wiretap = jobs && features.isRouted ? new Wiretap(world, seed) : undefined;
+    const built = seed % 8 === 7 ? new BuiltJobs(world, seed) : undefined;
     world.onApplied = (applied) => {
+      built?.observe(applied);
       wiretap?.observe(applied);
       jobs?.observe(applied);
       scenario.observe(applied);
@@ -128,11 +133,12 @@ test.each(seedsToRun([...regressions, 13, 38, 63, 88, ...(isFull ? range(1, 26) 
     };
     const history: string[] = [];
     try {
-      await disturb(scenario, seed, history, jobs, wiretap);
+      await disturb(scenario, seed, history, jobs, wiretap, built);
       // the replacements of destroyed nodes have no WireGuard
       wiretap?.turn(false);
       await recover(scenario);
       jobs?.conclude();
+      await built?.conclude();
     } catch (error) {
       const { updateStatus, updateProgress, spec } = world.service('web');
       const state = JSON.stringify({
