@@ -6,6 +6,7 @@ import { subjects } from '../../bus/subjects.ts';
 import { addCommands, program } from '../../cmd/program.ts';
 import { commands } from '../../domain/commands/mod.ts';
 import { definitionOf, operationNames } from '../../domain/operations/mod.ts';
+import { dispatchLabels } from '../../domain/spec/job-template.ts';
 import { documents, manual, matchesOf, prose, rowsOf } from '../support/documents.ts';
 import { isProduct, projectFiles, readProjectFile } from '../support/project-files.ts';
 
@@ -179,7 +180,11 @@ describe('labels', () => {
   const read = projectFiles
     .filter((file) => /^domain\/(?:spec|network)\//.test(file))
     .flatMap((file) => matchesOf(readProjectFile(file), /'(natswarm\.[a-z][a-z.-]*[a-z])'/g));
-  const set = read.filter((name) => name.startsWith('natswarm.network'));
+  /** natswarm sets these itself. */
+  const set = [
+    ...read.filter((name) => name.startsWith('natswarm.network')),
+    ...Object.values(dispatchLabels),
+  ];
 
   test('every one that the code takes has its row in docs/labels.md', () => {
     const rows = rowsOf('docs/labels.md');
