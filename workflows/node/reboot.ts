@@ -71,11 +71,23 @@ export async function rebootNodes(
   const interruption = new Interruption('Interrupted. Run the command again to continue.');
   for (const [{ facts }, node] of checked)
     if (!begun.includes(node)) await swarm.update(node, {}, { [rebootLabels.boot]: facts.boot });
-  const jobWait = { limitMs: options.jobTimeout, cancellable: interruption.cancellable };
+  const unmark = async (error: unknown): Promise<never> => {
+    // the first error is the one to report
+    for (const [, node] of checked)
+      await swarm.update(node, {}, { [rebootLabels.boot]: undefined }).catch(() => undefined);
+    throw error;
+  };
   const total = counted(checked.length, 'node');
   for (const [done, [server, node]] of checked.entries()) {
     const advice = `after finishing ${done} of ${total}. Services of ${nameOfMember(node)} may be stopped. Run the command again to continue.`;
     interruption.enter(`Interrupted ${advice}`);
+    // a command that has stopped nothing yet leaves nothing to continue
+    const isFirst = done === 0 && begun.length === 0;
+    const jobWait: JobWait = {
+      limitMs: options.jobTimeout,
+      cancellable: (step) =>
+        interruption.cancellable((signal) => (isFirst ? step(signal).catch(unmark) : step(signal))),
+    };
     await reboot(swarm, server, node, jobWait, node.ID === ownId).catch((error: unknown) => {
       throw server.failure(error, `Stopped ${advice}`);
     });
