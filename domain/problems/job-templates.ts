@@ -1,4 +1,4 @@
-import { missingBuildOf } from '../images/job-builds.ts';
+import { missingBuildOf } from '../orchestrate/job-builds.ts';
 import { limits } from '../limits.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { isAssigned } from '../model/task-phase.ts';

@@ -167,6 +167,22 @@ test('a rollback to an image that is gone changes nothing', async () => {
   expect(await outcomes()).toBe(before);
 }, 120_000);
 
+test('a rollback only warns if the image of a job template is gone', async () => {
+  const { engine } = manager;
+  await engine.mustDocker('commit', await engine.mustDocker('create', SLEEP), 'gone:2');
+  const deploy = { mode: 'replicated-job', labels: { 'natswarm.job.parameters': '' } };
+  for (const image of ['gone:2', SLEEP]) {
+    const services = { render: { image, deploy, network_mode: 'host' } };
+    const args = (await deployOf({}, { services })).with(-1, 'queue');
+    expect(await natswarm(...args)).toMatchObject({ code: 0 });
+  }
+  await engine.mustDocker('rmi', '--force', 'gone:2');
+  const rollback = await natswarm('release', 'rollback', 'queue');
+  expect(rollback).toMatchObject({ code: 0 });
+  expect(said(rollback)).toMatch(/image gone:2 is on no node.*jobs of queue_render may not start/);
+  await manager.daemon.mustDocker('stack', 'rm', 'queue');
+}, 120_000);
+
 test('a stack that is too large for a release still deploys', async () => {
   await writeFile(join(manager.dir, 'large'), 'x'.repeat(1_000_000));
   const configs = Object.fromEntries(range(0, 4).map((n) => [`c${n}`, { file: './large' }]));

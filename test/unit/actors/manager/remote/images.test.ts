@@ -151,3 +151,15 @@ test('a node remembers a bounded number of transfers, and refuses more at a time
   expect(await push('more:1')).toMatchObject({ push: { state: 'fetching' } });
   expect(await push('more:2')).toMatchObject({ error: { code: 'ResourceExhausted' } });
 });
+
+test('a node says whether it has a build, and refuses a malformed question', async () => {
+  const { ask } = build();
+  const pins = [{ id: source.id, key: source.key }];
+  expect(await ask({ locate: 'app:1', pins })).toEqual({ ok: true, hasBuild: false });
+  for (const hostile of [
+    { locate: 'app:1' },
+    { locate: 7, pins },
+    { locate: 'app:1', pins: [{ id: '../x', key: '' }] },
+  ])
+    expect(await ask(hostile)).toMatchObject({ error: { code: 'InvalidArgument' } });
+});
