@@ -10,7 +10,7 @@ import { patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { contentOf, hasDrifted, servicesOf } from './content.ts';
 import { currentOf, isGood } from './history.ts';
-import { brokenServices, ranForMs, serviceStandings } from './standing.ts';
+import { ranForMs, runsItsSpec, serviceStandings } from './standing.ts';
 import { isSwitchedOff } from './switched-off.ts';
 
 /** Keeps a stack's history true after its release has ended, so that a rollback finds the last version that ran well. */
@@ -69,8 +69,8 @@ export function markOf(
   if (crashing && isGood(release)) return loop ?? { service: crashing.spec.Name, at: now };
   if (suspect && isSwitchedOff(view, suspect)) return loop ?? { service: suspect, at: now };
   if (loop === undefined || isSwitchedOff(view, loop.service)) return loop;
-  const isDown = brokenServices(view, stack, now).some(({ name }) => name === loop.service);
-  return isDown ? loop : undefined;
+  const service = view.serviceByName(loop.service);
+  return service && !runsItsSpec(view, service, now) ? loop : undefined;
 }
 
 /** Whether the current release has failed or is crashing. A slow start or a lost node is no fault of its version. */

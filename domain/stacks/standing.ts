@@ -125,7 +125,8 @@ export const brokenServices = (view: View, stack: string, now: number): readonly
     .map((service) => standingOf(view, service, true, now))
     .filter(({ state }) => state !== 'done');
 
-const runsItsSpec = (view: View, service: Service, now: number): boolean =>
+/** An update that has paused does not count, because its tasks may have recovered since. */
+export const runsItsSpec = (view: View, service: Service, now: number): boolean =>
   standingOf(view, unpaused(service), true, now).state === 'done';
 
 /** How long all tasks of the stack have run, ms; undefined if a service is broken or cannot be reached. */

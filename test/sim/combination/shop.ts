@@ -143,6 +143,7 @@ export class Shop {
     const hasReturned = this.#image !== this.#versions.at(-1)?.image;
     const proven = earlier.flatMap(({ verdict }, i) => (verdict === 'ran well' ? i : []));
     const from = proven.at(hasReturned ? -2 : -1);
+    const { spec } = this.app;
     try {
       this.#world.send('release.rollback', { id: 'shop', timeoutMs: 60_000 });
     } catch (error) {
@@ -155,7 +156,8 @@ export class Shop {
       from === undefined || right.some(({ image }) => image === this.#image),
       `the rollback has restored ${this.#image}, and not ${right.map(({ image }) => image).join(' or ')}`,
     );
-    this.#ask(this.#image);
+    // a rollback that changes nothing, as after a wrong tag, makes no version
+    if (hasReturned || this.app.spec !== spec) this.#ask(this.#image);
   }
 
   /** @param isOwnFault false if only its node lacks something */

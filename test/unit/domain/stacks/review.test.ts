@@ -319,6 +319,22 @@ test.each([
   expect(shop.history()).toEqual(['1 succeeded', `2 ${outcome}`]);
 });
 
+test('a release whose update is still paused loses its mark when its service recovers', () => {
+  const spec = { UpdateConfig: { Parallelism: 1 } };
+  shop.deploy([web('web:1', spec)]);
+  shop.world.fate = () => ({ fails: 'starting' });
+  shop.deploy([web('web:2', spec)]);
+  shop.world.fate = () => forever;
+  pass(300);
+  const mend = spoil('web:2');
+  pass(60);
+  expect(currentOf(shop.store, 'shop')).toMatchObject({ number: 2, loop: { service: 'shop_web' } });
+  mend();
+  pass(60);
+  expect(shop.service('web').updateStatus?.state).toBe('paused');
+  expect(currentOf(shop.store, 'shop')?.loop).toBeUndefined();
+});
+
 test('a paused release stays failed if its task starts, but crashes every 20 s', () => {
   shop.deploy([web('web:1')]);
   shop.world.fate = () => ({ fails: 'starting' });
