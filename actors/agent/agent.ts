@@ -279,9 +279,15 @@ export class Agent {
   }
 
   /** The docker CLI lists errors only, also those of tasks that have not failed. */
-  readonly #note = (taskId: string, err: string): void => {
+  readonly #note = (taskId: string, err: string, reason?: 'build-missing'): void => {
     const at = this.#options.wallNow();
-    this.#reporter.note(taskId, { state: 'preparing', at, message: 'preparing', err });
+    this.#reporter.note(taskId, {
+      state: 'preparing',
+      at,
+      message: 'preparing',
+      err,
+      ...(reason && { reason }),
+    });
   };
 
   #sessionLogic(scope: () => AbortSignal): Part['logic'] {

@@ -25,7 +25,7 @@ export interface RequestPorts {
 
 export interface WaitingPorts extends RequestPorts {
   /** Shows what a task waits for. */
-  readonly note: (taskId: string, message: string) => void;
+  readonly note: (taskId: string, message: string, reason?: 'build-missing') => void;
   /** Whether a leader can be asked. */
   readonly hasSession: () => boolean;
 }

@@ -57,7 +57,10 @@ export function graceOf(view: View, problem: Problem, now: number): number | und
   const { kind, ids, missing, subjects, causes = [], since = 0 } = problem;
   const nodes = [...subjects, ...causes].map(parts).filter(([noun]) => noun === 'node');
   // a reboot pauses a node until its running jobs have ended
-  if (kind === 'jobs-blocked' && [...view.list('node')].some(isRebooting))
+  if (
+    (kind === 'jobs-blocked' || kind === 'run-missed') &&
+    [...view.list('node')].some(isRebooting)
+  )
     return plannedMs.unstarted;
   const isOfReboot =
     kind === 'no-leader' || kind === 'domain-failing'

@@ -21,9 +21,9 @@ export interface MissingBuild {
 
 /** A template's job could not start, and no later one has. It is stored, because jobs are removed after their retention. */
 export interface FailedStart {
-  /** The record applies only while the template has this version. */
-  readonly specVersion: number;
   /** ms. */
   readonly since: number;
+  /** Empty if the job got no node before its deadline. */
+  readonly nodeId: string;
   readonly cause: string;
 }

@@ -292,7 +292,7 @@ export interface Service extends Stored {
   readonly dispatch?: JobDispatch;
   /** Of a job template. Read it with `missingBuildOf`. */
   readonly missingBuild?: MissingBuild;
-  /** Of a job template. Read it with `failedStartOf`. */
+  /** Of a job template, until its task spec changes. */
   readonly failedStart?: FailedStart;
   /** The first failure of the runs that their successors have replaced while they were retried, ms. */
   readonly failingSince?: number;

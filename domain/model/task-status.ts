@@ -10,7 +10,13 @@ export interface ContainerStatus {
 }
 
 /** The last two concern the port of a route. */
-export const statusReasons = ['unhealthy', 'out-of-memory', 'port-awaited', 'dead-route'] as const;
+export const statusReasons = [
+  'unhealthy',
+  'out-of-memory',
+  'build-missing',
+  'port-awaited',
+  'dead-route',
+] as const;
 
 export interface TaskStatus {
   readonly state: TaskState;

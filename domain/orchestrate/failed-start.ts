@@ -1,28 +1,31 @@
 import { jobQueuesLevel, levelOf } from '../format/levels.ts';
-import type { FailedStart } from '../model/job-dispatch.ts';
+import { imageIdentity } from '../images/in-use.ts';
 import type { JobOutcome } from '../model/job-end.ts';
 import type { Service } from '../model/objects.ts';
 import { hasStarted } from '../model/task-phase.ts';
 import { jobTemplateNamed } from '../store/lookups.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 
-export const failedStartOf = ({ failedStart, specVersion }: Service): FailedStart | undefined =>
-  failedStart?.specVersion === specVersion ? failedStart : undefined;
-
 const specWrittenAt = ({ meta }: Service): number => meta.versionOfSpec ?? meta.version;
+const imageOf = ({ spec }: Service): string => imageIdentity(spec.TaskTemplate.ContainerSpec);
 
-/** Records on its template whether a job that has just ended could start. Jobs of earlier versions say nothing about the present one. */
+/** Records on its template whether a job that has just ended could start. */
 export function recordStart(builder: ServicePlanBuilder, outcome: JobOutcome, cause: string): void {
   const { service: job, view, slots, now } = builder;
   const template = job.dispatch && jobTemplateNamed(view, job.dispatch.template);
-  if (!template || levelOf(view.cluster()) < jobQueuesLevel) return;
-  if (specWrittenAt(job) < specWrittenAt(template)) return;
-  const known = failedStartOf(template);
-  const started = [...slots.values()].flatMap(({ tasks }) => tasks).filter(hasStarted);
-  if (known === undefined) {
-    if (started.length > 0 || outcome === 'lost') return;
-    const failedStart = { specVersion: template.specVersion, since: now, cause };
-    builder.patchOther(template.id, { failedStart });
-  } else if (started.some(({ runningAt = now }) => runningAt >= known.since))
-    builder.patchOther(template.id, { failedStart: undefined });
+  if (!template || imageOf(template) !== imageOf(job) || levelOf(view.cluster()) < jobQueuesLevel)
+    return;
+  const known = template.failedStart;
+  const tasks = [...slots.values()].flatMap((slot) => slot.tasks);
+  const started = tasks.filter(hasStarted);
+  if (started.length > 0) {
+    if (known && started.some(({ runningAt = now }) => runningAt >= known.since))
+      builder.patchOther(template.id, { failedStart: undefined });
+    return;
+  }
+  // The deploy that has followed its dispatch may have removed the cause.
+  if (outcome === 'lost' || specWrittenAt(job) < specWrittenAt(template)) return;
+  const nodeId = tasks.findLast((task) => task.nodeId !== '')?.nodeId ?? '';
+  if (known === undefined || (known.nodeId === '' && nodeId !== ''))
+    builder.patchOther(template.id, { failedStart: { since: now, nodeId, cause } });
 }

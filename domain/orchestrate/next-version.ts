@@ -70,6 +70,9 @@ type ServicePatch = Extract<Change, { op: 'patch'; kind: 'service' }>;
 
 export type ServiceFields = ServicePatch['fields'];
 
+const changesTasks = ({ spec }: Service, next = spec): boolean =>
+  !sameData(next.TaskTemplate, spec.TaskTemplate);
+
 /** Creates the next version of the service, to which its tasks are updated. */
 export const withFields = (service: Service, fields: ServiceFields, now: number): ServicePatch => ({
   op: 'patch',
@@ -81,6 +84,7 @@ export const withFields = (service: Service, fields: ServiceFields, now: number)
     updateWindow: undefined,
     scaled: undefined,
     loadError: undefined,
+    ...(service.failedStart && changesTasks(service, fields.spec) && { failedStart: undefined }),
     ...fields,
     specVersion: service.specVersion + 1,
     ...(isJob(service) && { runVersion: undefined, nextRunAt: undefined }),

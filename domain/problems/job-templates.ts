@@ -1,19 +1,22 @@
 import { missingBuildOf } from '../orchestrate/job-builds.ts';
 import { limits } from '../limits.ts';
+import { isDown } from '../model/node-state.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { isAssigned } from '../model/task-phase.ts';
-import { failedStartOf } from '../orchestrate/failed-start.ts';
+import { newTask } from '../orchestrate/new-task.ts';
 import { jobLabels } from '../spec/job-labels.ts';
 import { dispatchLabels, jobTemplateLabels } from '../spec/job-template.ts';
+import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isWanted, taskStateRank } from '../task-state.ts';
+import { listed } from '../words.ts';
 import type { PlaceSearch } from './place-search.ts';
 import type { Found } from './problem.ts';
 
 /** How long a job's task may make no progress, ms. A node does not report the progress of a pull. */
 const stuckMs = { unassigned: 60_000, assigned: 300_000 } as const;
 
-type Finding = Pick<Found, 'what' | 'why' | 'since' | 'missing'>;
+type Finding = Pick<Found, 'what' | 'why' | 'since' | 'next' | 'missing'>;
 const cannotStart = 'cannot start its jobs';
 
 /** A template has at most one problem, with its most specific cause. A job's own exit code is its caller's business. */
@@ -26,10 +29,11 @@ export function templateProblems(
   const { Name: name } = template.spec;
   const unfinished = [...view.where('service', 'unfinished', name)];
   const tasks = unfinished.flatMap(({ id }) => [...view.tasksOfService(id)]);
+  const stuck = tasks.filter((task) => isStuck(task, places, now));
   const finding =
     lostBuild(template) ??
-    stuckJobs(tasks, places, now) ??
-    failedStart(template, tasks) ??
+    stuckJobs(view, stuck, places) ??
+    failedStart(view, template, tasks, places) ??
     fullQueue(unfinished.length, [...view.where('service', 'template', name)].length);
   const next = `docker service ls --filter label=${dispatchLabels.template}=${name}`;
   return finding ? [{ kind: 'jobs-blocked', name, ids: [template.id], next, ...finding }] : [];
@@ -43,30 +47,56 @@ function lostBuild(template: Service): Finding | undefined {
   return { what: cannotStart, since, why };
 }
 
-function stuckJobs(tasks: readonly Task[], places: PlaceSearch, now: number): Finding | undefined {
-  const stuck = tasks.filter(
-    (task) =>
-      isWanted(task.desired) &&
-      taskStateRank[task.status.state] < taskStateRank.ready &&
-      now - task.meta.updatedAt >= stuckMs[isAssigned(task) ? 'assigned' : 'unassigned'] &&
-      (isAssigned(task) || !places.waitsForJobs(task)),
-  );
-  const [first] = stuck;
-  if (first === undefined) return undefined;
-  const { state, err } = first.status;
-  const detail = err === undefined ? '' : ` (${err})`;
-  const cause =
-    state === 'pending' ? `waits for ${places.missingFor(first)}` : `is still ${state}${detail}`;
-  const why = `Its job ${first.serviceName} ${cause}. To give up on a job, cancel it, or remove it with docker service rm.`;
-  return { what: cannotStart, since: first.meta.updatedAt, why, missing: stuck.length };
+function isStuck(task: Task, places: PlaceSearch, now: number): boolean {
+  const { desired, status, meta } = task;
+  if (!isWanted(desired) || taskStateRank[status.state] >= taskStateRank.ready) return false;
+  if (isAssigned(task))
+    return status.reason === 'build-missing' || now - meta.updatedAt >= stuckMs.assigned;
+  const waitsForJobs = (): boolean => places.hasJobs && !places.obstacleBesideJobs(task);
+  return now - meta.createdAt >= stuckMs.unassigned && !waitsForJobs();
 }
 
-function failedStart(template: Service, tasks: readonly Task[]): Finding | undefined {
-  const { since, cause } = failedStartOf(template) ?? {};
-  if (since === undefined || tasks.some(({ runningAt = 0 }) => runningAt >= since))
-    return undefined;
-  const why = `A job could not start, and none has started since: ${cause}.`;
-  return { what: cannotStart, since, why };
+function waitText(view: View, task: Task, places: PlaceSearch): string {
+  const { state, err, reason } = task.status;
+  if (state === 'pending') return `waits for ${places.missingFor(task)}`;
+  if (reason !== 'build-missing') return `is still ${state}${err === undefined ? '' : ` (${err})`}`;
+  const down = [...view.list('node')].filter(isDown).map(({ id }) => hostOfNode(view, id));
+  const advice = down.length > 0 ? `. Start or remove ${listed(down)}, which may have it` : '';
+  return `waits for its build, which no available node offers${advice}`;
+}
+
+function stuckJobs(view: View, stuck: readonly Task[], places: PlaceSearch): Finding | undefined {
+  const [first] = stuck;
+  if (first === undefined) return undefined;
+  const { serviceName: job, meta } = first;
+  return {
+    what: cannotStart,
+    since: meta.updatedAt,
+    why: `Its job ${job} ${waitText(view, first, places)}. To give up on a job, cancel it, or remove it with docker service rm.`,
+    next: `docker service ps --no-trunc ${job}`,
+    missing: stuck.length,
+  };
+}
+
+function failedStart(
+  view: View,
+  template: Service,
+  tasks: readonly Task[],
+  places: PlaceSearch,
+): Finding | undefined {
+  if (template.failedStart === undefined) return undefined;
+  const { since, nodeId, cause } = template.failedStart;
+  if (tasks.some(({ runningAt = 0 }) => runningAt >= since)) return undefined;
+  if (nodeId !== '') {
+    const why = `A job could not start on ${hostOfNode(view, nodeId)}, and none has started on any node since: ${cause}.`;
+    return { what: cannotStart, since, why };
+  }
+  // Other jobs or a reboot may have taken its time, so this counts only while the next job would have no node either.
+  const next = { id: '', meta: template.meta, ...newTask(template, 0, since, {}) };
+  const obstacle = places.obstacleBesideJobs(next);
+  if (obstacle === undefined) return undefined;
+  const why = `A job got no node before its deadline, and none would get one now: ${obstacle}.`;
+  return { what: cannotStart, why };
 }
 
 function fullQueue(unfinished: number, all: number): Finding | undefined {

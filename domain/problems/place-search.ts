@@ -2,6 +2,7 @@ import { nodeNameOf } from '../model/node-names.ts';
 import type { Task } from '../model/objects.ts';
 import { isHere } from '../model/task-phase.ts';
 import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
+import { explainNone } from '../schedule/explain.ts';
 import { filtersOf } from '../schedule/filter.ts';
 import { loadedNodes } from '../schedule/load.ts';
 import { type Needs, needsOf } from '../spec/needs.ts';
@@ -18,11 +19,14 @@ const textOf = (value: number, amount: Amount): string =>
   `${rounded(value / units[amount].size)} ${units[amount].unit}`;
 const rounded = (value: number): string => String(Math.floor(Math.max(0, value) * 10) / 10);
 
+const isOfJob = ({ run }: Task): boolean => run !== undefined;
+
 /** Finds out what tasks without a node wait for, as a text that suggests what to add or change. */
 export class PlaceSearch {
   readonly #view: View;
   #nodes: NodeSet | undefined;
-  #withoutJobs: readonly LoadedNode[] | undefined;
+  #withoutJobs: NodeSet | undefined;
+  #hasJobs: boolean | undefined;
 
   constructor(view: View) {
     this.#view = view;
@@ -45,17 +49,23 @@ export class PlaceSearch {
     return lackingRoom(needsOf(task), fitting) ?? `a node: ${task.status.err}`;
   }
 
-  /** Whether the task will get its addresses and its node when running jobs have ended. */
-  waitsForJobs(task: Task): boolean {
+  /** Whether any job has a task on a node. */
+  get hasJobs(): boolean {
+    this.#hasJobs ??= [...this.#view.list('task')].some((task) => isOfJob(task) && isHere(task));
+    return this.#hasJobs;
+  }
+
+  /** Explains why no node would accept the task even after the running jobs have ended; undefined if one would. */
+  obstacleBesideJobs(task: Task): string | undefined {
     const view = this.#view;
-    if (this.#withoutJobs === undefined) {
-      const tasks = [...view.list('task')].filter(isHere);
-      const ofServices = tasks.filter(({ run }) => run === undefined);
-      const hasJobs = ofServices.length < tasks.length;
-      this.#withoutJobs = hasJobs ? [...loadedNodes(view, ofServices).hosts()] : [];
-    }
+    this.#withoutJobs ??= loadedNodes(
+      view,
+      [...view.list('task')].filter((one) => !isOfJob(one)),
+    );
     const filters = filtersOf(task, view);
-    return this.#withoutJobs.some((host) => filters.every((filter) => filter.accepts(host)));
+    const hosts = [...this.#withoutJobs.hosts()];
+    const fits = hosts.some((host) => filters.every(({ accepts }) => accepts(host)));
+    return fits ? undefined : explainNone(filters, hosts);
   }
 }
 

@@ -164,7 +164,7 @@ test('a prune is reported before a job needs the build, and waiting jobs run aft
   const errors =
     "docker service ps --no-trunc --format '{{.Error}}' $(docker service ls -q -f label=natswarm.job.key=100)";
   await until(
-    async () => (await must(`${errors} || true`)).includes('deploy its template again'),
+    async () => (await must(`${errors} || true`)).includes('no node has the pinned build'),
     30_000,
     'a waiting job',
   );

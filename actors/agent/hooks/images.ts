@@ -60,7 +60,7 @@ export class ImagesHook implements TaskHook {
     const remedy =
       task.serviceLabels[dispatchLabels.template] === undefined
         ? '"docker service update --force" pins the newest'
-        : 'deploy its template again';
+        : 'see "natswarm doctor"';
     const gone = `no node has the pinned build ${pins[0].id.slice(7, 19)} (${remedy})`;
     const wait = this.#waiter(task, scope);
     for (;;) {
@@ -80,18 +80,21 @@ export class ImagesHook implements TaskHook {
       const reason = `${failure ?? 'a node sent another image'}; the registry: ${refusal}`;
       // after a failed transfer the task may do better on another node
       if (failure !== gone) throw new EngineError(`cannot get ${image}: ${reason}`, false);
-      await wait(reason);
+      await wait(reason, 'build-missing');
     }
   }
 
   /** Returns a function that pauses before the next attempt, and shows its reason if that is new. */
-  #waiter(task: Task, scope: AbortSignal): (reason: string) => Promise<void> {
+  #waiter(
+    task: Task,
+    scope: AbortSignal,
+  ): (reason: string, code?: 'build-missing') => Promise<void> {
     const { clock, note } = this.#ports;
     let shown = '';
     let tries = 0;
-    return async (reason) => {
+    return async (reason, code) => {
       if (reason !== shown)
-        note(task.id, `waiting for ${task.spec.ContainerSpec.Image}: ${reason}`);
+        note(task.id, `waiting for ${task.spec.ContainerSpec.Image}: ${reason}`, code);
       shown = reason;
       await pause(clock, backoffMs(retry, tries++), scope);
       if (scope.aborted) throw abortedError();

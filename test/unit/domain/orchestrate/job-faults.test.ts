@@ -262,8 +262,9 @@ describe('a pruned build', () => {
     dispatch(world, 1);
     redeploy();
     await builds.check();
-    world.run(6 * minute);
-    expect([starts, problemsOf(world)]).toEqual([[], [expect.stringContaining('still preparing')]]);
+    world.run(minute);
+    const text = response ? 'no available node offers' : 'Start or remove n3';
+    expect([starts, problemsOf(world)]).toEqual([[], [expect.stringContaining(text)]]);
   });
 
   test('stays in the queued jobs while any node has it', async () => {
@@ -313,9 +314,39 @@ describe('the problem of a template', () => {
     world.fate = () => refused;
     dispatch(world, 20);
     expect(alerts(120 * minute)).toEqual(['render cannot start its jobs']);
+    world.request('render', {});
+    expect(problemsOf(world)).toEqual([expect.stringMatching(/could not start on n\d/)]);
     world.fate = () => forever;
     dispatch(world, 1);
     expect(alerts(minute)).toEqual([]);
+  });
+
+  test('stays open while the explanation of a waiting job changes', () => {
+    const world = withTemplate(four, { Resources: { Reservations: { NanoCPUs: 9e9 } } });
+    dispatch(world, 1);
+    world.run(2 * minute);
+    world.lose('n3');
+    world.run(1_000);
+    expect(problemsOf(world)).toHaveLength(1);
+  });
+
+  test('follows a missed deadline only while no node could run the next job', () => {
+    const task = {
+      Resources: { Reservations: { NanoCPUs: 8e9 } },
+      Placement: { Constraints: ['node.id==n1'] },
+    };
+    const world = withTemplate({ 'natswarm.job.timeout': '20s' }, task);
+    world.fate = () => forever;
+    const Mode = { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } };
+    world.create('other', { Mode, task });
+    world.run(1_000);
+    const jobs = dispatch(world, 1);
+    world.run(minute);
+    expect([outcomesOf(world, jobs), problemsOf(world)]).toEqual([['not-started'], []]);
+    world.node('n1', { spec: { Availability: 'pause' } });
+    expect(problemsOf(world)).toEqual([expect.stringContaining('not available for new tasks')]);
+    world.node('n1', { spec: { Availability: 'active' } });
+    expect(problemsOf(world)).toEqual([]);
   });
 
   test('ends with a new version, whatever the jobs of the old one do', () => {

@@ -313,12 +313,25 @@ export class World {
     if (this.store.node(task.nodeId)?.status.state !== 'ready') return never;
     const fate = this.fate(task);
     if (task.desired === 'shutdown' || task.desired === 'remove') return this.#stop(task);
-    if (state === 'preparing' && !this.hasImage(task)) return never;
+    if (state === 'preparing' && !this.hasImage(task)) return this.#awaitImage(task);
     const next = this.#advance(task, fate);
     if (next === undefined) return 'fails' in fate ? never : this.#live(task, fate);
     if (next === state) return never;
     this.report(task, next);
     return this.now;
+  }
+
+  #awaitImage({ id, status }: Task): number {
+    if (status.reason === undefined)
+      this.apply([
+        {
+          op: 'patch',
+          kind: 'task',
+          id,
+          fields: { status: { ...status, reason: 'build-missing' } },
+        },
+      ]);
+    return Number.POSITIVE_INFINITY;
   }
 
   /** The state that follows; undefined when the container runs. */
