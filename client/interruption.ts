@@ -50,7 +50,8 @@ export class Interruption {
   #receive(code: number): void {
     const isSecond = this.#code > 0;
     this.#code = code;
-    if (this.#cancel && !isSecond) return this.#cancel.abort();
+    // A terminal that is closed may send its signal twice.
+    if (this.#cancel && (!isSecond || code === 128 + signals.SIGHUP)) return this.#cancel.abort();
     if (isSecond || !this.#isHeld) this.#end();
     process.stderr.write('\nStill submitting services. Press Ctrl+C again to abort.\n');
   }

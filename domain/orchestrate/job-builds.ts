@@ -1,15 +1,15 @@
 /** No container protects the local build of an idle job template, so a prune removes it. The leader watches for that. */
 import { jobQueuesLevel, levelOf } from '../format/levels.ts';
+import { imageIdentity } from '../images/in-use.ts';
 import type { MissingBuild } from '../model/job-dispatch.ts';
 import { jobEndOf, jobRunOf } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import type { ContainerSpec, ServiceSpec } from '../model/spec.ts';
-import { hasNeverStarted } from './job-end.ts';
 import { compact } from '../spec/compact.ts';
 import { isJobTemplate } from '../spec/job-template.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
-import { imageIdentity } from '../images/in-use.ts';
+import { hasNeverStarted } from './job-end.ts';
 
 /** By `imageIdentity`. A build is `gone` only if every node of the swarm has said so. Unknown builds have no entry. */
 export type BuildStates = ReadonlyMap<string, 'present' | 'gone'>;

@@ -1,8 +1,8 @@
-import { missingBuildOf } from '../orchestrate/job-builds.ts';
 import { limits } from '../limits.ts';
 import { isDown } from '../model/node-state.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { isAssigned } from '../model/task-phase.ts';
+import { missingBuildOf } from '../orchestrate/job-builds.ts';
 import { newTask } from '../orchestrate/new-task.ts';
 import { jobLabels } from '../spec/job-labels.ts';
 import { dispatchLabels, jobTemplateLabels } from '../spec/job-template.ts';

@@ -18,7 +18,8 @@ const source = {
 function build(answer: () => unknown, fetch: ImageExchange['fetch']) {
   const notes: string[] = [];
   const bus = { request: async () => answer() };
-  const note = (taskId: string, message: string): void => void notes.push(`${taskId}: ${message}`);
+  const note = (taskId: string, message: string, reason?: string): void =>
+    void notes.push(`${taskId}: ${message}${reason ? ` [${reason}]` : ''}`);
   let located: LocatedImage | undefined;
   const images: Pick<ImageExchange, 'fetch' | 'locate'> = {
     async fetch(...args) {
@@ -102,7 +103,7 @@ test('a task waits for its pinned build while no leader responds, and while node
   });
   expect(notes).toEqual([
     expect.stringContaining('no manager responded'),
-    expect.stringContaining('no node has the pinned build'),
+    expect.stringMatching(/no node has the pinned build.*\[build-missing]$/),
   ]);
 });
 
