@@ -69,7 +69,7 @@ async function awaitJobs(
   await access.waitFor(`the jobs on ${host} to end`, look, limitMs / 1_000).catch((error) => {
     if (!(error instanceof WaitTimeout)) throw error;
     access.progress(
-      `Warning: ${counted(jobs.length, 'job')} on ${host} did not end within ${limitMs / 1_000} s (--job-timeout), and will be stopped: ${jobsText(jobs)}`,
+      `Warning: ${counted(jobs.length, 'job')} on ${host} will be stopped, because --job-timeout is ${limitMs / 1_000} s: ${jobsText(jobs)}`,
     );
   });
   signal.throwIfAborted();

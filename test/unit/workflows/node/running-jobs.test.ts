@@ -67,7 +67,7 @@ test.each([
   [20, [named]],
   [0, []],
 ])('after a limit of %i s, the command names the job and continues', async (limitS, before) => {
-  const warning = expect.stringMatching(/^Warning: 1 job on n1 .*--job-timeout.*: nightly$/);
+  const warning = expect.stringMatching(/^Warning: 1 job on n1 will be stopped.*--job-timeout.*: nightly$/);
   expect(await pause(busyNode(), limitS * 1_000)).toEqual([limitS, 'pause', ...before, warning]);
 });
 
