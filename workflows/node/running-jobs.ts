@@ -10,6 +10,8 @@ import { counted, listed } from '../../domain/words.ts';
 import type { SwarmAccess } from './maintenance.ts';
 import { type Member, nameOfMember } from './members.ts';
 
+export type JobAccess = Pick<SwarmAccess, 'ask' | 'waitFor' | 'progress'>;
+
 export interface JobWait extends Pick<Interruption, 'cancellable'> {
   readonly limitMs: number;
 }
@@ -36,7 +38,7 @@ function nameOfJob({ Name, Labels }: Job): string {
 export const jobsText = (jobs: readonly Job[]): string => listed(jobs.map(nameOfJob), namesMax);
 
 /** Resolves with the jobs that have a task on the node. A node that is down has none. */
-export async function runningJobsOn({ ask }: SwarmAccess, id: string): Promise<readonly Job[]> {
+export async function runningJobsOn({ ask }: JobAccess, id: string): Promise<readonly Job[]> {
   if ((await ask<Member>('GET', `/nodes/${id}`)).Status.State === 'down') return [];
   const tasks = await ask<readonly ApiTask[]>('GET', filtered('/tasks', { node: [id] }));
   const active = new Set(
@@ -51,7 +53,7 @@ export async function runningJobsOn({ ask }: SwarmAccess, id: string): Promise<r
 }
 
 async function awaitJobs(
-  access: SwarmAccess,
+  access: JobAccess,
   node: Member,
   limitMs: number,
   signal: AbortSignal,
@@ -77,7 +79,7 @@ async function awaitJobs(
 
 /** Pauses the node, and waits until its jobs have ended or the limit is reached. An interruption or an error undoes the pause. */
 export function pauseForJobs(
-  access: SwarmAccess,
+  access: JobAccess,
   node: Member,
   { limitMs, cancellable }: JobWait,
   { begin, undo }: Pause,

@@ -3,9 +3,8 @@ import { WaitTimeout } from '../../../../client/wait.ts';
 import { nodeView } from '../../../../api/view/node.ts';
 import type { Node } from '../../../../domain/model/objects.ts';
 import { apiService, apiTask } from '../../../../domain/stacks/stored-status.ts';
-import type { SwarmAccess } from '../../../../workflows/node/maintenance.ts';
 import type { Member } from '../../../../workflows/node/members.ts';
-import { pauseForJobs } from '../../../../workflows/node/running-jobs.ts';
+import { type JobAccess, pauseForJobs } from '../../../../workflows/node/running-jobs.ts';
 import { clusterOf, forever, type World } from '../../domain/orchestrate/world.ts';
 
 const Mode = { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } };
@@ -35,7 +34,7 @@ async function pause(world: World, limitMs: number, each = (_: AbortController):
       ? Array.from(store.list('task'), apiTask)
       : Array.from(store.list('service'), (one) => apiService(one, []));
   };
-  const access = {
+  const access: JobAccess = {
     ask: async (_, path) => respond(path) as never,
     progress: (line) => lines.push(line),
     async waitFor(_, look, limitS = 0) {
@@ -45,7 +44,7 @@ async function pause(world: World, limitMs: number, each = (_: AbortController):
         if (world.now >= beganAt + limitS * 1_000) throw new WaitTimeout();
       }
     },
-  } as SwarmAccess;
+  };
   const set = async (Availability: 'active' | 'pause') =>
     world.node('n1', { spec: { Availability } });
   await pauseForJobs(
@@ -67,7 +66,9 @@ test.each([
   [20, [named]],
   [0, []],
 ])('after a limit of %i s, the command names the job and continues', async (limitS, before) => {
-  const warning = expect.stringMatching(/^Warning: 1 job on n1 will be stopped.*--job-timeout.*: nightly$/);
+  const warning = expect.stringMatching(
+    /^Warning: 1 job on n1 will be stopped.*--job-timeout.*: nightly$/,
+  );
   expect(await pause(busyNode(), limitS * 1_000)).toEqual([limitS, 'pause', ...before, warning]);
 });
 
