@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { readFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import {
   natsServerFinding,
@@ -25,7 +26,10 @@ const rows = read('docs/requirements.md')
   .map(([, name = '', oldest = '']) => [name, oldest] as const);
 
 test('the manual and natswarm doctor name the same requirements', async () => {
-  const { stdout } = await run([process.execPath, builtEntry, 'doctor', '--json']);
+  // A swarm that runs on this machine, such as the quickstart's, would add its own findings.
+  const absent = join(tmpdir(), `natswarm-absent-${process.pid}`);
+  const flags = [`--host=unix://${absent}.sock`, `--state-dir=${absent}`, `--run-dir=${absent}`];
+  const { stdout } = await run([process.execPath, builtEntry, 'doctor', '--json', ...flags]);
   const findings = JSON.parse(stdout) as readonly Finding[];
   const names = findings.map(({ of }) => of).filter((name) => name !== 'daemon');
   expect(rows.map(([name]) => name).toSorted()).toEqual(names.toSorted());
