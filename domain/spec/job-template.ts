@@ -8,7 +8,7 @@ export const jobTemplateLabels = {
   concurrency: 'natswarm.job.concurrency',
 } as const;
 
-/** The leader sets these on each dispatched job. Users cannot, but they can filter by them. */
+/** The leader sets these on each dispatched job. They are for filters; permissions rely on `Service.dispatch`, because a copy of a spec has them too. */
 export const dispatchLabels = {
   template: 'natswarm.job.template',
   key: 'natswarm.job.key',

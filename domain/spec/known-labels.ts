@@ -12,7 +12,7 @@ import { drainLabel } from './drain-label.ts';
 import { engineLabels } from './engine-labels.ts';
 import { envSecretsLabel } from './env-secrets.ts';
 import { invalid } from './faults.ts';
-import { jobTemplateLabels } from './job-template.ts';
+import { dispatchLabels, jobTemplateLabels } from './job-template.ts';
 import { outageGraceLabel } from './outage-label.ts';
 import { httpLabels, labelsBeside, withoutRouteName } from './http-labels.ts';
 import { jobLabels } from './job-labels.ts';
@@ -33,6 +33,7 @@ export const knownLabels = {
     ...scheduleLabels,
     ...Object.values(jobLabels),
     ...Object.values(jobTemplateLabels),
+    ...Object.values(dispatchLabels),
     ...windowLabels,
     ...canaryLabels,
     ...publishLabels,

@@ -32,6 +32,14 @@ export const labelDescriptions = {
     value: 'number from 1 to 1000',
     description: 'How many jobs of a template run at a time. The others wait in order.',
   },
+  'natswarm.job.template': {
+    value: 'service name',
+    description: 'Set by natswarm on each [dispatched job](job-templates.md#jobs): its template.',
+  },
+  'natswarm.job.key': {
+    value: 'text',
+    description: 'Set by natswarm on each dispatched job: its key, without control characters.',
+  },
   'natswarm.update-window': {
     value: 'cron expression',
     description:

@@ -6,7 +6,6 @@ import { subjects } from '../../bus/subjects.ts';
 import { addCommands, program } from '../../cmd/program.ts';
 import { commands } from '../../domain/commands/mod.ts';
 import { definitionOf, operationNames } from '../../domain/operations/mod.ts';
-import { dispatchLabels } from '../../domain/spec/job-template.ts';
 import { documents, manual, matchesOf, prose, rowsOf } from '../support/documents.ts';
 import { isProduct, projectFiles, readProjectFile } from '../support/project-files.ts';
 
@@ -180,11 +179,7 @@ describe('labels', () => {
   const read = projectFiles
     .filter((file) => /^domain\/(?:spec|network)\//.test(file))
     .flatMap((file) => matchesOf(readProjectFile(file), /'(natswarm\.[a-z][a-z.-]*[a-z])'/g));
-  /** natswarm sets these itself. */
-  const set = [
-    ...read.filter((name) => name.startsWith('natswarm.network')),
-    ...Object.values(dispatchLabels),
-  ];
+  const set = read.filter((name) => name.startsWith('natswarm.network'));
 
   test('every one that the code takes has its row in docs/labels.md', () => {
     const rows = rowsOf('docs/labels.md');

@@ -62,16 +62,14 @@ function alertsIn(world: World): (ms: number) => readonly string[] {
   };
 }
 
-test('a job has its template and key as labels, which nobody else can set', () => {
-  const world = withTemplate();
+test('a job has its template and key as labels, which neither its template nor an update can change', () => {
+  const world = withTemplate({ 'natswarm.job.key': 'forged' });
   const body = { template: 'render', name: 'job', key: '7\u001b[2J', jobDigest: 'digest', env: {} };
   const { id } = world.send('service.dispatch', body);
   expect(world.service(id).spec.Labels).toMatchObject({
     'natswarm.job.template': 'render',
     'natswarm.job.key': '7\ufffd[2J',
   });
-  const spec = specOf('forged', { Labels: { 'natswarm.job.template': 'render' } });
-  expect(() => world.send('service.create', { spec })).toThrow('natswarm.job.template');
   const Labels = { ...world.service(id).spec.Labels, 'natswarm.job.key': '8' };
   expect(() => world.request(id, { Labels })).toThrow('only these labels can change');
 });

@@ -23,7 +23,7 @@ function busyNode(): World {
 }
 
 /** @param each is called after each second of the wait */
-async function pause(world: World, limitMs: number, each = (_: AbortController): unknown => 0) {
+async function pause(world: World, limitMs: number, each?: (control: AbortController) => void) {
   const { store, now: beganAt } = world;
   const lines: string[] = [];
   const control = new AbortController();
@@ -38,7 +38,7 @@ async function pause(world: World, limitMs: number, each = (_: AbortController):
     ask: async (_, path) => respond(path) as never,
     progress: (line) => lines.push(line),
     async waitFor(_, look, limitS = 0) {
-      for (; ; world.run(1_000), each(control)) {
+      for (; ; world.run(1_000), each?.(control)) {
         const found = await look();
         if (found !== undefined) return found;
         if (world.now >= beganAt + limitS * 1_000) throw new WaitTimeout();
