@@ -1,4 +1,4 @@
-import type { ContainerSpec } from '../model/spec.ts';
+import type { ContainerSpec, ServiceSpec } from '../model/spec.ts';
 import { isImageReference, shortImageName } from '../spec/image.ts';
 import { retainedContents } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
@@ -7,6 +7,9 @@ import { aliasOf } from './offer.ts';
 /** Returns a text that differs between two images, also between two local builds with one name. */
 export const imageIdentity = ({ Image, LocalImages = [] }: ContainerSpec): string =>
   [Image, ...LocalImages.map(({ key }) => key)].join();
+
+export const imageOfService = ({ spec }: { readonly spec: ServiceSpec }): string =>
+  imageIdentity(spec.TaskTemplate.ContainerSpec);
 
 /** What services run, or would run after a rollback. */
 function containersIn(view: Pick<View, 'list'>): readonly ContainerSpec[] {

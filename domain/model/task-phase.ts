@@ -15,6 +15,10 @@ export const isHere = (task: Task | undefined): task is Task =>
 export const isWaiting = (task: Task): boolean =>
   task.status.state === 'pending' && isWanted(task.desired);
 
+/** The task should run, and has no container yet. */
+export const isOnItsWay = ({ desired, status }: Task): boolean =>
+  isWanted(desired) && taskStateRank[status.state] < taskStateRank.ready;
+
 /** The task ended by itself, not by a manager's request or with its node. */
 export const endedItself = ({ status: { state }, endedInOutage }: Task): boolean =>
   !endedInOutage && (state === 'complete' || state === 'failed' || state === 'rejected');

@@ -1,5 +1,5 @@
 import { jobQueuesLevel, levelOf } from '../format/levels.ts';
-import { imageIdentity } from '../images/in-use.ts';
+import { imageOfService } from '../images/in-use.ts';
 import type { JobOutcome } from '../model/job-end.ts';
 import type { Service } from '../model/objects.ts';
 import { hasStarted } from '../model/task-phase.ts';
@@ -7,13 +7,16 @@ import { jobTemplateNamed } from '../store/lookups.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 
 const specWrittenAt = ({ meta }: Service): number => meta.versionOfSpec ?? meta.version;
-const imageOf = ({ spec }: Service): string => imageIdentity(spec.TaskTemplate.ContainerSpec);
 
 /** Records on its template whether a job that has just ended could start. */
 export function recordStart(builder: ServicePlanBuilder, outcome: JobOutcome, cause: string): void {
   const { service: job, view, slots, now } = builder;
   const template = job.dispatch && jobTemplateNamed(view, job.dispatch.template);
-  if (!template || imageOf(template) !== imageOf(job) || levelOf(view.cluster()) < jobQueuesLevel)
+  if (
+    !template ||
+    imageOfService(template) !== imageOfService(job) ||
+    levelOf(view.cluster()) < jobQueuesLevel
+  )
     return;
   const known = template.failedStart;
   const tasks = [...slots.values()].flatMap((slot) => slot.tasks);

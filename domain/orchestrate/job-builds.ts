@@ -1,6 +1,6 @@
 /** No container protects the local build of an idle job template, so a prune removes it. The leader watches for that. */
 import { jobQueuesLevel, levelOf } from '../format/levels.ts';
-import { imageIdentity } from '../images/in-use.ts';
+import { imageOfService } from '../images/in-use.ts';
 import type { MissingBuild } from '../model/job-dispatch.ts';
 import { jobEndOf, jobRunOf } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
@@ -15,7 +15,6 @@ import { hasNeverStarted } from './job-end.ts';
 export type BuildStates = ReadonlyMap<string, 'present' | 'gone'>;
 
 const containerOf = ({ spec }: Service): ContainerSpec => spec.TaskTemplate.ContainerSpec;
-const imageOf = (service: Service): string => imageIdentity(containerOf(service));
 
 const templatesIn = (view: View): readonly Service[] =>
   levelOf(view.cluster()) < jobQueuesLevel
@@ -23,13 +22,13 @@ const templatesIn = (view: View): readonly Service[] =>
     : [...view.list('service')].filter(({ spec }) => isJobTemplate(spec));
 
 export const missingBuildOf = (template: Service): MissingBuild | undefined =>
-  template.missingBuild?.image === imageOf(template) ? template.missingBuild : undefined;
+  template.missingBuild?.image === imageOfService(template) ? template.missingBuild : undefined;
 
 /** Returns the jobs that have another image than their template, and could still take that one. */
 const outdatedJobsOf = (view: View, template: Service): readonly Service[] =>
   [...view.where('service', 'unfinished', template.spec.Name)].filter(
     (job) =>
-      imageOf(job) !== imageOf(template) &&
+      imageOfService(job) !== imageOfService(template) &&
       jobEndOf(job) === undefined &&
       hasNeverStarted(view, job),
   );
@@ -40,13 +39,13 @@ export const buildsToWatch = (view: View): ReadonlyMap<string, ContainerSpec> =>
     templatesIn(view)
       .flatMap((template) => [template, ...outdatedJobsOf(view, template)])
       .filter((service) => containerOf(service).LocalImages?.length)
-      .map((service) => [imageOf(service), containerOf(service)]),
+      .map((service) => [imageOfService(service), containerOf(service)]),
   );
 
 /** Records which templates have lost their build, and gives a template's new image to the jobs that wait for a lost one. */
 export function planBuilds(view: View, states: BuildStates, now: number): readonly Change[] {
   return templatesIn(view).flatMap((template) => {
-    const image = imageOf(template);
+    const image = imageOfService(template);
     const state = states.get(image);
     if (state === 'gone')
       return missingBuildOf(template)
@@ -55,7 +54,7 @@ export function planBuilds(view: View, states: BuildStates, now: number): readon
     const isMissing = state === undefined && missingBuildOf(template) !== undefined;
     if (isMissing) return [];
     const lacking = outdatedJobsOf(view, template).filter(
-      (job) => states.get(imageOf(job)) === 'gone',
+      (job) => states.get(imageOfService(job)) === 'gone',
     );
     return [
       ...(template.missingBuild

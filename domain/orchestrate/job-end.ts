@@ -5,13 +5,13 @@ import type { JobEnd } from '../model/job-end.ts';
 import { jobEndOf, jobRunOf } from '../model/mode.ts';
 import { isDown } from '../model/node-state.ts';
 import type { Service, Task } from '../model/objects.ts';
-import { isStartFailure } from '../model/task-phase.ts';
+import { isOnItsWay, isStartFailure } from '../model/task-phase.ts';
 import { printableLine } from '../printable.ts';
 import { hasOutcome, jobDurationIn, removalObstacle } from '../spec/job-labels.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
 import { hostOfNode, tasksOfRun } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
-import { isFailure, isTerminal, isWanted, taskStateRank } from '../task-state.ts';
+import { isFailure, isTerminal } from '../task-state.ts';
 import { recordStart } from './failed-start.ts';
 import { isChangingImage } from './job-image.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
@@ -92,8 +92,6 @@ const mayAnyHaveRun = (tasks: readonly Task[]): boolean =>
 /** Whether no task of the job has started, as far as their nodes have reported. */
 export function hasNeverStarted(view: View, job: Service): boolean {
   const tasks = tasksOfRun(view, job);
-  const isOnItsWay = ({ desired, status }: Task): boolean =>
-    isWanted(desired) && taskStateRank[status.state] < taskStateRank.ready;
   return !isPruned(tasks) && tasks.every((task) => isOnItsWay(task) || !mayHaveRun(task));
 }
 

@@ -1,5 +1,5 @@
 /** Replaces the task of a dispatched job that has taken a new image (`job-builds.ts`), if that task waits on a node for the old one. */
-import { imageIdentity } from '../images/in-use.ts';
+import { imageIdentity, imageOfService } from '../images/in-use.ts';
 import type { Task } from '../model/objects.ts';
 import { compact } from '../spec/compact.ts';
 import { isWanted, taskStateRank } from '../task-state.ts';
@@ -10,8 +10,7 @@ function outdatedTaskOf({ service }: ServicePlanBuilder, slot: Slot): Task | und
   const task = service.dispatch && newestOf(slot);
   if (task === undefined || task.nodeId === '' || task.status.container !== undefined)
     return undefined;
-  const wanted = imageIdentity(service.spec.TaskTemplate.ContainerSpec);
-  const isOutdated = imageIdentity(task.spec.ContainerSpec) !== wanted;
+  const isOutdated = imageIdentity(task.spec.ContainerSpec) !== imageOfService(service);
   return isOutdated && task.runningAt === undefined ? task : undefined;
 }
 

@@ -1,14 +1,13 @@
 import { limits } from '../limits.ts';
 import { isDown } from '../model/node-state.ts';
 import type { Service, Task } from '../model/objects.ts';
-import { isAssigned } from '../model/task-phase.ts';
+import { isAssigned, isOnItsWay } from '../model/task-phase.ts';
 import { missingBuildOf } from '../orchestrate/job-builds.ts';
 import { newTask } from '../orchestrate/new-task.ts';
 import { jobLabels } from '../spec/job-labels.ts';
 import { dispatchLabels, jobTemplateLabels } from '../spec/job-template.ts';
 import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
-import { isWanted, taskStateRank } from '../task-state.ts';
 import { listed } from '../words.ts';
 import type { PlaceSearch } from './place-search.ts';
 import type { Found } from './problem.ts';
@@ -48,8 +47,8 @@ function lostBuild(template: Service): Finding | undefined {
 }
 
 function isStuck(task: Task, places: PlaceSearch, now: number): boolean {
-  const { desired, status, meta } = task;
-  if (!isWanted(desired) || taskStateRank[status.state] >= taskStateRank.ready) return false;
+  const { status, meta } = task;
+  if (!isOnItsWay(task)) return false;
   if (isAssigned(task))
     return status.reason === 'build-missing' || now - meta.updatedAt >= stuckMs.assigned;
   const waitsForJobs = (): boolean => places.hasJobs && !places.obstacleBesideJobs(task);

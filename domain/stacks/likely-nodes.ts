@@ -65,6 +65,7 @@ export function templatesToFetch(
 ): readonly ServiceNodes[] {
   if (levelOf(view.cluster()) < jobQueuesLevel) return [];
   const meta = { version: 0, createdAt: now, updatedAt: now };
+  let hosts: NodeSet | undefined;
   return services.flatMap(({ id, spec }) => {
     const present = view.service(id)?.spec.TaskTemplate;
     if (!isJobTemplate(spec) || (present && imageOf(present) === imageOf(spec.TaskTemplate)))
@@ -72,7 +73,8 @@ export function templatesToFetch(
     const task = { id: '', meta, ...newTask({ id, meta, specVersion: 0, spec }, 0, now, {}) };
     // Running jobs may fill the nodes now, and will leave them.
     const filters = filtersOf(task, view).filter(({ isAboutRoom }) => !isAboutRoom);
-    const nodeIds = [...loadedNodes(view).byLoad()]
+    hosts ??= loadedNodes(view);
+    const nodeIds = [...hosts.byLoad()]
       .filter((host) => filters.every((filter) => filter.accepts(host)))
       .slice(0, 1 + sparePlaces)
       .map(({ node }) => node.id);
