@@ -59,6 +59,15 @@ function isMonitor(pid: number): boolean {
   }
 }
 
+/** When one monitor dies, the daemon ends the others, and may do so first. */
+function killMonitor(pid: number): void {
+  try {
+    process.kill(pid, 'SIGKILL');
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
+  }
+}
+
 /** Breaks something, and returns the time until the command's output is as before. */
 async function repairMs(host: Host, damage: string, probe: string): Promise<number> {
   const observe = async (): Promise<string> => (await host.exec([...BASH, probe])).stdout;
@@ -194,6 +203,6 @@ test('a flushed ruleset is repaired after a monitor has died', async () => {
   await untilIdle();
   const monitors = worker.processes().filter(isMonitor);
   expect(monitors).toHaveLength(3);
-  for (const pid of monitors) process.kill(pid, 'SIGKILL');
+  for (const pid of monitors) killMonitor(pid);
   expect(await repairMs(worker, 'nft flush ruleset', allRules)).toBeLessThan(promptMs);
 });
