@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { BASH, until, WEB_1 } from '../support/engine.ts';
+import { BASH, signal, until, WEB_1 } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { untilPage } from '../support/network-hosts.ts';
 import { join as joinSwarm, swarmOfManagers } from '../support/swarm-hosts.ts';
@@ -56,15 +56,6 @@ function isMonitor(pid: number): boolean {
     return /^(ip|nft)\0.*monitor\0/.test(readFileSync(`/proc/${pid}/cmdline`, 'utf8'));
   } catch {
     return false;
-  }
-}
-
-/** When one monitor dies, the daemon ends the others, and may do so first. */
-function killMonitor(pid: number): void {
-  try {
-    process.kill(pid, 'SIGKILL');
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
   }
 }
 
@@ -203,6 +194,7 @@ test('a flushed ruleset is repaired after a monitor has died', async () => {
   await untilIdle();
   const monitors = worker.processes().filter(isMonitor);
   expect(monitors).toHaveLength(3);
-  for (const pid of monitors) killMonitor(pid);
+  // when one monitor dies, the daemon ends the others, and may do so first
+  for (const pid of monitors) signal(pid, 'SIGKILL');
   expect(await repairMs(worker, 'nft flush ruleset', allRules)).toBeLessThan(promptMs);
 });
