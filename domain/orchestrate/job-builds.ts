@@ -1,11 +1,11 @@
 /** No container protects the local build of an idle job template, so a prune removes it. The leader watches for that. */
 import { jobQueuesLevel, levelOf } from '../format/levels.ts';
 import { imageOfService } from '../images/in-use.ts';
+import { withImageOf } from '../images/with-image.ts';
 import type { MissingBuild } from '../model/job-dispatch.ts';
 import { jobEndOf, jobRunOf } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import type { ContainerSpec, ServiceSpec } from '../model/spec.ts';
-import { compact } from '../spec/compact.ts';
 import { isJobTemplate } from '../spec/job-template.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
@@ -68,19 +68,8 @@ export function planBuilds(view: View, states: BuildStates, now: number): readon
 /** The job stays in its run. Its deadline begins again, so that the wait cannot make it stop halfway. */
 const renewed = (job: Service, template: ServiceSpec, now: number): Change =>
   patchOf('service', job.id, {
-    spec: withImageOf(template, job.spec),
+    spec: withImageOf(job.spec, template),
     specVersion: job.specVersion + 1,
     runVersion: jobRunOf(job),
     ...(job.executedAt !== undefined && { executedAt: now }),
   });
-
-function withImageOf({ TaskTemplate: source }: ServiceSpec, spec: ServiceSpec): ServiceSpec {
-  const { Image, LocalImages, PullOptions } = source.ContainerSpec;
-  const { ContainerSpec, Placement } = spec.TaskTemplate;
-  const TaskTemplate = {
-    ...spec.TaskTemplate,
-    ContainerSpec: compact({ ...ContainerSpec, Image, LocalImages, PullOptions }),
-    Placement: compact({ ...Placement, Platforms: source.Placement?.Platforms }),
-  };
-  return { ...spec, TaskTemplate };
-}

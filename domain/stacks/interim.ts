@@ -4,13 +4,13 @@
  * 1. A change survives if the release leaves that field, service, secret or config alone. Otherwise the release wins.
  * 2. The automatic rollback of an earlier release or update is not such a change: it must not undo a part of this release.
  */
-import { imageIdentity } from '../images/in-use.ts';
+import { imageOfService } from '../images/in-use.ts';
+import { withImageOf } from '../images/with-image.ts';
 import { isJob } from '../model/mode.ts';
 import type { Baseline, StackContent } from '../model/release.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { isActive } from '../orchestrate/update-state.ts';
 import { sameData } from '../same-data.ts';
-import { compact } from '../spec/compact.ts';
 import type { View } from '../store/view.ts';
 import { comparable, contentOf, newestOf, servicesOf, withUnusedFiles } from './content.ts';
 import { unfinishedOf } from './history.ts';
@@ -49,17 +49,7 @@ function fallbacksOf(view: View, stack: string): Baseline['fallbacks'] {
 }
 
 const hasSameImage = (a: ServiceSpec, b: ServiceSpec): boolean =>
-  imageIdentity(a.TaskTemplate.ContainerSpec) === imageIdentity(b.TaskTemplate.ContainerSpec);
-
-/** Copies an image with its builds, platforms and credentials, which must never be mixed with those of another. */
-function withImageOf(spec: ServiceSpec, { TaskTemplate: source }: ServiceSpec): ServiceSpec {
-  const { TaskTemplate: own } = spec;
-  const { Image, LocalImages, PullOptions } = source.ContainerSpec;
-  const ContainerSpec = compact({ ...own.ContainerSpec, Image, LocalImages, PullOptions });
-  const Placement =
-    own.Placement && compact({ ...own.Placement, Platforms: source.Placement?.Platforms });
-  return { ...spec, TaskTemplate: compact({ ...own, ContainerSpec, Placement }) };
-}
+  imageOfService({ spec: a }) === imageOfService({ spec: b });
 
 /** What has happened to a stack during a release's fetch. Without such a release, it reports no changes. */
 export class Interim {
