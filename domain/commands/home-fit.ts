@@ -1,5 +1,5 @@
 import { isGlobal } from '../model/mode.ts';
-import { newTask } from '../orchestrate/new-task.ts';
+import { placeholderTask } from '../orchestrate/new-task.ts';
 import { explainRefusal } from '../schedule/explain.ts';
 import { filtersOf } from '../schedule/filter.ts';
 import { loadedNodes, loadOf } from '../schedule/load.ts';
@@ -61,7 +61,7 @@ export function requireFit(
     if (host === undefined || service === undefined || isGlobal(service)) continue;
     // Jobs can wait for each other, so it is enough that their template fits.
     if (service.dispatch !== undefined) continue;
-    const task = { ...newTask(service, slot, now, {}), id: '', meta: service.meta };
+    const task = placeholderTask(service, slot, now);
     const refusal = explainRefusal(filtersOf(task, view), host);
     const paths = repinned(view, service, nodeId) === service ? [] : pinningPaths(service);
     if (paths.length > 0) throw refuse(bindObstacle(service, paths));

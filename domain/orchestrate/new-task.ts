@@ -39,6 +39,13 @@ export function newTask(
   };
 }
 
+/** Returns a task that is never stored, to ask the scheduler's filters where the service's next task could run. */
+export const placeholderTask = (service: Service, key: SlotKey, now: number): Task => ({
+  ...newTask(service, key, now, {}),
+  id: '',
+  meta: service.meta,
+});
+
 /** A task on networks of the cluster is `new` until the allocator has given it addresses. */
 const firstStatus = ({ spec, endpoint }: Template, at: number): TaskStatus =>
   clusterNetworks(spec).length > 0 || usesMesh(endpoint)

@@ -3,7 +3,7 @@ import { isDown } from '../model/node-state.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { isAssigned, isOnItsWay } from '../model/task-phase.ts';
 import { missingBuildOf } from '../orchestrate/job-builds.ts';
-import { newTask } from '../orchestrate/new-task.ts';
+import { placeholderTask } from '../orchestrate/new-task.ts';
 import { jobLabels } from '../spec/job-labels.ts';
 import { dispatchLabels, jobTemplateLabels } from '../spec/job-template.ts';
 import { hostOfNode } from '../store/lookups.ts';
@@ -91,8 +91,7 @@ function failedStart(
     return { what: cannotStart, since, why };
   }
   // Other jobs or a reboot may have taken its time, so this counts only while the next job would have no node either.
-  const next = { id: '', meta: template.meta, ...newTask(template, 0, since, {}) };
-  const obstacle = places.obstacleBesideJobs(next);
+  const obstacle = places.obstacleBesideJobs(placeholderTask(template, 0, since));
   if (obstacle === undefined) return undefined;
   const why = `A job got no node before its deadline, and none would get one now: ${obstacle}.`;
   return { what: cannotStart, why };

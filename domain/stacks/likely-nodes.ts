@@ -6,7 +6,7 @@ import type { Service, Task } from '../model/objects.ts';
 import { runsPlugin } from '../model/plugin.ts';
 import type { ServiceNodes, StackContent } from '../model/release.ts';
 import type { ServiceSpec, TaskSpec } from '../model/spec.ts';
-import { newTask } from '../orchestrate/new-task.ts';
+import { placeholderTask } from '../orchestrate/new-task.ts';
 import { runningTasksOf } from '../orchestrate/own-registry.ts';
 import { hasAffinity } from '../schedule/affinity.ts';
 import { filtersOf, platformTest } from '../schedule/filter.ts';
@@ -70,7 +70,7 @@ export function templatesToFetch(
     const present = view.service(id)?.spec.TaskTemplate;
     if (!isJobTemplate(spec) || (present && imageOf(present) === imageOf(spec.TaskTemplate)))
       return [];
-    const task = { id: '', meta, ...newTask({ id, meta, specVersion: 0, spec }, 0, now, {}) };
+    const task = placeholderTask({ id, meta, specVersion: 0, spec }, 0, now);
     // Running jobs may fill the nodes now, and will leave them.
     const filters = filtersOf(task, view).filter(({ isAboutRoom }) => !isAboutRoom);
     hosts ??= loadedNodes(view);
@@ -92,11 +92,7 @@ function likelyNodes(view: View, hosts: NodeSet, service: Service, now: number):
     const host = loadedNodeOf(hosts, old);
     if (host !== undefined) hosts.remove(host, loadOf(old));
   }
-  const task: Task = {
-    id: '',
-    meta: service.meta,
-    ...newTask(service, running[0]?.slot ?? 1, now, {}),
-  };
+  const task = placeholderTask(service, running[0]?.slot ?? 1, now);
   const load = { ...loadOf(task), active: true };
   const ranking = rankingFor(task, filtersOf(task, view), now, unknownUse);
   const hostsOf = (some: readonly Task[]): LoadedNode[] =>
