@@ -13,6 +13,7 @@ import {
   type StoredSnapshot,
   tagOf,
 } from '../../domain/backups/snapshots.ts';
+import { pause, systemClock } from '../../lib/clock.ts';
 import {
   exitCodeIn,
   isOutOfMemory,
@@ -54,6 +55,8 @@ const unreadable = 3;
 /** For commands that touch no volume. */
 const maintaining: Sandbox = { capabilities: touchingFiles };
 const locksReadMax = 16;
+/** The time that another backup gets to finish creating the bucket, ms. */
+const bucketCreationMs = 2_000;
 
 export interface SaveOptions {
   readonly tags: readonly string[];
@@ -135,7 +138,7 @@ export class Repository {
    * @param failure why the repository could not be opened
    */
   async #create(failure: unknown): Promise<void> {
-    const init = (own: AbortSignal) => this.#run(['init'], own, { giveUpOn: hopeless });
+    const init = (own: AbortSignal) => this.#init(own, isAbsentRepository(failure));
     const creation = withPrograms(new AbortController().signal, init, listLimit);
     creations.set(
       this.#location,
@@ -147,6 +150,20 @@ export class Repository {
       throw new Error(
         `${withoutCredentials(this.#location)} has a key, but no config file, as after an interrupted creation. If it has no files below data/, delete it`,
       );
+    });
+  }
+
+  /**
+   * Runs `restic init`, which also creates a missing bucket. If several backups do that at once, all but one fail, and a second attempt
+   * finds the bucket. It rejects with the first error, because the second may only describe what the first attempt has left.
+   */
+  async #init(scope: AbortSignal, mayRetry: boolean): Promise<void> {
+    const attempt = (): Promise<string> => this.#run(['init'], scope, { giveUpOn: hopeless });
+    await attempt().catch(async (first: unknown) => {
+      if (!mayRetry) throw first;
+      await pause(systemClock, bucketCreationMs, scope);
+      scope.throwIfAborted();
+      await attempt().catch(() => Promise.reject(first));
     });
   }
 
