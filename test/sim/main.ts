@@ -5,6 +5,7 @@
  */
 import { availableParallelism } from 'node:os';
 import process from 'node:process';
+import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { drawOptions } from './options.ts';
 import { runAll } from './pool.ts';
@@ -32,6 +33,25 @@ const bounds = {
   ...(values.managers !== undefined && { managers: Number(values.managers) }),
 };
 const jobOf = (seed: number): SeedJob => ({ seed, bounds, plant: values.plant });
+
+const lost = ({ seed }: SeedJob, message: string): SeedReport => ({
+  seed,
+  failure: { name: 'Crash', message },
+  virtualMs: 0,
+  acknowledged: 0,
+  unknown: 0,
+  refused: 0,
+  faults: 0,
+  records: 0,
+  operations: {},
+  mishaps: {},
+  convergedMs: 0,
+  digest: '',
+  generations: 0,
+  powerCuts: 0,
+  trace: [],
+  cpuMs: 0,
+});
 
 function show(report: SeedReport): string {
   const { seed, failure, virtualMs, acknowledged, unknown, faults, convergedMs, records } = report;
@@ -88,7 +108,8 @@ async function main(): Promise<number> {
   } else {
     const first = Number(values.from ?? Math.floor(Math.random() * 2 ** 31));
     const jobs = Array.from({ length: Number(values.seeds) }, (_, i) => jobOf(first + i));
-    await runAll(jobs, Number(values.processes), (report) => {
+    const worker = fileURLToPath(import.meta.resolve('./worker.js'));
+    await runAll({ worker, processes: Number(values.processes), lost }, jobs, (report) => {
       reports.push(report);
       take(report);
     });

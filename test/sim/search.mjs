@@ -1,8 +1,10 @@
 // `npm run search`: runs simulations with consecutive seeds until one fails or the time is up. See `seedsToRun` in test/support/tier.ts.
+// With --against, it lists where users are worse off than on an earlier release instead. See test/sim/differential/.
 
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { Argument, InvalidArgumentError, program } from 'commander';
+import { searchAgainst } from './differential/launch.mjs';
 
 const folders = { combination: 'sim', cluster: 'sim', consumers: 'sim', 'backup-property': 'integration' };
 /** Enough to make the start of jest negligible, and few enough to end soon after the budget. */
@@ -20,8 +22,17 @@ program
   .option('--minutes <minutes>', 'start no further batch of seeds after this time', number(/^\d+(?:\.\d+)?$/, 'a number of 0 or more'), 10)
   .option('--from <seed>', 'the first seed (default: random)', number(/^\d{1,10}$/, 'a whole number'))
   .option('--seeds <count>', 'the maximum number of seeds', number(/^[1-9]\d*$/, 'a positive whole number'))
+  .option('--against <ref...>', 'compare with these commits, and list where users are worse off')
+  .option('--candidate <ref>', 'with --against: test this commit instead of the working tree')
+  .option('--reseed', 'with --against: give the two sides different internal seeds, to measure noise')
+  .option('--replay <json>', 'with --against: play this scenario, and print what each side shows')
   .parse();
-const { minutes, from = randomInt(2 ** 30), seeds = Infinity } = program.opts();
+const { minutes, from = randomInt(2 ** 30), seeds = Infinity, ...comparison } = program.opts();
+if (comparison.against) {
+  await searchAgainst({ minutes, from, seeds, ...comparison }).catch((error) => program.error(error.message));
+  process.exit();
+}
+if (Object.keys(comparison).length > 0) program.error(`--${Object.keys(comparison)[0]} needs --against REF.`);
 const [names] = program.processedArgs;
 const files = names.map((name) => `test/${folders[name]}/${name}.test.ts`);
 const command = `npm run search -- ${names.join(' ')} --from`;

@@ -1,0 +1,56 @@
+// Builds the differential search and the versions that it compares in a temporary folder, and runs it.
+
+import { execFileSync, spawnSync } from 'node:child_process';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { build } from 'esbuild';
+
+const adapter = 'test/sim/differential/adapter.ts';
+const options = { bundle: true, packages: 'external', platform: 'node', format: 'esm', logLevel: 'error' };
+
+/** @type {(root: string) => string} */
+function dependenciesOf(root) {
+  const { packages } = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8'));
+  return JSON.stringify({ ...packages, '': undefined });
+}
+
+/** Writes a commit's files and dependencies into a new folder. @type {(ref: string, root: string) => void} */
+function checkOut(ref, root) {
+  const { status, stdout } = spawnSync('git', ['rev-parse', '--verify', '--end-of-options', `${ref}^{commit}`], { encoding: 'utf8' });
+  if (status !== 0) throw new Error(`"${ref}" is not a commit of this repository. In a shallow clone, run "git fetch --unshallow" first.`);
+  mkdirSync(root);
+  execFileSync('git', ['archive', `--output=${root}.tar`, stdout.trim()]);
+  execFileSync('tar', ['-xf', `${root}.tar`, '-C', root]);
+  if (!existsSync(join(root, 'domain/commands/job.ts'))) throw new Error(`"${ref}" is too old. The search needs 0.4.0 or later.`);
+  // Releases before 0.6.0 have no adapter of their own.
+  if (!existsSync(join(root, adapter))) cpSync(adapter, join(root, adapter));
+  // Otherwise, Node.js finds this version's packages in the parent folder.
+  if (dependenciesOf(root) !== dependenciesOf('.'))
+    execFileSync('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd: root, stdio: ['ignore', 2, 2] });
+}
+
+/**
+ * Builds the adapter of a commit, or without one that of the working tree.
+ * @type {(ref: string | undefined, root: string) => Promise<import('./jobs.ts').Version>}
+ */
+async function buildVersion(ref, root) {
+  if (ref !== undefined) checkOut(ref, root);
+  const outfile = join(root, 'adapter.mjs');
+  await build({ ...options, entryPoints: [ref === undefined ? adapter : join(root, adapter)], outfile });
+  return { ref, adapter: outfile };
+}
+
+/** @type {(flags: import('./search.ts').Flags & { against: string[], candidate?: string }) => Promise<void>} */
+export async function searchAgainst({ against, candidate, ...flags }) {
+  const folder = mkdtempSync(join(tmpdir(), 'natswarm-search-'));
+  process.once('exit', () => rmSync(folder, { recursive: true }));
+  symlinkSync(resolve('node_modules'), join(folder, 'node_modules'));
+  const entryPoints = ['search', 'worker'].map((name) => `test/sim/differential/${name}.ts`);
+  await build({ ...options, entryPoints, outdir: folder, outExtension: { '.js': '.mjs' } });
+  const [ours, ...baselines] = await Promise.all(
+    [candidate, ...against].map((ref, index) => buildVersion(ref, join(folder, `version-${index}`))),
+  );
+  const { search } = await import(join(folder, 'search.mjs'));
+  await search({ candidate: ours, baselines, worker: join(folder, 'worker.mjs') }, flags);
+}
