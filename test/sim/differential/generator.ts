@@ -33,32 +33,38 @@ export const scenarioOf = (seed: number): Scenario => new Generator(seed).scenar
 
 class Generator {
   readonly #random: Random;
+  /** The scenario is mostly about a template's jobs, rather than about releases. */
+  readonly #isBatch: boolean;
+  readonly #sharesNetwork: boolean;
   readonly #memoryGib: readonly number[];
   readonly #stack: ByName<ServiceShape>;
   readonly #steps: Step[] = [];
 
   constructor(seed: number) {
     this.#random = new Random(seed, 'differential');
-    const sizes = this.#random.chance(0.55) ? [1, 2, 4, 16] : [4];
+    this.#isBatch = this.#random.chance(0.4);
+    this.#sharesNetwork = this.#random.chance(0.4);
+    const sizes = this.#random.chance(this.#isBatch ? 0.75 : 0.45) ? [2, 2, 4, 16] : [4];
     const hosts = this.#random.pick([2, 2, 3, 3, 3, 3, 4, 5]);
     this.#memoryGib = range(0, hosts).map(() => this.#random.pick(sizes));
-    const apps = appNames.slice(0, this.#random.pick([1, 1, 2, 2, 2, 3]));
+    const apps = appNames.slice(0, this.#isBatch ? 1 : this.#random.pick([1, 2, 2, 2, 3]));
     this.#stack = {
       ...Object.fromEntries(apps.map((name) => [name, this.#app(name)])),
-      ...this.#maybe(0.3, 'migrate', [{ ...this.#maybe(0.6, 'net', [true]), ...this.#where() }]),
-      ...this.#maybe(0.5, 'render', [this.#template()]),
+      ...this.#maybe(this.#isBatch ? 0.45 : 0.2, 'migrate', [this.#placement(0)]),
+      ...this.#maybe(this.#isBatch ? 1 : 0.15, 'render', [this.#template()]),
     };
   }
 
   scenario(): Scenario {
     const steps = this.#steps;
-    for (let left = this.#random.pick([2, 3, 3, 4, 4, 5]); left > 0; left--) {
+    const startsBroken = this.#random.chance(this.#isBatch ? 0.1 : 0.4);
+    for (let left = this.#random.pick([1, 2, 3, 3, 4, 5]); left > 0; left--) {
       const action = this.#action();
+      const fault = startsBroken && steps.length === 0 ? this.#incident() : this.#fault(action);
       const overlap = action.do === 'dispatch' ? 0.45 : action.do === 'deploy' ? 0.15 : 0;
       steps.push({
         ...action,
-        ...(action.do !== 'repair' &&
-          this.#maybe(action.do === 'wait' ? 1 : 0.45, 'fault', [this.#fault()])),
+        ...(fault && { fault }),
         ...(left > 1 && this.#maybe(overlap, 'nextInS', [0, 1, 3, 10])),
       });
     }
@@ -67,7 +73,7 @@ class Generator {
     return {
       memoryGib: this.#memoryGib,
       ...(this.#memoryGib.length > 2 && this.#maybe(0.15, 'managers', [3])),
-      ...this.#maybe(0.4, 'subnet', ['10.9.0.0/28', '10.9.0.0/27']),
+      ...this.#maybe(this.#sharesNetwork ? 0.8 : 0, 'subnet', ['10.9.0.0/28', '10.9.0.0/27']),
       stack: this.#stack,
       steps,
     };
@@ -101,7 +107,7 @@ class Generator {
       { on: host },
       { notOn: host },
     ];
-    return this.#random.chance(0.3) ? this.#random.pick(places) : {};
+    return this.#random.chance(0.4) ? this.#random.pick(places) : {};
   }
 
   /** A reservation fits on the largest host, but often on no other. */
@@ -110,13 +116,13 @@ class Generator {
     return {
       ...this.#where(),
       ...this.#maybe(reserves, 'gib', sizes),
-      ...this.#maybe(0.4, 'net', [true]),
+      ...this.#maybe(this.#sharesNetwork ? 0.9 : 0, 'net', [true]),
     };
   }
 
   #app(name: Name): ServiceShape {
-    const hasVolume = this.#random.chance(name === 'web' ? 0.1 : 0.35);
-    const scale: ServiceShape = this.#random.chance(0.2)
+    const hasVolume = this.#random.chance(name === 'web' ? 0.1 : 0.25);
+    const scale: ServiceShape = this.#random.chance(0.3)
       ? { replicas: 'global' }
       : { replicas: this.#random.pick([1, 1, 2, 2, 3, 4]), ...this.#maybe(0.2, 'perNode', [1, 2]) };
     return {
@@ -134,36 +140,61 @@ class Generator {
 
   #template(): ServiceShape {
     return {
-      ...this.#placement(0.55),
+      ...this.#placement(0.65),
       ...this.#maybe(0.1, 'perNode', [1, 2]),
-      ...this.#maybe(0.85, 'concurrency', [2, 4, 8, 8, 30]),
+      ...this.#maybe(0.9, 'concurrency', [2, 4, 8, 30, 30]),
       ...this.#maybe(0.3, 'attempts', [1, 3]),
       ...this.#maybe(0.15, 'timeout', ['2m', '10m']),
     };
   }
 
-  #fault(): Fault {
+  /** Returns the host that a service needs, or else the one that runs it when the fault begins. */
+  #hostOf(name: Name): Fault['on'] {
+    const { on } = this.#stack[name] ?? {};
+    return typeof on === 'number' ? on : name;
+  }
+
+  /** A host is lost before the step begins, and stays so. It is the only host of a service, if there is one. */
+  #incident(): Fault {
+    const placed = entriesOf(this.#stack).filter(
+      ([, { on, volume }]) => volume ?? (on !== undefined && on !== 'manager'),
+    );
+    const name = placed.length > 0 ? this.#random.pick(placed)[0] : this.#name();
+    return {
+      kind: 'power',
+      on: this.#hostOf(name),
+      lasts: 'ever',
+      atS: this.#random.pick([-100, -100, -30]),
+    };
+  }
+
+  /** Most faults hit what the action needs: the hosts of its services, the registry for a deploy, and the engine for jobs. */
+  #fault(action: Action): Fault | undefined {
     const random = this.#random;
+    if (action.do === 'repair' || (action.do !== 'wait' && random.chance(0.45))) return undefined;
     const kind = random.weighted({
-      power: 4,
+      power: 3,
       daemon: 1,
       engineStops: 1,
       engineHangs: 1,
-      create: 4,
-      pull: 3,
+      create: action.do === 'dispatch' ? 8 : 2,
+      pull: action.do === 'deploy' ? 6 : 2,
     });
+    const [edited] = action.do === 'deploy' ? entriesOf(action.edits) : [];
     const largest = this.#memoryGib.lastIndexOf(Math.max(...this.#memoryGib));
-    const isLocal = kind === 'create' || kind === 'pull';
-    const targets = [this.#otherHost(), largest, this.#name(), this.#name()];
+    const targets = [this.#otherHost(), largest, this.#hostOf(edited?.[0] ?? this.#name())];
+    if (kind === 'create' || kind === 'pull')
+      return {
+        kind,
+        on: random.pick([...targets, 'all']),
+        lasts: random.pick([kind === 'pull' ? 5 : 'once', 'once', 5, 5, 30, 'ever']),
+        ...this.#maybe(0.2, 'atS', [1, 3, 15]),
+      };
     return {
       kind,
-      on: random.pick([...targets, isLocal ? 'all' : 'leader']),
-      lasts: random.pick(
-        isLocal ? ['once', 'once', 5, 5, 30, 'ever'] : [5, 30, 120, 'ever', 'ever'],
-      ),
-      ...(isLocal
-        ? this.#maybe(0.2, 'atS', [1, 3, 15])
-        : this.#maybe(0.7, 'atS', [-100, -30, 1, 3, 15])),
+      on: random.pick([...targets, 'leader']),
+      lasts: random.pick([5, 30, 120, 'ever']),
+      ...this.#maybe(0.7, 'atS', [-30, 1, 3, 15]),
     };
   }
 
@@ -191,7 +222,7 @@ class Generator {
     const kind = random.weighted({
       deploy: 6,
       rollback: last?.do === 'deploy' ? 2.5 : 0.3,
-      dispatch: this.#stack.render ? 5 : 0,
+      dispatch: this.#stack.render ? (this.#isBatch ? 8 : 3) : 0,
       scale: interrupts ? 2 : 0.7,
       remove: interrupts ? 3 : 0.2,
       drain: 0.4,
@@ -208,7 +239,7 @@ class Generator {
       ? { do: kind, jobs: 1, runS: 600 }
       : {
           do: kind,
-          jobs: random.pick([1, 3, 6, 12, 12, 24]),
+          jobs: random.pick([1, 3, 6, 12, 24, 24]),
           runS: random.pick([1, 5, 20, 20, 60]),
         };
   }
