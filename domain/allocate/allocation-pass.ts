@@ -21,7 +21,8 @@ import { sameData } from '../same-data.ts';
 import { publishedPorts } from '../spec/ports.ts';
 import { type Change, patchNode } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
-import { isWanted } from '../task-state.ts';
+import { isTerminal, isWanted } from '../task-state.ts';
+import { awaitedServiceIds } from './awaited-jobs.ts';
 import type { UniqueNumbers } from './number-pool.ts';
 import {
   networksOfService,
@@ -90,6 +91,9 @@ export class AllocationPass {
   readonly #heldByJobs: Map<string, number>;
   /** By network: whether a service other than a job uses it. */
   readonly #hasServices = new Map<string, boolean>();
+  #awaitedIds: ReadonlySet<string> | undefined;
+  /** By job: whether it has a task with addresses. */
+  readonly #hasTask = new Map<string, boolean>();
   readonly #ports = new Set<string>();
   /** Services that lack some of their allocations. */
   readonly #lacking = new Map<string, Lack>();
@@ -214,10 +218,11 @@ export class AllocationPass {
     const [lack] = [
       this.#lacking.get(task.serviceId),
       ...all.map((id) => this.#lackOf(id, wanted.get(id))),
-      ...asJob.map((id) => (wanted.get(id) ? undefined : this.#lackForJobs(id))),
+      ...asJob.map((id) => (wanted.get(id) ? undefined : this.#lackForJobs(id, task))),
     ].filter((each) => each !== undefined);
     if (lack !== undefined) return this.#explain(task, lack);
     for (const id of asJob) addTo(this.#heldByJobs, id, 1);
+    if (asJob.length > 0) this.#hasTask.set(task.serviceId, true);
     const addresses = networks.map((id) => this.#addressOn(id, wanted.get(id)));
     const pluginAddresses = ofPlugins.map((id) =>
       this.#withIpv6(this.#addressOn(id, wanted.get(id))),
@@ -261,8 +266,8 @@ export class AllocationPass {
       : undefined;
   }
 
-  /** Keeps a network's last addresses for its services. One job may always run, because an update may wait for it. */
-  #lackForJobs(networkId: string): Lack | undefined {
+  /** Keeps a network's last addresses for its services. One job may always run, so that a queue advances. */
+  #lackForJobs(networkId: string, { serviceId }: Task): Lack | undefined {
     const pool = this.#tables.addresses.get(networkId);
     const held = this.#heldByJobs.get(networkId) ?? 0;
     if (pool === undefined || held === 0) return undefined;
@@ -271,7 +276,20 @@ export class AllocationPass {
       [...this.#view.where('service', 'network', networkId)].some((one) => !isJob(one)),
     );
     const network = this.#view.get('network', networkId)?.spec.Name ?? networkId;
-    return hasServices ? { kind: 'addresses-reserved', network } : undefined;
+    return hasServices && !this.#mayExceedShare(serviceId)
+      ? { kind: 'addresses-reserved', network }
+      : undefined;
+  }
+
+  /** A job that a release or a service waits for may always have one task. Otherwise, a long queue would fail a deploy. */
+  #mayExceedShare(jobId: string): boolean {
+    if (this.#view.service(jobId)?.dispatch !== undefined) return false;
+    if (!(this.#awaitedIds ??= awaitedServiceIds(this.#view)).has(jobId)) return false;
+    const isAllocated = ({ desired, status: { state } }: Task): boolean =>
+      isWanted(desired) && state !== 'new' && !isTerminal(state);
+    return !entryIn(this.#hasTask, jobId, () =>
+      [...this.#view.tasksOfService(jobId)].some(isAllocated),
+    );
   }
 
   /** Allocates an address on a network that has a free one. */

@@ -20,6 +20,7 @@ import {
   isChosenPort,
   portsAfter,
 } from './allocation-pass.ts';
+import { mayAwaitMore } from './awaited-jobs.ts';
 import { NumberPool, type UniqueNumbers } from './number-pool.ts';
 import { PoolRow } from './pool-row.ts';
 import { isAllocated, protocolsToAssign } from './wants.ts';
@@ -85,7 +86,7 @@ export class Allocator {
   /** Applies one transaction of the log. Returns whether a pass is due. */
   observe(applied: readonly Applied[]): boolean {
     let isNews = false;
-    for (const change of applied) isNews = this.#see(change) || isNews;
+    for (const change of applied) isNews = this.#see(change) || mayAwaitMore(change) || isNews;
     return isNews && Object.values(this.#waiting).some(({ size }) => size > 0);
   }
 
