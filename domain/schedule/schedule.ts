@@ -9,7 +9,7 @@ import { type Affinity, affinityOf, anyHasAffinity } from './affinity.ts';
 import { holdsPlace } from './claims.ts';
 import { makeRoom } from './displace.ts';
 import { explainNone, explainRefusal } from './explain.ts';
-import { FailedStarts } from './failed-starts.ts';
+import { attemptedAt, FailedStarts } from './failed-starts.ts';
 import { type Filter, filtersOf } from './filter.ts';
 import { loadedNodeOf, loadOf } from './load.ts';
 import { type Needs, needsOf } from '../spec/needs.ts';
@@ -25,7 +25,7 @@ export interface SchedulerPass {
   readonly changes: readonly Change[];
   /** The pass ended at `changesMax`, and another one is due. */
   readonly more: boolean;
-  /** When a task stops waiting for its preferred node, ms. */
+  /** When a task stops waiting for its preferred node, or stops avoiding a node, ms. */
   readonly wakeAt?: number;
 }
 
@@ -52,7 +52,7 @@ interface Proposal {
 export class Scheduler {
   readonly #nodes = new NodeSet();
   readonly #waiting = new WaitingTasks();
-  readonly #failedStarts = new FailedStarts();
+  readonly #failedStarts: FailedStarts;
   #proposals: Proposal[] = [];
   /** Capacity that displaced tasks will free, reserved for the tasks that need it. */
   readonly #held: { readonly host: LoadedNode; readonly needs: Needs }[] = [];
@@ -66,11 +66,19 @@ export class Scheduler {
   #index: number;
   readonly #realUse: RealUse;
 
+  /** @param view the state to which the observed transactions are applied */
   constructor(view: View, realUse: RealUse = unknownUse) {
     this.#realUse = realUse;
     this.#index = view.index;
+    this.#failedStarts = new FailedStarts(view, this.#nodes);
     for (const node of view.list('node')) this.#put(node);
-    for (const task of view.list('task')) this.#take(task.id, undefined, task);
+    const ofJobs: Task[] = [];
+    for (const task of view.list('task')) {
+      this.#take(task.id, undefined, task);
+      if (task.run !== undefined) ofJobs.push(task);
+    }
+    for (const task of ofJobs.sort((a, b) => attemptedAt(a) - attemptedAt(b)))
+      this.#takeAttempt(undefined, task);
   }
 
   /** Applies one transaction of the log. */
@@ -83,8 +91,10 @@ export class Scheduler {
     for (const { kind, before, after } of applied)
       if (kind === 'task' && before === undefined && after !== undefined) this.#inherit(after);
     for (const change of applied)
-      if (change.kind === 'task') this.#take(change.id, change.before, change.after);
-      else if (change.kind === 'volume' || switchesEncryption(change)) this.#room += 1;
+      if (change.kind === 'task') {
+        this.#take(change.id, change.before, change.after);
+        if (change.after?.run !== undefined) this.#takeAttempt(change.before, change.after);
+      } else if (change.kind === 'volume' || switchesEncryption(change)) this.#room += 1;
       else if (change.kind === 'node') {
         this.#room += 1;
         if (change.after === undefined) this.#nodes.delete(change.id);
@@ -118,7 +128,7 @@ export class Scheduler {
     return { changes, more: roomIn(draft) <= 0, ...(Number.isFinite(wakeAt) && { wakeAt }) };
   }
 
-  /** Whether tasks waited for other services or for volumes in the last pass. */
+  /** Whether tasks waited for other services, for volumes or for the end of an avoidance in the last pass. */
   get isAwaiting(): boolean {
     return this.#isAwaiting;
   }
@@ -165,6 +175,15 @@ export class Scheduler {
     }
   }
 
+  /** Notes whether a job's task could start. */
+  #takeAttempt(before: Task | undefined, after: Task): void {
+    try {
+      if (this.#failedStarts.observe(before, after)) this.#room += 1;
+    } catch (error) {
+      this.#fail('task', after.id, errorText(error));
+    }
+  }
+
   #fail(kind: Failure['kind'], id: string, reason: string): void {
     if (this.#failures.length < limits.schedulingFailuresKept)
       this.#failures.push({ kind, id, reason });
@@ -188,20 +207,25 @@ export class Scheduler {
 
   #assign(group: WaitingGroup, first: Task, ids: readonly string[], draft: PassDraft): void {
     let done = 0;
-    if (group.stuck?.room !== this.#room) {
+    if (group.stuck?.room !== this.#room || draft.now >= (group.stuck.until ?? Infinity)) {
       delete group.stuck;
-      const filters = [
-        ...filtersOf(first, draft.view, draft.volumes),
-        ...this.#failedStarts.filtersFor(first, this.#nodes, draft),
-      ];
+      const own = filtersOf(first, draft.view, draft.volumes);
+      const { nodeIds, exclusion } = this.#failedStarts.avoidanceFor(first, own, draft.now) ?? {};
+      const filters = exclusion ? [...own, exclusion.filter] : own;
       const tried = ids.slice(0, roomIn(draft));
-      done = this.#place(group, first, tried, filters, draft);
+      done = this.#place(group, first, tried, filters, draft, nodeIds);
       if (done < tried.length) {
-        group.stuck = { err: explainNone(filters, this.#nodes.hosts()), room: this.#room };
+        const err = explainNone(filters, this.#nodes.hosts());
+        group.stuck = { err, room: this.#room, until: exclusion?.until };
         this.#displace(first, tried.length - done, filters, this.#nodes.hosts(), draft);
       }
     }
     if (group.stuck === undefined) return;
+    if (group.stuck.until !== undefined) {
+      // the start of another job may end the avoidance earlier
+      this.#isAwaiting = true;
+      draft.wakeAt = Math.min(draft.wakeAt, group.stuck.until);
+    }
     for (const id of ids.slice(done)) explainWait(id, group.stuck.err, draft);
   }
 
@@ -218,8 +242,11 @@ export class Scheduler {
         continue;
       }
       const { attempts, explain, take } = affinity;
-      if (attempts.some((one) => this.#place(group, task, [task.id], one, draft, take) > 0))
-        continue;
+      const isPlaced = attempts.some((one) => {
+        const avoided = this.#failedStarts.avoidanceFor(task, one, now)?.nodeIds;
+        return this.#place(group, task, [task.id], one, draft, avoided, take) > 0;
+      });
+      if (isPlaced) continue;
       const required = attempts.at(-1) ?? filters;
       explainWait(
         task.id,
@@ -237,6 +264,7 @@ export class Scheduler {
     ids: readonly string[],
     filters: readonly Filter[],
     draft: PassDraft,
+    avoided: ReadonlySet<string> | undefined,
     take?: Affinity['take'],
   ): number {
     const { serviceId, spec } = first;
@@ -244,7 +272,7 @@ export class Scheduler {
     const ranking = {
       ...rankingFor(first, filters, draft.now, this.#realUse),
       prepared: preparedNodes(draft.view, first),
-      avoided: this.#failedStarts.avoidedBy(first, draft.now),
+      avoided,
     };
     const picker = pickHosts(this.#nodes, ranking, spec.Placement?.Preferences);
     const status: TaskStatus = {
@@ -358,7 +386,6 @@ export class Scheduler {
     const host = this.#nodes.host(after.nodeId);
     if (host === undefined) return;
     if (isFailure(after.status.state)) host.fail(groupKey(after), after.meta.updatedAt);
-    this.#failedStarts.observe(after);
     // a task of lower priority that took the place would soon be displaced
     if (before !== undefined && isWanted(after.desired) && after.desired !== 'complete')
       this.#left.set(after.id, { host, load: loadOf(before) });

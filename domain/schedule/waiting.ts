@@ -13,8 +13,8 @@ export interface WaitingGroup {
   ids: string[];
   /** Those of `ids` that no longer wait; taken out by the next pass. */
   readonly left: Set<string>;
-  /** Set while no node accepts them: the reason, and the scheduler's `#room` at that time. */
-  stuck?: { readonly err: string; readonly room: number };
+  /** Set while no node accepts them: the reason, the scheduler's `#room` at that time, and when the reason expires (ms). */
+  stuck?: { readonly err: string; readonly room: number; readonly until?: number | undefined };
 }
 
 export const groupKey = (task: Task): string => `${task.serviceId}/${task.specVersion}`;

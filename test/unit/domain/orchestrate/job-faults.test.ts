@@ -4,45 +4,25 @@ import { describe, expect, test } from '@jest/globals';
 import { AlertTracker } from '../../../../domain/alerts/tracker.ts';
 import { limits } from '../../../../domain/limits.ts';
 import type { Alert } from '../../../../domain/model/alerting.ts';
-import { jobEndOf } from '../../../../domain/model/mode.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
-import type { LocalImage } from '../../../../domain/model/spec.ts';
 import { problems } from '../../../../domain/problems/problems.ts';
 import { rebootLabels } from '../../../../domain/spec/reboot-labels.ts';
 import { patchOf } from '../../../../domain/store/changes.ts';
 import { range } from '../../../support/tier.ts';
+import { advanceFetches, usualRegistry } from '../stacks/fetches.ts';
 import { Builds } from './builds.ts';
-import { clusterOf, type Fate, forever, replicas, specOf, type World } from './world.ts';
+import {
+  dispatch,
+  four,
+  minute,
+  outcomesOf,
+  refused,
+  succeeded,
+  withTemplate,
+  works,
+} from './template-jobs.ts';
+import { clusterOf, forever, replicas, specOf, type World } from './world.ts';
 
-const minute = 60_000;
-const works: Fate = { runsMs: 10_000, ends: 'complete' };
-const refused: Fate = { fails: 'preparing' };
-const four = { 'natswarm.job.concurrency': '4' };
-
-function withTemplate(labels = {}, task = {}, world = clusterOf(3), images?: LocalImage[]): World {
-  const spec = {
-    Name: 'render',
-    Labels: { 'natswarm.job.parameters': 'FILE', ...labels },
-    Mode: { ReplicatedJob: {} },
-    TaskTemplate: { ContainerSpec: { Image: 'app:1' }, ...task },
-  };
-  world.send('service.create', { spec, images }, { newId: () => 'render' });
-  world.fate = ({ run }) => (run === undefined ? forever : works);
-  return world;
-}
-
-/** Returns the IDs of the new jobs. */
-const dispatch = (world: World, count: number, env = {}): readonly string[] =>
-  range(0, count).map(() => {
-    const key = `job-${world.newId()}`;
-    const body = { template: 'render', name: key, key, jobDigest: 'digest', env };
-    return world.send('service.dispatch', body, { newId: () => key }).id;
-  });
-
-const outcomesOf = (world: World, ids: readonly string[]) =>
-  ids.map((id) => jobEndOf(world.service(id))?.outcome);
-const succeeded = (world: World, ids: readonly string[]): number =>
-  outcomesOf(world, ids).filter((outcome) => outcome === 'succeeded').length;
 const problemsOf = ({ store, now }: World): readonly string[] =>
   problems({ view: store }, now)
     .filter(({ kind }) => kind === 'jobs-blocked')
@@ -117,7 +97,7 @@ describe('a node that cannot create containers', () => {
       });
     const lost = (jobs: readonly string[]): number =>
       outcomesOf(world, jobs).filter((outcome) => outcome === 'not-started').length;
-    expect([lost(hourly()), lost(hourly())]).toEqual([4, 1]);
+    expect([lost(hourly()), lost(hourly())]).toEqual([5, 1]);
     world.fate = (task) => (task.run === undefined ? forever : works);
     hourly();
     const nodes = hourly().flatMap((id) => world.tasks(id).map(({ nodeId }) => nodeId));
@@ -181,6 +161,45 @@ describe('300 jobs without a concurrency', () => {
     expect(running(world, 'api')).toBe(40);
     world.run(40 * minute);
     expect(succeeded(world, jobs)).toBe(300);
+  });
+
+  describe('leave one task to a job', () => {
+    const migrate = (Labels = {}): object => ({
+      Name: 'shop_migrate',
+      Labels,
+      Mode: { ReplicatedJob: { MaxConcurrent: 3, TotalCompletions: 3 } },
+      TaskTemplate: { ContainerSpec: { Image: 'app:1' }, Networks },
+    });
+    function crowded(): World {
+      const world = onNetwork('10.1.0.0/27', 2);
+      dispatch(world, 40);
+      world.run(1_000);
+      return world;
+    }
+    const migrations = (world: World): number => {
+      world.run(1_000);
+      return running(world, world.store.serviceByName('shop_migrate')?.id);
+    };
+
+    test.each(['natswarm.update.before', 'natswarm.start-after'])(
+      'as soon as %s names it, also under a new leader',
+      (label) => {
+        const world = crowded();
+        world.send('service.create', { spec: migrate() });
+        expect(migrations(world)).toBe(0);
+        world.request('api', { Labels: { [label]: 'shop_migrate' } });
+        expect(migrations(world)).toBe(1);
+        world.changeLeader();
+        expect(migrations(world)).toBe(1);
+      },
+    );
+
+    test('that an unfinished release lists', () => {
+      const world = crowded();
+      world.send('release.submit', { id: 'shop', services: [{ spec: migrate() }] });
+      advanceFetches(world, usualRegistry);
+      expect(migrations(world)).toBe(1);
+    });
   });
 
   test.each([
