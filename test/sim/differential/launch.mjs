@@ -45,6 +45,8 @@ async function buildVersion(ref, root) {
 export async function searchAgainst({ against, candidate, ...flags }) {
   const folder = mkdtempSync(join(tmpdir(), 'natswarm-search-'));
   process.once('exit', () => rmSync(folder, { recursive: true }));
+  // Otherwise, Ctrl+C would skip that handler.
+  process.once('SIGINT', () => process.exit(130));
   symlinkSync(resolve('node_modules'), join(folder, 'node_modules'));
   const entryPoints = ['search', 'worker'].map((name) => `test/sim/differential/${name}.ts`);
   await build({ ...options, entryPoints, outdir: folder, outExtension: { '.js': '.mjs' } });
