@@ -79,6 +79,18 @@ describe('the comparison', () => {
     expect(worse({}, change)).toEqual([]);
   });
 
+  test('separates a failure that loses the deployed version from one that keeps it', () => {
+    const result = { outcome: 'failed' };
+    expect([...worse({}, { result }), ...worse({}, { result, web: { spec: 'v0' } })]).toEqual([
+      'deploy: failed instead of succeeded',
+      'deploy: failed instead of succeeded, and its version is not in force',
+    ]);
+  });
+
+  test('ignores the downtime of a service that is still down on both sides', () => {
+    expect(worse({ web: { runs: [], downS: 70 } }, { web: { runs: [], downS: 300 } })).toEqual([]);
+  });
+
   test('regards success as the worse outcome of a defective version', () => {
     const [fails, succeeds] = [
       { result: { hasDefect: true, outcome: 'failed' } },

@@ -16,6 +16,17 @@ const number = (pattern, expected) => (text) => {
   return Number(text);
 };
 
+/** @type {(text: string) => import('./differential/scenario.ts').Scenario} */
+function scenario(text) {
+  try {
+    const parsed = JSON.parse(text);
+    if (parsed.memoryGib && parsed.stack && parsed.steps) return parsed;
+  } catch {
+    // The message below says more than that of the parser.
+  }
+  throw new InvalidArgumentError('Expected a scenario in JSON, as the search prints it.');
+}
+
 program
   .name('npm run search --')
   .addArgument(new Argument('[simulation...]', 'what to run').choices(Object.keys(folders)).default(['combination']))
@@ -25,7 +36,7 @@ program
   .option('--against <ref...>', 'compare with these commits, and list where users are worse off')
   .option('--candidate <ref>', 'with --against: test this commit instead of the working tree')
   .option('--reseed', 'with --against: give the two sides different internal seeds, to measure noise')
-  .option('--replay <json>', 'with --against: play this scenario, and print what each side shows')
+  .option('--replay <json>', 'with --against: play this scenario, and print what each side shows', scenario)
   .parse();
 const { minutes, from = randomInt(2 ** 30), seeds = Infinity, ...comparison } = program.opts();
 if (comparison.against) {

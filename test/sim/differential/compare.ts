@@ -55,7 +55,9 @@ function worseService(
   // Only the reader can tell which of these is better.
   if (!same([old.spec, old.runs], [now.spec, now.runs])) return 'another version is in force';
   if (!same(old.secrets, now.secrets)) return 'containers have another secret';
-  if (isSlower(old.downS, now.downS, 10)) return 'a service is down for longer';
+  // The downtime of a service that is still down only says how long the step took.
+  if (now.runs.length > 0 && isSlower(old.downS, now.downS, 10))
+    return 'a service is down for longer';
   if (now.replaced > old.replaced) return 'more unchanged containers are replaced';
   return busiest(now) > busiest(old) ? 'more replicas share a node' : undefined;
 }
@@ -94,8 +96,14 @@ function differencesIn(old: Report, now: Report): readonly Difference[] {
       ? difference(worseResult(result, other), result, other)
       : [];
   });
-  // A wrong outcome explains the state of the services, and one group for it is enough.
-  if (ofResults.length > 0 && outcomes(old) !== outcomes(now)) return ofResults;
+  // A wrong outcome explains the state of the services. Only the loss of a good version makes it a different problem.
+  if (ofResults.length > 0 && outcomes(old) !== outcomes(now)) {
+    const isUndone = entriesOf(old.services).some(
+      ([name, { spec }]) => spec === deployed?.[name] && spec !== now.services[name]?.spec,
+    );
+    const loss = isUndone ? ', and its version is not in force' : '';
+    return ofResults.map((one) => ({ ...one, what: one.what + loss }));
+  }
   const ofServices = entriesOf(old.services).flatMap(([name, service]) => {
     const other = now.services[name] ?? service;
     const what = worseService(service, other, deployed?.[name]);

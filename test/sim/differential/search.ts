@@ -14,7 +14,7 @@ export interface Flags {
   readonly seeds: number;
   readonly minutes: number;
   readonly reseed?: boolean;
-  readonly replay?: string;
+  readonly replay?: Scenario;
 }
 
 export interface Programs {
@@ -32,7 +32,7 @@ const nameOf = ({ ref }: Version): string => ref ?? 'the working tree';
 
 export async function search({ worker, ...versions }: Programs, flags: Flags): Promise<void> {
   const first: Job = { ...versions, seed: flags.from, seedOffset: flags.reseed ? reseedOffset : 0 };
-  if (flags.replay !== undefined) return replay(first, JSON.parse(flags.replay) as Scenario);
+  if (flags.replay !== undefined) return replay(first, flags.replay);
   const pool: Pool<Job, JobResult> = {
     worker,
     processes: availableParallelism(),
