@@ -8,6 +8,7 @@ import { ReleasedSwarm } from '../support/released.ts';
 const longHeartbeat = ['--dispatcher-heartbeat', '150s'];
 
 test.each([
+  ['4c47de7e', 'published=8080,target=80', []],
   ['2ba1786b', 'published=8080,target=80', []],
   ['9b3a56a3', 'published=8080,target=80', []],
   ['6a5cef79', 'published=8080,target=80', []],

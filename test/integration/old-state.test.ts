@@ -14,6 +14,7 @@ import {
 import { join, resolve } from 'node:path';
 import {
   controllersLevel,
+  jobQueuesLevel,
   jobResultsLevel,
   jobTemplatesLevel,
   newestLevel,
@@ -145,6 +146,13 @@ async function continuesQueue(daemon: Daemon, clientsDir: string): Promise<void>
   expect(await wait()).toMatchObject({ Result: { Outcome: 'failed', ExitCode: 4 } });
 }
 
+/** Checks that the template whose job could not start still has its problem. */
+async function reportsFailedStart(daemon: Daemon): Promise<void> {
+  const { stdout } = await daemon.natswarm({}, 'doctor');
+  expect(stdout).toMatch(/broken +cannot start its jobs/);
+  expect(stdout).toContain('/no-such');
+}
+
 describe.each(isFull ? versions : [latestRelease])('%s', (version) => {
   const file = (name: string): string => join(fixtures, version, name);
   const shown = JSON.parse(readFileSync(file('shown.json'), 'utf8')) as Shown;
@@ -171,6 +179,7 @@ describe.each(isFull ? versions : [latestRelease])('%s', (version) => {
       if (level >= controllersLevel) await resumes(join(own, 'client'));
       if (level >= jobResultsLevel) await continuesJobs(daemon, own);
       if (level >= jobTemplatesLevel) await continuesQueue(daemon, own);
+      if (level >= jobQueuesLevel) await reportsFailedStart(daemon);
       await works(daemon);
     });
   });

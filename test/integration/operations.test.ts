@@ -17,6 +17,7 @@ import { letIn, Programs } from '../support/bus-clients.ts';
 import { loadImages, run, SLEEP, until } from '../support/engine.ts';
 import { type OneManager, startManager } from '../support/one-manager.ts';
 import { releasedProgram } from '../support/released-program.ts';
+import { releases } from '../support/releases.ts';
 
 let manager: OneManager;
 let programs: Programs;
@@ -228,25 +229,24 @@ test('unknown fields are warned about or refused, on the bus and over HTTP', asy
   expect(await post('images/prune?DryRun=true', {})).toMatchObject({ status: 400 });
 });
 
-test.each(['1506cad', 'dd4c27b6', '60a07b41', '4b02f0cd', '6a5cef79', '9b3a56a3', '2ba1786b'])(
-  'the SDK of %s works with today’s manager',
-  async (version) => {
-    const { daemon, dir } = manager;
-    const client = await letIn(daemon.socket, dir, `of-${version}`, 'service:web');
-    const natswarm = [process.execPath, releasedProgram(version, dir)];
-    const patch = `patch={"Labels":{"by":"${version}"}}`;
-    expect(
-      await run([...natswarm, 'send', client, 'service.patch', 'id=web', patch]),
-    ).toMatchObject({ code: 0, stderr: '' });
-    expect(await run([...natswarm, 'watch', client, 'web'])).toMatchObject({
-      code: 0,
-      stdout: expect.stringContaining('1'),
-    });
-    expect(await bus('service.get', { id: 'web' })).toMatchObject({
-      Spec: { Labels: { by: version } },
-    });
-  },
-);
+// The first release had no SDK.
+test.each(releases.slice(1))('the SDK of %s works with today’s manager', async (version) => {
+  const { daemon, dir } = manager;
+  const client = await letIn(daemon.socket, dir, `of-${version}`, 'service:web');
+  const natswarm = [process.execPath, releasedProgram(version, dir)];
+  const patch = `patch={"Labels":{"by":"${version}"}}`;
+  expect(await run([...natswarm, 'send', client, 'service.patch', 'id=web', patch])).toMatchObject({
+    code: 0,
+    stderr: '',
+  });
+  expect(await run([...natswarm, 'watch', client, 'web'])).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('1'),
+  });
+  expect(await bus('service.get', { id: 'web' })).toMatchObject({
+    Spec: { Labels: { by: version } },
+  });
+});
 
 test('the other responses match their schemas', async () => {
   const id = 'web';

@@ -19,6 +19,7 @@ export const recordedReleases = [
   { commit: '6a5cef79', version: '0.2.0', level: 24 },
   { commit: '9b3a56a3', version: '0.3.0', level: 25 },
   { commit: '2ba1786b', version: '0.4.0', level: 26 },
+  { commit: '4c47de7e', version: '0.5.0', level: 27 },
 ] as const satisfies readonly Release[];
 
 export const releases: readonly string[] = recordedReleases.map(({ commit }) => commit);

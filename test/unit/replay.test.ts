@@ -30,6 +30,7 @@ const digests: Readonly<Record<string, string>> = {
   '6a5cef79': '226e1ea040c3950d',
   '9b3a56a3': '4cc9a752d673558f',
   '2ba1786b': '0f636001fe8858a6',
+  '4c47de7e': 'c55a2e98ec0e6bd4',
 };
 
 const dir = mkdtempSync(join(tmpdir(), 'natswarm-replay-'));
