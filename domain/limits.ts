@@ -1,4 +1,5 @@
 import { leaseLimits } from './lease-limits.ts';
+import { shortenedInTests } from './test-waits.ts';
 import { volumeLimits } from './volume-limits.ts';
 
 /** All limits of natswarm. Names end in their unit. */
@@ -207,7 +208,7 @@ export const limits = {
   probeMs: 5_000,
   probeBytesMax: MiB,
   /** Time for a routed task to respond to a probe. */
-  routeProbeMs: 60_000,
+  routeProbeMs: shortenedInTests(60_000),
   /** Such requests that one proxy has open. A task that hangs keeps two, and must leave room for the version that mends it. */
   routeProbesMax: 3_000,
   /** Pairs of a hostname and a path in the HTTPS proxy. */

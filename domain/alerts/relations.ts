@@ -17,6 +17,7 @@ import { homesOf } from '../store/homes.ts';
 import { isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isFailure, isTerminal, isWanted } from '../task-state.ts';
+import { shortenedInTests } from '../test-waits.ts';
 import { activeBackupOf } from '../backups/backup.ts';
 import { volumeWord } from '../volumes/directories.ts';
 import { mountsOf } from '../volumes/mounts.ts';
@@ -25,6 +26,9 @@ import { mountsOf } from '../volumes/mounts.ts';
 
 /** `interrupted` ends early enough for a message within five minutes. `unstarted` is for what has never run, and so is not down, ms. */
 export const plannedMs = { interrupted: 270_000, unstarted: 900_000 } as const;
+
+/** How long a task has to run before its service counts as recovered, ms. */
+const probationMs = shortenedInTests(60_000);
 
 function parts(subject: string): readonly [noun: string, id: string] {
   const at = subject.indexOf('/');
@@ -91,7 +95,7 @@ function isAtWork(view: View, job: Service): boolean {
 function isOnProbation(view: View, slot: Slot, wasLooping: boolean, now: number): boolean {
   if (isDone(view, slot, now)) return false;
   const { state, forMs } = healthIn(view, slot, now);
-  if (state !== 'up' || forMs < 60_000) return true;
+  if (state !== 'up' || forMs < probationMs) return true;
   const last = exitsIn(slot).at(-1);
   return (
     wasLooping && last !== undefined && isFailure(last.state) && now - last.at < failureWindowMs

@@ -2,6 +2,7 @@ import { limits } from '../limits.ts';
 import type { Alert } from '../model/alerting.ts';
 import type { Problem } from '../problems/problem.ts';
 import type { View } from '../store/view.ts';
+import { shortenedInTests } from '../test-waits.ts';
 import { alertOf, nameable } from './describe.ts';
 import { graceOf, isUndecided, plannedMs } from './relations.ts';
 
@@ -9,7 +10,11 @@ import { graceOf, isUndecided, plannedMs } from './relations.ts';
  * ms. A problem is sent when it has lasted for `lasted`, of which this manager has seen `seen`. It is over after `gone` without it, and
  * its effects then get until `lasted` to recover.
  */
-export const waitMs = { lasted: 60_000, seen: 30_000, gone: 20_000 } as const;
+export const waitMs = {
+  lasted: shortenedInTests(60_000),
+  seen: shortenedInTests(30_000),
+  gone: shortenedInTests(20_000),
+} as const;
 /** Of the open alerts, so many are kept free for outages. */
 const reserved = 10;
 

@@ -1,6 +1,7 @@
 import type { DiskSpace } from '../disk-room.ts';
 import type { NextRun } from '../spec/schedule-labels.ts';
 import type { View } from '../store/view.ts';
+import { shortenedInTests } from '../test-waits.ts';
 
 /** `critical`: something is down. `warning`: it needs a person. `notice`: it is often intended, and raises no alert. */
 export type Severity = 'critical' | 'warning' | 'notice';
@@ -117,6 +118,6 @@ export interface CertificateTimes {
 }
 
 /** How long a service may lack tasks, and a node be unknown, before that is a problem, ms. */
-export const patienceMs = 30_000;
+export const patienceMs = shortenedInTests(30_000);
 /** Of the services or nodes that share a problem, so many are named. */
 export const namesMax = 12;

@@ -12,6 +12,7 @@ import { sameData } from '../same-data.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import { proxyServiceOf } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
+import { shortenedInTests } from '../test-waits.ts';
 import { routesOf } from './routes.ts';
 import { sitesOf } from './sites.ts';
 
@@ -20,7 +21,7 @@ export interface CheckedSite extends SiteCheck {
 }
 
 /** The time between two checks of a site grows with their number, so that the cost of checking does not, ms. */
-const interval = { leastMs: 30_000, perSiteMs: 300 } as const;
+const interval = { leastMs: shortenedInTests(30_000), perSiteMs: 300 } as const;
 const retry = { firstMs: 2_000, maxMs: interval.leastMs } as const;
 
 interface Turn {

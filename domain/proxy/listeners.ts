@@ -4,6 +4,7 @@ import { groupBy } from '../maps.ts';
 import type { Task } from '../model/objects.ts';
 import type { TaskSockets } from '../model/sockets.ts';
 import { ipv4Number } from '../ipv4.ts';
+import { shortenedInTests } from '../test-waits.ts';
 
 export interface TcpListener {
   /** `*` for all addresses of both families. */
@@ -19,7 +20,11 @@ export interface Reach extends Pick<TaskSockets, 'open' | 'unreachable'> {
 const engineResolver = '127.0.0.11';
 
 /** An application that has never listened may be migrating a database, ms. */
-const settleMs = { wasReady: 30_000, listening: 60_000, silent: 300_000 } as const;
+const settleMs = {
+  wasReady: shortenedInTests(30_000),
+  listening: shortenedInTests(60_000),
+  silent: 300_000,
+} as const;
 
 export function hasSettled(sockets: TaskSockets, unchangedMs: number, wasReady: boolean): boolean {
   const isSilent = sockets.open.length + sockets.unreachable.length === 0;

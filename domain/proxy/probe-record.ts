@@ -1,4 +1,5 @@
 import type { PortResponse, ProbeResult } from '../model/sockets.ts';
+import { shortenedInTests } from '../test-waits.ts';
 
 /** What the probes of one port have shown. */
 export interface ProbeRecord {
@@ -11,7 +12,12 @@ export interface ProbeRecord {
     | undefined;
 }
 
-const timeMs = { retry: 2_000, every: 60_000, rarest: 600_000, overdue: 120_000 } as const;
+const timeMs = {
+  retry: 2_000,
+  every: shortenedInTests(60_000),
+  rarest: 600_000,
+  overdue: shortenedInTests(120_000),
+} as const;
 /** Probes take about a fiftieth of a worker's time at most. */
 const restFactor = 50;
 /** A server that closes later has given up on its application. */

@@ -3,6 +3,7 @@ import { durationWithin } from '../duration.ts';
 import { limits } from '../limits.ts';
 import { usesMesh } from '../model/ports.ts';
 import type { Labels, ServiceSpec, TaskSpec } from '../model/spec.ts';
+import { shortenedInTests } from '../test-waits.ts';
 import { invalid } from './faults.ts';
 import { figureIn } from './figure.ts';
 import { labelOf } from './labels.ts';
@@ -117,7 +118,7 @@ export function scaleRuleOf(spec: RuledSpec): ScaleRule | undefined {
 
 const idleMsDefault = 300_000;
 /** At least some reports of the nodes. */
-const idleMsMin = 30_000;
+const idleMsMin = shortenedInTests(30_000);
 const idleMsMax = 30 * 86_400_000;
 const idleIn = (text: string): number | undefined => durationWithin(text, idleMsMin, idleMsMax);
 

@@ -6,7 +6,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { SLEEP } from '../support/engine.ts';
 import type { Host } from '../support/hosts.ts';
+import { loadTraefik } from '../support/https.ts';
 import { createOn } from '../support/images.ts';
+import { shortWaits } from '../support/short-waits.ts';
 import { SiteSwarm } from '../support/sites.ts';
 import { containerOf, untilManagers } from '../support/swarm-hosts.ts';
 import { mustRun, powerOn } from '../support/volumes.ts';
@@ -48,7 +50,7 @@ const inside = async (host: Host, service: string, script: string): Promise<stri
   host.engine.mustDocker('exec', await containerOf(host, service), 'sh', '-c', script);
 
 beforeAll(async () => {
-  swarm = await SiteSwarm.create(3);
+  swarm = await SiteSwarm.create(3, shortWaits);
   const { hosts } = swarm;
   [h1, h2, h3] = hosts.all as [Host, Host, Host];
   await h2.engine.terminate();
@@ -58,6 +60,7 @@ beforeAll(async () => {
   const [program = '', ...args] = hosts.fabric.enter;
   const flags = `--listen-http=:8002 --visitor-request-limit-exempt-hosts=${hosts.gateway}`;
   ntfy = spawn(program, [...args, 'ntfy', 'serve', ...flags.split(' ')], { stdio: 'ignore' });
+  await Promise.all([h2, h3].map((host) => loadTraefik(host)));
   await swarm.start('manager');
   await secret('url', topic);
   await secret('restic', `RESTIC_REPOSITORY=${join(h1.dir, 'backups')}\nRESTIC_PASSWORD=x`);

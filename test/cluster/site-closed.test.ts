@@ -5,6 +5,7 @@ import { builtEntry } from '../support/daemon.ts';
 import { until } from '../support/engine.ts';
 import type { Host } from '../support/hosts.ts';
 import { loadTraefik } from '../support/https.ts';
+import { shortWaits } from '../support/short-waits.ts';
 import { siteProject, SiteSwarm } from '../support/sites.ts';
 import { managersSeenBy, untilManagers } from '../support/swarm-hosts.ts';
 
@@ -23,7 +24,7 @@ const untilReportedOn = (host: Host): Promise<void> =>
   );
 
 beforeAll(async () => {
-  swarm = await SiteSwarm.create(3);
+  swarm = await SiteSwarm.create(3, shortWaits);
   await Promise.all(swarm.hosts.all.slice(1).map((host) => loadTraefik(host)));
   await swarm.start('manager');
 });

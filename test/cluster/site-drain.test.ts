@@ -44,7 +44,7 @@ async function upload(site: string): Promise<string> {
   const sent = request({ ...swarm.at(site), method: 'PUT' });
   const response = once(sent, 'response') as Promise<[IncomingMessage]>;
   const sending = async (): Promise<void> => {
-    for (const _ of range(0, 12)) await sleep(1_000, sent.write('x'.repeat(100_000)));
+    for (const _ of range(0, 12)) await sleep(500, sent.write('x'.repeat(100_000)));
     sent.end();
   };
   const [[answer]] = await Promise.all([response, sending()]);
@@ -56,13 +56,15 @@ async function upload(site: string): Promise<string> {
 async function replaceThreeTasks(order: string, replicas: number): Promise<readonly string[]> {
   const site = `${order.replace('-', '')}${replicas}`;
   const deploy = { replicas, update_config: { order, monitor: '1s' } };
-  await swarm.mustDeploy(site, project(site, {}, { deploy }));
+  // The slowest request ends 5 s before this limit. The next test has the default limit.
+  const version = (NAME: string) => project(site, { NAME }, { deploy }, { drain: '15s' });
+  await swarm.mustDeploy(site, version('web'));
   const end = new AbortController();
   const ended = once(end.signal, 'abort');
   const visitors = {
     quick: () => sleep(50).then(() => slowly(site, 10)),
-    slow: () => slowly(site, 10_000),
-    slowest: () => slowly(site, 25_000),
+    slow: () => slowly(site, 4_000),
+    slowest: () => slowly(site, 10_000),
     upload: () => upload(site),
     websocket: async () => {
       const { socket, closed } = await webSocket(site);
@@ -77,8 +79,7 @@ async function replaceThreeTasks(order: string, replicas: number): Promise<reado
       results.add(`${kind} ${(await next().catch(String)).replace(/^200 .*/, '200')}`);
   });
   try {
-    for (const count of range(0, 3 / replicas))
-      await swarm.mustDeploy(site, project(site, { NAME: `v${count}` }, { deploy }));
+    for (const count of range(0, 3 / replicas)) await swarm.mustDeploy(site, version(`v${count}`));
   } finally {
     end.abort();
     await Promise.all(visiting);
@@ -116,7 +117,7 @@ test('streams are closed, so an application that waits for its connections holds
   const order: string[] = [];
   void closed.then(() => order.push('websocket'));
   events.resume().on('error', () => order.push('events'));
-  const slow = slowly('chat', 15_000).finally(() => order.push('request'));
+  const slow = slowly('chat', 25_000).finally(() => order.push('request'));
   const results = await resultsAtRate(swarm.at('chat'), 5, () =>
     swarm.mustDeploy('chat', graceful('b')),
   );

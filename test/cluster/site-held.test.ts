@@ -5,6 +5,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { until } from '../support/engine.ts';
 import type { Host } from '../support/hosts.ts';
 import { resultsAtRate, TRAEFIK, visit } from '../support/https.ts';
+import { shortWaits } from '../support/short-waits.ts';
 import { siteApp, SiteSwarm } from '../support/sites.ts';
 import { containerOf, untilManagers } from '../support/swarm-hosts.ts';
 import { mustRun, powerOn } from '../support/volumes.ts';
@@ -14,7 +15,7 @@ let swarm: SiteSwarm;
 let allowList: Record<string, string>;
 
 beforeAll(async () => {
-  swarm = await SiteSwarm.create(3);
+  swarm = await SiteSwarm.create(3, shortWaits);
   await swarm.start();
   const { manager, hosts } = swarm;
   await mustRun(manager, 'proxy', 'enable', `--constraint=node.hostname==${manager.name}`);

@@ -13,6 +13,7 @@ import { until } from '../support/engine.ts';
 import type { Host } from '../support/hosts.ts';
 import { appService, resultsAtRate, visit } from '../support/https.ts';
 import { selfSigned } from '../support/pebble.ts';
+import { shortened, shortWaits } from '../support/short-waits.ts';
 import { siteApp, SiteSwarm } from '../support/sites.ts';
 import { containerOf, said } from '../support/swarm-hosts.ts';
 import { range } from '../support/tier.ts';
@@ -28,7 +29,7 @@ const update = (...args: string[]): Promise<string> =>
   manager.mustDocker('service', 'update', '--detach', '--no-resolve-image', ...args);
 
 beforeAll(async () => {
-  swarm = await SiteSwarm.create(2);
+  swarm = await SiteSwarm.create(2, shortWaits);
   [manager, worker] = [swarm.manager, swarm.hosts.host(2)];
   await swarm.start();
 }, 180_000);
@@ -54,14 +55,14 @@ test('dead routes fail their deploys, a rollout keeps the old task, an upload of
   const labels = {
     'natswarm.scale.min': '0',
     'natswarm.scale.max': '1',
-    'natswarm.scale.idle': '35s',
+    'natswarm.scale.idle': `${shortened(35_000)}ms`,
   };
-  const nap = siteApp(hostOf('nap'), { DELAY: '48000' }, { deploy: { labels } });
+  const nap = siteApp(hostOf('nap'), { DELAY: `${shortened(48_000)}` }, { deploy: { labels } });
   const sleepThroughChecks = async (): Promise<void> => {
     await swarm.mustDeploy('nap', { services: { web: nap } });
     await swarm.untilStatus('nap', 'sleeping', 120_000);
     // longer than the time between two checks
-    await sleep(35_000);
+    await sleep(shortened(35_000));
     expect((await swarm.domain('nap'))?.Status).toBe('sleeping');
   };
   const deploy = { update_config: { order: 'start-first' } };
@@ -75,15 +76,17 @@ test('dead routes fail their deploys, a rollout keeps the old task, an upload of
     upload.end();
   })();
   const response = once(upload, 'response') as Promise<[IncomingMessage]>;
+  // The listeners count as settled after a minute. The rest is for the start of the tasks.
+  const afterSettling = `--timeout=${shortened(60_000) + 40_000}ms`;
   const [first, next, local, other] = await Promise.all([
     swarm.deploy(
       'dead',
       {
         services: { web: siteApp(hostOf('dead'), { BIND: '127.0.0.1' }, { expose: [] }) },
       },
-      '--timeout=100s',
+      afterSettling,
     ),
-    swarm.deploy('live', live({ PORT: '4000', NAME: 'next' }), '--timeout=100s'),
+    swarm.deploy('live', live({ PORT: '4000', NAME: 'next' }), afterSettling),
     // no timeout has to end this one
     swarm.deploy('local', { services: { web: siteApp(hostOf('local'), { BIND: '127.0.0.1' }) } }),
     swarm.deploy(

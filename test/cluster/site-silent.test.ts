@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { until } from '../support/engine.ts';
 import { visit } from '../support/https.ts';
+import { shortened, shortWaits } from '../support/short-waits.ts';
 import { siteProject as project, SiteSwarm, startFirst } from '../support/sites.ts';
 import { said } from '../support/swarm-hosts.ts';
 import { mustRun } from '../support/volumes.ts';
@@ -11,10 +12,13 @@ import { mustRun } from '../support/volumes.ts';
 let swarm: SiteSwarm;
 
 beforeAll(async () => {
-  swarm = await SiteSwarm.create(2);
+  swarm = await SiteSwarm.create(2, shortWaits);
   await swarm.start();
 }, 180_000);
 afterAll(() => swarm.stop());
+
+/** Outlasts the limit of a probe, and allows 40 s for the start of six deploys. */
+const afterProbe = `--timeout=${shortened(60_000) + 40_000}ms`;
 
 const remove = (...stacks: string[]) => swarm.manager.mustDocker('stack', 'rm', ...stacks);
 
@@ -25,15 +29,16 @@ test('silent versions replace nothing, slow ones do, and only a lasting silence 
     swarm.deploy(site, project(site, { NAME: 'next', ...environment }, startFirst), ...flags);
   await Promise.all([
     visit(swarm.at('stall', '/stall/900000')),
-    visit(swarm.at('busy', '/stall/70000')),
+    visit(swarm.at('busy', `/stall/${shortened(70_000)}`)),
   ]);
+  const slowStart = { ADMIN: '9000', DELAY: `${shortened(120_000)}` };
   const statuses = new Set<string | undefined>();
   const deploys = Promise.all([
-    next('mute', { SERVER: 'mute' }, '--timeout=80s'),
-    next('hung', { STALL: '900000' }, '--timeout=80s'),
-    next('admin', { ADMIN: '9000', DELAY: '120000' }),
-    swarm.deploy('first', project('first', { ADMIN: '9000', DELAY: '120000' })),
-    swarm.deploy('never', project('never', { SERVER: 'mute' }), '--timeout=100s'),
+    next('mute', { SERVER: 'mute' }, afterProbe),
+    next('hung', { STALL: '900000' }, afterProbe),
+    next('admin', slowStart),
+    swarm.deploy('first', project('first', slowStart)),
+    swarm.deploy('never', project('never', { SERVER: 'mute' }), afterProbe),
     swarm.deploy('sockets', project('sockets', { STALL: '900000' })),
   ]);
   const settled = Promise.allSettled([deploys]);

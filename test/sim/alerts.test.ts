@@ -141,6 +141,26 @@ describe('three managers', () => {
     await expectOne(/Resolved: \w+ is down/);
   });
 
+  // Tests on hosts shorten these waits.
+  test('an alert waits 60 s, and its resolution 20 s, or until a service has run for 60 s', async () => {
+    /** Rounded down to tens, because the leader looks every 5 s. */
+    const secondsToMessageAfter = async (act: (host: SimHost) => void): Promise<number> => {
+      act(worker);
+      const began = cluster.clock.now();
+      await cluster.run(2 * minute, () => received.length > 0);
+      expect(received.splice(0)).toHaveLength(1);
+      return Math.floor((cluster.clock.now() - began) / 10_000) * 10;
+    };
+    expect(await secondsToMessageAfter(powerOff)).toBe(60);
+    expect(await secondsToMessageAfter(powerOn)).toBe(20);
+
+    const Placement = { Constraints: [`node.id==${worker.id}`] };
+    await change({ TaskTemplate: { ...web().spec.TaskTemplate, Placement } });
+    await cluster.run(5 * minute);
+    expect(await secondsToMessageAfter(powerOff)).toBe(60);
+    expect(await secondsToMessageAfter(powerOn)).toBe(60);
+  });
+
   test('a leader that is lost between a message and its record repeats only that one', async () => {
     respond = () => {
       const { leader } = cluster;

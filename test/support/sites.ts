@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import type { ApiDomain } from '../../domain/model/api-domain.ts';
 import { SLEEP, until } from './engine.ts';
-import { type Host, type Hosts, startHosts } from './hosts.ts';
+import { type Host, type HostOptions, type Hosts, startHosts } from './hosts.ts';
 import { loadTraefik, through, TRAEFIK, withHeaders } from './https.ts';
 import { Pebble } from './pebble.ts';
 import { projectRoot } from './project-files.ts';
@@ -66,8 +66,8 @@ export class SiteSwarm {
     this.pebble = new Pebble(hosts.dir, hosts.fabric);
   }
 
-  static async create(size: number, engineArgs: readonly string[] = []): Promise<SiteSwarm> {
-    return new SiteSwarm(await startHosts(size, {}, () => ({ engineArgs })));
+  static async create(size: number, options: HostOptions = {}): Promise<SiteSwarm> {
+    return new SiteSwarm(await startHosts(size, options));
   }
 
   /** @param role of the other hosts */

@@ -227,7 +227,7 @@ function alertsOf(
 
 /** Each application is a stack on the worker of a new swarm, behind the manager's proxy. */
 export async function runApplications(applications: readonly Application[]): Promise<Results> {
-  const swarm = await SiteSwarm.create(2, [insecureRegistries]);
+  const swarm = await SiteSwarm.create(2, { engineArgs: [insecureRegistries] });
   const end = new AbortController();
   // Each registry adds two listeners.
   setMaxListeners(0, end.signal);

@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { createActor } from 'xstate';
 import { probeMachine } from '../../../../actors/agent/probe.machine.ts';
+import { limits } from '../../../../domain/limits.ts';
 import type { PortResponse, ProbeResult } from '../../../../domain/model/sockets.ts';
 import { pause } from '../../../../lib/clock.ts';
 import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
@@ -9,7 +10,7 @@ import { settle } from '../../../support/settle.ts';
 type Outcome = readonly [ProbeResult | 'unsent', afterS: number];
 type Behaviour = (s: number, isMalformed: boolean) => Outcome;
 const responds: Outcome = ['response', 0];
-const hangs: Outcome = ['silence', 60];
+const hangs: Outcome = ['silence', limits.routeProbeMs / 1_000];
 
 /** The seconds of the changes and of the ordinary probes within ten minutes. */
 async function watch(behave: Behaviour, againAtS?: number) {

@@ -290,7 +290,7 @@ describe('the labels', () => {
     [{ connections: '50%' }, 'natswarm.scale.connections must be a number'],
     [{ connections: '5', idle: '10m' }, 'natswarm.scale.idle needs natswarm.scale.min=0'],
     [
-      { min: '0', idle: '5s' },
+      { min: '0', idle: '29s' },
       'natswarm.scale.idle must be a duration from 30s to 30d, such as 10m',
     ],
     [{ min: '0', idle: 'soon' }, 'natswarm.scale.idle must be a duration'],
