@@ -1,4 +1,5 @@
 // Deploys and rollbacks of projects whose directories are replaced, deleted or linked.
+// Each test has its own stack. They run concurrently, because most of their time is spent waiting for releases to prove stable.
 
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -94,7 +95,7 @@ function project(stack: string, volumes: readonly string[] = ['./data:/data']) {
   };
 }
 
-test('a deploy warns of what a new clone at the same path has replaced, if the service writes to it', async () => {
+test.concurrent('a deploy warns of what a new clone at the same path has replaced, if the service writes to it', async () => {
   const ci = project('ci', ['./data:/data', './db.json:/db.json', './conf:/conf:ro']);
   const clone = 'rm -rf 1; mkdir -p 1/data 1/conf; touch 1/data/README 1/conf/ini 1/db.json';
   node.cheapRepositories(...['data', 'db.json', 'conf'].map((name) => `${ci.root}/1/${name}`));
@@ -129,7 +130,7 @@ test('a deploy warns of what a new clone at the same path has replaced, if the s
   expect(await ci.deploy('1', { version: 5 })).not.toContain('was replaced on node one');
 });
 
-test('a deploy after one by 0.1, and a rollback, name both paths of a writable mount', async () => {
+test.concurrent('a deploy after one by 0.1, and a rollback, name both paths of a writable mount', async () => {
   const shop = project('moved', ['./data:/data', './conf:/conf:ro']);
   await shop.shell('mkdir 1 2');
   await shop.deploy('1', { entry: version01 });
@@ -140,7 +141,7 @@ test('a deploy after one by 0.1, and a rollback, name both paths of a writable m
   expect(warnings(await shop.rollback(1))).toEqual([change(2, 1)]);
 });
 
-test('a task is not stopped for one that lacks its directory, and each advice leads out', async () => {
+test.concurrent('a task is not stopped for one that lacks its directory, and each advice leads out', async () => {
   const shop = project('wiped', ['./cache:/cache']);
   node.cheapRepositories(`${shop.root}/1/cache`);
   await shop.shell('mkdir -p 1/cache; echo page >1/cache/index');
@@ -181,7 +182,7 @@ test('a task is not stopped for one that lacks its directory, and each advice le
   );
 });
 
-test('a rollback stops no task for one whose mount is gone, even if that never had data', async () => {
+test.concurrent('a rollback stops no task for one whose mount is gone, even if that never had data', async () => {
   const shop = project('pruned', ['./conf:/conf:ro', './cache:/cache']);
   await shop.shell('mkdir 1 2');
   for (const checkout of ['1', '2']) await shop.deploy(checkout, { directories: './cache=none' });
@@ -203,7 +204,7 @@ test('a rollback stops no task for one whose mount is gone, even if that never h
 const linkedCheckouts =
   'mkdir shared; echo rows >shared/table; for n in 1 2 3 4; do mkdir $n; ln -s ../shared $n/data; done';
 
-test('checkouts that link to the same directory share one record, which outlasts the first of them', async () => {
+test.concurrent('checkouts that link to the same directory share one record, which outlasts the first of them', async () => {
   const shop = project('linked');
   node.cheapRepositories(`${shop.root}/2/data`);
   await shop.shell(linkedCheckouts);
@@ -230,7 +231,7 @@ test('checkouts that link to the same directory share one record, which outlasts
   expect(existsSync(`${shop.root}/2`)).toBe(false);
 });
 
-test('of several records for one directory, only that in use is backed up, and the others keep their snapshots', async () => {
+test.concurrent('of several records for one directory, only that in use is backed up, and the others keep their snapshots', async () => {
   const shop = project('twice');
   const [first, second] = [`${shop.root}/1/data`, `${shop.root}/2/data`];
   node.cheapRepositories(first);
@@ -257,7 +258,7 @@ test('of several records for one directory, only that in use is backed up, and t
   expect(await shop.inApp('cat /data/table')).toBe('rows');
 });
 
-test('a directory stays tracked after a rollback to a release of 0.1', async () => {
+test.concurrent('a directory stays tracked after a rollback to a release of 0.1', async () => {
   const shop = project('old');
   node.cheapRepositories(`${shop.root}/1/data`);
   await shop.shell('mkdir -p 1/data 2; echo rows >1/data/table');
