@@ -18,8 +18,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # A push or a pull request runs the default tier, and other events the shards of the full tier.
-        part: ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request') && '["default"]' || '["1/4", "2/4", "3/4", "4/4"]') }}
+        # A push or a pull request runs the default tier, and other events the shards of the full tier and the extended tier.
+        part: ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request') && '["default"]' || '["1/4", "2/4", "3/4", "4/4", "extended"]') }}
     # The tests install Debian's packages, and start engines, whose data cannot be on the container's overlay file system.
     container:
       # The default tier uses the oldest supported Node.js, and the full tier the version that servers run.
@@ -38,7 +38,9 @@ jobs:
       - run: apt-get update && apt-get install -y kmod && modprobe br_netfilter
       - if: matrix.part == 'default'
         run: .ci/run
-      - if: matrix.part != 'default'
+      - if: matrix.part == 'extended'
+        run: deploy/test --extended
+      - if: contains(matrix.part, '/')
         run: deploy/test --shard "$SHARD"
         env:
           SHARD: ${{ matrix.part }}
@@ -46,12 +48,13 @@ jobs:
   search:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 120
     container: node:24-bookworm
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
       - run: npm ci --ignore-scripts --no-audit --no-fund
+      - run: npm run search -- --sweeps
       # Each run starts from a random seed. A failure prints the command that repeats it.
       - run: npm run search -- --minutes 60

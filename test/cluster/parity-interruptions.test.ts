@@ -4,8 +4,17 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, describe as always, beforeAll, expect, test } from '@jest/globals';
 import { postgresBin } from '../support/databases.ts';
+import { isExtended } from '../support/extended.ts';
 import { type Difference, dockerOracle, isDocker } from '../support/parity/oracle.ts';
-import { install, installations, on, succeeds, untilOn } from '../support/parity/servers.ts';
+import {
+  install,
+  newInstallation,
+  oldestInstaller,
+  on,
+  succeeds,
+  untilOn,
+  upgradesFrom,
+} from '../support/parity/servers.ts';
 import * as work from '../support/parity/work.ts';
 import { mustRunLong } from '../support/recovery-site.ts';
 import { type SshHost, type SshHosts, startSshHosts } from '../support/ssh-hosts.ts';
@@ -134,7 +143,9 @@ async function observe(): Promise<Record<string, unknown>> {
   };
 }
 
-describe.each(installations)('%s', (installation) => {
+const installations = isExtended ? upgradesFrom(oldestInstaller) : [newInstallation];
+
+describe.each(installations)('$name', (installation) => {
   beforeAll(async () => {
     hosts = await startSshHosts(2, true);
     manager = hosts.host(1);

@@ -2,9 +2,18 @@
 
 import { afterAll, describe as always, beforeAll, beforeEach, expect, test } from '@jest/globals';
 import { SLEEP } from '../support/engine.ts';
+import { isExtended } from '../support/extended.ts';
 import { dockerOracle, isDocker } from '../support/parity/oracle.ts';
-import { install, installations, on, untilOn } from '../support/parity/servers.ts';
+import {
+  install,
+  newInstallation,
+  oldestInstaller,
+  on,
+  untilOn,
+  upgradesFrom,
+} from '../support/parity/servers.ts';
 import * as work from '../support/parity/work.ts';
+import { latestRelease } from '../support/releases.ts';
 import { type SshHost, type SshHosts, startSshHosts } from '../support/ssh-hosts.ts';
 import { canRunSystemd } from '../support/systemd-machine.ts';
 
@@ -63,7 +72,11 @@ const killDaemon = (): Promise<string> =>
     systemctl daemon-reload; systemctl kill --kill-who=main --signal=KILL natswarm`,
   );
 
-describe.each(installations)('%s', (installation) => {
+const installations = isExtended
+  ? upgradesFrom(oldestInstaller)
+  : [newInstallation, ...upgradesFrom(latestRelease)];
+
+describe.each(installations)('$name', (installation) => {
   beforeAll(async () => {
     hosts = await startSshHosts(1, true);
     server = hosts.host(1);
@@ -121,6 +134,9 @@ describe.each(installations)('%s', (installation) => {
       ...(await logsOf(server, [...names, 'unit'])),
     });
   });
+
+  // One reboot shows that an upgrade has installed the units. The extended tier repeats all tests after an upgrade.
+  if (installation.upgradedFrom === latestRelease) return;
 
   test('containers with 60 s of grace stop in parallel, also with a dead daemon', async () => {
     // One after the other, they would exceed the 90 s that systemd allows.

@@ -10,8 +10,9 @@ import { completeSnapshots, firstPassOf } from '../../domain/backups/snapshots.t
 import { Random } from '../../simulation/random.ts';
 import { type Captured, DirectoryCapture } from '../../storage/volumes/captures.ts';
 import { Repository } from '../../storage/volumes/restic.ts';
+import { isExtended } from '../support/extended.ts';
 import { BusyTree, describeTree } from '../support/busy-tree.ts';
-import { isFull, range, seedsToRun } from '../support/tier.ts';
+import { range, seedsToRun } from '../support/tier.ts';
 import { shellIn } from '../support/volumes.ts';
 
 /** Only a file that is a second old is taken from an earlier step. */
@@ -90,7 +91,7 @@ async function expectFrozenFiles({ home }: Volume, { id, warning }: Captured): P
 }
 
 // The chains take longest, so they start first.
-test.concurrent.each(seedsToRun(isFull ? range(1, 11) : [1]))(
+test.concurrent.each(seedsToRun(isExtended ? range(1, 11) : [1]))(
   'each snapshot in a chain of incremental backups has the files of its freeze, seed %i',
   (seed) =>
     withVolume(seed, async (volume) => {
@@ -118,7 +119,7 @@ test.concurrent.each(seedsToRun(isFull ? range(1, 11) : [1]))(
 );
 
 // nine of the default tier's ten seeds fail on 6a5cef79
-test.concurrent.each(seedsToRun(isFull ? range(5, 300, 10) : range(15, 300, 30)))(
+test.concurrent.each(seedsToRun(isExtended ? range(5, 300, 10) : range(15, 300, 30)))(
   'the snapshot has the files of the freeze, without a fallback, seed %i',
   (seed) =>
     withVolume(seed, async (volume) => {

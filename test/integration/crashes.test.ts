@@ -14,7 +14,7 @@ import { kindOf, oneOfEachKind } from '../support/crash.ts';
 import { type Daemon, startDaemon } from '../support/daemon.ts';
 import { type Engine, loadImages, SLEEP, startEngine, until } from '../support/engine.ts';
 import { patient } from '../support/patience.ts';
-import { sample } from '../support/tier.ts';
+import { isFull, sample } from '../support/tier.ts';
 
 const run = promisify(execFile);
 
@@ -156,7 +156,7 @@ test('every kind of actor crashes, and the daemon gets over it', async () => {
     patient(15_000),
     'the task whose actor has crashed to fail, and to say why',
   );
-  for (const kind of sample(others, 8)) {
+  for (const kind of isFull ? others : sample(others, 8)) {
     await crash(oneOfEachKind(await crash()).get(kind) ?? '');
     await until(isWhole, patient(10_000), `another ${kind}`);
   }

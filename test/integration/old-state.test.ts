@@ -6,7 +6,6 @@ import {
   copyFileSync,
   existsSync,
   mkdtempSync,
-  readdirSync,
   readFileSync,
   rmSync,
   writeFileSync,
@@ -22,16 +21,16 @@ import {
 import { letIn } from '../support/bus-clients.ts';
 import { type Daemon, startDaemon } from '../support/daemon.ts';
 import { type Engine, loadImages, run, SLEEP, startEngine, until } from '../support/engine.ts';
+import { releasesOfTier } from '../support/extended.ts';
 import { freePort } from '../support/free-port.ts';
-import { latestRelease, recordedReleases } from '../support/releases.ts';
+import { latestRelease, recordedReleases, releases } from '../support/releases.ts';
 import { stateShown } from '../support/state-shown.ts';
 import { logOf, nodeIdOf } from '../support/swarm-hosts.ts';
 import { isFull } from '../support/tier.ts';
 
 const fixtures = resolve(import.meta.dirname, '../fixtures/state');
-const versions = readdirSync(fixtures, { withFileTypes: true })
-  .filter((entry) => entry.isDirectory())
-  .map(({ name }) => name);
+/** Oldest first. The first one was not released, and its formats had no version. */
+const versions = ['30a6623', ...releases];
 const cli = resolve(import.meta.dirname, '../../dist/cmd/cli.js');
 const mustRun = async (...argv: string[]): Promise<string> => {
   const { code, stdout, stderr } = await run(argv);
@@ -153,7 +152,7 @@ async function reportsFailedStart(daemon: Daemon): Promise<void> {
   expect(stdout).toContain('/no-such');
 }
 
-describe.each(isFull ? versions : [latestRelease])('%s', (version) => {
+describe.each(isFull ? releasesOfTier(versions) : [latestRelease])('%s', (version) => {
   const file = (name: string): string => join(fixtures, version, name);
   const shown = JSON.parse(readFileSync(file('shown.json'), 'utf8')) as Shown;
   const { level = 0 } = recordedReleases.find(({ commit }) => commit === version) ?? {};

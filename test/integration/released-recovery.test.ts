@@ -11,6 +11,7 @@ import { launch } from '../../storage/volumes/programs.ts';
 import { BackupNode } from '../support/backup-node.ts';
 import { builtEntry } from '../support/daemon.ts';
 import { run, until } from '../support/engine.ts';
+import { releasesOfTier } from '../support/extended.ts';
 import { releasedProgram } from '../support/released-program.ts';
 import { recordedReleases } from '../support/releases.ts';
 import { cheapenKeys } from '../support/restic-keys.ts';
@@ -24,7 +25,7 @@ const contents = String.raw`find . ! -name log -printf '%p %y %m %U:%G %n %l\n' 
 /** Changes the volume during its backup, too. */
 const writer = 'n=0; while n=$((n + 1)); do echo $n >>/data/log; sleep 0.1; done';
 
-describe.each(recordedReleases.filter(({ level }) => level >= homesLevel))(
+describe.each(releasesOfTier(recordedReleases.filter(({ level }) => level >= homesLevel)))(
   '$commit',
   ({ commit, level }) => {
     const hasRecovery = level >= copiesLevel;

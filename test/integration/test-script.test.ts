@@ -48,11 +48,13 @@ beforeAll(async () => {
 });
 afterAll(() => rmSync(dir, { recursive: true }));
 
+const whatRan = (): string =>
+  readFileSync(join(dir, 'ran.log'), 'utf8').trim().split(' ').toSorted().join(' ');
+
 async function full(flags = ''): Promise<{ ran: string; code: number; stdout: string }> {
   put('ran.log', '');
   const { code, stdout } = await inside(`setsid --wait deploy/test --full ${flags}`);
-  const ran = readFileSync(join(dir, 'ran.log'), 'utf8').trim().split(' ').toSorted().join(' ');
-  return { ran, code, stdout };
+  return { ran: whatRan(), code, stdout };
 }
 
 const all = `${names.join(' ')} last`;
@@ -104,6 +106,19 @@ test('a run that has passed counts the earlier files, and leaves nothing to resu
   put('b.log', '');
   expect(await full()).toMatchObject({ ran: 'b', code: 0, stdout: ending(7, 0) });
   expect(await full()).toMatchObject({ ran: all, code: 0 });
+});
+
+test('the extended tier has its own rows and the files that import its module, and the full tier only the latter', async () => {
+  const suites = readFileSync(join(dir, 'test/suites.txt'), 'utf8');
+  put('test/suites.txt', `${suites}all extended - integration own\nall full - integration both\n`);
+  put('test/integration/own.test.ts', noting('own'));
+  put('test/integration/both.test.ts', `// ../support/extended.ts\n${noting('both')}`);
+  put('both.log', "fs.appendFileSync('ran.log', `${process.env.NATSWARM_TEST_TIER} `)");
+  put('ran.log', '');
+  expect(await inside('deploy/test --extended')).toMatchObject({ code: 0 });
+  expect(whatRan()).toBe('both extended own');
+  expect(await full()).toMatchObject({ ran: 'a b both c d e f full last', code: 0 });
+  put('test/suites.txt', suites);
 });
 
 test('a file waits for its start while all cores are busy, and no longer', async () => {
@@ -161,4 +176,17 @@ test('the search over seeds ends with its time budget, or with the first batch t
     code: 1,
     stderr: expect.stringMatching(/● a, seed 20.*15 to 24/s),
   });
+});
+
+test('the search runs the sweeps of the files that have one, and fails with them', async () => {
+  cpSync(join(projectRoot, 'test/sim/sweeps.mjs'), join(dir, 'sweeps.mjs'));
+  const sweep = `/*\nimport { sample } from '../support/tier.ts';\n*/\n${noting('sweep')}`;
+  put('test/unit/sweep.test.ts', sweep);
+  put('sweep.log', 'throw new Error(`in the tier ${process.env.NATSWARM_TEST_TIER}`)');
+  put('ran.log', '');
+  expect(await inside(`${process.execPath} search.mjs --sweeps`)).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('in the tier sweeps'),
+  });
+  expect(whatRan()).toBe('sweep');
 });

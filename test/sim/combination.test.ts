@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { errorText, Fault } from '../../domain/errors.ts';
 import { replicasOf } from '../../domain/orchestrate/sleep.ts';
-import { isFull, range, seedsToRun } from '../support/tier.ts';
+import { hasWholeSweeps, isFull, range, seedsToRun } from '../support/tier.ts';
 import { replicas, show } from '../unit/domain/orchestrate/world.ts';
 import { checkReleases } from './check/releases.ts';
 import { BuiltJobs } from './combination/built-jobs.ts';
@@ -111,7 +111,7 @@ const regressions = [
     : []),
 ];
 
-test.each(seedsToRun([...regressions, 13, 38, 63, 88, ...(isFull ? range(1, 26) : [])]))(
+test.each(seedsToRun([...regressions, 13, 38, 63, 88, ...(hasWholeSweeps ? range(1, 26) : [])]))(
   'features and faults in combination, seed %i',
   async (seed) => {
     const scenario = new Scenario(seed);

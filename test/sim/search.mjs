@@ -20,7 +20,9 @@ program
   .option('--minutes <minutes>', 'start no further batch of seeds after this time', number(/^\d+(?:\.\d+)?$/, 'a number of 0 or more'), 10)
   .option('--from <seed>', 'the first seed (default: random)', number(/^\d{1,10}$/, 'a whole number'))
   .option('--seeds <count>', 'the maximum number of seeds', number(/^[1-9]\d*$/, 'a positive whole number'))
+  .option('--sweeps', 'instead, run every case of the sweeps that the test tiers only sample')
   .parse();
+if (program.opts().sweeps) await import('./sweeps.mjs');
 const { minutes, from = randomInt(2 ** 30), seeds = Infinity } = program.opts();
 const [names] = program.processedArgs;
 const files = names.map((name) => `test/${folders[name]}/${name}.test.ts`);

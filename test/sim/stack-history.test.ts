@@ -3,7 +3,7 @@
 import { expect, test } from '@jest/globals';
 import { fetchingOf, listedOf, unfinishedOf } from '../../domain/stacks/history.ts';
 import { ofKinds } from '../../domain/kinds/table.ts';
-import { isFull, range } from '../support/tier.ts';
+import { hasWholeSweeps, range } from '../support/tier.ts';
 import { file, service, Shop, withFiles } from '../unit/domain/stacks/world.ts';
 import { drawOptions } from './options.ts';
 import { boot } from './world/boot.ts';
@@ -92,7 +92,7 @@ test.each(['steady:5', 'broken:5'])(
   'a deploy of %s ends as exactly one release, whenever the leader is killed',
   async (image) => {
     let step = 0;
-    while (await killedAt(step, image)) step += isFull ? 1 : 11;
+    while (await killedAt(step, image)) step += hasWholeSweeps ? 1 : 11;
     expect(step).toBeGreaterThan(10);
   },
   600_000,
@@ -140,5 +140,5 @@ test('the state after many deploys of 50 services is no larger than after 20', (
     return { counts, characters: text.length };
   };
   const early = sizeAfter(0, 20);
-  expect(sizeAfter(20, isFull ? 1_000 : 40)).toEqual(early);
+  expect(sizeAfter(20, hasWholeSweeps ? 1_000 : 40)).toEqual(early);
 }, 900_000);

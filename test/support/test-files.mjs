@@ -8,15 +8,25 @@ const sources = readdirSync('test', { recursive: true }).filter((name) => /\.(?:
 const tests = sources.filter((file) => /^test\/(?:unit|sim|integration|cluster)\/.*\.test\.ts$/.test(file));
 
 /**
- * Each kind is divided evenly, because their seconds cost different amounts of CPU time. The result depends only on checked-in files, so that all machines agree.
+ * The files of the rows of test/suites.txt with this tier and these needs, which are regular expressions.
+ * @type {(tier: string, needs: string) => string[]}
+ */
+function filesOfRows(tier, needs) {
+  const rows = readFileSync('test/suites.txt', 'utf8').matchAll(new RegExp(`^\\w+ +${tier} +${needs} +(\\w+) +(.+)$`, 'gm'));
+  return [...rows].flatMap(([, folder, names]) => names.split(' ').map((name) => `test/${folder}/${name}.test.ts`));
+}
+
+/**
+ * Each kind is divided evenly, because their seconds cost different amounts of CPU time, and because the stages run one after the other.
+ * The result depends only on checked-in files, so that all machines agree.
  * @type {(index: number, count: number) => string[]}
  */
 function shard(index, count) {
-  const calmRows = readFileSync('test/suites.txt', 'utf8').matchAll(/^\w+ +\w+ +\S*(?:calm|alone)\S* +(\w+) +(.+)$/gm);
-  const calm = [...calmRows].flatMap(([, folder, names]) => names.split(' ').map((name) => `test/${folder}/${name}.test.ts`));
-  const shards = Array.from({ length: count }, () => ({ files: [], total: 0, unit: 0, sim: 0, integration: 0, cluster: 0, calm: 0 }));
-  for (const file of tests.toSorted((a, b) => secondsOf(b) - secondsOf(a))) {
-    const kind = calm.includes(file) ? 'calm' : kindOf(file);
+  const extended = filesOfRows('extended', '\\S+');
+  const stages = ['calm', 'alone'].map((need) => ({ need, files: filesOfRows('\\w+', `\\S*${need}\\S*`) }));
+  const shards = Array.from({ length: count }, () => ({ files: [], total: 0, unit: 0, sim: 0, integration: 0, cluster: 0, calm: 0, alone: 0 }));
+  for (const file of tests.filter((one) => !extended.includes(one)).toSorted((a, b) => secondsOf(b) - secondsOf(a))) {
+    const kind = stages.find(({ files }) => files.includes(file))?.need ?? kindOf(file);
     const [lightest] = shards.toSorted((a, b) => a[kind] - b[kind] || a.total - b.total);
     lightest.files.push(file);
     lightest[kind] += secondsOf(file);

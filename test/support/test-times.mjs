@@ -4,7 +4,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 
 const path = new URL('../times.txt', import.meta.url);
 const header = `# Seconds in the default tier, seconds in the full tier, and the file. "deploy/test --record-times" updates this table.\n`;
-const column = process.env.NATSWARM_TEST_TIER === 'full' ? 1 : 0;
+const column = (process.env.NATSWARM_TEST_TIER ?? 'default') === 'default' ? 0 : 1;
 /** For files without a record. */
 const defaultSeconds = { unit: 1, sim: 30, integration: 60, cluster: 240 };
 /** Hundreds of unit tests are faster, and need no row. */

@@ -1,15 +1,23 @@
-/** Set by deploy/test for `--full` and for areas. */
-export const isFull = process.env['NATSWARM_TEST_TIER'] === 'full';
+const tier = process.env['NATSWARM_TEST_TIER'];
+
+/** Set by `deploy/test --extended`. Tests import it from extended.ts. */
+export const isExtended = tier === 'extended';
+
+/** Set by `npm run search -- --sweeps`, which runs the unit tests and simulations that import this or `sample`. */
+export const hasWholeSweeps = tier === 'sweeps';
+
+/** Set by deploy/test for `--full` and for areas, and in the tiers above. */
+export const isFull = tier === 'full' || isExtended || hasWholeSweeps;
 
 /** With NATSWARM_TEST_ENCRYPT=1, test daemons turn on encryption after `docker swarm init`. */
 export const encryptsSwarms = process.env['NATSWARM_TEST_ENCRYPT'] === '1';
 
-/** The cases of a sweep: all of them in the full tier, and `count` evenly spaced ones by default. */
+/** The cases of a sweep: all of them for `npm run search -- --sweeps`, and otherwise `count` evenly spaced ones. */
 export function sample<T>(cases: readonly T[], count: number): T[] {
   const picked = Array.from({ length: count }, (_, n) =>
     Math.floor(((n + 0.5) * cases.length) / count),
   );
-  return cases.filter((_, index) => isFull || picked.includes(index));
+  return cases.filter((_, index) => hasWholeSweeps || picked.includes(index));
 }
 
 /** The numbers from `from` up to, but not including, `to`. */

@@ -7,12 +7,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { projectFiles, projectRoot, readProjectFile } from '../support/project-files.ts';
 
-const rows = readProjectFile('test/suites.txt').matchAll(
-  /^\w+ +(?:default|full) +\S+ +(\w+) +(.+)$/gm,
-);
-const paths = [...rows].flatMap(([, folder, names = '']) =>
-  names.split(' ').map((name) => `test/${folder}/${name}${name.endsWith('/') ? '' : '.test.ts'}`),
-);
+const rows = [
+  ...readProjectFile('test/suites.txt').matchAll(
+    /^\w+ +(default|full|extended) +\S+ +(\w+) +(.+)$/gm,
+  ),
+];
+const pathsOf = ([, , folder, names = '']: RegExpMatchArray): string[] =>
+  names.split(' ').map((name) => `test/${folder}/${name}${name.endsWith('/') ? '' : '.test.ts'}`);
+const paths = rows.flatMap(pathsOf);
 const options = { cwd: projectRoot, encoding: 'utf8' } as const;
 
 test('every integration and cluster test has exactly one row', () => {
@@ -22,7 +24,9 @@ test('every integration and cluster test has exactly one row', () => {
 });
 
 test('no row claims that a unit test or a simulation is left out of the default tier', () => {
-  expect(readProjectFile('test/suites.txt')).not.toMatch(/^\w+ +full +\S+ +(?:unit|sim) /m);
+  expect(readProjectFile('test/suites.txt')).not.toMatch(
+    /^\w+ +(?:full|extended) +\S+ +(?:unit|sim) /m,
+  );
 });
 
 test('every row names tests that exist', () => {
@@ -47,9 +51,10 @@ const listed = (...args: string[]): string[] =>
     .stdout.trim()
     .split('\n');
 
-test('every test file is in exactly one shard', () => {
+test('every test file is in exactly one shard, or in the extended tier', () => {
+  const extended = rows.filter(([, tier]) => tier === 'extended').flatMap(pathsOf);
   const files = ['1', '2', '3'].flatMap((index) => listed('shard', index, '3'));
-  expect(files.toSorted()).toEqual(
+  expect([...files, ...extended].toSorted()).toEqual(
     projectFiles.filter((path) => /^test\/.*\.test\.ts$/.test(path)),
   );
 });

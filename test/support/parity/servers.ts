@@ -6,10 +6,21 @@ import { releasedCommand } from '../released-command.ts';
 import type { SshHost, SshHosts } from '../ssh-hosts.ts';
 import { isDocker, otherSystem } from './oracle.ts';
 
-const upgraded = 'upgraded from 0.3.0';
+/** How a server has got its orchestrator. */
+export interface Installation {
+  readonly name: string;
+  /** The release that was installed first, and then upgraded. */
+  readonly upgradedFrom?: string;
+}
 
-/** The ways in which a server may have got its orchestrator. */
-export const installations: readonly string[] = otherSystem ? [otherSystem] : ['new', upgraded];
+export const newInstallation: Installation = { name: otherSystem ?? 'new' };
+
+/** None if the scenarios run on another system. */
+export const upgradesFrom = (release: string): readonly Installation[] =>
+  otherSystem ? [] : [{ name: `upgraded from ${release}`, upgradedFrom: release }];
+
+/** 0.3.0, the oldest release whose installer is recorded. */
+export const oldestInstaller = '9b3a56a3';
 
 /** Runs a script that has to work, and returns its output. */
 export const on = (host: SshHost, script: string): Promise<string> =>
@@ -30,15 +41,15 @@ export async function untilOn(host: SshHost, script: string): Promise<void> {
 }
 
 /** Forms the swarm, and loads the test images. */
-export async function install(hosts: SshHosts, installation: string): Promise<void> {
+export async function install(hosts: SshHosts, { upgradedFrom }: Installation): Promise<void> {
   if (isDocker) await formDockerSwarm(hosts);
   else {
-    const release = installation === upgraded ? '9b3a56a3' : otherSystem;
+    const release = upgradedFrom ?? otherSystem;
     const command = release ? await releasedCommand(hosts, release) : 'natswarm';
     await Promise.all(hosts.all.map((host) => host.removeEngine()));
     const servers = hosts.all.map(({ name }) => `root@${name}`).join(' ');
     await mustRunLong(hosts.laptop, `${command} node add --init ${servers}`);
-    if (installation === upgraded) await mustRunLong(hosts.laptop, 'natswarm node upgrade');
+    if (upgradedFrom) await mustRunLong(hosts.laptop, 'natswarm node upgrade');
   }
   await hosts.loadImage();
 }
