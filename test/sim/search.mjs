@@ -33,11 +33,13 @@ program
   .option('--minutes <minutes>', 'start no further batch of seeds after this time', number(/^\d+(?:\.\d+)?$/, 'a number of 0 or more'), 10)
   .option('--from <seed>', 'the first seed (default: random)', number(/^\d{1,10}$/, 'a whole number'))
   .option('--seeds <count>', 'the maximum number of seeds', number(/^[1-9]\d*$/, 'a positive whole number'))
+  .option('--sweeps', 'instead, run every case of the sweeps that the test tiers only sample')
   .option('--against <ref...>', 'compare with these commits, and list where users are worse off')
   .option('--candidate <ref>', 'with --against: test this commit instead of the working tree')
   .option('--reseed', 'with --against: give the two sides different internal seeds, to measure noise')
   .option('--replay <json>', 'with --against: play this scenario, and print what each side shows', scenario)
   .parse();
+if (program.opts().sweeps) await import('./sweeps.mjs');
 const { minutes, from = randomInt(2 ** 30), seeds = Infinity, ...comparison } = program.opts();
 if (comparison.against) {
   await searchAgainst({ minutes, from, seeds, ...comparison }).catch((error) => program.error(error.message));
