@@ -29,6 +29,7 @@ export function releaseView(release: Release) {
     Warnings: release.warnings,
     RestartLoop: loop && { Service: loop.service, At: timeOf(loop.at) },
     Failure: failure && {
+      ...compact({ Excused: failure.isExcused, Unproven: failure.isUnproven }),
       What: failure.what,
       Services: failure.services.map(({ name, text }) => ({ Name: name, Text: text })),
     },

@@ -5,7 +5,14 @@ import type { StackApi } from '../../compose/stack-api.ts';
 import type { ApiNode, ApiService, ApiTask } from '../../domain/model/docker-api.ts';
 import { printableLine } from '../../domain/printable.ts';
 import { impactLines } from '../../domain/stacks/impact.ts';
+import { listed } from '../../domain/words.ts';
 import { historyIn, type ReleaseView, type StackHistory } from '../../sdk/release.ts';
+
+/** Whether a rollback may return to the release. */
+const isGood = ({ Outcome, Failure }: Pick<ReleaseView, 'Outcome' | 'Failure'>): boolean =>
+  Outcome === 'succeeded' ||
+  Outcome === 'recorded' ||
+  (Failure?.Excused === true && !Failure.Unproven);
 
 /** Never rejects, because that would hide the release's own error. */
 export async function aftermathOf(api: StackApi, release: ReleaseView): Promise<readonly string[]> {
@@ -19,13 +26,24 @@ export async function aftermathOf(api: StackApi, release: ReleaseView): Promise<
   const isRepeat = history?.Releases.some(
     ({ ID, Number: number }) => number === release.Number && ID !== release.ID,
   );
+  const kept = keptLines(release);
   if (release.Unapplied || isRepeat)
-    return [...state, ...earlierFaultLines(api.stack, release, history)].map(printableLine);
-  const lines =
-    release.Outcome === 'rolled-back'
-      ? state
-      : [...specLines(release, history), ...state, remedyFor(api.stack, release, history)];
-  return lines.map(printableLine);
+    return [...kept, ...state, ...earlierFaultLines(api.stack, release, history)].map(
+      printableLine,
+    );
+  if (release.Outcome === 'rolled-back') return state.map(printableLine);
+  const specs = kept.length > 0 ? kept : specLines(release, history);
+  const remedy = isGood(release) ? [] : [remedyFor(api.stack, release, history)];
+  return [...specs, ...state, ...remedy].map(printableLine);
+}
+
+/** Says why a failed release has kept its changes. */
+function keptLines({ Number: number, Failure }: ReleaseView): readonly string[] {
+  if (!Failure?.Excused) return [];
+  const names = listed(Failure.Services.map(({ Name }) => Name));
+  return [
+    `The changes of release ${number} were kept: it did not change ${names}, which already lacked replicas before it. All other services run.`,
+  ];
 }
 
 async function stateLines(api: StackApi, release: ReleaseView): Promise<readonly string[]> {
@@ -51,8 +69,12 @@ function earlierFaultLines(
   history: StackHistory | undefined,
 ): readonly string[] {
   const current = history?.Releases.find(({ Number: number }) => number === history.Current);
-  if (current === undefined || (current.Outcome !== 'failed' && !current.RestartLoop)) return [];
-  const fault = current.RestartLoop ? 'is in a restart loop' : 'has failed';
+  if (current === undefined) return [];
+  const { Outcome, Failure, RestartLoop } = current;
+  const isLooping =
+    RestartLoop && !Failure?.Services.some(({ Name }) => Name === RestartLoop.Service);
+  if (!isLooping && (Outcome !== 'failed' || isGood(current))) return [];
+  const fault = isLooping ? 'is in a restart loop' : 'has failed';
   return [
     `Release ${current.Number} is still in place, and ${fault}.`,
     remedyFor(stack, { ...current, ...unapplied, Number: current.Number }, history),
@@ -83,10 +105,7 @@ function remedyFor(
   if (history === undefined)
     return `Run "natswarm release ls ${stack}" to find a release to return to.`;
   const good = history.Releases.filter(
-    ({ Number: number, Outcome }) =>
-      number < failed.Number &&
-      number !== failed.Restores &&
-      ['succeeded', 'recorded'].includes(Outcome),
+    (one) => one.Number < failed.Number && one.Number !== failed.Restores && isGood(one),
   );
   const target = good.find(({ RestartLoop }) => !RestartLoop) ?? good[0];
   if (target === undefined)

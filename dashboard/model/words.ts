@@ -77,8 +77,11 @@ export function releaseNote(
   release: ResponseOf<'release.list'>[number]['Releases'][number],
 ): string {
   const { Failure, Restores, Images, RestartLoop } = release;
-  if (RestartLoop) return `${RestartLoop.Service} entered a restart loop`;
-  if (Failure) return `${listed(Failure.Services.map(({ Name }) => Name))} ${Failure.What}`;
+  const names = listed(Failure?.Services.map(({ Name }) => Name) ?? []);
+  const loop = RestartLoop && `${RestartLoop.Service} entered a restart loop`;
+  if (Failure?.Excused) return `changes kept; ${loop ?? `${names} already lacked replicas`}`;
+  if (loop) return loop;
+  if (Failure) return `${names} ${Failure.What}`;
   if (Restores !== undefined) return `rollback to ${Restores}`;
   return listed([...new Set(Object.values(Images).map((image) => image.replace(/@.*/, '')))]);
 }

@@ -11,6 +11,7 @@ import { contentOf, isSameContent, servicesOf, withUnusedFiles } from '../stacks
 import { begin, shortText, type Submitter } from './stacks/begin.ts';
 import { Deploy, nameIn } from './stacks/deploy.ts';
 import { Draft } from './stacks/draft.ts';
+import { unchangedIn } from '../stacks/excuses.ts';
 import {
   attendanceMs,
   authorOf,
@@ -125,6 +126,7 @@ export const releaseSubmit: Command = command(
       isDetached: body.detach === true && !before,
       pruned,
       created,
+      unchanged: unchangedIn(view, stack, [content, stable ?? found], ctx.now),
       ...(before && { before, broken }),
     };
     const own = {
@@ -257,6 +259,10 @@ export function rollbackOf(
     draft.warnings.push(
       `the stack runs release ${target.number} already; to go further back, give a number`,
     );
+  if (to === undefined && steps.length > 0 && current?.failure?.isExcused)
+    draft.warnings.push(
+      `release ${current.number} has failed only for services that it did not change; this rollback undoes the changes that it kept`,
+    );
   for (const { number, loop } of historyOf(draft.view, stack))
     if (loop && (number === target.number || (to === undefined && number > target.number)))
       draft.warnings.push(`in release ${number}, ${loop.service} has entered a restart loop`);
@@ -277,7 +283,8 @@ export const releaseRollback: Command = command(
       body.fetched,
     );
     const pruned = (isEmpty && unfinishedOf(view, body.id)?.work?.pruned) || [];
-    const work = { isDetached: body.detach === true, pruned, created: [] };
+    const unchanged = unchangedIn(view, body.id, [content], ctx.now);
+    const work = { isDetached: body.detach === true, pruned, created: [], unchanged };
     const isRepeat = (isEmpty && isGood(target)) || undefined;
     const own = {
       content,

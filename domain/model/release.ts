@@ -148,13 +148,29 @@ export interface ReleaseFailure {
   /** Completes a sentence about the services. */
   readonly what: string;
   readonly services: readonly { readonly name: string; readonly text: string }[];
+  /** All these services are excused (`domain/stacks/excuses.ts`), so the release has kept its changes. */
+  readonly isExcused?: true;
+  /** An excused service has a version that the last good release lacks, so this release is not good either. */
+  readonly isUnproven?: true;
+}
+
+/** The services that a release does not change, with their replicas when it was applied. */
+export interface UnchangedServices {
+  readonly countedAt: number;
+  readonly services: readonly {
+    readonly name: string;
+    readonly well: number;
+    readonly wanted: number;
+  }[];
 }
 
 export interface ReleaseWork {
   /** No client waits for its outcome. */
   readonly isDetached: boolean;
-  /** IDs of stopped services that are removed when it has succeeded. */
+  /** IDs of stopped services that are removed once its changes are certain to stay. */
   readonly pruned: readonly string[];
+  /** Absent if a leader before 0.6 has begun the release. */
+  readonly unchanged?: UnchangedServices;
   /** Present if a failure is rolled back. */
   readonly before?: StackContent;
   /** Services that did not run before either. That rollback does not wait for them. */

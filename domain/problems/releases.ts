@@ -61,7 +61,10 @@ function problemOf(view: View, release: Release, now: number): readonly Found[] 
 }
 
 /** It names no release to return to, because that depends on the drift at the time of the rollback. */
-function fixAdvice(view: View, { stack, number, content, failure, isUnapplied }: Release): string {
+function fixAdvice(view: View, release: Release): string {
+  const { stack, number, content, failure, isUnapplied } = release;
+  if (isGood(release))
+    return `The changes of release ${number} were kept, because it has failed only for unchanged services that already lacked replicas. Repair those services.`;
   if (isUnapplied) return 'Nothing was changed. Fix the cause, and try again.';
   const isMix = content.services.length > (failure?.services.length ?? 0);
   const others = isMix ? `The other services of ${stack} keep release ${number}. ` : '';

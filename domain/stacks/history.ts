@@ -30,8 +30,11 @@ export const historyOf = (view: View, stack: string): readonly Release[] =>
 export const fetchingOf = (view: View, stack: string): Release | undefined =>
   releasesOf(view, stack).find(({ request }) => request);
 
-export const isGood = ({ outcome }: Release): boolean =>
-  outcome === 'succeeded' || outcome === 'recorded';
+/** Whether a rollback may return to it. A release that has failed only for excused services has proven its own changes. */
+export const isGood = ({ outcome, failure }: Release): boolean =>
+  outcome === 'succeeded' ||
+  outcome === 'recorded' ||
+  (failure?.isExcused === true && !failure.isUnproven);
 
 export const ranWell = (release: Release): boolean => isGood(release) && !release.loop;
 

@@ -4,8 +4,9 @@ import { isDraining } from '../proxy/drain.ts';
 import { sameData } from '../same-data.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
-import { contentOf, isSameContent, servicesOf } from './content.ts';
-import { currentOf, isGood, releasesOf } from './history.ts';
+import { contentOf, driftedIn, isSameContent, servicesOf } from './content.ts';
+import { isExcused } from './excuses.ts';
+import { currentOf, historyOf, isGood, releasesOf } from './history.ts';
 import { servicesToFetch } from './likely-nodes.ts';
 import { serviceStandings, siteStandings, type Standing } from './standing.ts';
 import { hasOnlyWatchedTasks } from './watched.ts';
@@ -16,8 +17,9 @@ import { hasOnlyWatchedTasks } from './watched.ts';
  * 1. It succeeds when all its services have run for a few seconds, and their sites respond. A repeat does not watch the same tasks again.
  * 2. It fails early only for a fault that waiting cannot mend, such as a paused update. Everything else gets until the deadline.
  * 3. A missing certificate never fails it: the domain's DNS record may follow later, and a rollback would not bring one.
- * 4. Services that it prunes are removed only with its success, so a failure leaves them running.
- * 5. All its times are stored, so a new leader continues it.
+ * 4. If only excused services keep it from succeeding, it fails but keeps its changes. The others must first pass rule 1.
+ * 5. Services that it prunes are removed only when it keeps its changes, so that a rollback can restore them.
+ * 6. All its times are stored, so a new leader continues it.
  */
 
 /**
@@ -112,19 +114,34 @@ export function stabilityText({ runningSince }: Release, now: number): string | 
   return `verifying that the services stay up for ${releaseTimeMs.stable / 1_000} s`;
 }
 
+/** The excused services among the open ones. The release waits for them like for any other, until waiting is of no more use. */
+function givenUp(view: View, release: Release, open: readonly Standing[], now: number) {
+  const isLate = now >= (release.deadline ?? 0);
+  if (!isLate && inStates(open, 'failed').length === 0) return [];
+  const excused = open.filter(({ name }) => isExcused(view, release, name, now));
+  return isLate || inStates(excused, 'failed').length > 0 ? excused : [];
+}
+
 export function watchRelease(view: View, release: Release, now: number): readonly Change[] {
   const { stack, deadline = 0, runningSince = now, meta } = release;
-  const services = inStates(serviceStandings(view, release, now), 'waiting', 'failed');
-  const isRunning = services.length === 0;
-  if (isRunning && isProven(view, release, now)) return succeed(view, release, now);
+  const open = inStates(serviceStandings(view, release, now), 'waiting', 'failed');
+  if (open.length === 0 && isProven(view, release, now)) return succeed(view, release, now);
 
+  const excused = givenUp(view, release, open, now);
+  const isJudged = ({ name }: Standing): boolean => !excused.some((one) => one.name === name);
+  const services = open.filter(isJudged);
+  const isRunning = services.length === 0;
   const ranMs = isRunning ? now - runningSince : 0;
-  const sites = awaitedSites(view, stack, ranMs, now);
+  const sites = awaitedSites(view, stack, ranMs, now).filter(isJudged);
+  const tooSlow = `did not converge within ${Math.round((Math.min(now, deadline) - meta.createdAt) / 1_000)} s`;
   const failed = inStates([...services, ...sites], 'failed');
   const { changes, hasRun, hasFailed } = timed(release, isRunning, failed.length > 0, now);
 
   // Success comes before the deadline, so that a leader who looks late does not fail a stack that works.
-  if (hasRun && sites.length === 0) return succeed(view, release, now);
+  if (hasRun && sites.length === 0)
+    return excused.length === 0
+      ? succeed(view, release, now)
+      : excuse(view, release, failureOf(now < deadline ? 'failed' : tooSlow, excused), now);
 
   // A final fault has lasted. If the services run, it can only be that of a site.
   if (hasFailed) return fail(view, release, hasRun ? 'cannot be reached' : 'failed', failed, now);
@@ -133,10 +150,7 @@ export function watchRelease(view: View, release: Release, now: number): readonl
   if (now < deadline) return changes;
 
   // The time is up, and tasks are missing.
-  if (!isRunning) {
-    const waitedS = Math.round((now - meta.createdAt) / 1_000);
-    return fail(view, release, `did not converge within ${waitedS} s`, services, now);
-  }
+  if (!isRunning) return fail(view, release, tooSlow, open, now);
 
   // The services were in time, but their sites have stayed silent.
   if (ranMs >= releaseTimeMs.sites) return fail(view, release, 'cannot be reached', sites, now);
@@ -145,7 +159,8 @@ export function watchRelease(view: View, release: Release, now: number): readonl
   return changes;
 }
 
-function succeed(view: View, release: Release, now: number): readonly Change[] {
+/** Makes the release's changes final. */
+function keepChanges(view: View, release: Release): readonly Change[] {
   const { stack, isRepeat, work } = release;
   // a deploy that has changed nothing adds no version, so it speaks for the current release
   const owner = (isRepeat && currentOf(view, stack)) || release;
@@ -156,7 +171,32 @@ function succeed(view: View, release: Release, now: number): readonly Change[] {
   return [
     ...(work?.pruned ?? []).map((id): Change => ({ op: 'delete', kind: 'service', id })),
     ...(isKnown ? [] : [patchOf('release', owner.id, { content })]),
-    ended(release, 'succeeded', now),
+  ];
+}
+
+const succeed = (view: View, release: Release, now: number): readonly Change[] => [
+  ...keepChanges(view, release),
+  ended(release, 'succeeded', now),
+];
+
+/** Ends a release that has failed only for excused services. */
+function excuse(
+  view: View,
+  release: Release,
+  failure: ReleaseFailure,
+  now: number,
+): readonly Change[] {
+  const { id, stack } = release;
+  // a broken version must not become a target of rollbacks just because it was deployed twice
+  const proven = historyOf(view, stack).findLast(isGood)?.content ?? noContent;
+  const isUnproven = driftedIn(proven, contentOf(view, stack)).some(({ name }) =>
+    failure.services.some((one) => one.name === name),
+  );
+  const excused = { ...failure, isExcused: true, ...(isUnproven && { isUnproven }) } as const;
+  return [
+    ...keepChanges(view, release),
+    patchOf('release', id, { failure: excused }),
+    ended(release, 'failed', now),
   ];
 }
 

@@ -2,8 +2,9 @@ import { controllersLevel, levelOf } from '../format/levels.ts';
 import { isJob } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import type { Release, StackContent } from '../model/release.ts';
-import { exitsIn, healthIn, presentSlots, replicasIn } from '../orchestrate/exits.ts';
-import { earlyCrashMs, isUnknown } from '../orchestrate/health.ts';
+import { endedItself } from '../model/task-phase.ts';
+import { currentIn, exitsIn, healthIn, presentSlots, replicasIn } from '../orchestrate/exits.ts';
+import { earlyCrashMs, isUnknown, isWell } from '../orchestrate/health.ts';
 import type { Plan } from '../orchestrate/plan.ts';
 import type { Slot } from '../orchestrate/slot.ts';
 import { patchOf } from '../store/changes.ts';
@@ -39,10 +40,10 @@ export function planReview(view: View, stack: string, now: number): Plan {
 type Verdict = 'settled' | 'open' | { [Field in keyof Release]?: Release[Field] | undefined };
 
 /**
- * A service that crashes repeatedly. Clean exits may be intended, so they never make a rollback skip a version.
+ * The names of the services that crash repeatedly. Clean exits may be intended, so they never make a rollback skip a version.
  * @param earlyUntil a single crash before this time counts too, until it is outlived
  */
-function crashingIn(view: View, stack: string, now: number, earlyUntil = 0): Service | undefined {
+function crashingIn(view: View, stack: string, now: number, earlyUntil = 0): readonly string[] {
   const crashes = (slot: Slot): boolean => {
     const { state, loop } = healthIn(view, slot, now);
     if (state === 'unknown') return false;
@@ -51,9 +52,9 @@ function crashingIn(view: View, stack: string, now: number, earlyUntil = 0): Ser
     if (isEarly && last.ranMs < earlyCrashMs && ['recovering', 'down'].includes(state)) return true;
     return loop.some((exit) => exit.state !== 'complete');
   };
-  return servicesOf(view, stack).find(
-    (one) => !isJob(one) && presentSlots(view, one).some(crashes),
-  );
+  return servicesOf(view, stack)
+    .filter((one) => !isJob(one) && presentSlots(view, one).some(crashes))
+    .map(({ spec }) => spec.Name);
 }
 
 /** The mark that makes rollbacks skip a release. If the same version runs again, the cause was outside of it. */
@@ -65,29 +66,47 @@ export function markOf(
 ): Release['loop'] {
   const { stack, loop, suspect, endedAt = 0 } = release;
   // it may be superseded before its restart loop can show
-  const crashing = crashingIn(view, stack, now, isSuperseded ? endedAt + earlyCrashMs : 0);
-  if (crashing && isGood(release)) return loop ?? { service: crashing.spec.Name, at: now };
+  const [crashing] = crashingIn(view, stack, now, isSuperseded ? endedAt + earlyCrashMs : 0);
+  if (crashing && isGood(release)) return loop ?? { service: crashing, at: now };
   if (suspect && isSwitchedOff(view, suspect)) return loop ?? { service: suspect, at: now };
   if (loop === undefined || isSwitchedOff(view, loop.service)) return loop;
   const service = view.serviceByName(loop.service);
   return service && !runsItsSpec(view, service, now) ? loop : undefined;
 }
 
-/** Whether the current release has failed or is crashing. A slow start or a lost node is no fault of its version. */
+/** Whether the current release has failed or is crashing. A slow start, a lost node or an excused service is no fault of its version. */
 export function isFaulty(view: View, release: Release, now: number): boolean {
-  if (isGood(release)) return markOf(view, release, now) !== undefined;
+  if (isGood(release)) {
+    const mark = markOf(view, release, now);
+    const culprits = mark ? [mark.service, ...crashingIn(view, release.stack, now)] : [];
+    const excused = release.failure?.services.map(({ name }) => name) ?? [];
+    return culprits.some((name) => !excused.includes(name));
+  }
   if (release.failure) return true;
   // it has yet to succeed, so every crash is an early one
-  if (crashingIn(view, release.stack, now, Infinity)) return true;
+  if (crashingIn(view, release.stack, now, Infinity).length > 0) return true;
   return serviceStandings(view, release, now).some(({ state }) => state === 'failed');
 }
 
-/** Whether a deploy of the same version has failed only for services that have a replica on a lost node. */
+/** Whether the service has a replica on a lost node, or is short only because replicas are unscheduled or were given up with their nodes. */
+function lacksNodes(view: View, service: Service, now: number): boolean {
+  if (replicasIn(view, service, now).some(isUnknown)) return true;
+  const hasNoOtherFault = (slot: Slot): boolean => {
+    const task = currentIn(slot);
+    const health = healthIn(view, slot, now);
+    if (task === undefined || isWell(health)) return true;
+    if (health.state === 'ended') return task.status.state === 'complete' || !endedItself(task);
+    return task.status.state === 'pending';
+  };
+  return !runsItsSpec(view, service, now) && presentSlots(view, service).every(hasNoOtherFault);
+}
+
+/** Whether a deploy of the same version has failed only for services that lack nodes. */
 export function isStrandedRepeat(view: View, { isRepeat, failure }: Release, now: number): boolean {
   if (!isRepeat || failure === undefined) return false;
   return failure.services.every(({ name }) => {
     const service = view.serviceByName(name);
-    return service !== undefined && replicasIn(view, service, now).some(isUnknown);
+    return service !== undefined && lacksNodes(view, service, now);
   });
 }
 
@@ -96,8 +115,8 @@ function ofRelease(view: View, release: Release, now: number): Verdict {
   const loop = markOf(view, release, now);
   if (loop !== release.loop) return { loop };
   if (loop) return 'open';
-  const early = isGood(release) ? crashingIn(view, stack, now, endedAt + earlyCrashMs) : undefined;
-  if (early?.spec.Name !== release.suspect) return { suspect: early?.spec.Name };
+  const [early] = isGood(release) ? crashingIn(view, stack, now, endedAt + earlyCrashMs) : [];
+  if (early !== release.suspect) return { suspect: early };
   if (early) return 'open';
   const hasRun = (ms: number): boolean => (ranForMs(view, stack, now) ?? -1) >= ms;
   // it has converged late, for example behind a canary or an update window, or after a failed start
@@ -121,7 +140,7 @@ function ofDrift(
   now: number,
 ): Verdict {
   const others = drifts.filter((one) => hasDrifted(one, present));
-  if (crashingIn(view, stack, now))
+  if (crashingIn(view, stack, now).length > 0)
     return others.length < drifts.length ? { drifts: others } : 'open';
   const last = drifts.at(-1);
   if (last && !hasDrifted(last, present)) return 'settled';

@@ -75,9 +75,9 @@ export function recordDrift(draft: Draft, stack: string): readonly Release[] {
   const isWell = (ranForMs(view, stack, ctx.now) ?? -1) >= reviewMs.release;
   if (isWell && isSame && isGood(current) && !loop) return [];
   const well = isWell ? [...drifts.filter((one) => hasDrifted(one, present)), present] : drifts;
-  const isRecent = ctx.now - (current.endedAt ?? 0) < leftoverMs;
+  const mayBeMix = !isGood(current) && ctx.now - (current.endedAt ?? 0) < leftoverMs;
   return well.slice(-driftsKept).flatMap((content) => {
-    if (isRecent && isLeftover(view, current, content)) return [];
+    if (mayBeMix && isLeftover(view, current, content)) return [];
     // a service that has rolled itself back has a version that the history has already
     const last = historyOf(view, stack).findLast(isGood);
     if (last && !hasDrifted(last.content, content)) return [];

@@ -1,0 +1,64 @@
+import { isGlobal, isJob } from '../model/mode.ts';
+import { absenceOf } from '../model/node-state.ts';
+import type { Node, Service } from '../model/objects.ts';
+import type { Release, StackContent, UnchangedServices } from '../model/release.ts';
+import { replicasIn } from '../orchestrate/exits.ts';
+import { isWell } from '../orchestrate/health.ts';
+import { replicasOf } from '../orchestrate/sleep.ts';
+import { sameData } from '../same-data.ts';
+import type { View } from '../store/view.ts';
+import { comparable, servicesOf } from './content.ts';
+
+/*
+ * A service is excused if a release does not change it, it was already short of replicas when the release began, and it has
+ * no fewer now. Undoing the release would not help such a service, and would take a fix away from the others.
+ */
+
+/**
+ * Counts the replicas of the services that a release leaves as they are. Jobs are left out, because a deploy runs them again.
+ * @param contents the release's own content, and any other that it may return to
+ */
+export function unchangedIn(
+  view: View,
+  stack: string,
+  contents: readonly StackContent[],
+  now: number,
+): UnchangedServices {
+  const isUnchanged = ({ spec }: Service): boolean =>
+    contents.every(({ services }) => {
+      const other = services.find((one) => one.spec.Name === spec.Name);
+      return other !== undefined && sameData(comparable(other.spec), comparable(spec));
+    });
+  const services = servicesOf(view, stack)
+    .filter((service) => !isJob(service) && isUnchanged(service))
+    .map((service) => {
+      const replicas = replicasIn(view, service, now);
+      const wanted = isGlobal(service) ? Math.max(1, replicas.length) : replicasOf(service);
+      return { name: service.spec.Name, well: replicas.filter(isWell).length, wanted };
+    });
+  return { countedAt: now, services };
+}
+
+/** Whether the node had already failed at this time, but was declared down only later. */
+function wasFailingAt(node: Node | undefined, at: number): boolean {
+  const absence = node && absenceOf(node);
+  if (absence === undefined || absence.since <= at) return false;
+  const { reason, since, until, graceFrom = since } = absence;
+  const heardAt = reason === 'mass-failure' ? graceFrom - (until - since) : graceFrom;
+  return heardAt <= at;
+}
+
+/** Whether the unfinished release is not to blame for the replicas that this service lacks. */
+export function isExcused(view: View, { work }: Release, name: string, now: number): boolean {
+  const { countedAt = 0, services = [] } = work?.unchanged ?? {};
+  const counted = services.find((one) => one.name === name);
+  const service = view.serviceByName(name);
+  if (counted === undefined || service === undefined) return false;
+  const miscounted = [...view.tasksOfService(service.id)].filter(
+    ({ status, nodeId }) =>
+      status.state === 'running' && wasFailingAt(view.node(nodeId), countedAt),
+  );
+  const wellBefore = counted.well - miscounted.length;
+  const wellNow = replicasIn(view, service, now).filter(isWell).length;
+  return wellBefore < counted.wanted && wellNow >= wellBefore;
+}
