@@ -1,9 +1,9 @@
-// What a failed deploy and `natswarm doctor` report about an outage. All tasks run on the worker. The tests build on each other.
+// What a failed deploy and `natswarm doctor` report about an outage. Tasks run on the worker, unless a test says otherwise. The tests build on each other.
 
 import { writeFile } from 'node:fs/promises';
 import { join as path } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { type CommandResult, SLEEP } from '../support/engine.ts';
+import { type CommandResult, SLEEP, until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { join, swarmOfManagers } from '../support/swarm-hosts.ts';
 
@@ -79,6 +79,34 @@ test('a task’s ID selects no container outside the named slot', async () => {
   for (const task of [id, '', '../x'])
     expect(await inspect('shop_web.1', task)).toMatchObject({ status: 404 });
 });
+
+test('a fix stays if the deploy fails only for a service that was down before', async () => {
+  const onManager = { deploy: { placement: { constraints: ['node.role == manager'] } } };
+  const web = (check: string): object => ({ ...service(check), ...onManager });
+  const api = service('true');
+  expect(await deploy({ web: web('true'), old: web('true'), api }, 'blog')).toMatchObject({
+    code: 0,
+  });
+  await manager.mustDocker('node', 'update', '--availability=drain', worker.name);
+  const listed = (): Promise<string> =>
+    manager.mustDocker('stack', 'services', '--format={{.Name}} {{.Replicas}}', 'blog');
+  await until(async () => (await listed()).includes('blog_api 0/1'), 60_000, 'the drain');
+
+  const flags = ['--rollback-on-failure', '--prune', '--timeout=30s'];
+  const { code, stderr } = await deploy({ web: web('echo fixed'), api }, ...flags, 'blog');
+  expect([code, ...stderr.trimEnd().split('\n').slice(-4)]).toEqual([
+    1,
+    expect.stringMatching(/changes of release 2 were kept: .* blog_api/),
+    'Current state of blog:',
+    '  Down: blog_api (0/1 running)',
+    '  Running: blog_web (1/1 running)',
+  ]);
+  expect(await listed()).not.toContain('blog_old');
+  expect(await manager.mustDocker('service', 'inspect', 'blog_web')).toContain('echo fixed');
+  expect((await natswarm('release', 'ls', 'blog')).stdout).toMatch(/2 \*.* failed +changes kept/);
+  await manager.mustDocker('stack', 'rm', 'blog');
+  await manager.mustDocker('node', 'update', '--availability=active', worker.name);
+}, 240_000);
 
 test('doctor advises only a removed node to leave', async () => {
   expect(await failedChecks(worker)).toEqual([]);

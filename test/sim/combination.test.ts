@@ -56,6 +56,12 @@ async function disturb(
       history.push('deployAndRelabel');
       scenario.shop.deployAndRelabel(`good:${world.newId()}`);
     }
+    if (jobs && scenario.shop && (seed + turn) % 40 === 25) {
+      const { shop } = scenario;
+      const run = (ms: number): Promise<void> => scenario.run(ms);
+      if (await shop.deployBesideOutage(`good:${world.newId()}`, run))
+        history.push('deployBesideOutage');
+    }
     const [name, step] = random.pick(chosen);
     history.push(`${world.now / 1_000} ${name}`);
     await attempt(() => step(scenario));

@@ -22,18 +22,20 @@ const runsOnLiveNode = (view: View, { id }: Service): boolean =>
       status.state === 'running' && (view.node(nodeId)?.status.state ?? 'down') !== 'down',
   );
 
-/** No release succeeds while a service that should be running has no container on a live node. */
+/** No release succeeds, or is excused, while a service that should be running has no container on a live node and is not named. */
 export function checkReleases({ applied, store }: Pick<Seen, 'applied' | 'store'>): void {
   for (const { kind, before, after } of applied) {
-    if (kind !== 'release' || after?.outcome !== 'succeeded' || before?.outcome === 'succeeded')
-      continue;
+    if (kind !== 'release' || after === undefined || after.outcome === before?.outcome) continue;
+    if (after.outcome !== 'succeeded' && !after.failure?.isExcused) continue;
+    const named = after.failure?.services.map(({ name }) => name) ?? [];
     const dead = servicesOf(store, after.stack).find(
-      (one) => shouldRun(store, one) && !runsOnLiveNode(store, one),
+      (one) =>
+        !named.includes(one.spec.Name) && shouldRun(store, one) && !runsOnLiveNode(store, one),
     );
     if (dead)
       throw new Violation(
         'release',
-        `release ${after.number} has succeeded without a container of ${dead.spec.Name}`,
+        `release ${after.number} has passed without a container of ${dead.spec.Name}`,
       );
   }
 }

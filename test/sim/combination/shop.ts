@@ -4,11 +4,12 @@ import { planStack } from '../../../domain/commands/stacks/plan-stack.ts';
 import { Fault } from '../../../domain/errors.ts';
 import type { Service, Task } from '../../../domain/model/objects.ts';
 import { endedItself } from '../../../domain/model/task-phase.ts';
-import { currentOf } from '../../../domain/stacks/history.ts';
+import { outageGraceLabel } from '../../../domain/spec/outage-label.ts';
+import { currentOf, unfinishedOf } from '../../../domain/stacks/history.ts';
 import type { Random } from '../../../simulation/random.ts';
 import type { World } from '../../unit/domain/orchestrate/world.ts';
 import { advanceFetches } from '../../unit/domain/stacks/fetches.ts';
-import { containersOf, lacksContainers } from './containers.ts';
+import { containersOf, isUp, lacksContainers } from './containers.ts';
 
 /** What the containers of one version have shown. One that ran only briefly stays `unknown`. */
 interface Version {
@@ -29,6 +30,7 @@ export class Shop {
   readonly #update: object;
   /** In the order in which users have asked for them. */
   readonly #versions: Version[] = [];
+  #databaseLabels: Record<string, string> = {};
 
   constructor(world: World, random: Random, given: object = {}) {
     this.#world = world;
@@ -66,7 +68,8 @@ export class Shop {
     const before = objects();
     this.#submit('missing:1', { rollbackOnFailure: true }, { FailureAction: 'pause' });
     assert.deepEqual(objects(), before, 'a missing image has changed the stack');
-    const { failure, loop, number } = currentOf(world.store, 'shop') ?? {};
+    const { failure: cause, loop, number } = currentOf(world.store, 'shop') ?? {};
+    const failure = cause?.isExcused && !cause.isUnproven ? undefined : cause;
     const tasks = [this.app, this.database].flatMap(({ id }) => world.tasks(id));
     const hasCrashed = tasks.some((task) => endedItself(task) || task.exits?.length);
     if (this.#wouldGoBack()) {
@@ -112,6 +115,32 @@ export class Shop {
       assert.equal(spec.Labels[label], 'kept', `the deploy has undone a change of ${spec.Name}`);
   }
 
+  /**
+   * Deploys a fix with `--rollback-on-failure` while the database's node is down. If the application runs it well, the user must
+   * still find it afterwards, also after a deploy with a wrong tag. Returns whether it was tried.
+   * @param wait lets time pass
+   */
+  async deployBesideOutage(image: string, wait: (ms: number) => Promise<void>): Promise<boolean> {
+    const world = this.#world;
+    // otherwise the database would move to another node
+    this.#databaseLabels = { [outageGraceLabel]: '2h' };
+    this.deploy(`${image}-before`);
+    await wait(40_000);
+    const [database] = containersOf(world, this.database);
+    if (database === undefined || unfinishedOf(world.store, 'shop')) return false;
+    world.lose(database.nodeId);
+    this.deploy(image, { rollbackOnFailure: true });
+    await wait(55_000);
+    const ran = containersOf(world, this.app).filter(
+      (task) => imageOf(task) === image && world.now - (task.runningAt ?? world.now) >= 20_000,
+    );
+    await wait(25_000);
+    const stays = ran.length === 2 && ran.every(({ nodeId }) => isUp(world, nodeId));
+    if (stays) assert.equal(this.#image, image, 'a good fix was undone');
+    this.deployMissingImage();
+    return true;
+  }
+
   #submit(Image: string, flags: object, update: object = {}, duringFetch?: () => void): void {
     const Mounts = [{ Type: 'bind', Source: '/srv/db', Target: '/db' }];
     const specs = [
@@ -121,7 +150,11 @@ export class Shop {
         UpdateConfig: { ...this.#update, ...update },
         TaskTemplate: { ContainerSpec: { Image } },
       },
-      { Name: 'shop_db', TaskTemplate: { ContainerSpec: { Image: 'good:db', Mounts } } },
+      {
+        Name: 'shop_db',
+        Labels: this.#databaseLabels,
+        TaskTemplate: { ContainerSpec: { Image: 'good:db', Mounts } },
+      },
     ];
     const services = specs.map((spec) => ({ spec }));
     const request = { id: 'shop', services, timeoutMs: 60_000, replace: true, ...flags };

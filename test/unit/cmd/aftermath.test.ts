@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, test } from '@jest/globals';
+import { describe, expect, test } from '@jest/globals';
 import { socketHost } from '../../../client/ask-daemon.ts';
 import { aftermathOf } from '../../../cmd/release/aftermath.ts';
 import { failureReport } from '../../../compose/failure.ts';
@@ -106,6 +106,33 @@ test('an unchanged deploy that fails during a node’s grace period names the no
     [sitesPath]: [],
   });
   expect(text).toBe('Current state of shop:\n  Unknown: web (its node is down)');
+});
+
+describe('a release that has failed only for excused services', () => {
+  const Failure = { What: 'failed', Services: [{ Name: 'api', Text: '' }], Excused: true };
+  const responses = (own: object) => {
+    const Releases = [
+      { ...failed, ...own },
+      { ID: 'r2', Number: 2, Outcome: 'succeeded' },
+    ];
+    return { '/natswarm/releases': [{ ID: 'shop', Current: 3, Drift: [], Releases }] };
+  };
+
+  test('says that its changes were kept, and advises no rollback', async () => {
+    const text = await ending(responses({ Failure }), { Failure });
+    expect(text).toMatch(/release 3 were kept: .* api/);
+    expect(text).not.toContain('rollback');
+  });
+
+  test('advises a rollback if the version of such a service never ran well', async () => {
+    const own = { Failure: { ...Failure, Unproven: true } };
+    expect(await ending(responses(own), own)).toMatch(/were kept[^]*rollback shop"/);
+  });
+
+  test('is not blamed after a later deploy with a wrong tag', async () => {
+    const mistyped = { ID: 'r4', Number: 4, Unapplied: true };
+    expect(await ending(responses({ Failure }), mistyped)).not.toContain('Release 3');
+  });
 });
 
 function healthReport(Id: string, outputs: readonly unknown[]): Promise<string> {
