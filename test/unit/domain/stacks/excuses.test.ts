@@ -138,7 +138,7 @@ describe('with a replica of an unchanged service lost', () => {
   test('the history and the alert say that the changes were kept, and advise no rollback', () => {
     const release = deploy('web:2', undoing);
     expect(releaseNote(releaseView(release))).toMatch(/^changes kept; shop_api/);
-    const [{ why = '' } = {}] = releaseProblems(shop.store, shop.world.now);
+    const why = releaseProblems(shop.store, shop.world.now)[0]?.why;
     expect(why).toContain('were kept');
     expect(why).not.toContain('rollback');
   });
