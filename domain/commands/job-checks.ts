@@ -6,11 +6,9 @@ import type { Service } from '../model/objects.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { keepsRun, presentRunLabels } from '../orchestrate/next-version.ts';
 import { clientLabel } from '../spec/client-label.ts';
-import { ownerNameOf, sidecarLabel } from '../spec/compose-labels.ts';
-import { volumeSourcesIn } from '../spec/engine-labels.ts';
+import { sidecarLabel } from '../spec/compose-labels.ts';
 import { envSecretsOf } from '../spec/env-secrets.ts';
 import { invalid } from '../spec/faults.ts';
-import { jobBefore } from '../spec/gate-labels.ts';
 import { checkJobLabels, jobDurationIn, jobLabels } from '../spec/job-labels.ts';
 import {
   concurrencyIn,
@@ -18,7 +16,8 @@ import {
   jobTemplateLabels,
   parametersIn,
 } from '../spec/job-template.ts';
-import { labelOf, startsAfter } from '../spec/labels.ts';
+import { labelOf } from '../spec/labels.ts';
+import { dependenciesOf } from '../spec/required-services.ts';
 import { stackOf } from '../spec/stack-label.ts';
 import { serviceMeant } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
@@ -94,15 +93,6 @@ function checkParameters({ Labels, TaskTemplate }: ServiceSpec): void {
   if (taken !== undefined)
     throw invalid(`label ${parameters}: variable ${taken} is set from a secret`);
 }
-
-/** Returns the names of the services without which this one cannot start or be updated. */
-const dependenciesOf = ({ Labels, TaskTemplate }: ServiceSpec): readonly string[] =>
-  [
-    ...startsAfter(Labels ?? {}),
-    jobBefore(Labels ?? {}),
-    ownerNameOf(TaskTemplate),
-    ...volumeSourcesIn(TaskTemplate?.ContainerSpec?.Labels).map(({ name }) => name),
-  ].filter((name) => name !== undefined);
 
 function checkNoDependents(view: View, template: ServiceSpec): void {
   const isIt = (name: string): boolean => name.toLowerCase() === template.Name.toLowerCase();

@@ -3,6 +3,7 @@
  *
  * 1. A change survives if the release leaves that field, service, secret or config alone. Otherwise the release wins.
  * 2. The automatic rollback of an earlier release or update is not such a change: it must not undo a part of this release.
+ * 3. A release needs the jobs that it runs, and whatever they or its changed services depend on. It recreates those if they were removed.
  */
 import { imageOfService } from '../images/in-use.ts';
 import { withImageOf } from '../images/with-image.ts';
@@ -11,6 +12,10 @@ import type { Baseline, StackContent } from '../model/release.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { isActive } from '../orchestrate/update-state.ts';
 import { sameData } from '../same-data.ts';
+import { isJobTemplate } from '../spec/job-template.ts';
+import { dependenciesOf } from '../spec/required-services.ts';
+import { scheduleOf } from '../spec/schedule-labels.ts';
+import { stackOf } from '../spec/stack-label.ts';
 import type { View } from '../store/view.ts';
 import { comparable, contentOf, newestOf, servicesOf, withUnusedFiles } from './content.ts';
 import { unfinishedOf } from './history.ts';
@@ -51,6 +56,11 @@ function fallbacksOf(view: View, stack: string): Baseline['fallbacks'] {
 const hasSameImage = (a: ServiceSpec, b: ServiceSpec): boolean =>
   imageOfService({ spec: a }) === imageOfService({ spec: b });
 
+/** Whether a release changes the service or runs it. A deploy runs every job except templates and scheduled jobs. */
+const isAffected = (base: ServiceSpec | undefined, spec: ServiceSpec): boolean =>
+  !sameData(base && comparable(base), comparable(spec)) ||
+  (isJob({ spec }) && !isJobTemplate(spec) && !scheduleOf(spec));
+
 /** What has happened to a stack during a release's fetch. Without such a release, it reports no changes. */
 export class Interim {
   readonly #view: View;
@@ -74,7 +84,7 @@ export class Interim {
     const { base, planned, present, fallbacks } = this.#versionsOf(name);
     if (this.#baseline === undefined || fallbacks.length > 0) return false;
     if (base === undefined || planned === undefined) return base === planned;
-    if (present === undefined) return sameData(comparable(base), comparable(planned));
+    if (present === undefined) return !this.#neededSpecs().has(planned);
     // A deploy runs even an unchanged job again.
     return sameData(base, planned) && !sameData(base, present) && !isJob({ spec: present });
   }
@@ -89,6 +99,22 @@ export class Interim {
       ![base, ...fallbacks].some((one) => hasSameImage(one, present));
     const merged = mergeSpec({ base, wanted, present, fallbacks });
     return withImageOf(merged, keepsImage ? present : planned);
+  }
+
+  /** Returns the specs that the release changes or runs, and those on which they depend. */
+  #neededSpecs(): ReadonlySet<ServiceSpec> {
+    const specs = this.#planned.map(({ spec }) => spec);
+    const needed = new Set(
+      specs.filter((spec) => isAffected(this.#versionsOf(spec.Name).base, spec)),
+    );
+    // The loop also visits the specs that it adds.
+    for (const spec of needed)
+      for (const name of dependenciesOf(spec)) {
+        const inStack = specIn(this.#planned, `${stackOf(spec.Labels)}_${name}`);
+        const dependency = inStack ?? specIn(this.#planned, name);
+        if (dependency) needed.add(dependency);
+      }
+    return needed;
   }
 
   #versionsOf(name: string) {

@@ -94,6 +94,63 @@ describe.each<[string, () => string]>([
   });
 });
 
+describe('a service that the release lists unchanged, and that is removed during the fetch', () => {
+  const asJob = { Mode: { ReplicatedJob: {} }, UpdateConfig: undefined, RollbackConfig: undefined };
+  const job = (Labels = {}) => service('job', 'job:1', {}, { ...asJob, Labels });
+  const scheduled = job({ 'natswarm.schedule': 'never' });
+  const after = (name: string) => ({ 'natswarm.start-after': name });
+  const before = { 'natswarm.update.before': 'job' };
+
+  /** Removes these services while `web`, which has these labels, goes from version 2 to 1. */
+  function removeAll(others: readonly { spec: { Name: string } }[], Labels: object, how: string) {
+    const content = (version: number) => [
+      service('web', `web:${version}`, {}, { Labels }),
+      ...others,
+    ];
+    for (const version of [1, 2]) shop.deploy(content(version), { prune: true });
+    const names = others.map(({ spec }) => spec.Name);
+    const present = () => names.flatMap((name) => shop.store.serviceByName(name) ?? []);
+    duringFetch(
+      () =>
+        how === 'deploy'
+          ? shop.submit(content(1))
+          : shop.world.send('release.rollback', { id: 'shop' }).id,
+      () => {
+        for (const { id } of present()) shop.world.send('service.remove', { id });
+      },
+    );
+    expect(shop.running()).toContain('web:1');
+    return present();
+  }
+
+  test.each([
+    ['a job', job(), {}],
+    ['a job before an update', job(), before],
+    ['a scheduled job before an update', scheduled, before],
+    ['a job after which a changed service starts', job(), after('job')],
+  ])('is recreated and run by a deploy: %s', (_, removed, Labels) => {
+    const tasks = removeAll([removed], Labels, 'deploy').flatMap(({ id }) => shop.world.tasks(id));
+    expect(new Set(tasks.map(({ status }) => status.state))).toEqual(new Set(['complete']));
+  });
+
+  test('is recreated by a rollback if it is a job', () => {
+    expect(removeAll([job()], before, 'rollback')).toHaveLength(1);
+  });
+
+  test.each(['deploy', 'rollback'])('is recreated by a %s if a changed service needs it', (how) => {
+    const api = service('api', 'api:1', {}, { Labels: after('cache') });
+    removeAll([api, service('cache', 'cache:1')], after('api'), how);
+    expect(shop.running()).toEqual(['api:1', 'cache:1', 'web:1']);
+  });
+
+  test.each([
+    ['a scheduled job', scheduled],
+    ['a job template', job({ 'natswarm.job.parameters': '' })],
+  ])('stays removed if the deploy would not run it: %s', (_, removed) => {
+    expect(removeAll([removed], {}, 'deploy')).toEqual([]);
+  });
+});
+
 test('an image that survives does not get the credentials of the release', () => {
   const db = { ...service('db', 'db:1', { User: 'db' }), registryAuth: 'for-the-hub' };
   duringFetch(
