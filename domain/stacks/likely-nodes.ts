@@ -8,7 +8,7 @@ import type { ServiceNodes, StackContent } from '../model/release.ts';
 import type { ServiceSpec, TaskSpec } from '../model/spec.ts';
 import { placeholderTask } from '../orchestrate/new-task.ts';
 import { runningTasksOf } from '../orchestrate/own-registry.ts';
-import { hasAffinity } from '../schedule/affinity.ts';
+import { affinityOf, hasAffinity } from '../schedule/affinity.ts';
 import { filtersOf, platformTest } from '../schedule/filter.ts';
 import { loadedNodeOf, loadedNodes, loadOf } from '../schedule/load.ts';
 import type { LoadedNode, NodeSet } from '../schedule/node-set.ts';
@@ -17,6 +17,7 @@ import { unknownUse } from '../schedule/real-use.ts';
 import { isJobTemplate } from '../spec/job-template.ts';
 import { startsAfter } from '../spec/labels.ts';
 import type { View } from '../store/view.ts';
+import { HomeDrafts } from '../volumes/drafts.ts';
 
 /** A start-first update needs a place beside the old task, and a node may fail meanwhile. */
 const sparePlaces = 2;
@@ -71,17 +72,26 @@ export function templatesToFetch(
     if (!isJobTemplate(spec) || (present && imageOf(present) === imageOf(spec.TaskTemplate)))
       return [];
     const task = placeholderTask({ id, meta, specVersion: 0, spec }, 0, now);
-    // Running jobs may fill the nodes now, and will leave them.
-    const filters = filtersOf(task, view).filter(({ isAboutRoom }) => !isAboutRoom);
+    const suitable = nodesThatCouldRun(view, task, now);
     hosts ??= loadedNodes(view);
-    const nodeIds = [...hosts.byLoad()]
-      .filter((host) => filters.every((filter) => filter.accepts(host)))
-      .slice(0, 1 + sparePlaces)
-      .map(({ node }) => node.id);
+    const nodeIds = Array.from(hosts.byLoad(), ({ node }) => node.id)
+      .filter((nodeId) => suitable.has(nodeId))
+      .slice(0, 1 + sparePlaces);
     return nodeIds.length > 0 || fitsNoPlatform(view, spec)
       ? { serviceId: id, nodeIds, needed: 1 }
       : [];
   });
+}
+
+/** Returns the IDs of the nodes that could run a job's task if they were empty, because running jobs will leave them. */
+function nodesThatCouldRun(view: View, task: Task, now: number): ReadonlySet<string> {
+  const filters = filtersOf(task, view);
+  const affinity = affinityOf(view, new HomeDrafts(view), task, filters, now);
+  const attempts = 'err' in affinity ? [filters] : affinity.attempts;
+  const suitable = [...loadedNodes(view, []).hosts()].filter((host) =>
+    attempts.some((attempt) => attempt.every((filter) => filter.accepts(host))),
+  );
+  return new Set(suitable.map(({ node }) => node.id));
 }
 
 /** Rehearses the placement of the new tasks. They stay in `hosts`, so that the next service finds their load. */

@@ -6,6 +6,7 @@ import type { FetchReport, Release, ReleaseFailure, ServiceNodes } from '../mode
 import type { ServiceSpec } from '../model/spec.ts';
 import { runningTasksOf } from '../orchestrate/own-registry.ts';
 import { sameData } from '../same-data.ts';
+import { isJobTemplate } from '../spec/job-template.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
@@ -110,13 +111,13 @@ function spreadWarning(view: View, fetch: ServiceFetch, reportOf: ReportOf): str
 
 /**
  * Returns the nodes whose failed pulls are repeated: too few nodes have the image, but one has, so its tag is right.
- * A wrong tag fails everywhere, and is never retried.
+ * A service's image that fails everywhere is not retried, so that a wrong tag fails at once. A job template's is: few nodes fetch it, perhaps one.
  */
 export function nodesToRetry(fetch: ServiceFetch, reportOf: ReportOf): readonly string[] {
-  const { serviceId, askedIds, needed } = fetch;
+  const { serviceId, spec, askedIds, needed } = fetch;
   const lacking = lackingIds(fetch, reportOf);
   const holders = askedIds.length - lacking.length;
-  if (holders === 0 || holders >= needed) return [];
+  if (holders >= needed || (holders === 0 && !isJobTemplate(spec))) return [];
   return lacking.filter((id) => hasResult(reportOf(serviceId, id)));
 }
 

@@ -1,6 +1,6 @@
 // Pull failures and a leader change while a release fetches its image.
 
-import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { releaseView } from '../../api/view/release.ts';
 import { limits } from '../../domain/limits.ts';
 import type { Service } from '../../domain/model/objects.ts';
@@ -11,6 +11,7 @@ import { service } from '../unit/domain/stacks/world.ts';
 import { drawOptions } from './options.ts';
 import { boot } from './world/boot.ts';
 import { Cluster } from './world/cluster.ts';
+import type { SimHost } from './world/daemon.ts';
 
 const image = 'steady:2';
 /** These nodes share no images, so the search among them times out before the first pull. */
@@ -72,6 +73,42 @@ test('an image that no node can get fails the release without a retry', async ()
   await submit(image);
   await cluster.run(searchMs + 1_500);
   expect(release().outcome).toBe('failed');
+});
+
+describe('a job template that only one node may run', () => {
+  async function submitWhilePullsFail(forMs: number): Promise<void> {
+    const host = cluster.hosts.find((one) => one !== cluster.leader) as SimHost;
+    host.engine.missingImages.add(image);
+    cluster.clock.setTimeout(() => host.engine.missingImages.delete(image), forMs);
+    const spec = {
+      Name: 'shop_render',
+      Labels: { 'natswarm.job.parameters': '' },
+      Mode: { ReplicatedJob: {} },
+      TaskTemplate: {
+        ContainerSpec: { Image: image },
+        Placement: { Constraints: [`node.id==${host.id}`] },
+      },
+    };
+    await send('release.submit', { id: 'shop', services: [{ spec }] });
+  }
+
+  test('is deployed if that node cannot pull for 5 s', async () => {
+    await submitWhilePullsFail(searchMs + 5_000);
+    await finish();
+    expect(release().outcome).toBe('succeeded');
+  });
+
+  test.each([false, true])(
+    'fails the release if the retries fail too; leader change: %s',
+    async (isLeaderLost) => {
+      await submitWhilePullsFail(600_000);
+      await cluster.run(searchMs + 3_000);
+      expect(release().fetch?.progress).toMatchObject([{ state: 'waiting' }]);
+      if (isLeaderLost) cluster.leader?.kill();
+      await cluster.run(isLeaderLost ? 60_000 : 12_000);
+      expect(release()).toMatchObject({ outcome: 'failed', isUnapplied: true });
+    },
+  );
 });
 
 test('a new leader keeps a scale that was set during the fetch', async () => {

@@ -9,6 +9,8 @@ import { pinsFollowing } from '../../../../domain/transfers/pins.ts';
 import { directoryName } from '../../../../domain/volumes/directories.ts';
 import { volumeUses } from '../../../../domain/volumes/mounts.ts';
 import { groupOf } from '../../../../domain/commands/home-fit.ts';
+import { patchOf } from '../../../../domain/store/changes.ts';
+import { range } from '../../../support/tier.ts';
 import { file, service, Shop, withFiles } from './world.ts';
 
 let shop: Shop;
@@ -142,6 +144,57 @@ describe('the image of a template', () => {
     shop.deploy([template({ Image: 'render:1' }, full, { 'natswarm.job.concurrency': '2' })]);
     dispatch('a', 'b');
     expect(shop.deploy([template({ Image: 'missing:2' }, full)]).outcome).toBe('failed');
+  });
+
+  /** Deploys a template while only these nodes can pull, and returns the outcome and the nodes that were asked to. */
+  function deployWithPullsOn(nodeIds: readonly string[], changed: object) {
+    const asked = new Set<string>();
+    shop.registry = (_, nodeId) => {
+      asked.add(nodeId);
+      return nodeIds.includes(nodeId) ? { state: 'here' } : { state: 'failed', error: 'no space' };
+    };
+    return [shop.deploy([changed]).outcome, [...asked]];
+  }
+
+  test.each([
+    ['memory', { MemoryBytes: 64e9 }],
+    ['CPUs', { NanoCPUs: 32e9 }],
+    ['a GPU', { GenericResources: [{ DiscreteResourceSpec: { Kind: 'gpu', Value: 1 } }] }],
+  ])(
+    'is fetched only by the node that has what the jobs reserve, even if it is full: %s',
+    (_, Reservations) => {
+      const { store, world } = shop;
+      for (const n of range(3, 7)) world.addNode(`n${n}`);
+      const generic = [{ DiscreteResourceSpec: { Kind: 'gpu', Value: 1 } }];
+      const resources = { nanoCpus: 32e9, memoryBytes: 64e9, generic };
+      world.apply([
+        patchOf('node', 'n6', { description: { ...store.node('n6')!.description!, resources } }),
+      ]);
+      const version = (Image: string) => template({ Image }, { Resources: { Reservations } });
+      expect(deployWithPullsOn(['n6'], version('render:1'))).toEqual(['succeeded', ['n6']]);
+      dispatch('a');
+      expect(tasksOf('a')).toMatchObject([{ nodeId: 'n6', status: { state: 'running' } }]);
+      expect(deployWithPullsOn(['n6'], version('render:2'))).toEqual(['succeeded', ['n6']]);
+    },
+  );
+
+  test('is not fetched if no node is large enough', () => {
+    const huge = template(
+      { Image: 'render:1' },
+      { Resources: { Reservations: { MemoryBytes: 64e9 } } },
+    );
+    expect(deployWithPullsOn([], huge)).toEqual(['succeeded', []]);
+  });
+
+  test('is fetched only by the node that has the jobs’ pinned volume', () => {
+    for (const n of range(3, 7)) shop.world.addNode(`n${n}`);
+    const Mounts = [{ Type: 'volume', Source: 'data', Target: '/data' }];
+    const version = (Image: string) =>
+      template({ Image, Mounts }, {}, { 'natswarm.volumes': 'pinned' });
+    shop.deploy([version('render:1')]);
+    dispatch('a');
+    const home = [tasksOf('a')[0]!.nodeId];
+    expect(deployWithPullsOn(home, version('render:2'))).toEqual(['succeeded', home]);
   });
 
   test('is not fetched from a registry that the same release starts', () => {
