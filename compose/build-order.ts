@@ -13,6 +13,8 @@ export interface BuildTarget {
   readonly image: string;
   /** The images of other targets that its Dockerfile uses by their tags. */
   readonly bases: readonly string[];
+  /** With `pull: true`, those images come from their registries, and are listed here instead. */
+  readonly pulled: readonly string[];
 }
 
 export function buildTargets(project: ComposeProject): readonly BuildTarget[] {
@@ -24,8 +26,9 @@ export function buildTargets(project: ComposeProject): readonly BuildTarget[] {
   return [...groups.values()].map((group) => {
     const { image = '', build = {} } = group[0]?.[1] ?? {};
     const used = imagesUsedBy(build);
-    const bases = images.filter((one) => one !== shortImageName(image) && used.includes(one));
-    return { services: group.map(([name]) => name), image, bases };
+    const others = images.filter((one) => one !== shortImageName(image) && used.includes(one));
+    const [bases, pulled] = build.pull ? [[], others] : [others, []];
+    return { services: group.map(([name]) => name), image, bases, pulled };
   });
 }
 
@@ -70,10 +73,16 @@ function imagesUsedBy(build: ComposeBuild): readonly string[] {
   return used;
 }
 
-/** Splits targets into rounds, so that each base is built before the targets that use it. Those of a cycle share the last round. */
+/**
+ * Splits targets into rounds, so that each base is built before the targets that use it, but after those that pull it: without buildx, a
+ * pull moves its tag. The targets of a cycle share the last round.
+ */
 export function buildRounds(targets: readonly BuildTarget[]): readonly (readonly BuildTarget[])[] {
   const pending = targets.map(({ image }) => shortImageName(image));
-  const ready = targets.filter(({ bases }) => !bases.some((base) => pending.includes(base)));
+  const toPull = targets.flatMap(({ pulled }) => pulled);
+  const ready = targets
+    .filter(({ bases }) => !bases.some((base) => pending.includes(base)))
+    .filter(({ image }) => !toPull.includes(shortImageName(image)));
   if (ready.length === 0 || ready.length === targets.length) return [targets];
   return [ready, ...buildRounds(targets.filter((target) => !ready.includes(target)))];
 }

@@ -41,6 +41,7 @@ export interface ComposeBuild {
   readonly dockerfile?: string;
   readonly dockerfile_inline?: string;
   readonly target?: string;
+  readonly pull?: boolean;
   readonly args?: Readonly<Record<string, string | null>>;
   readonly additional_contexts?: Readonly<Record<string, string>>;
   readonly tags?: readonly string[];

@@ -35,6 +35,12 @@ test.each<[string, ComposeBuild]>([
   expect(roundsOf(withChild(dockerfile, more))).toEqual(['child base']);
 });
 
+test('a base is built after the image that pulls it, and before the one that uses its build', () => {
+  const other = { build: { dockerfile_inline: 'FROM base' } };
+  const services = { ...withChild('FROM base', { pull: true }), other };
+  expect(roundsOf(services)).toEqual(['child', 'base', 'other']);
+});
+
 test('services share a build only if both its settings and the image are the same', () => {
   const app = { image: 'app', build: { context: '/absent' } };
   const services = {
