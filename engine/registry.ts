@@ -10,6 +10,10 @@ type Engine = Pick<EngineClient, 'send'>;
 const registryLimitMs = 60_000;
 const lookupLimitMs = 10_000;
 
+/** Returns the address by which a login names this registry. */
+export const serverAddressOf = (host: string): string =>
+  host === 'docker.io' ? 'https://index.docker.io/v1/' : host;
+
 /** Has the engine log in to a registry. Rejects if that fails. */
 export const verifyLogin = (
   engine: Engine,
@@ -17,6 +21,18 @@ export const verifyLogin = (
   limitMs = registryLimitMs,
 ): Promise<unknown> =>
   engine.send({ method: 'POST', path: '/auth', body: login, signal: timeoutSignal(limitMs) });
+
+/** Verifies an encoded credential with the image's registry, whatever address it names: without one, the engine would ask Docker Hub. */
+export async function verifyCredential(
+  engine: Engine,
+  image: string,
+  auth: string,
+  limitMs = lookupLimitMs,
+): Promise<void> {
+  const login = JSON.parse(Buffer.from(auth, 'base64url').toString()) as object;
+  const serveraddress = serverAddressOf(registryHostOf(image));
+  await verifyLogin(engine, { ...login, serveraddress }, limitMs);
+}
 
 /** The digest and platforms of an image, from its registry. */
 export const inspectDistribution = (

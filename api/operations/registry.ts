@@ -1,6 +1,6 @@
 import { daemonFault, errorText } from '../../domain/errors.ts';
 import { registryHostFrom, registryHostIn } from '../../domain/spec/image.ts';
-import { verifyLogin } from '../../engine/registry.ts';
+import { serverAddressOf, verifyLogin } from '../../engine/registry.ts';
 import { okObjects } from '../call.ts';
 import { required } from '../resolve.ts';
 import { forward, type Handlers } from './handler.ts';
@@ -17,8 +17,7 @@ export const registryHandlers: Handlers = {
   /** The engine verifies the credential first, so that a wrong one never replaces one that works. */
   async 'registry.login'(deps, { id: server, username, password }, caller) {
     const id = registryHostFrom(server);
-    const serveraddress = id === 'docker.io' ? 'https://index.docker.io/v1/' : id;
-    const login = { username, password, serveraddress };
+    const login = { username, password, serveraddress: serverAddressOf(id) };
     await verifyLogin(deps.engine, login).catch((error: unknown) => {
       throw daemonFault(
         'InvalidArgument',

@@ -1,4 +1,5 @@
 import { daemonFault } from '../../domain/errors.ts';
+import { isAnonymous } from '../../domain/images/credentials.ts';
 import { holdersAmong } from '../../domain/images/holders.ts';
 import { imageIdentity } from '../../domain/images/in-use.ts';
 import { imageOf } from '../../domain/images/kept-digest.ts';
@@ -22,7 +23,7 @@ import { registryHostOf, shortImageName } from '../../domain/spec/image.ts';
 import { isJobTemplate } from '../../domain/spec/job-template.ts';
 import type { View } from '../../domain/store/view.ts';
 import { isPinned } from '../../engine/docker-config.ts';
-import { lookUpImage } from '../../engine/registry.ts';
+import { lookUpImage, verifyCredential } from '../../engine/registry.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
 import type { Deps } from '../call.ts';
 import { imagesMeant, withImages } from '../routes/service.ts';
@@ -34,10 +35,26 @@ type LookUp = (image: string, credentials: readonly string[]) => Promise<Lookup>
 /** Returns the registry lookups for one request. Services with the same image share them, because registries limit the rate. */
 export function sharedLookups({ engine }: Deps): LookUp {
   const begun = new Map<string, Promise<Lookup>>();
-  return async (image, credentials) => {
-    const lookups = credentials.map((auth) =>
-      entryIn(begun, `${image} ${auth}`, () => lookUpImage(engine, image, auth)),
+  const logins = new Map<string, Promise<boolean>>();
+  const isAccepted = (image: string, auth: string): Promise<boolean> =>
+    entryIn(logins, `${registryHostOf(image)} ${auth}`, () =>
+      verifyCredential(engine, image, auth).then(
+        () => true,
+        () => false,
+      ),
     );
+  return async (image, credentials) => {
+    const lookups = credentials.map(async (auth): Promise<Lookup> => {
+      const lookup = await entryIn(begun, `${image} ${auth}`, () =>
+        lookUpImage(engine, image, auth),
+      );
+      if (lookup.outcome !== 'missing') return lookup;
+      // Some registries respond with 404 to an expired login, and to anonymous requests for a private image.
+      const isDeleted = isAnonymous(auth)
+        ? credentials.every(isAnonymous)
+        : await isAccepted(image, auth);
+      return { ...lookup, isDeleted };
+    });
     return decisiveLookup(await Promise.all(lookups));
   };
 }

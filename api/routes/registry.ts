@@ -2,7 +2,7 @@ import { errorText } from '../../domain/errors.ts';
 import { loginFor } from '../../domain/images/credentials.ts';
 import { registryHostOf } from '../../domain/spec/image.ts';
 import { hasStatus } from '../../engine/docker-errors.ts';
-import { inspectDistribution, verifyLogin } from '../../engine/registry.ts';
+import { inspectDistribution, verifyCredential } from '../../engine/registry.ts';
 import { type Deps, ok, type RouteCall, type RouteReply, type Routes } from '../call.ts';
 import { passThrough } from '../proxy/passthrough.ts';
 
@@ -13,8 +13,7 @@ export async function loginWarnings({ swarm, engine }: Deps, image: string): Pro
   const auth = loginFor(await swarm.read(), image);
   if (auth === undefined) return [];
   try {
-    const body = JSON.parse(Buffer.from(auth, 'base64url').toString()) as object;
-    await verifyLogin(engine, body, loginCheckLimitMs);
+    await verifyCredential(engine, image, auth, loginCheckLimitMs);
     return [];
   } catch (error) {
     const isRefused = hasStatus(error, 401) || /unauthorized|forbidden/i.test(errorText(error));

@@ -39,8 +39,9 @@ export function storedAuth(
   return found && authOf(found);
 }
 
-/** What `--with-registry-auth` sends from a client that is not logged in. */
-function isAnonymous(auth: string): boolean {
+/** Returns whether a credential is empty, or is what `--with-registry-auth` sends from a client that is not logged in. */
+export function isAnonymous(auth: string): boolean {
+  if (auth === '') return true;
   try {
     const fields = plainFields(JSON.parse(atob(auth.replaceAll('-', '+').replaceAll('_', '/'))));
     return Object.entries(fields ?? {}).every(

@@ -2,8 +2,9 @@
  * Decides what a deploy runs if its client could not resolve a tag that the swarm has resolved before. The manager repeats the lookup:
  *
  * - A digest that it finds is used.
- * - If the registry is unavailable, the service keeps its digest, so that nothing restarts.
- * - If the registry refuses every credential, or has lost the service's tag, the deploy fails, because it might run an outdated image.
+ * - If the registry is unavailable, or has deleted the service's tag, the service keeps its digest, so that nothing restarts.
+ * - If the registry refuses every credential, or may be hiding the tag from an expired login, the deploy fails, because it might run an
+ *   outdated image.
  *
  * Local builds and other tags are left to the nodes. A refusal proves nothing about those, since registries also refuse unknown names.
  */
@@ -19,7 +20,11 @@ export type LookupFailure = 'refused' | 'missing' | 'unavailable';
 
 export type Lookup =
   | { readonly outcome: 'found'; readonly image: SpecImage }
-  | { readonly outcome: LookupFailure };
+  | {
+      readonly outcome: LookupFailure;
+      /** The tag is missing, and an expired login is not the reason. */
+      readonly isDeleted?: boolean;
+    };
 
 export interface Resolution {
   readonly spec: unknown;
@@ -89,6 +94,7 @@ export function lookupCredentials(
 /** Combines the lookups with several credentials, in their order. A refusal counts only if all of them were refused. */
 export const decisiveLookup = (lookups: readonly Lookup[]): Lookup =>
   lookups.find(({ outcome }) => outcome === 'found') ??
+  lookups.find((one) => one.outcome === 'missing' && one.isDeleted) ??
   lookups.find(({ outcome }) => outcome !== 'refused') ?? { outcome: 'refused' };
 
 export function resolutionOf(
@@ -107,17 +113,20 @@ export function resolutionOf(
   const hasDigest = isDigestOf(tag, present.Image);
   const kept = hasDigest ? withImage(spec, present) : spec;
   const failure = (reason: string): Resolution => {
+    const advice = `Run "natswarm registry login ${registryHostOf(tag)}"`;
     // The docker CLI still looks up an image whose name is new in the file.
     const alternative = isSameInFile(spec, before)
-      ? ', or add "--resolve-image changed" to keep the current image'
+      ? ', or add "--resolve-image changed" to keep all current digests, even of tags that were pushed again'
       : '';
-    return { spec: kept, imageError: `${tag}: ${reason}${alternative}` };
+    return { spec: kept, imageError: `${tag}: ${reason}. ${advice}${alternative}` };
   };
-  const host = registryHostOf(tag);
-  if (lookup.outcome === 'refused')
-    return failure(`the registry refused every credential. Run "natswarm registry login ${host}"`);
+  if (lookup.outcome === 'refused') return failure('the registry refused every credential');
   if (!hasDigest) return { spec };
-  if (lookup.outcome === 'missing')
-    return failure('the registry no longer has this tag. Push it again');
-  return { spec: kept, warning: keptWarning(tag) };
+  if (lookup.outcome === 'unavailable') return { spec: kept, warning: keptWarning(tag) };
+  if (!lookup.isDeleted)
+    return failure('the registry no longer has this tag, or hides it from an expired login');
+  return {
+    spec: kept,
+    warning: `image ${tag} is no longer in its registry, so the service keeps its current digest. Push the tag again, or its tasks may start only on nodes that have the image`,
+  };
 }

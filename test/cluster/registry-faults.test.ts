@@ -1,7 +1,7 @@
 // Deploys and rollbacks while a real registry limits the rate, fails, loses a tag or refuses logins. Each test continues with the stack of the one before.
 
 import { once } from 'node:events';
-import { mkdtempSync, renameSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals';
@@ -11,13 +11,14 @@ import {
   setUser,
   startServer,
 } from '../support/applications/faulty-registry.ts';
-import { type CommandResult, run } from '../support/engine.ts';
+import { type CommandResult, run, SLEEP } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { build, containerdStore, markOf } from '../support/images.ts';
 import { releasedProgram } from '../support/released-program.ts';
 import { containerOf, join, said, swarmOfManagers } from '../support/swarm-hosts.ts';
 
 const subnet = '10.77.50';
+const manifestUnknown = '{"errors":[{"code":"MANIFEST_UNKNOWN","message":"manifest unknown"}]}';
 const stopped = new AbortController();
 let hosts: Hosts;
 let manager: Host;
@@ -25,6 +26,8 @@ let worker: Host;
 let dir: string;
 let registry: string;
 let isPublic = true;
+/** The registry responds with 404 instead of 401 to requests for an image. */
+let hidesImages = false;
 let fault: number | 'disconnect' | 'silence' | undefined;
 
 /** Starts a proxy in front of the registry. While the registry is public, the proxy logs in for its clients. */
@@ -36,8 +39,14 @@ async function startFront(socketPath: string): Promise<string> {
     if (fault && req.url !== '/v2/')
       return void (fault === 'silence' || res.writeHead(fault).end('try again later'));
     const headers = { ...req.headers, ...(isPublic && { authorization }) };
-    const upstream = request({ socketPath, method: req.method, path: req.url, headers }, (reply) =>
-      reply.pipe(res.writeHead(reply.statusCode ?? 502, reply.headers)),
+    const upstream = request(
+      { socketPath, method: req.method, path: req.url, headers },
+      (reply) => {
+        if (hidesImages && reply.statusCode === 401 && req.url !== '/v2/') {
+          reply.resume();
+          res.writeHead(404, { 'content-type': 'application/json' }).end(manifestUnknown);
+        } else reply.pipe(res.writeHead(reply.statusCode ?? 502, reply.headers));
+      },
     );
     req.pipe(upstream).on('error', () => res.destroy());
   });
@@ -54,19 +63,53 @@ async function publish(name = 'app:main'): Promise<string> {
   return mark;
 }
 
+const serviceOn = (host: Host, name: string): object => ({
+  image: `${registry}/${name}`,
+  restart: 'always',
+  stop_grace_period: '0s',
+  deploy: {
+    placement: { constraints: [`node.hostname==${host.name}`] },
+    update_config: { monitor: '1s' },
+  },
+});
+
 /** Writes the Compose file. `db` runs with the classic image store, and `web` with the containerd store. */
 function writeStack(version: string, name = 'app:main'): void {
-  const on = (host: Host): object => ({
-    image: `${registry}/${name}`,
-    restart: 'always',
-    stop_grace_period: '0s',
-    deploy: {
-      placement: { constraints: [`node.hostname==${host.name}`] },
-      update_config: { monitor: '1s' },
-    },
-  });
-  const services = { db: on(manager), web: { ...on(worker), environment: { version } } };
+  const web = { ...serviceOn(worker, name), environment: { version } };
+  const services = { db: serviceOn(manager, name), web };
   writeFileSync(`${dir}/compose.yaml`, JSON.stringify({ services }));
+}
+
+/** Deploys another stack than `shop`. Its builds do not use buildx. */
+function deployOther(stack: string, services: object, ...flags: string[]): Promise<CommandResult> {
+  const file = `${dir}/${stack}.yaml`;
+  writeFileSync(file, JSON.stringify({ services }));
+  const env = { DOCKER_CONFIG: dir, DOCKER_BUILDKIT: '0' };
+  return manager.daemon.natswarm({ env }, 'deploy', `--file=${file}`, stack, ...flags);
+}
+
+/** Deploys the stack `blog`, whose `db` and `cache` run one tag with both image stores. */
+const deployBlog = (tag: string, ...flags: string[]): Promise<CommandResult> =>
+  deployOther(
+    'blog',
+    {
+      db: serviceOn(manager, tag),
+      cache: serviceOn(worker, tag),
+      web: serviceOn(manager, 'web:main'),
+    },
+    ...flags,
+  );
+
+/** Pushes `web:main` again, and checks that a deploy ships it although the registry no longer has `db:1`. */
+async function expectOnlyWebShips(...flags: string[]): Promise<void> {
+  const unchanged = (): Promise<readonly string[]> =>
+    Promise.all([containerOf(manager, 'blog_db'), containerOf(worker, 'blog_cache')]);
+  const [before, mark] = [await unchanged(), await publish('web:main')];
+  const warning = 'db:1 is no longer in its registry';
+  expect(await exits(2, deployBlog('db:1', '--dry-run', ...flags))).toContain(warning);
+  expect(await exits(0, deployBlog('db:1', ...flags))).toContain(warning);
+  expect(await unchanged()).toEqual(before);
+  expect(await markOf(manager, await containerOf(manager, 'blog_web'))).toBe(mark);
 }
 
 const deployArgs = (): string[] => ['deploy', `--file=${dir}/compose.yaml`, 'shop'];
@@ -126,6 +169,7 @@ beforeAll(async () => {
 
 afterEach(() => {
   fault = undefined;
+  hidesImages = false;
 });
 
 afterAll(async () => {
@@ -158,13 +202,35 @@ test('--resolve-image changed keeps the platforms with the digest, so it adds no
   expect(await releases()).toBe(before);
 });
 
-test('a deploy fails if the registry has lost the tag', async () => {
-  const before = await containers();
-  const tags = `${dir}/docker/registry/v2/repositories/app/_manifests/tags`;
-  renameSync(`${tags}/main`, `${tags}/other`);
-  expect(await exits(1, deploy('--dry-run'))).toContain('no longer has this tag');
-  expect(await exits(1, deploy())).toContain('no longer has this tag');
-  expect(await containers()).toEqual(before);
+test('without a login, services keep the digest of a deleted tag, but a changed tag must exist', async () => {
+  await publish('db:1');
+  await publish('web:main');
+  await exits(0, deployBlog('db:1'));
+  rmSync(`${dir}/docker/registry/v2/repositories/db/_manifests/tags/1`, { recursive: true });
+  // The docker CLI is not logged in yet, so it sends an empty credential.
+  await expectOnlyWebShips('--with-registry-auth');
+  expect(await exits(1, deployBlog('db:2'))).toContain('could not get the image');
+});
+
+test('a build with pull: true gets its base from the registry, and other builds get the project’s', async () => {
+  const [image, pushed] = [`${registry}/base:1`, await publish('base:1')];
+  const building = (name: string, dockerfile: string, pull = false): object => {
+    mkdirSync(`${dir}/${name}`);
+    writeFileSync(`${dir}/${name}/Dockerfile`, dockerfile);
+    return { build: { context: name, pull }, deploy: { replicas: 0 } };
+  };
+  const services = {
+    base: { ...building('base', `FROM ${SLEEP}\nLABEL mark=built`), image },
+    pulling: building('pulling', `FROM ${image}`, true),
+    plain: building('plain', `FROM ${image}`),
+  };
+  await exits(0, deployOther('built', services));
+  const marks = Object.keys(services).map(async (name) => {
+    const format = '--format={{.Spec.TaskTemplate.ContainerSpec.Image}}';
+    return markOf(manager, await manager.mustDocker('service', 'inspect', format, `built_${name}`));
+  });
+  expect(await Promise.all(marks)).toEqual(['built', pushed, 'built']);
+  await exits(0, deployOther('built', services, '--dry-run'));
 });
 
 test('a pull without a login names the remedy', async () => {
@@ -211,6 +277,20 @@ test('a deploy with an expired login changes nothing, and both remedies work', a
   await logIn('job3');
   await exits(0, deploy());
   await expectMark(mark);
+});
+
+test('with a login, services keep the digest of a deleted tag only while the registry accepts it', async () => {
+  hidesImages = true;
+  await expectOnlyWebShips();
+
+  await rotateUser('renewed');
+  for (const flags of [['--dry-run'], []]) {
+    const output = await exits(1, deployBlog('db:1', ...flags));
+    expect(output).toMatch(/web:main: .*expired login/);
+    expect(output).toContain(`natswarm registry login ${registry}`);
+  }
+  // The client's own credential counts too.
+  await expectOnlyWebShips('--with-registry-auth');
 });
 
 test('a rollback is refused if only a node that cannot run the service has the digest', async () => {

@@ -53,9 +53,25 @@ test.each([
   expect(decisiveLookup([{ outcome: first }, { outcome: second }])).toEqual({ outcome });
 });
 
+test('a deleted tag outweighs one that is only hidden from another credential', () => {
+  const deleted = { outcome: 'missing', isDeleted: true } as const;
+  expect(decisiveLookup([{ outcome: 'missing' }, deleted])).toBe(deleted);
+});
+
+test('a service keeps the digest of its deleted tag, unless an expired login may hide the tag', () => {
+  const spec = specOf('app:1');
+  expect(resolutionOf(spec, pinned, { outcome: 'missing', isDeleted: true })).toEqual({
+    spec: pinned,
+    warning: expect.stringContaining('app:1'),
+  });
+  const { imageError } = resolutionOf(spec, pinned, { outcome: 'missing', isDeleted: false });
+  expect(imageError).toContain('registry login docker.io');
+});
+
 test('a service never keeps the digest of another tag, and gets no advice to keep it', () => {
   const spec = specOf('app:2');
   expect(resolutionOf(spec, pinned, { outcome: 'unavailable' })).toEqual({ spec });
+  expect(resolutionOf(spec, pinned, { outcome: 'missing', isDeleted: true })).toEqual({ spec });
   const { imageError } = resolutionOf(spec, pinned, { outcome: 'refused' });
   expect(imageError).toContain('registry login docker.io');
   expect(imageError).not.toContain('--resolve-image');
