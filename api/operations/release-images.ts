@@ -150,17 +150,17 @@ export async function checkImages(
     const holders = holdersAmong(ready, template, hasImage);
     if (holders === 'all') return [];
     const credentials = lookupCredentials(view, Image, PullOptions?.RegistryAuth, undefined);
-    const { outcome } = await lookUp(Image, credentials);
-    if (outcome === 'found') return [];
+    const lookup = await lookUp(Image, credentials);
+    if (lookup.outcome === 'found') return [];
+    const { outcome, isDeleted } = lookup;
     if (holders === 'some')
       return [`image ${Image} cannot be pulled, so its tasks start only on the nodes that have it`];
-    if (outcome === 'refused')
-      return gone(
-        'refused by its registry',
-        `. Run "natswarm registry login ${registryHostOf(Image)}", or add --ignore-images`,
-      );
-    if (outcome === 'missing')
-      return gone('not served by its registry', '. If the nodes have it, add --ignore-images');
+    const logIn = `. Run "natswarm registry login ${registryHostOf(Image)}", or add --ignore-images`;
+    if (outcome === 'refused') return gone('refused by its registry', logIn);
+    if (outcome === 'missing') {
+      const advice = isDeleted ? '. If the nodes have it, add --ignore-images' : logIn;
+      return gone('not served by its registry', advice);
+    }
     return [`the registry of image ${Image} does not respond, so its tasks may not start`];
   };
   return [...new Set((await Promise.all(needed.map(check))).flat())];

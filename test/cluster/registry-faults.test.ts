@@ -297,6 +297,8 @@ test('a rollback is refused if only a node that cannot run the service has the d
   await rotateUser('job4');
   await worker.engine.mustDocker('system', 'prune', '--all', '--force');
   expect(await exits(1, rollBack())).toContain('refused by its registry');
+  hidesImages = true;
+  expect(await exits(1, rollBack())).toMatch(/not served .*natswarm registry login/);
 });
 
 test('a local build takes the place of the digest, as the dry run predicts', async () => {
