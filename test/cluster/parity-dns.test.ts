@@ -3,7 +3,7 @@
 import { afterAll, test as always, beforeAll, expect } from '@jest/globals';
 import { SLEEP, WEB_1 } from '../support/engine.ts';
 import { dockerOracle, isDocker } from '../support/parity/oracle.ts';
-import { install, on, succeeds, untilOn } from '../support/parity/servers.ts';
+import { install, newInstallation, on, succeeds, untilOn } from '../support/parity/servers.ts';
 import { create } from '../support/parity/work.ts';
 import { tools } from '../support/real-apps.ts';
 import { type SshHost, type SshHosts, startSshHosts } from '../support/ssh-hosts.ts';
@@ -50,7 +50,7 @@ beforeAll(async () => {
   hosts = await startSshHosts(2, true);
   s1 = hosts.host(1);
   s2 = hosts.host(2);
-  await install(hosts, 'new');
+  await install(hosts, newInstallation);
   // The host's own name server takes port 53 on all addresses.
   await on(s1, `systemd-run ${dnsmasq} --host-record=public.test,192.0.2.1`);
   await on(s1, 'docker network create --driver overlay --attachable net');

@@ -3,7 +3,7 @@
 import { afterAll, test as always, beforeAll, describe, expect } from '@jest/globals';
 import { hostPrograms, lookups, outageMs, startApp } from '../support/dns-client.ts';
 import { SLEEP } from '../support/engine.ts';
-import { install, on, untilOn } from '../support/parity/servers.ts';
+import { install, newInstallation, on, untilOn } from '../support/parity/servers.ts';
 import { create } from '../support/parity/work.ts';
 import { type SshHost, type SshHosts, startSshHosts } from '../support/ssh-hosts.ts';
 import { canRunSystemd } from '../support/systemd-machine.ts';
@@ -29,7 +29,7 @@ async function expectBothServers(): Promise<void> {
 beforeAll(async () => {
   hosts = await startSshHosts(1, true);
   host = hosts.host(1);
-  await install(hosts, 'new');
+  await install(hosts, newInstallation);
   await on(host, 'iptables -A INPUT -p udp --dport 53 -j ACCEPT');
   await startApp(host);
 });
