@@ -83,7 +83,11 @@ function reductionsOf({ steps, stack }: Scenario): readonly ((scenario: Scenario
     ...scenario,
     stack: Object.fromEntries(entriesOf(scenario.stack).filter(([other]) => other !== name)),
   }));
-  return [...ofSteps.toReversed(), ...ofServices, ({ managers: _, ...scenario }) => scenario];
+  const oneManager = (scenario: Scenario): Scenario => {
+    const { managers: _, ...rest } = scenario;
+    return rest;
+  };
+  return [...ofSteps.toReversed(), ...ofServices, oneManager];
 }
 
 /** Removes from the finding's scenario whatever the difference does not need, with either of two internal seeds. */
