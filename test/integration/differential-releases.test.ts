@@ -11,7 +11,7 @@ const undone = 'and its version is not in force';
 const regressions = [
   {
     name: 'a fix that is undone for a dead node',
-    seed: 124,
+    seed: 576,
     what: `(did not converge within 90 s), ${undone}`,
   },
   { name: 'a queue that one engine error slows down', seed: 150, what: 'jobs wait longer' },

@@ -175,10 +175,10 @@ describe('on the simulation', () => {
   test('a report shows the versions, secrets, downtime and jobs', async () => {
     const [, deployed, dispatched] = await ours(
       {
-        memoryGib: [4, 4],
+        memoryGib: [4, 4, 4],
         stack: {
           web: { replicas: 2, secret: true, health: true },
-          db: { volume: true, on: 1 },
+          db: { volume: true, on: 'worker' },
           render: { concurrency: 2 },
         },
         steps: [
@@ -197,7 +197,7 @@ describe('on the simulation', () => {
       results: [{ outcome: 'succeeded' }],
       services: {
         web: { runs: ['web:v1 V=0', 'web:v1 V=0'], secrets: ['deployed1', 'deployed1'], downS: 0 },
-        db: { runs: ['db:v0 V=0'], spread: [0, 1], replaced: 0, lacksData: false },
+        db: { runs: ['db:v0 V=0'], spread: [0, 0, 1], replaced: 0, lacksData: false },
       },
     });
     expect(dispatched).toMatchObject({

@@ -130,7 +130,7 @@ export class Project {
 
   #labelsOf(
     name: Name,
-    { concurrency, timeout, after, canaryS }: ServiceShape,
+    { concurrency, timeout, after, canaryS, volume }: ServiceShape,
   ): Record<string, string | number | undefined> {
     if (name === 'migrate') return { schedule: 'never' };
     if (name === 'render')
@@ -138,6 +138,8 @@ export class Project {
     return {
       'update.before': name === 'web' && this.#has('migrate') ? 'migrate' : undefined,
       'start-after': this.#has(after) ? after : undefined,
+      // This is the default of `natswarm deploy`.
+      volumes: volume && 'pinned',
       ...(canaryS && { 'update.canary': 1, 'update.canary.wait': `${canaryS}s` }),
     };
   }
