@@ -37,12 +37,12 @@ export async function aftermathOf(api: StackApi, release: ReleaseView): Promise<
   return [...specs, ...state, ...remedy].map(printableLine);
 }
 
-/** Says why a failed release has kept its changes. */
-function keptLines({ Number: number, Failure }: ReleaseView): readonly string[] {
+/** Says why a failed release has kept its changes. It gives no number, because a repeat has that of another release. */
+function keptLines({ Failure }: ReleaseView): readonly string[] {
   if (!Failure?.Excused) return [];
   const names = listed(Failure.Services.map(({ Name }) => Name));
   return [
-    `The changes of release ${number} were kept: it did not change ${names}, which already lacked replicas before it. All other services run.`,
+    `All changes were kept: the release did not change ${names}, which already lacked replicas before it. All other services run.`,
   ];
 }
 
@@ -57,7 +57,8 @@ async function stateLines(api: StackApi, release: ReleaseView): Promise<readonly
   const releasedAt =
     release.Undone || release.Unapplied ? undefined : Date.parse(release.CreatedAt);
   const downIds = nodes.flatMap(({ ID, Status }) => (Status.State === 'down' ? ID : []));
-  const lines = impactLines({ services, tasks, domains, downIds, releasedAt, now: Date.now() });
+  const observed = { services, tasks, domains, downIds, releasedAt, now: Date.now() };
+  const lines = impactLines({ ...observed, isRollback: release.Restores !== undefined });
   if (lines.length === 0) return [];
   return [`Current state of ${api.stack}:`, ...lines.map((line) => `  ${line}`)];
 }

@@ -17,6 +17,8 @@ export interface ObservedStack {
   readonly downIds?: readonly string[];
   /** When the failed release began, ms. Undefined if the specs are not the release's, because it was rolled back or never applied. */
   readonly releasedAt: number | undefined;
+  /** The release is a rollback, so Docker calls its own updates rollbacks too. */
+  readonly isRollback?: boolean;
   readonly now: number;
 }
 
@@ -53,8 +55,9 @@ export function impactLines(stack: ObservedStack): readonly string[] {
 function serviceEntry(
   service: ApiService,
   tasks: readonly ApiTask[],
-  { downIds = [], releasedAt, now }: ObservedStack,
+  stack: ObservedStack,
 ): Entry | undefined {
+  const { downIds = [], now } = stack;
   const { Name, Mode, Labels, EndpointSpec } = service.Spec;
   if (isJob(service.Spec) || Mode.Replicated?.Replicas === 0) return undefined;
   const { TaskReason, Desired } = serviceStatusOf(service, tasks, { now });
@@ -65,15 +68,19 @@ function serviceEntry(
     const isServer = Boolean(httpRoutesOf(Labels) ?? EndpointSpec?.Ports?.length);
     return TaskReason === 'exited' && !isServer ? undefined : { state: 'down', text };
   }
-  const previous =
-    releasedAt === undefined ? [] : running.filter((task) => isPrevious(service, task, releasedAt));
+  const previous = running.filter((task) => isPrevious(service, task, stack));
   if (previous.length === running.length) return { state: 'previous', text };
   if (previous.length > 0) return { state: 'mixed', text };
   return { state: TaskReason === 'restart-loop' ? 'looping' : 'running', text };
 }
 
 /** Whether a task runs a version that the release was to replace. */
-function isPrevious(service: ApiService, task: ApiTask, releasedAt: number): boolean {
+function isPrevious(
+  service: ApiService,
+  task: ApiTask,
+  { releasedAt, isRollback }: ObservedStack,
+): boolean {
+  if (releasedAt === undefined) return false;
   const { State = '', StartedAt = '' } = service.UpdateStatus ?? {};
   const hasServiceSpec = sameData(
     plainFields(task.Spec)?.['ContainerSpec'],
@@ -82,8 +89,8 @@ function isPrevious(service: ApiService, task: ApiTask, releasedAt: number): boo
   const isUpdatedByRelease = Date.parse(StartedAt) >= releasedAt;
   if (!isUpdatedByRelease) return !hasServiceSpec;
   // `failure_action: rollback` has given the service its previous spec again
-  if (State.startsWith('rollback')) return hasServiceSpec;
-  if (State === 'completed') return false;
+  if (State.startsWith('rollback') && !isRollback) return hasServiceSpec;
+  if (State === 'completed' || State === 'rollback_completed') return false;
   // the API does not show every difference, such as a rebuilt local image with the same tag
   return !hasServiceSpec || Date.parse(task.CreatedAt) < releasedAt;
 }

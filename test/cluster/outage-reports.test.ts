@@ -96,7 +96,7 @@ test('a fix stays if the deploy fails only for a service that was down before', 
   const { code, stderr } = await deploy({ web: web('echo fixed'), api }, ...flags, 'blog');
   expect([code, ...stderr.trimEnd().split('\n').slice(-4)]).toEqual([
     1,
-    expect.stringMatching(/changes of release 2 were kept: .* blog_api/),
+    expect.stringMatching(/changes were kept: .* blog_api/),
     'Current state of blog:',
     '  Down: blog_api (0/1 running)',
     '  Running: blog_web (1/1 running)',

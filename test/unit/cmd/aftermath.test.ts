@@ -75,6 +75,15 @@ test.each([
   expect(await ending({ '/services': [web], '/tasks': tasks, [sitesPath]: sites })).toContain(line);
 });
 
+test.each([
+  ['a deploy', 'Still on the previous version', {}],
+  ['a rollback', 'Running', { Restores: 1 }],
+])('after %s, a service whose rollback has completed is "%s"', async (_, heading, release) => {
+  const UpdateStatus = { State: 'rollback_completed', StartedAt: CreatedAt };
+  const responses = { '/services': [{ ...web, UpdateStatus }], '/tasks': [task('new')] };
+  expect(await ending(responses, release)).toContain(`${heading}: web`);
+});
+
 test('a large stack is summarized', async () => {
   const services = Array.from({ length: 100 }, () => web);
   expect(await ending({ '/services': services, '/tasks': [] })).toMatch(/Down: .* and 91 more/);
@@ -120,7 +129,7 @@ describe('a release that has failed only for excused services', () => {
 
   test('says that its changes were kept, and advises no rollback', async () => {
     const text = await ending(responses({ Failure }), { Failure });
-    expect(text).toMatch(/release 3 were kept: .* api/);
+    expect(text).toMatch(/changes were kept: .* api/);
     expect(text).not.toContain('rollback');
   });
 
