@@ -26,6 +26,7 @@ import {
   releasesOf,
   unfinishedOf,
 } from '../stacks/history.ts';
+import { uncheckedTemplates } from '../stacks/likely-nodes.ts';
 import { defaultTargetOf, recordDrift, recordFirst } from './stacks/record.ts';
 import { Restore } from './stacks/restore.ts';
 import { isFaulty, isStrandedRepeat } from '../stacks/review.ts';
@@ -114,6 +115,10 @@ export const releaseSubmit: Command = command(
       if (why) draft.warnings.push(`Warning: ${service.spec.Name} runs on no node. ${why}`);
     }
     const content = contentOf(draft.view, stack, pruned);
+    for (const name of uncheckedTemplates(view, content, ctx.now))
+      draft.warnings.push(
+        `Warning: no available node could run the jobs of ${name}, so its image was not checked.`,
+      );
     const isRepeat =
       !body.fetched &&
       current &&

@@ -58,12 +58,26 @@ export function servicesToFetch(
   });
 }
 
-/** Returns the job templates to which this content gives a new image. They have no task that would show a wrong tag. */
-export function templatesToFetch(
+/** Job templates have no task that would show a wrong tag, so their new images are fetched. */
+export const templatesToFetch = (
   view: View,
-  { services }: StackContent,
+  content: StackContent,
   now: number,
-): readonly ServiceNodes[] {
+): readonly ServiceNodes[] =>
+  newTemplateImages(view, content, now)
+    .filter(({ canCheck }) => canCheck)
+    .map(({ serviceId, nodeIds }) => ({ serviceId, nodeIds, needed: 1 }));
+
+/** Returns the names of the job templates whose new image no node will fetch. */
+export const uncheckedTemplates = (
+  view: View,
+  content: StackContent,
+  now: number,
+): readonly string[] =>
+  newTemplateImages(view, content, now).flatMap(({ name, canCheck }) => (canCheck ? [] : name));
+
+/** Returns the job templates to which this content gives a new image, with the nodes that should fetch it. */
+function newTemplateImages(view: View, { services }: StackContent, now: number) {
   if (levelOf(view.cluster()) < jobQueuesLevel) return [];
   const meta = { version: 0, createdAt: now, updatedAt: now };
   let hosts: NodeSet | undefined;
@@ -77,9 +91,8 @@ export function templatesToFetch(
     const nodeIds = Array.from(hosts.byLoad(), ({ node }) => node.id)
       .filter((nodeId) => suitable.has(nodeId))
       .slice(0, 1 + sparePlaces);
-    return nodeIds.length > 0 || fitsNoPlatform(view, spec)
-      ? { serviceId: id, nodeIds, needed: 1 }
-      : [];
+    const canCheck = nodeIds.length > 0 || fitsNoPlatform(view, spec);
+    return { serviceId: id, name: spec.Name, nodeIds, canCheck };
   });
 }
 

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
 import { serviceChange } from '../../../../compose/plan/service-change.ts';
 import { jobEndOf, jobRunOf } from '../../../../domain/model/mode.ts';
-import type { Service } from '../../../../domain/model/objects.ts';
+import type { Node, Service } from '../../../../domain/model/objects.ts';
 import { serviceStandings } from '../../../../domain/stacks/standing.ts';
 import { storedStatusOf } from '../../../../domain/stacks/stored-status.ts';
 import { forecastPlacement } from '../../../../domain/tracking/forecast.ts';
@@ -185,6 +185,22 @@ describe('the image of a template', () => {
     );
     expect(deployWithPullsOn([], huge)).toEqual(['succeeded', []]);
   });
+
+  test.each([
+    ['active', []],
+    ['pause', [expect.stringContaining('shop_render, so its image was not checked')]],
+  ])(
+    'is reported as unchecked only if no node can fetch it: its node is set to %s',
+    (Availability, warnings) => {
+      const { store, world } = shop;
+      const spec = { ...store.node('n2')!.spec, Availability } as Node['spec'];
+      world.apply([patchOf('node', 'n2', { spec })]);
+      const services = [
+        template({ Image: 'render:1' }, { Placement: { Constraints: ['node.id==n2'] } }),
+      ];
+      expect(world.send('release.submit', { id: 'shop', services }).warnings).toEqual(warnings);
+    },
+  );
 
   test('is fetched only by the node that has the jobs’ pinned volume', () => {
     for (const n of range(3, 7)) shop.world.addNode(`n${n}`);
