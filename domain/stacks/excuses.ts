@@ -2,17 +2,30 @@ import { isGlobal, isJob } from '../model/mode.ts';
 import { absenceOf } from '../model/node-state.ts';
 import type { Node, Service } from '../model/objects.ts';
 import type { Release, StackContent, UnchangedServices } from '../model/release.ts';
-import { replicasIn } from '../orchestrate/exits.ts';
+import { exitsIn, healthIn, presentSlots, replicasIn } from '../orchestrate/exits.ts';
 import { isWell } from '../orchestrate/health.ts';
 import { replicasOf } from '../orchestrate/sleep.ts';
+import type { Slot } from '../orchestrate/slot.ts';
 import { sameData } from '../same-data.ts';
 import type { View } from '../store/view.ts';
-import { comparable, servicesOf } from './content.ts';
+import { comparable, driftedIn, servicesOf } from './content.ts';
+import { historyOf, ranWell } from './history.ts';
 
 /*
  * A service is excused if a release does not change it, it was already short of replicas when the release began, and it has
  * no fewer now. Undoing the release would not help such a service, and would take a fix away from the others.
  */
+
+/** How long a replica may take to restart before it counts as missing, ms. */
+const restartMs = 60_000;
+
+/** Whether a replica works, or has just run and restarts outside a restart loop. If it does not return after a release has begun, the release may be the cause. */
+function isExpected(view: View, slot: Slot, now: number): boolean {
+  const health = healthIn(view, slot, now);
+  if (health.state !== 'down') return isWell(health) || health.state === 'recovering';
+  const hasRun = (exitsIn(slot).at(-1)?.ranMs ?? 0) > 0;
+  return hasRun && health.forMs < restartMs;
+}
 
 /**
  * Counts the replicas of the services that a release leaves as they are. Jobs are left out, because a deploy runs them again.
@@ -32,9 +45,10 @@ export function unchangedIn(
   const services = servicesOf(view, stack)
     .filter((service) => !isJob(service) && isUnchanged(service))
     .map((service) => {
-      const replicas = replicasIn(view, service, now);
-      const wanted = isGlobal(service) ? Math.max(1, replicas.length) : replicasOf(service);
-      return { name: service.spec.Name, well: replicas.filter(isWell).length, wanted };
+      const slots = presentSlots(view, service);
+      const wanted = isGlobal(service) ? Math.max(1, slots.length) : replicasOf(service);
+      const well = slots.filter((slot) => isExpected(view, slot, now)).length;
+      return { name: service.spec.Name, well, wanted };
     });
   return { countedAt: now, services };
 }
@@ -61,4 +75,13 @@ export function isExcused(view: View, { work }: Release, name: string, now: numb
   const wellBefore = counted.well - miscounted.length;
   const wellNow = replicasIn(view, service, now).filter(isWell).length;
   return wellBefore < counted.wanted && wellNow >= wellBefore;
+}
+
+/** Returns the excused services of a finished release that had the same version in the last release that ran well before it. */
+export function excusedAndUnchangedIn(view: View, release: Release): readonly string[] {
+  const { stack, number, content, failure } = release;
+  if (!failure?.isExcused) return [];
+  const earlier = historyOf(view, stack).findLast((one) => one.number < number && ranWell(one));
+  const changed = driftedIn(earlier?.content ?? content, content).map(({ name }) => name);
+  return failure.services.map(({ name }) => name).filter((name) => !changed.includes(name));
 }

@@ -10,6 +10,7 @@ import type { Slot } from '../orchestrate/slot.ts';
 import { patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { contentOf, hasDrifted, servicesOf } from './content.ts';
+import { excusedAndUnchangedIn } from './excuses.ts';
 import { currentOf, isGood } from './history.ts';
 import { ranForMs, runsItsSpec, serviceStandings } from './standing.ts';
 import { isSwitchedOff } from './switched-off.ts';
@@ -57,6 +58,18 @@ function crashingIn(view: View, stack: string, now: number, earlyUntil = 0): rea
     .map(({ spec }) => spec.Name);
 }
 
+/** The first crashing service of a good release, unless a rollback past that release would not change it. */
+function culpritOf(
+  view: View,
+  release: Release,
+  now: number,
+  earlyUntil: number,
+): string | undefined {
+  if (!isGood(release)) return undefined;
+  const spared = excusedAndUnchangedIn(view, release);
+  return crashingIn(view, release.stack, now, earlyUntil).find((name) => !spared.includes(name));
+}
+
 /** The mark that makes rollbacks skip a release. If the same version runs again, the cause was outside of it. */
 export function markOf(
   view: View,
@@ -64,10 +77,10 @@ export function markOf(
   now: number,
   isSuperseded = false,
 ): Release['loop'] {
-  const { stack, loop, suspect, endedAt = 0 } = release;
+  const { loop, suspect, endedAt = 0 } = release;
   // it may be superseded before its restart loop can show
-  const [crashing] = crashingIn(view, stack, now, isSuperseded ? endedAt + earlyCrashMs : 0);
-  if (crashing && isGood(release)) return loop ?? { service: crashing, at: now };
+  const crashing = culpritOf(view, release, now, isSuperseded ? endedAt + earlyCrashMs : 0);
+  if (crashing) return loop ?? { service: crashing, at: now };
   if (suspect && isSwitchedOff(view, suspect)) return loop ?? { service: suspect, at: now };
   if (loop === undefined || isSwitchedOff(view, loop.service)) return loop;
   const service = view.serviceByName(loop.service);
@@ -115,7 +128,7 @@ function ofRelease(view: View, release: Release, now: number): Verdict {
   const loop = markOf(view, release, now);
   if (loop !== release.loop) return { loop };
   if (loop) return 'open';
-  const [early] = isGood(release) ? crashingIn(view, stack, now, endedAt + earlyCrashMs) : [];
+  const early = culpritOf(view, release, now, endedAt + earlyCrashMs);
   if (early !== release.suspect) return { suspect: early };
   if (early) return 'open';
   const hasRun = (ms: number): boolean => (ranForMs(view, stack, now) ?? -1) >= ms;

@@ -5,6 +5,7 @@ import { referencesOf } from '../../spec/dependency.ts';
 import { clusterNetworks } from '../../spec/networks.ts';
 import { newestOf } from '../../stacks/content.ts';
 import { Draft, inAnyOrder } from './draft.ts';
+import { isExcused } from '../../stacks/excuses.ts';
 import { planExpiry } from '../../stacks/expiry.ts';
 import { historyOf, unfinishedOf } from '../../stacks/history.ts';
 import {
@@ -60,9 +61,9 @@ function watchUndo(view: View, release: Release, ctx: Context): readonly Change[
   const { id, undone, work, deadline = 0 } = release;
   const open = inStates(serviceStandings(view, release, ctx.now), 'waiting', 'failed');
   // a service that did not run before either may never run, so it is awaited only while its rollback goes well
-  const awaited = open.filter(
-    ({ name }) => !work?.broken?.includes(name) || isProgressing(view, name, ctx.now),
-  );
+  const wasBroken = (name: string): boolean =>
+    work?.broken?.includes(name) === true || isExcused(view, release, name, ctx.now);
+  const awaited = open.filter(({ name }) => !wasBroken(name) || isProgressing(view, name, ctx.now));
   // one failed service does not end the rollback while others are still on their way
   const isStuck = awaited.length > 0 && inStates(awaited, 'waiting').length === 0;
   const { changes, hasRun, hasFailed } = timed(release, awaited.length === 0, isStuck, ctx.now);

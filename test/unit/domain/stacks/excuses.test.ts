@@ -177,6 +177,14 @@ describe('with a replica of an unchanged service lost', () => {
     expect(isKept(deploy('web:3', { ...undoing, replace: true }))).toBe(true);
   });
 
+  test('the rollback of a release that has replaced another does not wait for that service', () => {
+    shop.submit([web('web:2'), api], undoing);
+    pass(5);
+    const release = deploy('broken:3', { ...undoing, replace: true });
+    expect(imageOf('web')).toBe('web:1');
+    expect(shop.world.now - release.meta.createdAt).toBeLessThan(60_000);
+  });
+
   test('a service that the replaced release has changed is not excused', () => {
     api = spread('crashing:2');
     shop.submit([web('web:2'), api], undoing);
@@ -236,6 +244,43 @@ test('a fix stays beside an unchanged service that was already crashing, and is 
   mistypeAndRollBack();
   expect(imageOf('web')).toBe('web:2');
 });
+
+test.each([
+  ['exits by design', 'complete'],
+  ['has crashed once', 'failed'],
+] as const)('a service that %s is not excused during its restart delay', (_, ends) => {
+  api = placed('api', 'api:1', onLastNode);
+  deploy('web:1');
+  spoil('api:1', { runsMs: 30_000, ends });
+  const isRunning = (): boolean =>
+    [...shop.store.tasksOfService(shop.service('api').id)].some(
+      ({ status }) => status.state === 'running',
+    );
+  while (isRunning()) shop.step(1_000);
+  const id = shop.submit([web('web:2'), api], undoing);
+  spoil('api:1');
+  shop.finish(id);
+  expect(imageOf('web')).toBe('web:1');
+});
+
+test.each([
+  ['api:1', 'web:3'],
+  ['api:2', 'web:1'],
+])(
+  'if %s crashes, a rollback after a kept fix and a failed deploy returns to %s',
+  (crashing, image) => {
+    deploy('web:1');
+    api = spread(crashing);
+    deploy('web:2');
+    spoil(crashing);
+    pass(40);
+    expect(isKept(deploy('web:3', undoing))).toBe(true);
+    pass(20);
+    deploy('broken:4');
+    rollBack();
+    expect([imageOf('web'), imageOf('api')]).toEqual([image, 'api:1']);
+  },
+);
 
 test('the rollback after an unchanged deploy goes back if a service crashes', () => {
   for (const image of ['web:1', 'web:2']) deploy(image);
