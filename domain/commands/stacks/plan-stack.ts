@@ -59,11 +59,14 @@ function undo(view: View, release: Release, before: StackContent, ctx: Context):
 
 function watchUndo(view: View, release: Release, ctx: Context): readonly Change[] {
   const { id, undone, work, deadline = 0 } = release;
-  const open = inStates(serviceStandings(view, release, ctx.now), 'waiting', 'failed');
+  // an excused service has nothing to restore
+  const open = inStates(serviceStandings(view, release, ctx.now), 'waiting', 'failed').filter(
+    ({ name }) => !isExcused(view, release, name, ctx.now),
+  );
   // a service that did not run before either may never run, so it is awaited only while its rollback goes well
-  const wasBroken = (name: string): boolean =>
-    work?.broken?.includes(name) === true || isExcused(view, release, name, ctx.now);
-  const awaited = open.filter(({ name }) => !wasBroken(name) || isProgressing(view, name, ctx.now));
+  const awaited = open.filter(
+    ({ name }) => !work?.broken?.includes(name) || isProgressing(view, name, ctx.now),
+  );
   // one failed service does not end the rollback while others are still on their way
   const isStuck = awaited.length > 0 && inStates(awaited, 'waiting').length === 0;
   const { changes, hasRun, hasFailed } = timed(release, awaited.length === 0, isStuck, ctx.now);

@@ -149,8 +149,8 @@ describe('with a replica of an unchanged service lost', () => {
     ['does not start', { fails: 'starting' }],
   ] as const)('a changed service that %s is rolled back', (_, fate) => {
     spoil('web:2', fate);
-    deploy('web:2', { ...undoing, timeoutMs: 60_000 });
-    expect(imageOf('web')).toBe('web:1');
+    const { outcome } = deploy('web:2', { ...undoing, timeoutMs: 60_000 });
+    expect([outcome, imageOf('web')]).toEqual(['rolled-back', 'web:1']);
   });
 
   test.each([
@@ -181,7 +181,7 @@ describe('with a replica of an unchanged service lost', () => {
     shop.submit([web('web:2'), api], undoing);
     pass(5);
     const release = deploy('broken:3', { ...undoing, replace: true });
-    expect(imageOf('web')).toBe('web:1');
+    expect([release.outcome, imageOf('web')]).toEqual(['rolled-back', 'web:1']);
     expect(shop.world.now - release.meta.createdAt).toBeLessThan(60_000);
   });
 
