@@ -47,9 +47,15 @@ test('a task writes 1 GB of logs, and its neighbour keeps writing', async () => 
     '-c',
     'yes $(printf %09999d 0) | head -n 100000; echo done; sleep 9999',
   );
-  const isDone = async (): Promise<boolean> =>
-    said(await node.daemon.docker('service', 'logs', '--raw', '--tail=1', 'loud')) === 'done';
-  await until(isDone, 150_000, '1 GB of logs');
+  let last = '';
+  const isDone = async (): Promise<boolean> => {
+    const result = await node.daemon.docker('service', 'logs', '--raw', '--tail=1', 'loud');
+    last = `exit code ${result.code}, "${said(result).slice(-200)}"`;
+    return said(result) === 'done';
+  };
+  await until(isDone, 150_000, '1 GB of logs').catch((cause: unknown) => {
+    throw new Error(`the logs have not ended; the last read gave ${last}`, { cause });
+  });
   expect(await node.container('neighbour')).toBe(neighbour);
 }, 200_000);
 
