@@ -162,7 +162,8 @@ test('an engine that cannot start is a failure in CI, and skips its tests elsewh
 });
 
 test('the search over seeds ends with its time budget, or with the first batch that fails', async () => {
-  cpSync(join(projectRoot, 'test/sim/search.mjs'), join(dir, 'search.mjs'));
+  for (const file of ['search.mjs', 'differential/launch.mjs'])
+    cpSync(join(projectRoot, 'test/sim', file), join(dir, file));
   put(
     'test/sim/combination.test.ts',
     "test.each(process.env.NATSWARM_TEST_SEEDS.split(','))('a, seed %s', (seed) => expect(seed).not.toBe('20'));",
