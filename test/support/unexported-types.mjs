@@ -85,5 +85,7 @@ for (const [type, user] of users) {
   for (const part of [...type.getAliasTypeArguments(), ...partsOf(type)])
     if (part !== undefined && !users.has(part)) users.set(part, isOwn(symbol) ? symbol.name : user);
 }
-api.close();
+// The compiler's server ends quietly when its input closes. `api.close()` and the API's exit hook send SIGTERM instead, after which
+// the server sometimes writes "context canceled" to this program's stderr.
+process.removeAllListeners('exit');
 for (const [symbol, user] of missing) process.stdout.write(`${symbol.name} (${fileOf(symbol)}), used by ${user}\n`);
