@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { digestOf } from '../../storage/images/manifest.ts';
 import { run, until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
-import { build, containerdStore, createOn, runningMark, untilState } from '../support/images.ts';
+import { build, mixedStore, createOn, runningMark, untilState } from '../support/images.ts';
 import { startRegistry } from '../support/registry.ts';
 import { join, swarmOfManagers } from '../support/swarm-hosts.ts';
 
@@ -20,7 +20,7 @@ let baseMark: string;
 
 beforeAll(async () => {
   hosts = await startHosts(3, { subnet, daemonArgs: ['--prefer-offline-image'] }, (index) => ({
-    engineArgs: [`--insecure-registry=${subnet}.0/24`, ...(index === 2 ? [containerdStore] : [])],
+    engineArgs: [`--insecure-registry=${subnet}.0/24`, mixedStore(index)],
   }));
   [one, two, three] = hosts.all as [Host, Host, Host];
   await Promise.all([one.loadImage(), hosts.startDaemons()]);

@@ -2,17 +2,9 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
-import { until } from '../support/engine.ts';
+import { stores, until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
-import {
-  build,
-  containerdStore,
-  createOn,
-  markOf,
-  runningMark,
-  stateOf,
-  untilState,
-} from '../support/images.ts';
+import { build, createOn, markOf, runningMark, stateOf, untilState } from '../support/images.ts';
 import { containerOf, join, swarmOfManagers } from '../support/swarm-hosts.ts';
 
 describe.each([
@@ -27,9 +19,9 @@ describe.each([
   const push = (image: string) => one.daemon.natswarm({}, 'image', 'push', image, '--to', 'h2');
 
   beforeAll(async () => {
-    hosts = await startHosts(3, {}, (index) =>
-      containerd.includes(index) ? { engineArgs: [containerdStore] } : {},
-    );
+    hosts = await startHosts(3, {}, (index) => ({
+      engineArgs: [containerd.includes(index) ? stores.containerd : stores.overlay2],
+    }));
     [one, two, three] = hosts.all as [Host, Host, Host];
     await Promise.all([one.loadImage(), three.loadImage(), hosts.startDaemons()]);
     await swarmOfManagers([one]);

@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { CommandResult } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
-import { build, containerdStore, markOf } from '../support/images.ts';
+import { build, mixedStore, markOf } from '../support/images.ts';
 import { startRegistry } from '../support/registry.ts';
 import { containerOf, join, swarmOfManagers } from '../support/swarm-hosts.ts';
 import { mustRun } from '../support/volumes.ts';
@@ -46,7 +46,7 @@ const runningMark = async (): Promise<string> =>
 
 beforeAll(async () => {
   hosts = await startHosts(2, { subnet }, (n) => ({
-    engineArgs: [`--insecure-registry=${subnet}.0/24`, ...(n === 2 ? [containerdStore] : [])],
+    engineArgs: [`--insecure-registry=${subnet}.0/24`, mixedStore(n)],
   }));
   [manager, worker] = hosts.all as [Host, Host];
   await Promise.all([manager.loadImage(), hosts.startDaemons()]);

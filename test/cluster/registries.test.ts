@@ -8,7 +8,7 @@ import { inspectImage, keyOf } from '../../engine/engine-images.ts';
 import { storedList } from '../../storage/stored-list.ts';
 import { SLEEP, until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
-import { build, containerdStore, createOn, markOf, runningMark } from '../support/images.ts';
+import { build, mixedStore, createOn, markOf, runningMark } from '../support/images.ts';
 import { startRegistry } from '../support/registry.ts';
 import { containerOf, join, said, swarmOfManagers } from '../support/swarm-hosts.ts';
 import { mustRun } from '../support/volumes.ts';
@@ -70,7 +70,7 @@ async function removeServices(...names: string[]): Promise<void> {
 
 beforeAll(async () => {
   hosts = await startHosts(2, { subnet: '10.77.49' }, (n) => ({
-    engineArgs: ['--insecure-registry=10.77.49.0/24', ...(n === 2 ? [containerdStore] : [])],
+    engineArgs: ['--insecure-registry=10.77.49.0/24', mixedStore(n)],
   }));
   [manager, worker] = hosts.all as [Host, Host];
   await Promise.all([hosts.loadImage(), hosts.startDaemons()]);

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { Programs } from '../support/bus-clients.ts';
 import { SLEEP, until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
-import { build, containerdStore, createOn, stateOf, untilState } from '../support/images.ts';
+import { build, mixedStore, createOn, stateOf, untilState } from '../support/images.ts';
 import { startRegistry } from '../support/registry.ts';
 import { containerOf, join, said, swarmOfManagers } from '../support/swarm-hosts.ts';
 import { mustRun } from '../support/volumes.ts';
@@ -18,7 +18,7 @@ let programs: Programs;
 
 beforeAll(async () => {
   hosts = await startHosts(2, { subnet: '10.77.48' }, (n) => ({
-    engineArgs: [`--insecure-registry=${registry}`, ...(n === 2 ? [containerdStore] : [])],
+    engineArgs: [`--insecure-registry=${registry}`, mixedStore(n)],
   }));
   [manager, worker] = hosts.all as [Host, Host];
   await Promise.all([

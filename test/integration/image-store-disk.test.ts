@@ -3,8 +3,7 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { type Daemon, startDaemon } from '../support/daemon.ts';
-import { type Engine, loadImages, run, startEngine, until } from '../support/engine.ts';
-import { containerdStore } from '../support/images.ts';
+import { type Engine, loadImages, run, startEngine, stores, until } from '../support/engine.ts';
 import { said } from '../support/swarm-hosts.ts';
 
 let engine: Engine;
@@ -17,7 +16,7 @@ const natswarm = async (...args: string[]): Promise<string> =>
   said(await daemon.natswarm({}, ...args));
 
 beforeAll(async () => {
-  engine = await startEngine({ name: 'image-store', extraArgs: [containerdStore] });
+  engine = await startEngine({ name: 'image-store', extraArgs: [stores.containerd] });
   await engine.terminate();
   // the engine hides mounts below its data directory
   await onNode(

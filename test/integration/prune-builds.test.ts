@@ -4,8 +4,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { type Daemon, startDaemon } from '../support/daemon.ts';
-import { type Engine, loadImages, run, SLEEP, startEngine } from '../support/engine.ts';
-import { containerdStore } from '../support/images.ts';
+import { type Engine, loadImages, run, SLEEP, startEngine, stores } from '../support/engine.ts';
 
 const env = { DOCKER_BUILDKIT: '0' };
 let engine: Engine;
@@ -67,8 +66,8 @@ async function prune(): Promise<number> {
 
 // the containerd store keeps each layer both packed and unpacked
 describe.each([
-  { store: 'classic', extraArgs: [], layerMb: 10 },
-  { store: 'containerd', extraArgs: [containerdStore], layerMb: 20 },
+  { store: 'classic', extraArgs: [stores.overlay2], layerMb: 10 },
+  { store: 'containerd', extraArgs: [stores.containerd], layerMb: 20 },
 ])('with the $store store, image prune', ({ extraArgs, layerMb }) => {
   beforeAll(async () => {
     engine = await startEngine({ name: 'prune', extraArgs });

@@ -28,7 +28,7 @@ import {
 } from './engine.ts';
 import { freePort } from './free-port.ts';
 import { natsServerBinary } from './nats.ts';
-import { encryptsSwarms } from './tier.ts';
+import { encryptsSwarms, forcedIpv6 } from './tier.ts';
 
 const entry = resolve(import.meta.dirname, '../../dist/cmd/cli.js');
 /**
@@ -141,6 +141,9 @@ export class Daemon {
       ...withParent,
       process.execPath,
       ...(this.#options.nodeArgs ?? []),
+      ...(forcedIpv6
+        ? [`--import=data:text/javascript,globalThis.natswarmTestIpv6='${forcedIpv6}'`]
+        : []),
       this.#options.entry ?? builtEntry,
       'daemon',
       ...flags,

@@ -14,6 +14,7 @@ import { join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { patient } from './patience.ts';
+import { defaultStore } from './tier.ts';
 
 const root = projectRoot(import.meta.dirname);
 const hostScript = join(root, 'test/support/engine-host.sh');
@@ -23,6 +24,12 @@ const imageScript = join(root, 'deploy/test-image');
 export const WEB_1 = 'natswarm-web:1';
 export const WEB_2 = 'natswarm-web:2';
 export const SLEEP = 'natswarm-sleep:1';
+
+/** The flags of dockerd that select an image store. */
+export const stores = {
+  containerd: '--feature=containerd-snapshotter=true',
+  overlay2: '--feature=containerd-snapshotter=false',
+} as const;
 
 const READY_TIMEOUT_MS = 30_000;
 /** The longest command builds the package from its sources. */
@@ -279,6 +286,8 @@ export class Engine {
     };
     return [
       ...Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`),
+      // a later flag overrides it
+      stores[defaultStore],
       ...this.#extraArgs,
     ];
   }

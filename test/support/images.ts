@@ -3,11 +3,13 @@
 import { randomBytes } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { SLEEP, until } from './engine.ts';
+import { SLEEP, stores, until } from './engine.ts';
 import type { Host } from './hosts.ts';
 import { containerOf } from './swarm-hosts.ts';
 
-export const containerdStore = '--feature=containerd-snapshotter=true';
+/** The flag for a host's engine in a swarm with both image stores, in which h2 has the containerd store. */
+export const mixedStore = (index: number): string =>
+  stores[index === 2 ? 'containerd' : 'overlay2'];
 
 /** Builds an image with a layer of so many random bytes. Returns its mark, which unlike its ID is the same in both image stores. */
 export async function build(

@@ -73,6 +73,11 @@ Wants=systemd-journald.service dbus.socket
 After=basic.target systemd-journald.service
 AllowIsolate=yes
 UNIT
+# The engine's own switch for tests. It leaves daemon.json and the engine's unit to the tests that change them.
+if [ "${IMAGE_STORE:-}" = containerd ]; then
+  mkdir -p etc/systemd/system.conf.d
+  printf '[Manager]\nDefaultEnvironment=TEST_INTEGRATION_USE_SNAPSHOTTER=1\n' >etc/systemd/system.conf.d/store.conf
+fi
 echo "$HOSTNAME" >etc/hostname
 mkdir old
 pivot_root . old

@@ -18,6 +18,7 @@ import {
   until,
 } from './engine.ts';
 import { projectRoot } from './project-files.ts';
+import { defaultStore } from './tier.ts';
 
 export const canRunSystemd =
   existsSync('/lib/systemd/systemd') && existsSync('/sys/fs/cgroup/systemd');
@@ -46,7 +47,7 @@ export class SystemdMachine {
     const [program = '', ...args] = enter;
     this.#systemd = spawn(program, [...args, script, netns, dir], {
       stdio: 'ignore',
-      env: { ...process.env, MAY_REBOOT: mayReboot ? '1' : '' },
+      env: { ...process.env, MAY_REBOOT: mayReboot ? '1' : '', IMAGE_STORE: defaultStore },
     });
     this.#systemd.unref();
     // before systemd runs, systemctl ends well and prints nothing

@@ -12,6 +12,13 @@ export const isFull = tier === 'full' || isExtended || hasWholeSweeps;
 /** With NATSWARM_TEST_ENCRYPT=1, test daemons turn on encryption after `docker swarm init`. */
 export const encryptsSwarms = process.env['NATSWARM_TEST_ENCRYPT'] === '1';
 
+/** With NATSWARM_TEST_IPV6=1, test daemons give IPv6 to every overlay network but the ingress network, and with `ingress` also to that. */
+export const forcedIpv6 = process.env['NATSWARM_TEST_IPV6'];
+
+/** The image store of the engines whose tests name none. NATSWARM_TEST_STORE=overlay2 selects the classic one. */
+export const defaultStore =
+  process.env['NATSWARM_TEST_STORE'] === 'overlay2' ? 'overlay2' : 'containerd';
+
 /** The cases of a sweep: all of them for `npm run search -- --sweeps`, and otherwise `count` evenly spaced ones. */
 export function sample<T>(cases: readonly T[], count: number): T[] {
   const picked = Array.from({ length: count }, (_, n) =>
