@@ -6,7 +6,7 @@ import { EngineError } from '../actors/agent/ports/executor.ts';
 import { limits } from '../domain/limits.ts';
 import { readAtMost } from '../domain/read-at-most.ts';
 import { engineApiMinor } from '../domain/requirements.ts';
-import { engineError, replyError } from './docker-errors.ts';
+import { engineError, EngineReply, replyError } from './docker-errors.ts';
 
 export const apiVersion = `v1.${engineApiMinor}`;
 
@@ -43,6 +43,11 @@ interface Buffered {
 }
 type AgentOptions = ConstructorParameters<typeof Agent>[0] & Buffered;
 type ConnectOptions = NetConnectOpts & Buffered;
+
+/** The calls for which the engine contacts a registry. */
+const registryCall =
+  /^\/(?:images\/create|auth|distribution\/.+|plugins\/(?:pull|privileges|.+\/upgrade))$/;
+const absentImage = 'natswarm-absent';
 
 const tooLarge = new EngineError("the engine's response is too large", false);
 
@@ -136,7 +141,24 @@ export class EngineClient {
       },
       body && JSON.stringify(body),
     );
-    return isStream === true && isGood(answer) ? answer : this.#parse(answer, signal);
+    if (isStream === true && isGood(answer)) return answer;
+    const parsed = this.#parse(answer, signal);
+    return registryCall.test(path)
+      ? parsed.catch((error: unknown) => this.#blameRegistry(error, signal))
+      : parsed;
+  }
+
+  /**
+   * The engine passes on a registry's status and text, which can look like its own end. So such an error counts as the registry's if the
+   * engine and its image store respond to another call.
+   */
+  async #blameRegistry(error: unknown, signal?: AbortSignal): Promise<never> {
+    if (!(error instanceof EngineReply && error.retryable)) throw error;
+    const isEnding = await this.json(`/images/${absentImage}/json`, signal).then(
+      () => false,
+      (other: unknown) => engineError(other).retryable,
+    );
+    throw new EngineReply(error.status, error.message, isEnding);
   }
 
   /** @param path without the version */

@@ -2,7 +2,7 @@
 
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer, request } from 'node:http';
+import { createServer, request, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals';
 import {
@@ -13,7 +13,7 @@ import {
 } from '../support/applications/faulty-registry.ts';
 import { type CommandResult, run, SLEEP } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
-import { build, containerdStore, markOf } from '../support/images.ts';
+import { build, mixedStore, markOf } from '../support/images.ts';
 import { releasedProgram } from '../support/released-program.ts';
 import { containerOf, join, said, swarmOfManagers } from '../support/swarm-hosts.ts';
 
@@ -28,7 +28,21 @@ let registry: string;
 let isPublic = true;
 /** The registry responds with 404 instead of 401 to requests for an image. */
 let hidesImages = false;
-let fault: number | 'disconnect' | 'silence' | undefined;
+let fault: number | 'disconnect' | 'silence' | 'token' | undefined;
+let tokenRequests = 0;
+
+/** Responds as a registry whose token server is out of order. */
+function failTokens(url = '', res: ServerResponse): void {
+  const headers = { 'content-type': 'application/json' };
+  if (url.startsWith('/token')) {
+    tokenRequests += 1;
+    const errors = [{ code: 'UNAVAILABLE', message: 'service unavailable' }];
+    res.writeHead(503, headers).end(JSON.stringify({ errors }));
+  } else {
+    const challenge = `Bearer realm="http://${registry}/token",service="test"`;
+    res.writeHead(401, { ...headers, 'www-authenticate': challenge }).end('{}');
+  }
+}
 
 /** Starts a proxy in front of the registry. While the registry is public, the proxy logs in for its clients. */
 async function startFront(socketPath: string): Promise<string> {
@@ -36,6 +50,7 @@ async function startFront(socketPath: string): Promise<string> {
   const authorization = `Basic ${btoa(`ci:${password}`)}`;
   const server = createServer((req, res) => {
     if (fault === 'disconnect') return void res.destroy();
+    if (fault === 'token') return failTokens(req.url, res);
     if (fault && req.url !== '/v2/')
       return void (fault === 'silence' || res.writeHead(fault).end('try again later'));
     const headers = { ...req.headers, ...(isPublic && { authorization }) };
@@ -146,7 +161,7 @@ function logIn(user: string): Promise<string> {
 
 beforeAll(async () => {
   hosts = await startHosts(2, { subnet }, (n) => ({
-    engineArgs: [insecureRegistries, ...(n === 2 ? [containerdStore] : [])],
+    engineArgs: [insecureRegistries, mixedStore(n)],
   }));
   [manager, worker] = hosts.all as [Host, Host];
   await Promise.all([
@@ -177,7 +192,7 @@ afterAll(async () => {
   await hosts?.down();
 });
 
-test.each([429, 503, 'disconnect', 'silence'] as const)(
+test.each([429, 503, 'disconnect', 'silence', 'token'] as const)(
   'an unchanged service keeps its container while a public registry fails with %s',
   async (kind) => {
     const [db, web] = await containers();
@@ -192,6 +207,17 @@ test.each([429, 503, 'disconnect', 'silence'] as const)(
     await exits(0, deploy('--dry-run'));
   },
 );
+
+test('a new tag fails the release before any change while the token server is unavailable', async () => {
+  await publish('app:2');
+  const before = await containers();
+  fault = 'token';
+  tokenRequests = 0;
+  const services = { db: serviceOn(manager, 'app:main'), web: serviceOn(worker, 'app:2') };
+  expect(await exits(1, deployOther('shop', services))).toContain('nothing was changed');
+  expect(await containers()).toEqual(before);
+  expect(tokenRequests).toBeLessThan(40);
+});
 
 test('--resolve-image changed keeps the platforms with the digest, so it adds no release', async () => {
   const releases = async (): Promise<number> =>

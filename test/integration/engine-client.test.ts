@@ -95,3 +95,23 @@ test.each<[string, Respond]>([
   respond = die;
   await expect(client.docker.info()).rejects.toMatchObject({ retryable: true });
 });
+
+test.each([
+  ['/images/create', 503, 'error from registry: service unavailable'],
+  ['/images/create', 500, 'token: unavailable'],
+  ['/distribution/web/json', 500, 'the registry is shutting down'],
+  ['/auth', 500, 'context canceled'],
+])(
+  'an error of %s with %i "%s" is the engine’s end only if another call fails too',
+  async (path, status, message) => {
+    const failure = (otherStatus: number): Promise<unknown> => {
+      respond = (response) =>
+        response
+          .writeHead(received.at(-1)?.includes(path) ? status : otherStatus)
+          .end(JSON.stringify({ message }));
+      return client.send({ method: 'POST', path }).catch((error: unknown) => error);
+    };
+    expect(await failure(404)).toMatchObject({ status, message, retryable: false });
+    expect(await failure(503)).toMatchObject({ status, message, retryable: true });
+  },
+);
