@@ -32,7 +32,7 @@ export type SignClient = (cluster: Cluster, clientId: string, request: string) =
 export type UserOf = (socket: Socket) => Promise<string | undefined>;
 
 /** Called before natswarm creates a tag on this node. Resolves with the function that records it for `image prune`. Neither rejects. */
-export type TrackImage = (name: string, buildMs: number) => Promise<() => Promise<void>>;
+export type TrackImage = (name: string, buildMs?: number) => Promise<() => Promise<void>>;
 
 /** Begins the span of a request that changes something. Without a valid `traceparent` of its client it begins a trace. */
 export type TraceRequest = (name: string, traceparent: string) => RequestSpan | undefined;

@@ -40,7 +40,10 @@ export function pullTracker(
   origin: 'registry' | 'build',
 ): (image: string, buildMs?: number) => ReturnType<ImageCleanup['trackPull']> {
   const cleanup = cleanupOf(new EngineClient(config.engineSocket), files, report);
-  return (image, buildMs) => cleanup.trackPull(image, origin === 'registry', buildMs);
+  if (origin === 'registry') return (image) => cleanup.trackPull(image, 'registry');
+  // a tag without a build's duration may be that of any image
+  return (image, buildMs) =>
+    cleanup.trackPull(image, buildMs === undefined ? undefined : 'swarm', buildMs);
 }
 
 /** Images that the node gives to others and gets from them while its agent runs. */

@@ -79,7 +79,7 @@ function sorted(value: unknown): unknown {
 
 /**
  * Whether a node may give the image to others: not if a registry has it, which decides who gets it by the credentials of the service. Engines
- * with the containerd store have a digest for every image; what they export shows where it comes from (`isOfRegistry`).
+ * with the containerd store have a digest for every image; what they export shows more (`mayBeOfRegistry`).
  */
 export const mayBeGiven = ({
   Id,
@@ -89,8 +89,11 @@ export const mayBeGiven = ({
 
 const origin = 'containerd.io/distribution.source.';
 
-/** Whether an exported image was pulled from a registry, or pushed to one. Nodes get images from each other by way of 127.0.0.1. */
-export const isOfRegistry = (annotations: Readonly<Record<string, string>>): boolean =>
+/**
+ * Whether an exported image may be a registry's. The engine marks pulled and pushed images, but also the local base of a build. Nodes get
+ * images from each other by way of 127.0.0.1.
+ */
+export const mayBeOfRegistry = (annotations: Readonly<Record<string, string>>): boolean =>
   Object.keys(annotations).some((name) => name.startsWith(origin) && name !== `${origin}127.0.0.1`);
 
 export const platformName = ({ os, architecture }: ImageOffer['platform']): string =>

@@ -15,8 +15,11 @@ export interface ImageRecord {
   readonly id: string;
   /** When it arrived, ISO 8601. Absent in the records of earlier versions. */
   readonly at?: string;
-  /** A task has pulled it from a registry. The containerd store reveals that only in an export. */
-  readonly origin?: 'registry';
+  /**
+   * `registry`: a task has pulled it. `swarm`: a deploy has built it, or another node has sent it. The containerd store does not
+   * reveal either. Absent if unknown.
+   */
+  readonly origin?: 'registry' | 'swarm';
   /** The short IDs of the intermediate images of its build; see `build-steps.ts`. */
   readonly steps?: string;
 }
@@ -33,7 +36,7 @@ export function withRecord(
   added: ImageRecord,
   replacedId: string | undefined,
 ): readonly ImageRecord[] {
-  if (added.id === replacedId) return records;
+  if (added.id === replacedId) return withSwarmOrigin(records, added);
   const isOwnTag =
     replacedId === undefined ||
     records.some(({ name, id }) => name === added.name && id === replacedId);
@@ -41,6 +44,18 @@ export function withRecord(
     .map((one) => (one.name === added.name ? { ...one, name: '' } : one))
     .filter(({ name, id }) => name !== '' || id !== added.id);
   return [...others, isOwnTag ? added : { ...added, name: '' }].slice(-limits.imagesFetchedKept);
+}
+
+/** An unchanged build may have been recorded without its origin, by a version before 0.6. */
+function withSwarmOrigin(
+  records: readonly ImageRecord[],
+  added: ImageRecord,
+): readonly ImageRecord[] {
+  const { id, origin } = added;
+  if (origin !== 'swarm') return records;
+  if (records.some((one) => one.id === id))
+    return records.map((one) => (one.id === id ? { origin, ...one } : one));
+  return [...records, { ...added, name: '' }].slice(-limits.imagesFetchedKept);
 }
 
 /** The record as far as it is still true: a tag that has been removed or moved may be the user's when it returns. */

@@ -12,6 +12,7 @@ import {
   withoutRemoved,
 } from '../../domain/images/build-steps.ts';
 import type { InspectedImage } from '../../domain/images/offer.ts';
+import { ImageOrigins } from '../../domain/images/origins.ts';
 import {
   currentRecord,
   type ImageRecord,
@@ -67,7 +68,7 @@ export class ImageCleanup {
     image: string,
     id: string,
     replacedId: string | undefined,
-    isPulled = false,
+    origin?: ImageRecord['origin'],
     steps: readonly string[] = [],
   ): void {
     const name = image.includes('@') ? '' : shortImageName(image);
@@ -75,7 +76,7 @@ export class ImageCleanup {
       name,
       id,
       at: new Date(this.#wallNow()).toISOString(),
-      ...(isPulled && { origin: 'registry' as const }),
+      ...(origin && { origin }),
       ...(steps.length > 0 && { steps: stepsText(steps) }),
     };
     try {
@@ -85,15 +86,12 @@ export class ImageCleanup {
     }
   }
 
-  /** Whether a task has pulled the image that has this name now. Never throws: without the records, it counts as local. */
-  wasPulled(image: string, id: string): boolean {
-    const name = shortImageName(image);
+  /** Returns the origins that this node has recorded. Never throws: without the records, all are unknown. */
+  origins(): ImageOrigins {
     try {
-      return this.#records
-        .read()
-        .some((one) => one.origin === 'registry' && one.id === id && one.name === name);
+      return new ImageOrigins(this.#records.read());
     } catch {
-      return false;
+      return new ImageOrigins([]);
     }
   }
 
@@ -101,7 +99,11 @@ export class ImageCleanup {
    * Called before natswarm pulls or tags an image. Resolves with the function to call after its success. Neither rejects.
    * @param buildMs how long ago the image's build began
    */
-  async trackPull(image: string, isPulled = false, buildMs = 0): Promise<() => Promise<void>> {
+  async trackPull(
+    image: string,
+    origin?: ImageRecord['origin'],
+    buildMs = 0,
+  ): Promise<() => Promise<void>> {
     const now = this.#wallNow();
     const before = inspectImage(this.#engine, image);
     await Promise.allSettled([before]);
@@ -110,7 +112,7 @@ export class ImageCleanup {
         const found = await inspectImage(this.#engine, image);
         if (found === undefined) return;
         const steps = await this.#stepsOf(found, { from: now - buildMs, to: now });
-        this.record(image, found.Id, (await before)?.Id, isPulled, steps);
+        this.record(image, found.Id, (await before)?.Id, origin, steps);
       } catch (error) {
         this.#report('image_not_recorded', { image, error }, 'warn');
       }

@@ -4,12 +4,14 @@ import { background, type Report } from '../../lib/report.ts';
 import type { BlobStore } from './blob-store.ts';
 import type { Blob } from './blob.ts';
 import type { SharedImage } from './image-listener.ts';
-import { type PackedImage, RegistryImage } from './pack-image.ts';
+import { type PackedImage, UnknownOrigin } from './pack-image.ts';
 
 interface ExportPorts {
   readonly store: Pick<BlobStore, 'get'>;
   /** Exports the image from the engine into the store. */
   readonly pack: () => Promise<PackedImage>;
+  /** Whether the image is known not to be a registry's. A deploy may show that after an export was refused. */
+  readonly isOfSwarm: () => boolean;
   readonly report: Report;
 }
 
@@ -30,8 +32,8 @@ export class ExportedImage implements SharedImage {
     this.#packed = packed;
   }
 
-  get isOfRegistry(): boolean {
-    return this.#failure.error instanceof RegistryImage;
+  get mayBeOfRegistry(): boolean {
+    return this.#failure.error instanceof UnknownOrigin && !this.#ports.isOfSwarm();
   }
 
   async root(): Promise<Blob | undefined> {
@@ -53,7 +55,8 @@ export class ExportedImage implements SharedImage {
       if (isHere) return this.#packed;
     }
     const { at, error } = this.#failure;
-    if (this.isOfRegistry || systemClock.now() - at < limits.pullRememberedMs) throw error;
+    const isRecent = systemClock.now() - at < limits.pullRememberedMs;
+    if (error instanceof UnknownOrigin ? this.mayBeOfRegistry : isRecent) throw error;
     this.#packing ??= pack().finally(() => {
       this.#packing = undefined;
     });

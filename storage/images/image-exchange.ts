@@ -36,7 +36,7 @@ import { type PackedImage, packImage } from './pack-image.ts';
 import { ImagePeers, type ImagePeersOptions } from './peers.ts';
 
 export interface ImageExchangeOptions extends FetchPorts, Omit<ImagePeersOptions, 'sources'> {
-  readonly cleanup: Pick<ImageCleanup, 'wasPulled' | 'record' | 'removable' | 'remove'>;
+  readonly cleanup: Pick<ImageCleanup, 'origins' | 'record' | 'removable' | 'remove'>;
   /** Where this node serves images; undefined while it does not. */
   readonly port: () => number | undefined;
   readonly scope: AbortSignal;
@@ -107,11 +107,15 @@ export class EngineImages implements ImageExchange {
 
   async #variants(image: string, pins: readonly PinnedImage[]): Promise<readonly InspectedImage[]> {
     const { engine, cleanup } = this.#options;
+    const origins = cleanup.origins();
     const given = async (found?: InspectedImage) =>
-      found && this.#mayGive(found) ? variantsOf(engine, found) : [];
+      found && (mayBeGiven(found) || origins.isOfSwarm(found.Id, image))
+        ? variantsOf(engine, found)
+        : [];
     const named = await given(await inspectImage(engine, image));
-    // An offer would pin a registry's tag to this build, and have it backed up. Existing pins still find their build.
-    if (pins.length === 0) return named.filter(({ Id }) => !cleanup.wasPulled(image, Id));
+    // An offer would pin a registry's tag to this build, and have it backed up. Existing pins still find their build, or learn why it is not sent.
+    if (pins.length === 0)
+      return named.filter(({ Id }) => !origins.wasPulled(Id, image) && !this.#isWithheld(Id));
     if (named.some(isAmong(pins))) return named;
     for await (const former of formerImages(engine, image, pins)) {
       const variants = await given(former);
@@ -120,8 +124,8 @@ export class EngineImages implements ImageExchange {
     return named;
   }
 
-  #mayGive(image: Pick<InspectedImage, 'Id' | 'RepoDigests'>): boolean {
-    return mayBeGiven(image) && this.#exports.get(image.Id)?.isOfRegistry !== true;
+  #isWithheld(id: string): boolean {
+    return this.#exports.get(id)?.mayBeOfRegistry === true;
   }
 
   async list(only?: readonly string[]): Promise<ImageList['images']> {
@@ -140,9 +144,14 @@ export class EngineImages implements ImageExchange {
   async names(): Promise<ImageNamesReply['names']> {
     if (this.#options.port() === undefined) return [];
     const found = await listImages(this.#options.engine);
-    return found
-      .filter((image) => this.#mayGive(image))
-      .flatMap(({ Id: id, RepoTags }) => (RepoTags ?? []).map((name) => ({ name, id })));
+    const origins = this.#options.cleanup.origins();
+    return found.flatMap((image) => {
+      const { Id: id, RepoTags } = image;
+      const isLocal = mayBeGiven(image) && !this.#isWithheld(id);
+      return (RepoTags ?? [])
+        .filter((name) => isLocal || origins.isOfSwarm(id, name))
+        .map((name) => ({ name, id }));
+    });
   }
 
   fetched(keep?: CleanupAsk['keep']): Promise<ImageList['images']> {
@@ -239,7 +248,7 @@ export class EngineImages implements ImageExchange {
     const beganAt = systemClock.now();
     const { pulled, packed } = await fetch.run();
     const { id, name, replacedId } = await renameImage(engine, pulled, image, isForced);
-    cleanup.record(name, id, replacedId);
+    cleanup.record(name, id, replacedId, 'swarm');
     // others get it in the same parts
     if (packed !== undefined) this.#exported(id, packed);
     const tookMs = Math.round(systemClock.now() - beganAt);
@@ -261,11 +270,12 @@ export class EngineImages implements ImageExchange {
   }
 
   #exported(id: string, packed?: PackedImage): ExportedImage {
-    const { engine, store, report, scope } = this.#options;
+    const { engine, store, cleanup, report, scope } = this.#options;
     const known = this.#exports.get(id);
     if (known !== undefined && packed === undefined) return known;
-    const pack = (): Promise<PackedImage> => packImage(engine, id, store, scope);
-    const image = new ExportedImage({ store, pack, report }, packed);
+    const isOfSwarm = (): boolean => cleanup.origins().isOfSwarm(id);
+    const pack = (): Promise<PackedImage> => packImage(engine, id, store, scope, isOfSwarm());
+    const image = new ExportedImage({ store, pack, isOfSwarm, report }, packed);
     this.#exports.set(id, image);
     return image;
   }

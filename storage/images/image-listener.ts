@@ -14,6 +14,7 @@ import type { Report } from '../../lib/report.ts';
 import type { VolumeSender } from '../volumes/rsync.ts';
 import type { Blob, Span } from './blob.ts';
 import type { MemberOf } from './member.ts';
+import { UnknownOrigin } from './pack-image.ts';
 
 /** An image that other nodes may read. */
 export interface SharedImage {
@@ -45,6 +46,8 @@ export interface ImageListener {
 /** Which pieces of a part are here, one character each (`Blob.pieces`), and the same for earlier versions. */
 export const piecesHeader = 'natswarm-pieces';
 export const chunksHeader = 'natswarm-chunks';
+/** The status for an image that may be a registry's. */
+export const unknownOriginStatus = 409;
 
 const route = /^\/v2\/([0-9a-f]{64})\/(?:manifests\/latest|blobs\/(sha256:[0-9a-f]{64}))$/;
 /** Incomplete handshakes and requests end after this, ms. */
@@ -130,7 +133,7 @@ class Sender {
     this.#sending += cost;
     try {
       const blob = digest === undefined ? await soon(this.#rootOf(image)) : image.part(digest);
-      if (blob === 'none') return refuse(res, 403);
+      if (typeof blob === 'number') return refuse(res, blob);
       if (blob === undefined) return refuse(res, digest === undefined ? 503 : 404);
       await this.#send(blob, req, res);
     } finally {
@@ -138,11 +141,11 @@ class Sender {
     }
   }
 
-  /** Resolves with 'none' for an image that cannot be given, whose reason is logged. */
-  #rootOf(image: SharedImage): Promise<Blob | 'none' | undefined> {
+  /** Resolves with a status for an image that cannot be given, whose reason is logged. */
+  #rootOf(image: SharedImage): Promise<Blob | number | undefined> {
     return image.root().catch((error: unknown) => {
       this.#options.report('image_not_sent', { error: errorText(error) });
-      return 'none';
+      return error instanceof UnknownOrigin ? unknownOriginStatus : 403;
     });
   }
 

@@ -6,7 +6,7 @@ import { callbackify } from 'node:util';
 import { extract, type Headers } from 'tar-stream';
 import { EngineError } from '../../actors/agent/ports/executor.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
-import { isOfRegistry } from '../../domain/images/offer.ts';
+import { mayBeOfRegistry } from '../../domain/images/offer.ts';
 import { limits } from '../../domain/limits.ts';
 import { exportImage } from '../../engine/engine-images.ts';
 import type { BlobStore } from './blob-store.ts';
@@ -21,17 +21,21 @@ export interface PackedImage {
   readonly digests: ReadonlySet<string>;
 }
 
-/** The containerd store reveals only in an export that an image comes from a registry. */
-export class RegistryImage extends Error {}
+/** The containerd store reveals only in an export that an image may come from a registry. */
+export class UnknownOrigin extends Error {}
 
 const blobName = /^blobs\/sha256\/([0-9a-f]{64})$/;
 
-/** Exports an image of the engine into the store. Since version 25 the engine writes an OCI layout. */
+/**
+ * Exports an image of the engine into the store. Since version 25 the engine writes an OCI layout.
+ * @param isOfSwarm whether the image is known not to be a registry's
+ */
 export async function packImage(
   engine: Pick<EngineClient, 'send'>,
   id: string,
   store: BlobStore,
   scope: AbortSignal,
+  isOfSwarm: boolean,
 ): Promise<PackedImage> {
   const archive = await exportImage(engine, id, scope);
   const digests = new Set<string>();
@@ -52,7 +56,8 @@ export async function packImage(
   const image = exportedFrom(index ?? Buffer.alloc(0));
   if (image === undefined || !digests.has(image.digest))
     throw new EngineError('the engine exports no OCI layout: it is older than 25.0', false);
-  if (isOfRegistry(image.annotations)) throw new RegistryImage('a registry has the image');
+  if (!isOfSwarm && mayBeOfRegistry(image.annotations))
+    throw new UnknownOrigin('the image may come from a registry');
   return { root: image.digest, digests };
 }
 

@@ -9,7 +9,7 @@ import { timeoutSignal } from '../../lib/clock.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
 import type { Blob } from './blob.ts';
 import { gathered, writeAt } from './gathered.ts';
-import { chunksHeader, piecesHeader } from './image-listener.ts';
+import { chunksHeader, piecesHeader, unknownOriginStatus } from './image-listener.ts';
 import { dialPeer, type MemberOf } from './member.ts';
 
 /** Limits of a request without a body, of a manifest, whose image may have to be exported first, and of some pieces, ms. */
@@ -139,5 +139,9 @@ function requireStatus(res: IncomingMessage, wanted: number): void {
   if (statusCode === wanted) return;
   res.resume();
   if ([404, 416, 503].includes(statusCode)) throw new Busy('it is busy');
+  if (statusCode === unknownOriginStatus)
+    throw new NotGiven(
+      `the image's origin is unknown, because the engine marks both pulled images and the local bases of builds as a registry's. If you have built it, add "--label rebuilt=1" to that build, repeat it, and run "docker service update --force"`,
+    );
   throw new NotGiven(`it does not serve the image (${statusCode}); see its log`);
 }

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import {
   type ImageSource,
   type InspectedImage,
-  isOfRegistry,
+  mayBeOfRegistry,
   likeness,
   mayBeGiven,
   imagesMeant,
@@ -32,9 +32,9 @@ test.each<[string, readonly string[] | null, boolean]>([
 
 test('an exported image names the registries that have it; other nodes are none', () => {
   const from = (host: string): boolean =>
-    isOfRegistry({ [`containerd.io/distribution.source.${host}`]: 'x', other: '' });
+    mayBeOfRegistry({ [`containerd.io/distribution.source.${host}`]: 'x', other: '' });
   expect(['docker.io', '127.0.0.10', '127.0.0.1'].map(from)).toEqual([true, true, false]);
-  expect(isOfRegistry({})).toBe(false);
+  expect(mayBeOfRegistry({})).toBe(false);
 });
 
 test('equal images are alike in every store, others are not', () => {

@@ -69,3 +69,11 @@ test('a user’s tag stays, also if it looks like that of a deploy', () => {
   const image = { Id, RepoTags: ['shop-web:1-ab12ab12ab12'] };
   expect(ownReferences([], image)).toEqual([]);
 });
+
+test('an unchanged build gets its origin, which a pulled image never loses', () => {
+  const built = { name: 'app:1', id: 'same', origin: 'swarm' } as const;
+  const pulled = { ...built, origin: 'registry' } as const;
+  expect(withRecord([{ name: 'app:1', id: 'same' }], built, 'same')).toEqual([built]);
+  expect(withRecord([], built, 'same')).toEqual([{ ...built, name: '' }]);
+  expect(withRecord([pulled], built, 'same')).toEqual([pulled]);
+});

@@ -15,7 +15,12 @@ test('an image is exported once for all, and again when its parts were removed',
     await member.store.put(root, bytes);
     return { root, digests: new Set([root]) };
   };
-  const image = new ExportedImage({ store: member.store, pack, report: () => undefined });
+  const image = new ExportedImage({
+    store: member.store,
+    pack,
+    isOfSwarm: () => false,
+    report: () => undefined,
+  });
   const [one, two] = await Promise.all([image.root(), image.root()]);
   expect([one?.digest, two?.digest, exports]).toEqual([root, root, 1]);
   expect(image.part(root)?.size).toBe(bytes.length);
@@ -31,7 +36,12 @@ test('an export that fails is not repeated for each request', async () => {
     exports += 1;
     throw new Error('a registry has the image');
   };
-  const image = new ExportedImage({ store: member.store, pack, report: () => undefined });
+  const image = new ExportedImage({
+    store: member.store,
+    pack,
+    isOfSwarm: () => false,
+    report: () => undefined,
+  });
   await expect(image.root()).rejects.toThrow('a registry has the image');
   await expect(image.root()).rejects.toThrow('a registry has the image');
   expect(exports).toBe(1);

@@ -1,4 +1,5 @@
 import { afterEach, expect, test } from '@jest/globals';
+import { ImageOrigins } from '../../../../domain/images/origins.ts';
 import { EngineImages } from '../../../../storage/images/image-exchange.ts';
 import { Member } from './members.ts';
 
@@ -18,7 +19,7 @@ test('tasks that start together look once at their image', async () => {
       },
     },
     store: member.store,
-    cleanup: { wasPulled: () => false } as never,
+    cleanup: { origins: () => new ImageOrigins([]) } as never,
     port: () => undefined,
     nodeId: 'n1',
     tls: () => ({}) as never,
