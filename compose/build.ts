@@ -11,7 +11,7 @@ import { shortImageName } from '../domain/spec/image.ts';
 import { outcomeOf, startProcess } from '../lib/process.ts';
 import { buildRounds, type BuildTarget, buildTargets } from './build-order.ts';
 import type { Program, ReadProject } from './compose.ts';
-import { type Build, builtServices, contentName } from './images.ts';
+import { type Build, builtServices, contentName, tagBuild } from './images.ts';
 import type { StackApi } from './stack-api.ts';
 import { dockerAt } from './stack-deploy.ts';
 import { swarmName } from './swarm-names.ts';
@@ -93,13 +93,7 @@ async function buildTogether(
         const id = ids.get(prefix + i);
         if (id === undefined)
           throw new Error(`the manager lacks this build of ${image}; nothing was deployed`);
-        const query = new URLSearchParams({
-          ...contentName(image, id),
-          'natswarm-prunable': '1',
-          // a duration, because the node's clock may differ
-          'natswarm-build-ms': String(Math.floor(performance.now() - begunAt)),
-        });
-        await api.ask('POST', `/images/${id}/tag?${query.toString()}`);
+        await tagBuild(api, id, contentName(image, id), performance.now() - begunAt);
         return { services, image, id };
       }),
     );

@@ -1,6 +1,6 @@
 import { shortImageName } from '../domain/spec/image.ts';
-import { HttpError } from '../lib/http-error.ts';
 import type { ApiService } from '../domain/model/docker-api.ts';
+import { areEqualBuilds, ifNotFound } from './equal-builds.ts';
 import type { ComposeService } from './service.ts';
 import type { StackApi } from './stack-api.ts';
 import type { ComposeProject } from './stack-file.ts';
@@ -21,6 +21,8 @@ export interface Build {
   readonly id: string;
 }
 
+type DeployedService = ApiService & { readonly LocalImages?: readonly { readonly ID: string }[] };
+
 /**
  * Names built images after their content, so that tasks are replaced only if it has changed. A service that names another one's image
  * gets the same build, as in Docker Compose.
@@ -29,41 +31,77 @@ export async function withBuiltImages(
   project: ComposeProject,
   builds: readonly Build[],
   api: StackApi,
+  isDryRun: boolean,
 ): Promise<ComposeProject> {
   const named = { ...project.services, ...Object.fromEntries(builtServices(project)) };
   const entries = Object.entries(named).map(async ([name, service]) => {
     const { image = '', 'x-original-name': original = name } = service;
     const own = builds.find((one) => one.services.includes(original));
     const build = own ?? builds.find((one) => shortImageName(one.image) === shortImageName(image));
-    if (build === undefined || (own === undefined && (await isPinnedTo(api, name, build))))
+    if (build === undefined) return [name, service] as const;
+    const deployed = await api
+      .get<DeployedService>(`/services/${api.stack}_${name}`)
+      .catch(ifNotFound);
+    if (own === undefined && (await isPinnedTo(api, deployed, build)))
       return [name, service] as const;
-    const { repo, tag } = contentName(build.image, build.id);
+    const kept = await keptName(api, deployed, build);
+    // an earlier version has not recorded that it is a build
+    if (kept && !isDryRun) await tagBuild(api, `${kept.repo}:${kept.tag}`, kept, 0);
+    const { repo, tag } = kept ?? contentName(build.image, build.id);
     return [name, { ...service, image: `${repo}:${tag}` }] as const;
   });
   return { ...project, services: Object.fromEntries(await Promise.all(entries)) };
 }
 
 /** Whether a service already runs this build under its plain name, as versions before 0.5 deploy it. Another name would restart it. */
-async function isPinnedTo(api: StackApi, name: string, { image, id }: Build): Promise<boolean> {
-  try {
-    const { Spec, LocalImages = [] } = await api.get<
-      ApiService & { readonly LocalImages?: readonly { readonly ID: string }[] }
-    >(`/services/${api.stack}_${name}`);
-    const hasName = Spec.TaskTemplate.ContainerSpec?.Image === shortImageName(image);
-    return hasName && LocalImages.some(({ ID }) => ID === id);
-  } catch (error) {
-    if (error instanceof HttpError && error.status === 404) return false;
-    throw error;
-  }
+async function isPinnedTo(
+  api: StackApi,
+  deployed: DeployedService | undefined,
+  { image, id }: Build,
+): Promise<boolean> {
+  if (deployed?.Spec.TaskTemplate.ContainerSpec?.Image !== shortImageName(image)) return false;
+  const pins = deployed.LocalImages ?? [];
+  return (await Promise.all(pins.map(({ ID }) => areEqualBuilds(api, ID, id)))).includes(true);
 }
+
+/** Resolves with the name of the service's present build, if that has another ID than the new one but the same content. */
+async function keptName(
+  api: StackApi,
+  deployed: DeployedService | undefined,
+  { image, id }: Build,
+): Promise<ImageName | undefined> {
+  const present = deployed?.Spec.TaskTemplate.ContainerSpec?.Image ?? '';
+  const [presentId] = /[0-9a-f]{12}$/.exec(present) ?? [];
+  if (presentId === undefined || id.startsWith(`sha256:${presentId}`)) return undefined;
+  const name = contentName(image, presentId);
+  const isOfThisImage = shortImageName(`${name.repo}:${name.tag}`) === shortImageName(present);
+  return isOfThisImage && (await areEqualBuilds(api, present, id)) ? name : undefined;
+}
+
+/**
+ * Tags an image, and has the node record it as a build of this deploy.
+ * @param buildMs how long ago the build began. It is a duration, because the node's clock may differ
+ */
+export async function tagBuild(
+  api: StackApi,
+  image: string,
+  name: ImageName,
+  buildMs: number,
+): Promise<void> {
+  const query = new URLSearchParams({
+    ...name,
+    'natswarm-prunable': '1',
+    'natswarm-build-ms': String(Math.floor(buildMs)),
+  });
+  await api.ask('POST', `/images/${image}/tag?${query.toString()}`);
+}
+
+type ImageName = Readonly<Record<'repo' | 'tag', string>>;
 
 const tagLengthMax = 128;
 
 /** `app:1` → `app`, `1-f0e1d2c3b4a5` */
-export function contentName(
-  image: string,
-  id: string,
-): { readonly repo: string; readonly tag: string } {
+export function contentName(image: string, id: string): ImageName {
   const [, repo = image, tag = 'latest'] = /^(.+?)(?::([\w.-]+))?$/.exec(image) ?? [];
   const short = id.replace(/^sha256:/, '').slice(0, 12);
   const before = tag === 'latest' ? '' : `${tag.slice(0, tagLengthMax - short.length - 1)}-`;

@@ -93,7 +93,7 @@ export async function deploy(
   });
   for (const line of await checkVolumeLabels(host, adapted.volumes ?? {})) warn(`Warning: ${line}`);
   const builds = build && (await buildsOf(api, { ...read, compose, envFile }, dryRun));
-  const project = builds ? await withBuiltImages(adapted, builds, api) : adapted;
+  const project = builds ? await withBuiltImages(adapted, builds, api, dryRun) : adapted;
   const projectDir = nodes.length > 1 ? read.projectDir : undefined;
   const made = stackFile(project, { projectDir, filesDir: dir, values: read.values });
   const { services = {} } = project;
