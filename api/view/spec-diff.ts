@@ -1,4 +1,5 @@
 import diff from 'microdiff';
+import { withSortedPorts } from '../../domain/model/ports.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
 import { printableLine } from '../../domain/printable.ts';
 
@@ -72,5 +73,6 @@ function byName(spec: ServiceSpec, networkNames: Showing['networkNames']): objec
     Configs: keyed(container.Configs, ({ ConfigName }) => ConfigName, 'ConfigName'),
   };
   const attached = keyed(Networks, ({ Target }) => networkNames?.get(Target) ?? Target, 'Target');
-  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec, Networks: attached } };
+  const TaskTemplate = { ...spec.TaskTemplate, ContainerSpec, Networks: attached };
+  return { ...withSortedPorts(spec), TaskTemplate };
 }

@@ -1,4 +1,5 @@
-import type { EndpointSpec, PortConfig } from './spec.ts';
+import { compareText } from '../ids.ts';
+import type { EndpointSpec, PortConfig, ServiceSpec } from './spec.ts';
 
 /** The routing mesh publishes the port on every node. */
 export const isMeshPort = (port: PortConfig): boolean => port.PublishMode === 'ingress';
@@ -16,3 +17,16 @@ export const isOpen = (port: PortConfig): boolean => (port.PublishedPort ?? 0) =
 
 export const portKey = ({ Protocol, PublishedPort }: PortConfig): string =>
   `${Protocol}/${PublishedPort}`;
+
+const sortKey = (port: PortConfig): string =>
+  [portKey(port), port.TargetPort, port.PublishMode, port.Name].join(' ');
+
+/** Ports are compared as a set, because versions of the docker CLI send the same ones in different orders. */
+export const sortedPorts = (endpoint: EndpointSpec | undefined): readonly PortConfig[] =>
+  (endpoint?.Ports ?? []).toSorted((a, b) => compareText(sortKey(a), sortKey(b)));
+
+/** Returns the spec for a comparison in which the order of its ports does not count. */
+export const withSortedPorts = (spec: ServiceSpec): ServiceSpec =>
+  spec.EndpointSpec?.Ports
+    ? { ...spec, EndpointSpec: { ...spec.EndpointSpec, Ports: sortedPorts(spec.EndpointSpec) } }
+    : spec;

@@ -1,5 +1,6 @@
 import { entryIn } from '../maps.ts';
 import type { Node, Service, Task } from '../model/objects.ts';
+import { sortedPorts } from '../model/ports.ts';
 import type { EndpointSpec, TaskSpec } from '../model/spec.ts';
 import { sameData } from '../same-data.ts';
 import { type Constraint, nodeMatches, parseConstraints } from '../spec/constraint.ts';
@@ -44,7 +45,7 @@ const remainder = (spec: TaskSpec): object => ({
 
 const endpoint = (spec: EndpointSpec | undefined): object => ({
   Mode: spec?.Mode ?? 'vip',
-  Ports: spec?.Ports ?? [],
+  Ports: sortedPorts(spec),
 });
 
 /** Finds the tasks that a rolling update to one version of a service must replace (swarm-compat §4.7, first row). */

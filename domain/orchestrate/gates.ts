@@ -3,6 +3,7 @@
 
 import { withNewerAuth } from '../images/credentials.ts';
 import type { Service } from '../model/objects.ts';
+import { withSortedPorts } from '../model/ports.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { type Template, templateFrom } from '../model/template.ts';
 import { sameData } from '../same-data.ts';
@@ -73,7 +74,8 @@ export function scaledDuringRollout(service: Service, spec: ServiceSpec) {
   const { Mode } = spec;
   if (!(isGated(service) || isRollingOut(service)) || sameData(Mode, service.spec.Mode))
     return undefined;
-  if (!sameData(templateFrom({ ...service, spec }), templateFrom(service))) return undefined;
+  const templateOf = (one: ServiceSpec) => templateFrom({ ...service, spec: withSortedPorts(one) });
+  if (!sameData(templateOf(spec), templateOf(service.spec))) return undefined;
   const previousSpec = service.previousSpec && { ...service.previousSpec, Mode };
   return { spec, previousSpec, scaled: undefined };
 }

@@ -2,6 +2,7 @@ import { compareText } from '../ids.ts';
 import { type Dependency, type DependencyKind, dependencyKinds } from '../model/dependency.ts';
 import type { Service } from '../model/objects.ts';
 import type { FileVersion, StackContent } from '../model/release.ts';
+import { withSortedPorts } from '../model/ports.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { textDigest } from '../network/table-digest.ts';
 import { claimsOf, routeSecretOf } from '../proxy/routes.ts';
@@ -85,7 +86,7 @@ export function comparable(spec: ServiceSpec, ignoresScale = false): ServiceSpec
   const ContainerSpec = compact({ ...template.ContainerSpec, PullOptions: undefined });
   const isScaled = Mode.Replicated && (ignoresScale || scaleRuleOf(spec));
   return {
-    ...spec,
+    ...withSortedPorts(spec),
     Mode: isScaled ? { Replicated: { Replicas: 1 } } : Mode,
     TaskTemplate: { ...template, ContainerSpec, ForceUpdate: 0 },
   };

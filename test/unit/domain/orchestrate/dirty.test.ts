@@ -1,8 +1,10 @@
 import { expect, test } from '@jest/globals';
+import { serviceChange } from '../../../../compose/plan/service-change.ts';
 import type { Node, Service, Task } from '../../../../domain/model/objects.ts';
 import type { ServiceSpec, TaskSpec } from '../../../../domain/model/spec.ts';
 import { DirtyCheck } from '../../../../domain/orchestrate/dirty.ts';
 import { sameData } from '../../../../domain/same-data.ts';
+import { comparable } from '../../../../domain/stacks/content.ts';
 import { World } from './world.ts';
 
 function setUp(
@@ -77,4 +79,23 @@ test.each([
   [{ toString: 1 }, {}, false],
 ])('%j and %j say the same: %s', (a, b, same) => {
   expect(sameData(a, b)).toBe(same);
+});
+
+test('ports in another order replace no task and change no release, and the spec keeps that order', () => {
+  const [udp, tcp] = (['udp', 'tcp'] as const).map(
+    (Protocol) =>
+      ({ Protocol, TargetPort: 53, PublishedPort: 5_353, PublishMode: 'host' }) as const,
+  );
+  const world = new World(0);
+  world.addNode('n1');
+  world.create('dns', { EndpointSpec: { Ports: [udp, tcp] } as never });
+  world.settle();
+  const [before, tasks] = [world.service('dns').spec, world.tasks('dns').map(({ id }) => id)];
+  world.update('dns', { EndpointSpec: { Ports: [tcp, udp] } as never });
+  world.settle();
+  const { spec } = world.service('dns');
+  expect(world.tasks('dns').map(({ id }) => id)).toEqual(tasks);
+  expect(spec.EndpointSpec?.Ports).toEqual([tcp, udp]);
+  expect(comparable(spec)).toEqual(comparable(before));
+  expect(serviceChange(before, spec)).toBeUndefined();
 });
