@@ -112,6 +112,11 @@ export function stackService(
       'entrypoint',
       'empty, so that of the image runs; to clear it, set a command. A service that 0.1 deployed also needs entrypoint: [""]',
     );
+  if (!restartValues.test(service.restart ?? ''))
+    note(
+      `restart ${service.restart}`,
+      'ignored; the valid values are "no", "always", "unless-stopped", "on-failure" and "on-failure:N"',
+    );
   const mayPublish = networkOfMode(name, service) === undefined;
   const { ports, bind } = portsOf(mayPublish ? service.ports : [], note);
   if (service.network_mode === 'host' && service.ports !== undefined)
@@ -215,6 +220,8 @@ function deployOf(
     restart_policy: deploy.restart_policy ?? restartPolicyOf(restart, job),
   };
 }
+
+const restartValues = /^(?:|no|always|unless-stopped|on-failure)(?::\d+)?$/;
 
 /** As Docker's client does it, which nevertheless warns that it ignores `restart`. It takes `no` for absent. */
 function restartPolicyOf(restart = '', job: boolean): Fields | undefined {

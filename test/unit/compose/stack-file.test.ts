@@ -108,3 +108,17 @@ test.each([{}, { driver: 'overlay' }, { driver: 'bridge' }])(
     expect(notes).toEqual([expect.stringContaining(option)]);
   },
 );
+
+test.each([
+  ['unless_stopped', true],
+  ['Always', true],
+  ['on-failure:x', true],
+  ['unless-stopped', false],
+  ['on-failure:3', false],
+  ['no', false],
+])('restart: %s deploys, and warns with the valid values: %s', (restart, warns) => {
+  const { notes } = stackOf({ services: { web: { image: 'a', restart } } });
+  expect(notes).toEqual(
+    warns ? [expect.stringMatching(`restart ${restart}.*"unless-stopped"`)] : [],
+  );
+});
