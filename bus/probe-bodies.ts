@@ -53,7 +53,12 @@ export const tunnelRequestFrom = reader(tunnelRequest);
 
 export const modeReplyFrom = reader(v.object({ mode: v.picklist(trafficModes) }));
 export const tunnelReportFrom = reader(
-  v.object({ error: v.exactOptional(cutLine(limits.statusTextLengthMax)), unreachable: nodeIds }),
+  v.object({
+    error: v.exactOptional(cutLine(limits.statusTextLengthMax)),
+    unreachable: nodeIds,
+    isOutputBlocked: flag,
+    uplinkMtu: v.exactOptional(count),
+  }),
 );
 
 /** A manager's reply to `present`. */

@@ -11,12 +11,14 @@ import type { Config } from './config.ts';
 import { actorLog, type Logger } from './log.ts';
 import type { NameServer } from './dns/name-server.ts';
 import type { NodeFiles } from './node/node-files.ts';
+import { runIn } from './proxy/run-in.ts';
+import { TaskNamespace } from './task-namespace.ts';
 import { storedList } from '../storage/stored-list.ts';
 import type { MeshPort } from '../domain/network/host-listeners.ts';
 import type { PublishedPorts } from '../netplane/host-ports.ts';
 
 export interface NetplaneWiring {
-  readonly config: Pick<Config, 'runDir'>;
+  readonly config: Pick<Config, 'runDir' | 'engineSocket'>;
   readonly networks: StandInNetworks;
   readonly nameServer: NameServer;
   readonly logger: Logger;
@@ -47,6 +49,10 @@ function newNetplane(
     published: publishedPorts(files.path('ports.json')),
     networks,
     dns: nameServer,
+    ipInTask: (taskId, args, input) =>
+      new TaskNamespace(config.engineSocket, taskId).inside(({ namespace }) =>
+        runIn(namespace, ['ip', ...args], input),
+      ),
     ...nameServer.dirs,
     hadNetworks,
     newTunnel: (options) => new Tunnel({ ...options, run }),

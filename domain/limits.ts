@@ -78,6 +78,12 @@ export const limits = {
   tunnelProbeMs: 11_500,
   /** Blocked paths that one check reports; those of 20 nodes fit. */
   tunnelProblemsMax: 200,
+  /** Paths that a node probes in one round; both kinds fit for 20 nodes. Beyond that, they take turns. */
+  pathProbesPerRound: 40,
+  /** Silent peers of each kind that a node reports. */
+  silentPeersMax: 20,
+  /** A node's reason why its networks fail, characters. */
+  networkErrorLengthMax: 800,
   replicasMax: 100_000,
   /** Tasks of one service that can move to other nodes at the same time. */
   movesMax: 1_000,

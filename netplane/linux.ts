@@ -7,6 +7,7 @@ import { watchArrivals } from './connections/arrivals.ts';
 import { Conntrack } from './connections/conntrack.ts';
 import { EngineFirewall } from './firewall/engine-firewall.ts';
 import { listenersIn } from './host-ports.ts';
+import { openEcho } from './links/echo.ts';
 import { hairpinIn } from './links/hairpin.ts';
 import { resizePorts } from './links/mtu.ts';
 import { probeTunnel } from './links/tunnel-probe.ts';
@@ -133,6 +134,7 @@ export const linuxMachine = (
   hairpin: hairpinIn('/sys/class/net'),
   resize: (ports) => resizePorts(run, ports),
   probeTunnel,
+  openEcho,
   loosen: (bridge) => writeFile(filterOf(bridge), loose),
   filterBridges,
 });
@@ -214,6 +216,7 @@ function linkOf(info: LinkInfo): NetworkDevice {
     addresses: own.flatMap(({ family, local, prefixlen }) =>
       family === 'inet' && local !== undefined ? [`${local}/${prefixlen}`] : [],
     ),
+    ipv6Addresses: own.flatMap(({ family, local }) => (family === 'inet6' && local) || []),
     ...(kind === 'vxlan' && {
       vxlan: {
         vni: data.id ?? 0,

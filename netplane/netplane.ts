@@ -7,6 +7,7 @@ import type { FileOwner } from '../actors/agent/ports/hooks.ts';
 import type {
   ContainerEndpoint,
   ContainerNetwork,
+  NetworkFaults,
   NodeNetplane,
   StandInNetworks,
 } from '../actors/agent/ports/networks.ts';
@@ -18,6 +19,7 @@ import { subnetsOf } from '../domain/model/network.ts';
 import { hostPorts } from '../domain/model/ports.ts';
 import { isAttachment } from '../domain/network/attachable.ts';
 import { ipv6Of } from '../domain/network/dual-stack.ts';
+import { tunnelSubnet } from '../domain/network/encryption.ts';
 import type { HeldPort, MeshPort } from '../domain/network/host-listeners.ts';
 import { ipv4Block } from '../domain/ipv4.ts';
 import { rowKey, type TableChange } from '../domain/model/network-rows.ts';
@@ -34,7 +36,8 @@ import { heldChain } from './connections/held.ts';
 import { Quarantine } from './firewall/quarantine.ts';
 import { HostPorts, type PublishedPorts } from './host-ports.ts';
 import { DeviceNames, macOf } from './links/names.ts';
-import { tunnelSubnet } from './links/wireguard.ts';
+import { type IpInTask, ReplyRoutes, type RoutedTask } from './links/reply-routes.ts';
+import { PathProbes } from './path-probes.ts';
 import type { DnsListener, Machine } from './ports.ts';
 import { isNeeded, isSwitching, Presence } from './presence.ts';
 import { Problems } from './problems.ts';
@@ -53,6 +56,7 @@ export interface NetplaneOptions extends ResolvDirs {
   readonly published: PublishedPorts;
   readonly networks: StandInNetworks;
   readonly dns: DnsListener;
+  readonly ipInTask: IpInTask;
   /** Whether an earlier daemon had networks here since the machine's start. */
   readonly hadNetworks: boolean;
   readonly newTunnel: EncryptionOptions['newTunnel'];
@@ -82,17 +86,21 @@ class Plane implements NodeNetplane {
   readonly #quarantine: Quarantine;
   readonly #resolvFiles: ResolvFiles;
   readonly #tunnel: TunnelParts;
+  readonly #problems: Problems;
+  readonly #probes: PathProbes;
+  readonly #replyRoutes: ReplyRoutes;
   #hasLeft = false;
 
   constructor(options: NetplaneOptions) {
     this.#options = options;
     this.#names = new DeviceNames(options.devicePrefix ?? 'ns');
     this.#resolvFiles = new ResolvFiles(options);
+    this.#problems = new Problems(options.report);
     const common = {
       self: options.nodeId,
       names: this.#names,
       machine: options.machine,
-      problems: new Problems(options.report),
+      problems: this.#problems,
       presences: this.#presences,
       hadNetworks: options.hadNetworks,
       hasHeldDns: options.dns.isHeld === true,
@@ -111,6 +119,8 @@ class Plane implements NodeNetplane {
     });
     const { networks, dns, newTunnel, keyFile, tables } = options;
     this.#encryption = new Encryption({ ...common, newTunnel, keyFile, tables });
+    this.#probes = new PathProbes({ ...common, encryption: this.#encryption });
+    this.#replyRoutes = new ReplyRoutes({ ...options, ...common });
     const onGone = (presence: Presence): void => this.#drop(presence);
     this.#devices = new Devices({
       ...common,
@@ -172,7 +182,7 @@ class Plane implements NodeNetplane {
         await this.#devices.admit(presence, mayHavePorts);
       if (presence.device === undefined) await this.#prepare(presence);
     }
-    await this.#until(() => this.#traffic.direct());
+    await this.#until(() => this.#traffic.direct(presences));
   }
 
   forget(networkId: string): void {
@@ -221,11 +231,16 @@ class Plane implements NodeNetplane {
     return { endpoints: Object.fromEntries(endpoints), ...dns };
   }
 
+  routeReplies(task: RoutedTask): Promise<void> {
+    return this.#replyRoutes.add(task);
+  }
+
   readonly quarantine = (): Promise<void> => this.#quarantine.begin();
 
   detach(taskId: string): void {
     const { report } = this.#options;
     this.#withoutPorts.delete(taskId);
+    this.#replyRoutes.forget(taskId);
     background(this.#resolvFiles.remove(taskId), report, 'resolv_conf_not_removed');
   }
 
@@ -281,8 +296,15 @@ class Plane implements NodeNetplane {
     }
   }
 
-  maintain(clock: Clock, scope: AbortSignal): Promise<void> {
-    return this.#checks.run(clock, scope);
+  faults(): NetworkFaults {
+    const failure = this.#presences.size > 0 ? this.#problems.lastingFailure : undefined;
+    const name = this.#presences.get(failure?.of.split(' ').at(-1) ?? '')?.table.network?.name;
+    const networkError = [name && `network ${name}`, failure?.reason].filter(Boolean).join(': ');
+    return { ...this.#probes.silent, ...(failure && { networkError }) };
+  }
+
+  async maintain(clock: Clock, scope: AbortSignal): Promise<void> {
+    await Promise.all([this.#checks.run(clock, scope), this.#probes.run(clock, scope)]);
   }
 
   async check(): Promise<void> {
@@ -299,6 +321,7 @@ class Plane implements NodeNetplane {
       this.#encryption.invalidate();
       await this.#devices.check();
     }
+    await this.#replyRoutes.retry();
     this.#events.emit('check');
   }
 

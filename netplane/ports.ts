@@ -2,7 +2,9 @@ import type { HeldPort } from '../domain/network/host-listeners.ts';
 import type { ArrivalListener } from './connections/arrivals.ts';
 import type { ConnectionList } from './connections/connections.ts';
 import type { Devices } from './firewall/host-firewall.ts';
+import type { Echo, EchoOptions } from './links/echo.ts';
 import type { RoutingRule } from './links/routing.ts';
+import type { ProbeOutcome } from './links/tunnel-probe.ts';
 import type { Monitor } from './monitor.ts';
 
 /** The name server for containers, at the gateway address of each of their networks. */
@@ -31,6 +33,8 @@ export interface NetworkDevice {
   readonly isLoose: boolean;
   /** IPv4, `address/length`. */
   readonly addresses: readonly string[];
+  /** Without their lengths. */
+  readonly ipv6Addresses?: readonly string[];
   readonly vxlan?: { readonly vni: number; readonly port: number; readonly local?: string };
 }
 
@@ -120,8 +124,10 @@ export interface Machine {
   }): Promise<boolean>;
   /** Sets the MTU of these ports and of their containers. It skips containers that are starting or have exited, and rejects if it sees none. */
   resize(ports: readonly PortMtu[]): Promise<void>;
-  /** Whether the node with this tunnel address responds to one probe. Never rejects. */
-  probeTunnel(address: string): Promise<boolean>;
+  /** Sends one probe to the node with this tunnel address. Never rejects. */
+  probeTunnel(address: string): Promise<ProbeOutcome>;
+  /** Begins to answer the probes of other nodes at the VXLAN port. Rejects if its socket cannot be opened. */
+  openEcho(options: EchoOptions): Promise<Echo>;
   /** Accepts packets of the bridge although the main routes lead elsewhere. */
   loosen(bridge: string): Promise<void>;
   /** Enables rules for IP packets on bridges, without changing other programs' bridges. */

@@ -1,3 +1,5 @@
+import { limits } from '../domain/limits.ts';
+import { shortenedInTests } from '../domain/test-waits.ts';
 import type { Report } from '../lib/report.ts';
 
 const advice: readonly (readonly [words: RegExp, todo: string])[] = [
@@ -46,12 +48,17 @@ export const todoFor = (reason: string): string | undefined =>
   advice.find(([words]) => words.test(reason))?.[1];
 
 /** Problems that no check can end. */
-const lasting = new Set(['clients', 'connections', 'encryption key']);
+const lasting = new Set(['clients', 'connections', 'encryption key', 'probes', 'tunnel output']);
+
+/** How long a failure must last before the swarm is told, ms. */
+const failingMs = shortenedInTests(60_000);
 
 /** Logs each problem once, until it changes or ends. */
 export class Problems {
   readonly #report: Report;
   readonly #told = new Map<string, string>();
+  /** When each failure began, the oldest first. */
+  readonly #failedAt = new Map<string, number>();
 
   constructor(report: Report) {
     this.#report = report;
@@ -59,6 +66,23 @@ export class Problems {
 
   get needsCheck(): boolean {
     return [...this.#told.keys()].some((of) => !lasting.has(of));
+  }
+
+  /** The oldest failure, if it has lasted long enough to need a person. */
+  get lastingFailure(): { readonly of: string; readonly reason: string } | undefined {
+    const [of = '', at = Infinity] = [...this.#failedAt][0] ?? [];
+    if (performance.now() - at < failingMs) return undefined;
+    const told = this.#told.get(of) ?? '';
+    const todo = todoFor(told);
+    // the advice must fit behind it
+    const reason = told.slice(0, limits.networkErrorLengthMax / 2);
+    return { of, reason: todo && !reason.includes(todo) ? `${reason} (${todo})` : reason };
+  }
+
+  /** Reports that devices, peers or rules could not be set up. Unlike other problems, that breaks traffic. */
+  fail(of: string, error: unknown): void {
+    if (!this.#failedAt.has(of)) this.#failedAt.set(of, performance.now());
+    this.report(of, error);
   }
 
   /** @param of the affected part: a network's ID, or a part of this machine */
@@ -70,15 +94,16 @@ export class Problems {
     this.#report('network_trouble', { of, reason, ...(todo !== undefined && { todo }) }, 'warn');
   }
 
-  /** The result of the work. If it rejects, logs the error and resolves with false. */
+  /** The result of the work. If it rejects, reports a failure and resolves with false. */
   guard(of: string, work: Promise<boolean>): Promise<boolean> {
     return work.catch((error: unknown) => {
-      this.report(of, error);
+      this.fail(of, error);
       return false;
     });
   }
 
   resolve(of: string): void {
+    this.#failedAt.delete(of);
     if (this.#told.delete(of)) this.#report('network_mended', { of });
   }
 }

@@ -12,6 +12,7 @@ import { Pace } from './pace.ts';
 import type { Machine } from './ports.ts';
 import type { PlaneParts, Presence } from './presence.ts';
 import { zoneProbe } from './firewall/dns-rules.ts';
+import { bridgeElements } from './firewall/isolation.ts';
 import { Rules } from './firewall/rules.ts';
 import { type Mesh, type Shape, sourcePorts, type Underlay } from './firewall/ruleset.ts';
 import type { Sleepers } from './connections/sleepers.ts';
@@ -33,6 +34,8 @@ export class Traffic {
   readonly #rules: Rules;
   readonly #rounds: Rounds<boolean>;
   readonly #cuts: Cuts;
+  /** The subnets whose peers could not be updated. */
+  readonly #withWrongPeers = new Set<Presence>();
   #rulesFrames: boolean | undefined;
   #hasZones: boolean | undefined;
 
@@ -64,15 +67,18 @@ export class Traffic {
     this.#rules.elements.set(ofElements);
   }
 
-  erase({ id, table }: Presence): void {
+  erase(presence: Presence): void {
+    const { id, table } = presence;
+    this.#forgetFailure(presence);
     const keys = table.whole().put.map(rowKey);
     const owners = [...keys.map((key) => `${id}/${key}`), publishedIn(id)];
     this.#rules.elements.set(new Map(owners.map((owner) => [owner, []])));
   }
 
-  /** Applies the settings. Resolves with whether that succeeded. */
-  direct(): Promise<boolean> {
-    return this.#rounds.next();
+  /** Applies the settings. Resolves with whether that succeeded for the rules, and for the peers of these subnets. */
+  async direct(presences: Iterable<Presence> = []): Promise<boolean> {
+    const isDone = await this.#rounds.next();
+    return isDone && [...presences].every((one) => !this.#withWrongPeers.has(one));
   }
 
   /** Ends connections to these tasks after the next change of the rules. */
@@ -93,7 +99,7 @@ export class Traffic {
       if (isRemoved) this.#rules.invalidate();
       problems.resolve('rules');
     } catch (error) {
-      problems.report('rules', error);
+      problems.fail('rules', error);
     }
     await this.direct();
     return isRemoved;
@@ -124,14 +130,14 @@ export class Traffic {
       problems.resolve('traffic');
       return true;
     } catch (error) {
-      problems.report('traffic', error);
+      problems.fail('traffic', error);
       return false;
     }
   }
 
   /** Resolves with the UDP ports that lead to tasks for the first time. */
   async #update(): Promise<readonly string[]> {
-    const { presences, hostPorts } = this.#options;
+    const { presences, hostPorts, names } = this.#options;
     await hostPorts.review();
     if (presences.size === 0) {
       await this.#rules.remove();
@@ -139,6 +145,8 @@ export class Traffic {
     }
     await this.#updatePeers();
     this.#rules.elements.set(new Map([...presences.values()].map(publishedBy)));
+    const bridges = [...presences.keys()].map((id) => names.bridge(id));
+    this.#rules.elements.set(new Map([['bridges', bridges.flatMap(bridgeElements)]]));
     const shape = await this.#shape();
     // in the same turn as the update, so that no port of a newer table is missing
     this.#rules.elements.set(new Map([['closed', hostPorts.closed().flatMap(closedPort)]]));
@@ -164,19 +172,48 @@ export class Traffic {
     }
   }
 
+  /** One batch has all networks. It stops at its first error, so after one, each network gets its own. */
   async #updatePeers(): Promise<void> {
-    const { presences, names, machine } = this.#options;
+    const { presences, machine, problems } = this.#options;
     const here = [...presences.values()].filter(({ device }) => device !== undefined);
-    const found = here.every(({ isKnown }) => isKnown) ? undefined : await machine.peers();
+    const read = () => (here.every(({ isKnown }) => isKnown) ? undefined : machine.peers());
+    if (this.#withWrongPeers.size === 0) {
+      const [all] = await Promise.allSettled([this.#sendPeers(here, await read())]);
+      if (all.status === 'fulfilled') return;
+    }
+    const found = await read();
+    for (const presence of new Set([...here, ...this.#withWrongPeers]))
+      try {
+        if (here.includes(presence)) await this.#sendPeers([presence], found);
+        this.#forgetFailure(presence);
+      } catch (error) {
+        this.#withWrongPeers.add(presence);
+        problems.fail(`peers of ${presence.id}`, error);
+      }
+  }
+
+  async #sendPeers(
+    presences: readonly Presence[],
+    found: Awaited<ReturnType<Machine['peers']>> | undefined,
+  ): Promise<void> {
+    const { names, machine } = this.#options;
     const lines = { ip: [] as string[], bridge: [] as string[] };
-    const told = here.map((presence) => {
+    const told = presences.map((presence) => {
       const device = names.vxlan(presence.id);
       const { changes, done } = presence.news(found?.get(device));
       addLines(lines, device, changes);
       return done;
     });
-    await Promise.all([machine.ip(lines.ip), machine.bridge(lines.bridge)]);
+    const batches = [machine.ip(lines.ip), machine.bridge(lines.bridge)];
+    // both must have ended before the peers are read again
+    await Promise.allSettled(batches);
+    await Promise.all(batches);
     for (const done of told) done();
+  }
+
+  #forgetFailure(presence: Presence): void {
+    this.#withWrongPeers.delete(presence);
+    this.#options.problems.resolve(`peers of ${presence.id}`);
   }
 
   async #shape(): Promise<Shape> {

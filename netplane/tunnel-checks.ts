@@ -3,6 +3,7 @@ import { limits } from '../domain/limits.ts';
 import type { TrafficMode, TunnelReport } from '../domain/model/tunnel.ts';
 import type { Devices } from './links/devices.ts';
 import type { Encryption } from './links/encryption.ts';
+import type { ProbeOutcome } from './links/tunnel-probe.ts';
 import { tunnelAddress } from './links/wireguard.ts';
 import { isNeeded, isSwitching, type PlaneParts } from './presence.ts';
 import type { TableStore } from './tables/tables.ts';
@@ -10,7 +11,7 @@ import type { Traffic } from './traffic.ts';
 
 export interface TunnelParts extends Pick<PlaneParts, 'self' | 'machine' | 'presences'> {
   readonly tables: Pick<TableStore, 'all' | 'ingress'>;
-  readonly encryption: Pick<Encryption, 'hold' | 'error'>;
+  readonly encryption: Pick<Encryption, 'hold' | 'error' | 'uplinkMtu'>;
   readonly devices: Pick<Devices, 'check' | 'repair' | 'hasWrongMtus'>;
   readonly traffic: Pick<Traffic, 'direct'>;
 }
@@ -33,9 +34,11 @@ export async function probePeers(
     }
     return undefined;
   };
-  const responds = async (id: string): Promise<boolean> => {
+  const probe = async (id: string): Promise<ProbeOutcome> => {
     const address = await addressOf(id);
-    return address !== undefined && ((await machine.probeTunnel(address)) || responds(id));
+    if (address === undefined) return 'silent';
+    const outcome = await machine.probeTunnel(address);
+    return outcome === 'silent' ? probe(id) : outcome;
   };
   if ((await addressOf(self)) === undefined)
     return { error: 'it has not received the list of nodes', unreachable: [] };
@@ -43,9 +46,14 @@ export async function probePeers(
   await devices.check();
   if (encryption.error !== undefined) return { error: encryption.error, unreachable: [] };
   const results = await Promise.all(
-    peerIds.map((id) => sleep(id < self ? staggerMs : 0, id).then(responds)),
+    peerIds.map((id) => sleep(id < self ? staggerMs : 0, id).then(probe)),
   );
-  return { unreachable: peerIds.filter((_, i) => !results[i]) };
+  const { uplinkMtu } = encryption;
+  return {
+    unreachable: peerIds.filter((_, i) => results[i] !== 'answered'),
+    ...(results.includes('blocked') && { isOutputBlocked: true }),
+    ...(uplinkMtu !== undefined && { uplinkMtu }),
+  };
 }
 
 /** Resolves with the mode that the machine's devices are in. Each network's table arrives on its own, so they may disagree. */
@@ -56,7 +64,7 @@ export async function observeMode(parts: TunnelParts): Promise<TrafficMode> {
     .filter(({ isForgotten }) => !isForgotten)
     .map((table) => table.get('node', self)?.encryptsTraffic === true);
   await devices.repair();
-  const isDirected = await traffic.direct();
+  const isDirected = await traffic.direct(presences.values());
   const hasOldDevice = [...presences.values()].some(
     (presence) => isNeeded(presence.table, self) && isSwitching(presence),
   );

@@ -184,6 +184,7 @@ export class SwarmNode {
     return {
       state: this.#state(status),
       encryptsNetworks: status.encryptsNetworks,
+      ...(status.networkError !== '' && { networkError: status.networkError }),
       nodeId: current?.nodeId ?? '',
       nodeAddr: (current ?? joining?.addresses)?.advertiseHost ?? '',
       manager: !isLocked && current !== undefined && isManager(current),

@@ -28,6 +28,7 @@ export function swarmInfo(
     LocalNodeState: local.state,
     ControlAvailable: local.manager,
     Error: local.error === '' && failed ? view.error : local.error,
+    ...(local.networkError !== undefined && { NetworkError: local.networkError }),
     RemoteManagers:
       local.remoteManagers.length === 0
         ? null

@@ -106,7 +106,7 @@ function daemonFindings({
   LiveRestoreEnabled,
   Swarm,
 }: ApiInfo): readonly Finding[] {
-  const { LocalNodeState: state, Error: complaint } = Swarm;
+  const { LocalNodeState: state, Error: complaint, NetworkError: said } = Swarm;
   const engine = `Docker Engine ${ServerVersion}`;
   return [
     complaint === ''
@@ -127,5 +127,6 @@ function daemonFindings({
           said: `${engine}; restarting it stops its containers`,
           todo: 'set "live-restore": true in /etc/docker/daemon.json; natswarm supports it',
         },
+    ...(said ? [{ id: 'network-setup', of: 'network setup', verdict: 'bad', said } as const] : []),
   ];
 }

@@ -50,6 +50,20 @@ groups:
         annotations:
           summary: '{{ $value }} nodes cannot encrypt traffic, so they get no tasks on overlay networks.'
           todo: natswarm doctor names the nodes. Upgrade natswarm there, or install WireGuard.
+      - alert: SwarmDataPathBlocked
+        expr: max(natswarm_troubles{kind="data-path-blocked"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Overlay traffic does not pass between some nodes. Their containers keep running.
+          todo: natswarm doctor names the nodes and the UDP port. Allow it in their firewalls and the provider's.
+      - alert: SwarmNetworkFailing
+        expr: max(natswarm_troubles{kind="network-failing"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} nodes cannot set up their overlay networks.'
+          todo: natswarm doctor names the nodes and the error.
       - alert: NatswarmNotRunning
         expr: up{job="natswarm"} == 0
         for: 1m

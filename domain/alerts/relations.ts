@@ -8,6 +8,7 @@ import { failureWindowMs } from '../orchestrate/health.ts';
 import type { Slot } from '../orchestrate/slot.ts';
 import { replicasOf } from '../orchestrate/sleep.ts';
 import { isActive } from '../orchestrate/update-state.ts';
+import { endsOfPath, isPathUndecided } from '../problems/networks.ts';
 import { lostNodesOf } from '../problems/shortage.ts';
 import { isDone, isWorking, slotsInUse } from '../problems/slots.ts';
 import type { Problem } from '../problems/problem.ts';
@@ -109,7 +110,9 @@ function isOnProbation(view: View, slot: Slot, wasLooping: boolean, now: number)
 export function isUndecided(view: View, subject: string, kind: string, now: number): boolean {
   const [noun, id] = parts(subject);
   // a drain silences a node, but does not bring it back
-  if (noun === 'node') return view.node(id) !== undefined && !isNodeUp(view, id);
+  if (noun === 'node' || noun === 'network-failing')
+    return view.node(id) !== undefined && !isNodeUp(view, id);
+  if (noun === 'data-path-blocked') return isPathUndecided(view, id);
   const service = view.service(id);
   if (service === undefined) return false;
   if (noun === 'update') return isActive(service);
@@ -139,7 +142,10 @@ function endingOfService(
 
 function endingOfSubject(view: View, subject: string, now: number): string | undefined {
   const [noun, id] = parts(subject);
-  if (noun === 'node') return view.node(id) ? undefined : 'The node was removed.';
+  if (noun === 'node' || noun === 'network-failing')
+    return view.node(id) ? undefined : 'The node was removed.';
+  if (noun === 'data-path-blocked')
+    return endsOfPath(id).every((end) => view.node(end)) ? undefined : 'The node was removed.';
   if (['service', 'down', 'update', 'jobs-blocked', 'job-failed', 'run-missed'].includes(noun))
     return endingOfService(view, view.service(id), now);
   if (noun === 'domain-failing')

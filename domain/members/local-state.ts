@@ -8,5 +8,7 @@ export interface LocalState {
   readonly error: string;
   /** Whether tasks on encrypted networks can run here. */
   readonly encryptsNetworks?: boolean;
+  /** Why this node has been unable to set up its overlay networks for a minute. */
+  readonly networkError?: string;
   readonly remoteManagers: readonly { readonly nodeId: string; readonly addr: string }[];
 }

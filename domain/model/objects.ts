@@ -112,6 +112,11 @@ export interface NodeDescription {
   readonly ranges?: readonly string[];
   /** Ports of the routing mesh that it does not publish, because a program of the host listens on them: `tcp/22`. */
   readonly sparedPorts?: readonly string[];
+  /** Why it has not been able to set up its overlay networks for a minute. */
+  readonly networkError?: string;
+  /** IDs of the nodes that do not answer its probes at the VXLAN port, and in the tunnel. */
+  readonly silentPeers?: readonly string[];
+  readonly silentTunnelPeers?: readonly string[];
   /** A mount of /run/docker.sock reaches the engine there, not natswarm. Earlier versions do not report it. */
   readonly engineHasDockerSocket?: boolean;
   /** The highest feature level that its agent supports; absent for versions without levels. */

@@ -4,8 +4,14 @@ import type { Node } from '../model/objects.ts';
 import type { Applied } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 
+/** The nodes' addresses within the tunnel, in a range that is never routed. */
+export const tunnelSubnet = '169.254.64.0/20';
+
 /** Overhead of IPv4, UDP and WireGuard, with room for IPv6. */
 export const tunnelOverheadBytes = 80;
+
+/** VXLAN's headers, bytes, in packets of IPv4 and IPv6. */
+export const vxlanOverheadBytes = { ipv4: 50, ipv6: 70 } as const;
 
 /** Whether the swarm sends the traffic of all overlay networks through the WireGuard tunnel. */
 export const encryptsTraffic = (view: View): boolean => view.cluster()?.encryptsTraffic === true;
@@ -27,7 +33,8 @@ export function canEncrypt(view: View, node: Node): boolean {
   return node.description?.wireguardKey !== undefined && node.mesh !== undefined;
 }
 
-const mtuMin = { ipv4: 576, ipv6: 1_280 } as const;
+/** The smallest MTU of each family, bytes. */
+export const mtuMin = { ipv4: 576, ipv6: 1_280 } as const;
 
 /**
  * Returns the containers' MTU if the user has set one. Users choose it to fit the path between their nodes, so the swarm's

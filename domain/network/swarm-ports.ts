@@ -13,6 +13,9 @@ export const wireguardPort = 7_946;
 /** UDP port of encrypted networks within the tunnel: packets to it from elsewhere are dropped. */
 export const sealedPort = 4_790;
 
+/** UDP port at which a daemon gets the probes that arrive at its node's VXLAN port. No firewall needs to open it. */
+export const echoPort = 7_949;
+
 /** RFC 863, "discard". Its refusal shows that a node or a container is reachable. Nodes refuse it ahead of other firewalls. */
 export const probePort = 9;
 

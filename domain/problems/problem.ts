@@ -23,6 +23,8 @@ const kinds = {
   'manager-locked': { severity: 'warning', next: 'docker swarm unlock' },
   'certificate-ending': { severity: 'warning' },
   'volume-unavailable': { severity: 'critical', next: 'natswarm volume ls' },
+  'data-path-blocked': { severity: 'critical', next: 'natswarm doctor' },
+  'network-failing': { severity: 'warning', next: 'natswarm doctor' },
   'service-short': { severity: 'warning', noun: 'service' },
   'domain-failing': { severity: 'warning', next: 'natswarm proxy ls' },
   'port-in-use': { severity: 'warning', next: 'natswarm doctor' },

@@ -16,6 +16,7 @@ import { domainProblems } from './domains.ts';
 import { encryptionProblems } from './encryption.ts';
 import { templateProblems } from './job-templates.ts';
 import { jobProblems, retriedJobProblems } from './jobs.ts';
+import { networkProblems } from './networks.ts';
 import { nodeProblems } from './nodes.ts';
 import { proxyNotices, recoveryNotices, volumeNotices } from './notices.ts';
 import { PlaceSearch } from './place-search.ts';
@@ -41,6 +42,7 @@ export function problems(state: KnownState, now: number): readonly Problem[] {
       ...nodeProblems(view, now),
       ...replicaProblems(view),
       ...encryptionProblems(view, now),
+      ...networkProblems(view),
       ...diskProblems(view),
       ...ofServices(view, now),
       ...releaseProblems(view, now),

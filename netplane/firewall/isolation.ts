@@ -1,6 +1,30 @@
-/** Rules for the networks that unrelated services share. */
+/** Rules that keep unrelated services apart. */
 import { probePort } from '../../domain/network/swarm-ports.ts';
+import { routingMarks } from '../links/routing.ts';
+import type { Entries } from '../tables/ledger.ts';
 import { addressType, oneOf, protocols } from './syntax.ts';
+
+/**
+ * Drops packets between the bridges of different networks, which Engine 29 forwards. Published ports and virtual IPs are translated, and
+ * packets between the subnets of one network are marked. nftables cannot compare two devices, so `same_bridge` pairs each with itself.
+ * @param bridges a wildcard
+ */
+export const networkIsolation = (bridges: string): string => `
+  set bridges { type ifname; }
+  set same_bridge { type ifname . ifname; }
+  chain separated {
+    type filter hook forward priority filter - 10; policy accept;
+    iifname . oifname @same_bridge accept
+    ct status dnat accept
+    meta mark & ${routingMarks.toContainer} != 0 accept
+    iifname "${bridges}" oifname @bridges drop
+  }`;
+
+export const bridgeElements = (bridge: string): Entries =>
+  ['ip', 'ip6'].flatMap((family) => [
+    [`${family} bridges "${bridge}"`, ''] as const,
+    [`${family} same_bridge "${bridge}" . "${bridge}"`, ''] as const,
+  ]);
 
 /** On proxy networks, one end of each connection is a proxy. The original address covers virtual IPs, and exempts published ports. */
 export const proxyIsolation = `

@@ -3,11 +3,12 @@ import { heldRules, isHeldChain } from '../connections/held.ts';
 import type { EntryChanges } from '../tables/ledger.ts';
 import { probePort, sealedPort } from '../../domain/network/swarm-ports.ts';
 import { routingMarks } from '../links/routing.ts';
+import { echoRule } from '../links/echo.ts';
 import { markBits } from '../tables/traces.ts';
-import { tunnelSubnet } from '../links/wireguard.ts';
+import { tunnelSubnet } from '../../domain/network/encryption.ts';
 import { entryIn } from '../../domain/maps.ts';
 import { heldDnsRules } from './dns-rules.ts';
-import { proxyIsolation, ingressIsolation } from './isolation.ts';
+import { ingressIsolation, networkIsolation, proxyIsolation } from './isolation.ts';
 import { addressType, each, oneOf, protocols } from './syntax.ts';
 
 /*
@@ -82,7 +83,7 @@ export const loadText = (shape: Shape): string =>
     `table ip natswarm {\n${common(shape)}\n${shape.mesh ? mesh(shape.mesh, shape.rulesFrames) : ''}\n}`,
     ...(shape.hasIpv6 === true
       ? [
-          `table ip6 natswarm {${dualStack(shape)}${ingressIsolation('ip6', shape.mesh?.bridges)}\n}`,
+          `table ip6 natswarm {${dualStack(shape)}${networkIsolation(shape.bridges)}${ingressIsolation('ip6', shape.mesh?.bridges)}\n}`,
         ]
       : []),
     ...(shape.underlay ? [strangers(shape.underlay)] : []),
@@ -238,7 +239,8 @@ ${published('ip6')}
 
 /**
  * Accepts packets of a network only from its nodes. Packets of other programs' networks at the same port pass. The network's
- * number in VXLAN's header is also passed in the packet's priority.
+ * number in VXLAN's header is also passed in the packet's priority. `echoes` passes probes to the daemon, after all other firewalls have
+ * treated them like the networks' packets.
  */
 const strangers = ({ family, port }: Underlay): string => `table ${family} natswarm {
   map carried { typeof @th,96,24 : meta priority; }
@@ -249,6 +251,10 @@ const strangers = ({ family, port }: Underlay): string => `table ${family} natsw
     udp dport ${port} meta priority set @th,96,24 map @carried
     udp dport ${port} meta priority != 0 ${family} saddr . meta priority != @carriers drop
     udp dport ${port} meta priority set 0
+  }
+  chain echoes {
+    type filter hook input priority 10000; policy accept;
+    ${echoRule(port)}
   }
 }`;
 
@@ -327,7 +333,7 @@ ${published('ip')}
     oifname "${bridges}" iifname != "${bridges}" ct direction original ct status & dnat != dnat drop
     ip daddr @idle ip saddr . ip daddr @within meta l4proto tcp reject with tcp reset
     ip daddr @idle ip saddr . ip daddr @within reject
-  }${shape.hasHeldDns ? heldDnsRules(bridges, shape.hasZones) : ''}${routingRules(shape)}${proxyIsolation}${ingressIsolation('ip', isMeshed?.bridges)}`;
+  }${shape.hasHeldDns ? heldDnsRules(bridges, shape.hasZones) : ''}${routingRules(shape)}${networkIsolation(bridges)}${proxyIsolation}${ingressIsolation('ip', isMeshed?.bridges)}`;
 };
 
 /**

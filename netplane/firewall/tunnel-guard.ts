@@ -1,11 +1,11 @@
 import { probePort, sealedPort } from '../../domain/network/swarm-ports.ts';
-import { probeBytes } from '../links/tunnel-probe.ts';
-import { tunnelSubnet } from '../links/wireguard.ts';
+import { echoRule } from '../links/echo.ts';
+import { probeLength } from '../links/tunnel-probe.ts';
+import { tunnelSubnet } from '../../domain/network/encryption.ts';
 import type { Machine } from '../ports.ts';
 
 const table = 'table ip tunnel_natswarm';
 const removal = `add ${table}\ndelete ${table}\n`;
-const udpHeaderBytes = 8;
 
 /**
  * These rules have a table of their own, because a node without networks needs them too, and because a downgraded daemon must keep
@@ -22,7 +22,8 @@ const rules = (tunnel: string): string => `${table} {
   }
   chain probes {
     type filter hook input priority 10000; policy accept;
-    iifname "${tunnel}" udp dport ${sealedPort} udp length ${udpHeaderBytes + probeBytes} reject with icmp type prot-unreachable
+    iifname "${tunnel}" udp dport ${sealedPort} udp length ${probeLength} reject with icmp type prot-unreachable
+    iifname "${tunnel}" ${echoRule(sealedPort)}
   }
 }`;
 

@@ -4,6 +4,7 @@ import type { StandInNetworks } from '../../actors/agent/ports/networks.ts';
 import { subnetsOf } from '../../domain/model/network.ts';
 import { ipv4Block, ipv4Number, isIn } from '../../domain/ipv4.ts';
 import { heldDns } from '../../domain/network/container-dns.ts';
+import { mtuMin } from '../../domain/network/encryption.ts';
 import { sealedPort } from '../../domain/network/swarm-ports.ts';
 import { Rounds } from '../../lib/async.ts';
 import type { Encryption } from './encryption.ts';
@@ -136,7 +137,7 @@ export class Devices {
       this.#isFirst = false;
       problems.resolve('devices');
     } catch (error) {
-      problems.report('devices', error);
+      problems.fail('devices', error);
       return false;
     }
     return here.every(({ device }) => device !== undefined);
@@ -246,6 +247,7 @@ export class Devices {
       return false;
     }
     problems.resolve(id);
+    problems.resolve(`tunnel of ${id}`);
     if (presence === undefined) return true;
     if (presence.dns !== undefined) await dns.close(presence.dns);
     presence.dns = undefined;
@@ -355,11 +357,19 @@ export class Devices {
       presence.problem ??= isHere
         ? undefined
         : new EngineError('the engine is not responding', true);
-      const problem = presence.problem ?? presence.unsealed;
-      if (problem !== undefined) problems.report(id, problem);
+      if (presence.problem) problems.fail(id, presence.problem);
       else problems.resolve(id);
+      this.#noteTunnel(presence);
       if (isHere) await this.#answerNames(presence, gateway);
     }
+  }
+
+  /** A node without WireGuard has a problem of its own, so only another node's tunnel counts as failed. */
+  #noteTunnel({ id, table, unsealed }: Presence): void {
+    const { problems, self } = this.#options;
+    if (unsealed === undefined) problems.resolve(`tunnel of ${id}`);
+    else if (table.get('node', self)?.wireguardKey) problems.fail(`tunnel of ${id}`, unsealed);
+    else problems.report(`tunnel of ${id}`, unsealed);
   }
 
   /** Starts the name server at the gateway. Containers also run without it. */
@@ -389,7 +399,11 @@ export class Devices {
       const card = machine.uplink(addr);
       const isOverIpv6 = isIPv6(addr) && !isEncrypted;
       const uplink = links.get((isEncrypted ? names.tunnel : card) ?? '');
-      const mtu = mtuOver(uplink, isOverIpv6 ? 'ipv6' : 'ipv4');
+      const hasIpv6 = presence.hasIpv6 || table.network?.overlay.ipv6 !== undefined;
+      // Below its minimum, devices lose IPv6 for good. Fragments are the lesser harm, and they always pass the tunnel.
+      const keepsIpv6 = hasIpv6 && (isEncrypted || links.has(names.bridge(presence.id)));
+      const pathMtu = mtuOver(uplink, isOverIpv6 ? 'ipv6' : 'ipv4');
+      const mtu = keepsIpv6 ? Math.max(mtuMin.ipv6, pathMtu) : pathMtu;
       const any = isOverIpv6 ? '::' : undefined;
       const overlay = overlayOf(presence, self, names, mtu, card === undefined ? any : addr);
       return overlay === undefined ? [] : [[presence, overlay] as const];

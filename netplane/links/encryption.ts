@@ -24,6 +24,7 @@ export interface EncryptedWay {
   isUp(): Promise<boolean>;
   open(keys: WireguardKeys, address: string): Promise<void>;
   setPeers(peers: readonly TunnelPeer[]): Promise<void>;
+  resetEndpoint(peer: TunnelPeer): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -57,6 +58,7 @@ export class Encryption {
   /** The tunnel's last settings. */
   #told = '';
   #linkMtu: number | undefined;
+  #peers: readonly TunnelPeer[] = [];
   #publicKey: string | undefined;
   /** Nodes by their public keys in the tunnel. */
   #holders: ReadonlyMap<string, string> = new Map();
@@ -74,6 +76,20 @@ export class Encryption {
   /** Whether `update` has anything to do. */
   get isInUse(): boolean {
     return this.#wasOpened || this.#tables().length > 0;
+  }
+
+  /** The MTU of the interface below the tunnel; undefined until it was opened. */
+  get uplinkMtu(): number | undefined {
+    return this.#linkMtu;
+  }
+
+  /**
+   * Sends a peer's packets to its advertised address again. WireGuard follows the source of a peer's last packet, which may be a floating
+   * address that has moved to another server. Never rejects: the next probe that fails repeats it.
+   */
+  async resetEndpoint(of: string): Promise<void> {
+    const peer = this.#peers.find(({ address }) => address === of);
+    if (peer !== undefined) await this.#tunnel?.resetEndpoint(peer).catch(() => undefined);
   }
 
   hasPeersOf(table: Table): boolean {
@@ -197,6 +213,7 @@ export class Encryption {
     const news = JSON.stringify([own.mesh, keys.publicKey, peers, linkMtu]);
     if (news === this.#told && (await this.#tunnel.isUp())) return;
     await this.#tunnel.open(keys, tunnelAddress(own.mesh.index));
+    this.#peers = peers;
     await this.#tunnel.setPeers(peers);
     this.#told = news;
   }

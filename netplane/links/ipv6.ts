@@ -1,10 +1,8 @@
 import { EngineError } from '../../actors/agent/ports/executor.ts';
 import type { StandInNetwork } from '../../actors/agent/ports/networks.ts';
 import { blocksOverlap, ipBlock } from '../../domain/ip.ts';
+import { mtuMin } from '../../domain/network/encryption.ts';
 import type { Way } from '../ports.ts';
-
-/** The smallest MTU with which the kernel has IPv6 on a device, bytes. */
-const mtuMin = 1_280;
 
 /**
  * Throws if this machine cannot have the network's IPv6 subnet: its route is in the main table, where it must not hide others.
@@ -13,9 +11,9 @@ const mtuMin = 1_280;
 export function checkIpv6({ name, ipv6, bridge, mtu }: StandInNetwork, ways: readonly Way[]): void {
   const own = ipBlock(ipv6?.subnet ?? '');
   if (ipv6 === undefined || own === undefined) return;
-  if (mtu < mtuMin)
+  if (mtu < mtuMin.ipv6)
     throw new EngineError(
-      `network ${name} has IPv6, which requires an MTU of ${mtuMin}, but this node's interface allows only ${mtu}`,
+      `network ${name} has IPv6, which requires an MTU of ${mtuMin.ipv6}, but this node's interface allows only ${mtu}`,
       false,
     );
   const other = ways.find(({ to, device }) => {

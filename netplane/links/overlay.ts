@@ -1,7 +1,9 @@
 import { isIPv6 } from 'node:net';
 import type { StandInNetwork } from '../../actors/agent/ports/networks.ts';
+import { addressText } from '../../domain/address.ts';
 import { subnetsOf } from '../../domain/model/network.ts';
 import { ipv6Of } from '../../domain/network/dual-stack.ts';
+import { vxlanOverheadBytes } from '../../domain/network/encryption.ts';
 import type { DeviceNames } from './names.ts';
 import type { Firewall, NetworkDevice, Opening, Routing } from '../ports.ts';
 import type { Presence } from '../presence.ts';
@@ -47,13 +49,11 @@ export type OverlayStep =
   /** Marks connections that containers began before natswarm's rules existed. */
   | { readonly do: 'adopt'; readonly subnet: string };
 
-/** VXLAN's headers, bytes, in packets of IPv4 and IPv6. */
-const overheadBytes = { ipv4: 50, ipv6: 70 } as const;
 export const mtuMax = 1_500;
 
 /** The largest packet of a container that reaches another node in one piece. Larger ones would be lost. */
 export const mtuOver = (uplink: NetworkDevice | undefined, family: 'ipv4' | 'ipv6'): number =>
-  Math.min(uplink?.mtu ?? mtuMax, mtuMax) - overheadBytes[family];
+  Math.min(uplink?.mtu ?? mtuMax, mtuMax) - vxlanOverheadBytes[family];
 
 /** Undefined while this node's address on the network is unknown. */
 export function overlayOf(
@@ -117,6 +117,7 @@ export function planOverlay(wanted: LocalOverlay, found: ObservedNetworks): read
     ...bridgeLines(wanted, isThere ? bridge : undefined),
     ...routeLines(wanted, isThere ? bridge : undefined, routing),
     ...vxlanLines(wanted, links.get(wanted.vxlan), isThere),
+    ...(isThere ? ipv6Lines(wanted, bridge) : []),
   ];
   if (lines.length > 0) steps.push({ do: 'ip', lines });
   const ports = isThere ? portLines(wanted, links) : [];
@@ -200,6 +201,13 @@ function routeLines(
           `route replace ${subnet} dev ${bridge} src ${gateway} table ${routingTable} protocol kernel`,
         ]),
   ];
+}
+
+/** The engine adds the gateway's IPv6 address only once. A bridge loses it when it is set down, or when its MTU is too small. */
+function ipv6Lines({ ipv6, bridge }: LocalOverlay, found: NetworkDevice): readonly string[] {
+  if (ipv6 === undefined || found.ipv6Addresses?.includes(addressText(ipv6.gateway)) !== false)
+    return [];
+  return [`address replace ${ipv6.gateway}/${ipv6.subnet.split('/')[1]} dev ${bridge} nodad`];
 }
 
 /** `proxy`: the device answers ARP requests for known addresses, and never forwards others. */

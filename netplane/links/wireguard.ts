@@ -57,10 +57,7 @@ export function keysOf(privateKey: string): WireguardKeys {
   return { privateKey: base64(d), publicKey: base64(x) };
 }
 
-/** The range of `tunnelAddress`. */
-export const tunnelSubnet = '169.254.64.0/20';
-
-/** A node's address within the tunnel, by its index on the mesh, in a range that is never routed. */
+/** A node's address within the tunnel, by its index on the mesh, in `tunnelSubnet`. */
 export function tunnelAddress(index: number): string {
   const first = 64;
   return `169.254.${first + (index >> 8)}.${index & 0xff}`;
@@ -125,6 +122,11 @@ export class Tunnel {
     await this.#configure(peers);
     const routes = peers.map(({ address }) => `route replace ${address}/32 dev ${device}\n`);
     await run(['ip', '-batch', '-'], routes.join(''));
+  }
+
+  async resetEndpoint({ publicKey, endpoint }: TunnelPeer): Promise<void> {
+    const { device, run } = this.#options;
+    await run(['wg', 'set', device, 'peer', publicKey, 'endpoint', endpoint]);
   }
 
   async close(): Promise<void> {

@@ -90,7 +90,7 @@ export const gatewayMac = (table: Table, self: string, gateway: string): string 
 };
 
 /** The address of a node for packets of the network. */
-function remoteOf({ addr, mesh }: NodeRow, isEncrypted = false): string | undefined {
+export function remoteOf({ addr, mesh }: NodeRow, isEncrypted = false): string | undefined {
   return isEncrypted ? mesh && tunnelAddress(mesh.index) : underlayAddress(addr);
 }
 

@@ -5,7 +5,7 @@ import { markersDuring } from '../support/capture.ts';
 import { until, WEB_1 } from '../support/engine.ts';
 import type { Host } from '../support/hosts.ts';
 import { createOn, untilState } from '../support/images.ts';
-import { breakWg, inside, repairWg, untilPage } from '../support/network-hosts.ts';
+import { breakWg, inside, on, repairWg, untilPage } from '../support/network-hosts.ts';
 import { join, said } from '../support/swarm-hosts.ts';
 import { SwitchingSwarm } from '../support/switching-swarm.ts';
 
@@ -23,12 +23,6 @@ beforeAll(async () => {
 afterAll(() => swarm?.hosts.down());
 
 const docker = (line: string): Promise<string> => one.mustDocker(...line.split(' '));
-
-async function on(host: Host, script: string): Promise<string> {
-  const result = await host.exec(['sh', '-ec', script]);
-  expect(result).toMatchObject({ code: 0 });
-  return result.stdout.trim();
-}
 
 function readable(
   work = (): Promise<unknown> => swarm.untilReachable(),

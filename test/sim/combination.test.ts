@@ -5,6 +5,7 @@ import { hasWholeSweeps, isFull, range, seedsToRun } from '../support/tier.ts';
 import { replicas, show } from '../unit/domain/orchestrate/world.ts';
 import { checkReleases } from './check/releases.ts';
 import { BuiltJobs } from './combination/built-jobs.ts';
+import { ClosedPort } from './combination/closed-port.ts';
 import { Guarantees } from './combination/guarantees.ts';
 import { OneOffJobs } from './combination/one-off-jobs.ts';
 import { imageOf, Scenario } from './combination/scenario.ts';
@@ -31,6 +32,7 @@ async function disturb(
   jobs?: OneOffJobs,
   wiretap?: Wiretap,
   built?: BuiltJobs,
+  closedPort?: ClosedPort,
 ): Promise<void> {
   const { random, world, features } = scenario;
   // a subset for each seed, so that no operation hides what another would show
@@ -46,6 +48,7 @@ async function disturb(
   for (const turn of range(0, 40)) {
     jobs?.step();
     await built?.step();
+    closedPort?.step();
     await attempt(() => wiretap?.step());
     if (jobs) history.push(...shutdowns.step());
     if (jobs && (seed + turn) % 10 === 0)
@@ -129,7 +132,9 @@ test.each(seedsToRun([...regressions, 13, 38, 63, 88, ...(hasWholeSweeps ? range
     // only a routed scenario has the ingress network, which the tunnel needs
     const wiretap = jobs && features.isRouted ? new Wiretap(world, seed) : undefined;
     const built = seed % 8 === 7 ? new BuiltJobs(world, seed) : undefined;
+    const closedPort = seed % 4 === 1 ? new ClosedPort(scenario, seed) : undefined;
     world.onApplied = (applied) => {
+      closedPort?.observe(applied);
       built?.observe(applied);
       wiretap?.observe(applied);
       jobs?.observe(applied);
@@ -139,7 +144,7 @@ test.each(seedsToRun([...regressions, 13, 38, 63, 88, ...(hasWholeSweeps ? range
     };
     const history: string[] = [];
     try {
-      await disturb(scenario, seed, history, jobs, wiretap, built);
+      await disturb(scenario, seed, history, jobs, wiretap, built, closedPort);
       // the replacements of destroyed nodes have no WireGuard
       wiretap?.turn(false);
       await recover(scenario);

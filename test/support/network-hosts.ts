@@ -16,6 +16,17 @@ export async function inside(
   return host.engine.mustDocker('exec', await containerOf(host, service), ...command);
 }
 
+/** Runs a script on a host, and resolves with its output. It must succeed. */
+export async function on(host: Host, script: string): Promise<string> {
+  const result = await host.exec(['sh', '-ec', script]);
+  expect(result).toMatchObject({ code: 0 });
+  return result.stdout.trim();
+}
+
+/** Sets the MTU of the interface with the host's address. */
+export const setUplinkMtu = (host: Host, mtu: number): Promise<string> =>
+  on(host, `ip link set "$(ip -o address show to ${host.ip} | cut -d ' ' -f 2)" mtu ${mtu}`);
+
 /** Asks from inside the service until as many tasks have answered. */
 export async function untilAnswered(host: Host, from: string, url: string, by: number) {
   const answers = new Set<string>();

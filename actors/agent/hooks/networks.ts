@@ -37,10 +37,15 @@ export class NetworksHook implements TaskHook {
     this.#netplane = netplane;
   }
 
-  /** The leader may have lost what it once recorded (after a restore or a forced start). */
   async assigned(task: Task, scope: AbortSignal): Promise<void> {
     if (!hasAddresses(task)) return;
-    const { id, isServing = false, desired } = task;
+    // a version before 0.6 may have started it
+    const routed = task.status.state === 'running' && this.#netplane.routeReplies(task);
+    await Promise.all([routed, this.#serveAgain(task, scope)]);
+  }
+
+  /** The leader may have lost what it once recorded (after a restore or a forced start). */
+  async #serveAgain({ id, isServing = false, desired }: Task, scope: AbortSignal): Promise<void> {
     const wasServing = this.#serving.get(id);
     if (wasServing === undefined) this.#serving.set(id, isServing);
     if (wasServing !== true || isServing || !isWanted(desired)) return;
@@ -67,6 +72,7 @@ export class NetworksHook implements TaskHook {
   async started(task: Task, scope: AbortSignal): Promise<void> {
     if (!hasAddresses(task)) return;
     this.#serving.set(task.id, true);
+    await this.#netplane.routeReplies(task);
     await this.#serve(task.id, scope);
   }
 

@@ -1,6 +1,6 @@
 import type { Unsubscribe } from '../../../bus/ports.ts';
 import type { NetworkSpec } from '../../../domain/model/network.ts';
-import type { Task } from '../../../domain/model/objects.ts';
+import type { NodeDescription, Task } from '../../../domain/model/objects.ts';
 import type { HeldPort, MeshPort } from '../../../domain/network/host-listeners.ts';
 import type { TableChange } from '../../../domain/model/network-rows.ts';
 import type { TrafficMode, TunnelReport } from '../../../domain/model/tunnel.ts';
@@ -77,6 +77,8 @@ export interface Netplane {
     scope: AbortSignal,
     root?: { readonly uid: number; readonly gid: number },
   ): Promise<ContainerNetwork | undefined>;
+  /** Makes the replies of a running task's published ports return through the routing mesh. Never rejects. */
+  routeReplies(task: Pick<Task, 'id' | 'spec' | 'addresses' | 'endpoint'>): Promise<void>;
   /** Takes outbound access from all containers here, until the node leaves its swarm. */
   quarantine(): Promise<void>;
   /** No container of the task is left here. */
@@ -108,10 +110,17 @@ export interface NodeTunnel {
   probeTunnel(peerIds: readonly string[]): Promise<TunnelReport>;
 }
 
+export type NetworkFaults = Pick<
+  NodeDescription,
+  'networkError' | 'silentPeers' | 'silentTunnelPeers'
+>;
+
 /** The interface for the node, which also maintains it. */
 export interface NodeNetplane extends Netplane, ServiceClients, HostListeners, NodeTunnel {
   /** Ports of the routing mesh that are left to programs of this machine, such as `tcp/22`. */
   sparedPorts(): readonly string[];
+  /** What has kept this node's networks from working for some time. */
+  faults(): NetworkFaults;
   /** Checks the machine's network at once, and whenever it may have changed, until the scope ends. */
   maintain(clock: Clock, scope: AbortSignal): Promise<void>;
   /** Checks the machine's network and repairs it. Never rejects. */

@@ -320,7 +320,12 @@ async function describe(
   emit({ type: 'part.status', status: { engine: '' } });
   const { advertiseHost: addr, dataAddr, nodeId } = identity();
   const wireguardKey = await netplane?.(nodeId).encryptionKey();
-  emit({ type: 'part.status', status: { encryptsNetworks: wireguardKey !== undefined } });
+  const faults = netplane?.(nodeId).faults();
+  const networkError = faults?.networkError ?? '';
+  emit({
+    type: 'part.status',
+    status: { encryptsNetworks: wireguardKey !== undefined, networkError },
+  });
   const ranges = await netplane?.(nodeId).ranges();
   const sparedPorts = netplane?.(nodeId).sparedPorts() ?? [];
   const csi = (await volumes?.plugins(scope)) ?? [];
@@ -333,5 +338,6 @@ async function describe(
     ...(wireguardKey !== undefined && { wireguardKey }),
     ...(ranges !== undefined && ranges.length > 0 && { ranges }),
     ...(sparedPorts.length > 0 && { sparedPorts }),
+    ...faults,
   };
 }

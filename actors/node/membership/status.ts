@@ -37,6 +37,8 @@ export interface NodeStatus {
   /** Why the engine could not be described; '' if it was. */
   readonly engine: string;
   readonly encryptsNetworks: boolean;
+  /** Why the node cannot set up its overlay networks; '' if it can. */
+  readonly networkError: string;
 }
 
 export const initialStatus: NodeStatus = {
@@ -52,6 +54,7 @@ export const initialStatus: NodeStatus = {
   joinError: '',
   engine: '',
   encryptsNetworks: false,
+  networkError: '',
 };
 
 /** The node has a session with the leader; a manager runs and counts, too. */

@@ -67,6 +67,11 @@ export class SimNetplane implements Netplane {
     this.attached.delete(taskId);
   }
 
+  /** A simulated container has no routes. */
+  routeReplies(): Promise<void> {
+    return Promise.resolve();
+  }
+
   async quarantine(): Promise<void> {
     throw new Error('drills are not simulated');
   }
@@ -83,6 +88,7 @@ export class SimNetplane implements Netplane {
       apply: (change) => process.guard(process.alive ? this.apply(change) : Promise.resolve()),
       forget: (networkId) => void (process.alive && this.forget(networkId)),
       attach: (task, scope) => process.guardWork(scope, (own) => this.attach(task, own)),
+      routeReplies: () => this.routeReplies(),
       quarantine: () => this.quarantine(),
       detach: (taskId) => void (process.alive && this.detach(taskId)),
     };

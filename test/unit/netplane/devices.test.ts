@@ -38,6 +38,7 @@ const planeOn = (host: Host): NodeNetplane =>
     dns: { listen: () => Promise.resolve(), close: () => Promise.resolve() },
     resolvDir: join(dir, 'resolv'),
     published: { read: () => [], write: () => undefined },
+    ipInTask: () => Promise.resolve(undefined),
     hadNetworks: false,
     newTunnel: () => {
       throw new Error('nothing is encrypted here');

@@ -71,6 +71,7 @@ test.each(['machine', 'engine', 'dns', 'tunnel'] as const)(
       isUp: () => Promise.resolve(true),
       open: done,
       setPeers: done,
+      resetEndpoint: done,
       close: done,
     };
     const problems = new Set<string>();
@@ -82,6 +83,7 @@ test.each(['machine', 'engine', 'dns', 'tunnel'] as const)(
       dns: as('dns', { listen: done, close: done }),
       resolvDir: join(dir, 'resolv'),
       published: { read: () => [], write: () => undefined },
+      ipInTask: () => Promise.resolve(undefined),
       hadNetworks: true,
       newTunnel: () => as('tunnel', tunnel),
       keyFile: join(dir, 'key'),

@@ -51,7 +51,9 @@ export class Host {
     routeLoopback: () => Promise.resolve(),
     hairpin: () => Promise.resolve(true),
     resize: () => Promise.resolve(),
-    probeTunnel: () => Promise.resolve(true),
+    probeTunnel: () => Promise.resolve('answered'),
+    openEcho: () =>
+      Promise.resolve({ probe: () => Promise.resolve('answered'), close: () => undefined }),
     loosen: () => Promise.resolve(),
     filterBridges: () => Promise.resolve(),
   };

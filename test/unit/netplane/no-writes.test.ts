@@ -34,6 +34,7 @@ test('the file of a container that cannot be removed is reported', async () => {
       dns: { listen: never, close: never },
       resolvDir,
       published: { read: () => [], write: () => undefined },
+      ipInTask: () => Promise.resolve(undefined),
       hadNetworks: false,
       newTunnel: never,
       keyFile: '',

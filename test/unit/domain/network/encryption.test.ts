@@ -140,3 +140,30 @@ test('a node that "node add" has left paused becomes a problem, unlike one that 
   world.node('n2', { spec: { Availability: 'active' } });
   expect(names()).toEqual([]);
 });
+
+test('a small uplink is an obstacle only with an IPv6 network that would enter the tunnel', () => {
+  const world = withProxy();
+  const messages = (uplinkMtu: number): readonly string[] =>
+    probeProblems(world.store, new Map([['n1', { unreachable: [], uplinkMtu }]])).map(
+      ({ Message }) => Message,
+    );
+  const create = (Name: string, Options = {}): unknown =>
+    world.send('network.create', { spec: { Name, Driver: 'overlay', EnableIPv6: true, Options } });
+  create('private', { encrypted: '' });
+  expect(messages(1_400)).toEqual([]);
+  create('six');
+  expect(messages(1_410)).toEqual([]);
+  expect(messages(1_409)).toEqual([
+    'n1 has an MTU of 1409, which is too small for IPv6 on network six',
+  ]);
+});
+
+test('a node that blocks its own output is named in place of its paths', () => {
+  const reports = new Map([
+    ['n1', { unreachable: ['n2'] }],
+    ['n2', { unreachable: ['n1'], isOutputBlocked: true }],
+  ]);
+  expect(probeProblems(clusterOf(2).store, reports)).toMatchObject([
+    { NodeIDs: ['n2'], Remedy: expect.stringContaining('-I OUTPUT -o nsw0 -d 169.254.64.0/20') },
+  ]);
+});

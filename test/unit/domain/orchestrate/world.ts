@@ -367,6 +367,7 @@ export function clusterOf(nodes: number): World {
     featureLevel: newestLevel,
     defaultAddrPool: ['10.0.0.0/8'],
     subnetSize: 24,
+    dataPathPort: 4_789,
   } as unknown as Cluster;
   world.apply([{ op: 'put', kind: 'cluster', object }]);
   return world;

@@ -26,6 +26,7 @@ function build() {
     isUp: () => Promise.resolve(true),
     open: ({ publicKey }) => Promise.resolve(void opened.push(publicKey)),
     setPeers: (peers) => Promise.resolve(void led.push(peers.map(({ endpoint }) => endpoint))),
+    resetEndpoint: () => Promise.resolve(),
     close: () => Promise.resolve(),
   };
   const table = new Table('net');

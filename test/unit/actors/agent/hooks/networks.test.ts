@@ -22,6 +22,7 @@ function build(tasks: readonly Task[], running: readonly string[] = []) {
     apply: async () => undefined,
     networks: () => [],
     forget: () => undefined,
+    routeReplies: () => Promise.resolve(),
     quarantine: async () => undefined,
     attach: async ({ id }) => {
       attached.push(id);

@@ -1,0 +1,121 @@
+import { isIPv6 } from 'node:net';
+import type { NodeRow } from '../domain/model/network-rows.ts';
+import { type DataPath, PathHistory, type SilentPeers } from '../domain/network/data-paths.ts';
+import { sealedPort } from '../domain/network/swarm-ports.ts';
+import { blockedOutput } from '../domain/network/tunnel-checks.ts';
+import { sameData } from '../domain/same-data.ts';
+import { shortenedInTests } from '../domain/test-waits.ts';
+import { type Clock, tick } from '../lib/clock.ts';
+import type { Echo, EchoOptions } from './links/echo.ts';
+import type { Encryption } from './links/encryption.ts';
+import { underlayAddress } from './links/underlay.ts';
+import { isNeeded, type PlaneParts } from './presence.ts';
+import type { Table } from './tables/tables.ts';
+import { remoteOf } from './tables/traces.ts';
+
+export interface PathProbesOptions extends Pick<PlaneParts, 'self' | 'presences' | 'problems'> {
+  readonly machine: Pick<PlaneParts['machine'], 'openEcho' | 'uplink'>;
+  readonly encryption: Pick<Encryption, 'resetEndpoint'>;
+}
+
+const roundMs = shortenedInTests(10_000);
+
+type Place = Pick<EchoOptions, 'local' | 'port'>;
+
+/** Returns the paths to the other nodes of a network. Nodes that are down or cannot encrypt have problems of their own. */
+function pathsIn(table: Table, self: string): readonly DataPath[] {
+  const isEncrypted = table.network?.isEncrypted === true;
+  const isAble = (node?: NodeRow): boolean =>
+    node !== undefined && !node.isDown && (!isEncrypted || node.wireguardKey !== undefined);
+  if (!isAble(table.get('node', self))) return [];
+  return [...table.all('node')].flatMap((node) => {
+    const address = node.id !== self && isAble(node) && remoteOf(node, isEncrypted);
+    return address ? { nodeId: node.id, isEncrypted, address } : [];
+  });
+}
+
+/** Probes the nodes with which this one shares a network, and answers their probes. It sends at a fixed rate. */
+export class PathProbes {
+  readonly #options: PathProbesOptions;
+  readonly #history = new PathHistory();
+  readonly #echoes = new Map<'plain' | 'tunnel', Echo & { readonly place: Place }>();
+  /** The addresses whose probes are answered. */
+  #peers: ReadonlySet<string> = new Set();
+
+  constructor(options: PathProbesOptions) {
+    this.#options = options;
+  }
+
+  get silent(): SilentPeers {
+    return this.#history.silent;
+  }
+
+  async run(clock: Clock, scope: AbortSignal): Promise<void> {
+    const { presences, self } = this.#options;
+    for (; !scope.aborted; await tick(clock, roundMs, scope)) {
+      const tables = new Set(Array.from(presences.values(), ({ table }) => table));
+      await this.#round([...tables].filter((table) => isNeeded(table, self)));
+    }
+    await this.#round([]);
+  }
+
+  async #round(tables: readonly Table[]): Promise<void> {
+    const { self, encryption, problems } = this.#options;
+    const paths = tables.flatMap((table) => pathsIn(table, self));
+    const { own, ...places } = this.#placesIn(paths.length > 0 ? tables : []);
+    this.#peers = new Set([own, ...paths.map(({ address }) => address)]);
+    const plain = await this.#echoAt('plain', places.plain);
+    const tunnel = await this.#echoAt('tunnel', places.tunnel);
+    const probes = this.#history.next(paths).map(async (path) => {
+      const outcome = await (path.isEncrypted ? tunnel : plain)?.probe(path.address);
+      if (path.isEncrypted && outcome === 'silent') await encryption.resetEndpoint(path.address);
+      // the remedy for the tunnel is a rule on this node
+      const isBlocked = path.isEncrypted && outcome === 'blocked';
+      return { path, isBlocked, isMissed: !isBlocked && (outcome ?? 'answered') !== 'answered' };
+    });
+    const results = await Promise.all(probes);
+    // silence proves nothing while this node does not even hear itself
+    const canHear =
+      results.some(({ isMissed }) => isMissed) && (await plain?.probe(own)) === 'answered';
+    for (const { path, isMissed } of results) this.#history.note(path, canHear && isMissed);
+    if (results.some(({ isBlocked }) => isBlocked))
+      problems.fail('tunnel output', `It ${blockedOutput.what}. ${blockedOutput.remedy}`);
+    else problems.resolve('tunnel output');
+  }
+
+  /** Returns where this node's packets leave from, and an address at which it reaches itself. */
+  #placesIn(tables: readonly Table[]): { own: string; plain?: Place; tunnel?: Place } {
+    const { machine, self } = this.#options;
+    const [first] = tables;
+    const addr = underlayAddress(first?.get('node', self)?.addr ?? '');
+    if (addr === undefined || first?.network === undefined) return { own: '' };
+    // behind NAT, the advertised address is not on this machine
+    const [any, loopback] = isIPv6(addr) ? ['::', '::1'] : ['0.0.0.0', '127.0.0.1'];
+    const [local, own] = machine.uplink(addr) === undefined ? [any, loopback] : [addr, addr];
+    const node = tables.find(({ network }) => network?.isEncrypted)?.get('node', self);
+    const inTunnel = node?.wireguardKey && remoteOf(node, true);
+    return {
+      own,
+      plain: { local, port: first.network.dataPort },
+      ...(inTunnel && { tunnel: { local: inTunnel, port: sealedPort } }),
+    };
+  }
+
+  /** Opens, moves or closes a socket. Never rejects: a node without one reports no peer. */
+  async #echoAt(kind: 'plain' | 'tunnel', place: Place | undefined): Promise<Echo | undefined> {
+    const { machine, problems } = this.#options;
+    const present = this.#echoes.get(kind);
+    if (sameData(present?.place, place)) return present;
+    present?.close();
+    this.#echoes.delete(kind);
+    if (place === undefined) return undefined;
+    try {
+      const echo = await machine.openEcho({ ...place, isPeer: (one) => this.#peers.has(one) });
+      this.#echoes.set(kind, { ...echo, place });
+      problems.resolve('probes');
+    } catch (error) {
+      problems.report('probes', error);
+    }
+    return this.#echoes.get(kind);
+  }
+}
