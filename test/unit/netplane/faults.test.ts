@@ -172,7 +172,7 @@ test('a firewall that blocks the output into the tunnel is this node’s failure
 });
 
 test('a network whose peers fail does not hold up another, and is reported after a minute', async () => {
-  const { ip } = host.machine;
+  const ip = host.machine.ip.bind(host.machine);
   const applied: string[] = [];
   host.machine.ip = async (lines) => {
     if (lines.some((line) => /^neigh .* dev nsxnet1 /.test(line))) throw new Error('no neighbor');
