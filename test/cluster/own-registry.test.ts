@@ -29,7 +29,7 @@ function deploy(image: string, others: object = {}, ...flags: string[]): Promise
 }
 
 beforeAll(async () => {
-  hosts = await startHosts(2, { subnet: '10.77.213' });
+  hosts = await startHosts(2, { subnet: '10.77.52' });
   [manager, worker] = hosts.all as [Host, Host];
   await Promise.all([manager.loadImage(), worker.loadImage(), hosts.startDaemons()]);
   await swarmOfManagers([manager]);

@@ -9,7 +9,7 @@ import { startRegistry } from '../support/registry.ts';
 import { containerOf, join, swarmOfManagers } from '../support/swarm-hosts.ts';
 import { mustRun } from '../support/volumes.ts';
 
-const subnet = '10.77.149';
+const subnet = '10.77.51';
 const registry = `${subnet}.1:5000`;
 let hosts: Hosts;
 let manager: Host;

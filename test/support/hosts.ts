@@ -2,7 +2,7 @@
 // power can be cut. For tests, benchmarks and soaks. Needs root, `deploy/install` and, for the daemons,
 // `npm run build`.
 
-import { randomBytes, randomInt } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,13 +11,14 @@ import { cutPowerOf } from './hosts/disk.ts';
 import { Fabric, type Shape } from './hosts/fabric.ts';
 import { Host, type HostOptions } from './hosts/host.ts';
 import { OWNER_FILE, sweep, thisOwner } from './hosts/processes.ts';
+import { type ReservedSubnet, reserveSubnet } from './hosts/subnets.ts';
 
 export { Host, type HostOptions, type Part } from './hosts/host.ts';
 
 export interface HostsOptions extends HostOptions {
   /** Folder for the hosts' data that survives a power failure; `down` removes the data. */
   readonly stateRoot?: string;
-  /** The first three numbers of the hosts' addresses. Several sets may have the same ones, because each has its own fabric. */
+  /** The first three numbers of the hosts' addresses, below 10.77.128. Several sets may have the same ones, unless they call `connectMachine`. */
   readonly subnet?: string;
 }
 
@@ -31,13 +32,15 @@ export class Hosts {
   readonly dir: string;
   readonly all: readonly Host[];
   readonly #fabric: Fabric;
+  readonly #reserved: ReservedSubnet;
   readonly #folders: readonly string[];
 
   /** Use `startHosts`. */
-  constructor(count: number, options: HostsOptions, own: OwnOptions) {
+  constructor(count: number, options: HostsOptions, own: OwnOptions, reserved: ReservedSubnet) {
+    this.#reserved = reserved;
     this.prefix = `natswarm-h-${randomBytes(4).toString('hex')}`;
     this.dir = join(tmpdir(), this.prefix);
-    const subnet = options.subnet ?? `10.77.${randomInt(256)}`;
+    const subnet = options.subnet ?? reserved.subnet;
     const dirs = Array.from({ length: count }, (_, n) => join(this.dir, `h${n + 1}`));
     const places = dirs.map((dir, n) => {
       const stateDir =
@@ -87,6 +90,7 @@ export class Hosts {
       await settled(this.all.map((host) => host.remove()));
     } finally {
       await this.#fabric.down();
+      this.#reserved.release();
     }
   }
 
@@ -171,7 +175,7 @@ export async function startHosts(
   own: OwnOptions = () => ({}),
 ): Promise<Hosts> {
   await sweep();
-  const hosts = new Hosts(count, options, own);
+  const hosts = new Hosts(count, options, own, await reserveSubnet());
   try {
     await hosts.up();
   } catch (error) {
