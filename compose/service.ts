@@ -112,7 +112,7 @@ export function stackService(
       'entrypoint',
       'empty, so that of the image runs; to clear it, set a command. A service that 0.1 deployed also needs entrypoint: [""]',
     );
-  if (!restartValues.test(service.restart ?? ''))
+  if (service.restart && restartPolicyOf(service.restart) === undefined)
     note(
       `restart ${service.restart}`,
       'ignored; the valid values are "no", "always", "unless-stopped", "on-failure" and "on-failure:N"',
@@ -217,22 +217,23 @@ function deployOf(
       }),
       reservations: amounts(reservations, { memory: service.mem_reservation }),
     }),
-    restart_policy: deploy.restart_policy ?? restartPolicyOf(restart, job),
+    restart_policy:
+      deploy.restart_policy ??
+      restartPolicyOf(restart) ??
+      (job ? { condition: 'none' } : undefined),
   };
 }
 
-const restartValues = /^(?:|no|always|unless-stopped|on-failure)(?::\d+)?$/;
-
-/** As Docker's client does it, which nevertheless warns that it ignores `restart`. It takes `no` for absent. */
-function restartPolicyOf(restart = '', job: boolean): Fields | undefined {
+/** As Docker's client does it, which nevertheless warns that it ignores `restart`. Undefined for an invalid value. */
+function restartPolicyOf(restart = ''): Fields | undefined {
   const [word, retries] = restart.split(':');
-  if (word === 'on-failure')
-    return filledOnly({
-      condition: word,
-      max_attempts: retries === undefined ? undefined : Number(retries),
-    });
+  if (word === 'no') return { condition: 'none' };
   if (word === 'always' || word === 'unless-stopped') return { condition: 'any' };
-  return job || word === 'no' ? { condition: 'none' } : undefined;
+  if (word !== 'on-failure') return undefined;
+  if (retries === undefined) return { condition: word };
+  const attempts = Number(retries);
+  const isCount = Number.isInteger(attempts) && attempts >= 0;
+  return isCount ? { condition: word, max_attempts: attempts } : undefined;
 }
 
 function amounts(

@@ -113,11 +113,15 @@ test.each([
   ['unless_stopped', true],
   ['Always', true],
   ['on-failure:x', true],
+  ['on-failure:-1', true],
+  ['on-failure:1.5', true],
+  ['on-failure: 3', false],
   ['unless-stopped', false],
   ['on-failure:3', false],
   ['no', false],
 ])('restart: %s deploys, and warns with the valid values: %s', (restart, warns) => {
-  const { notes } = stackOf({ services: { web: { image: 'a', restart } } });
+  const { notes, ...stack } = stackOf({ services: { web: { image: 'a', restart } } });
+  expect(JSON.stringify(stack).includes('restart_policy')).toBe(!warns);
   expect(notes).toEqual(
     warns ? [expect.stringMatching(`restart ${restart}.*"unless-stopped"`)] : [],
   );
