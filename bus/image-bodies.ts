@@ -61,7 +61,7 @@ export type CleanupAsk = Readonly<v.InferOutput<typeof cleanupAsk>>;
  * those that may be removed, or to remove some of these.
  */
 const imageAsk = v.union([
-  v.object({ image, pins: v.exactOptional(pins) }),
+  v.object({ image, pins: v.exactOptional(pins), isForFetch: v.exactOptional(v.boolean()) }),
   v.object({ locate: image, pins }),
   v.object({ push: image, sources }),
   v.object({

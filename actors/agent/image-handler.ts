@@ -63,7 +63,7 @@ export class ImageHandler {
     if ('fetched' in ask) return firstOf(await this.#images.fetched(ask.keep), ask.fetched);
     if ('cleanup' in ask) return { removed: (await this.#images.cleanUp?.(ask)) ?? [] };
     if ('remove' in ask) return { removed: await this.#remove(ask.remove, ask.keep) };
-    const [offer, ...more] = await this.#images.offers(ask.image, ask.pins ?? []);
+    const [offer, ...more] = await this.#images.offers(ask.image, ask.pins ?? [], ask.isForFetch);
     return offer === undefined ? {} : { offer, more };
   }
 

@@ -1,6 +1,10 @@
 import { shortImageName } from '../spec/image.ts';
 import type { ImageRecord } from './removable.ts';
 
+/** Versions before 0.6 record no origin for a deploy's build, but its tag ends with the start of its ID. */
+const originOf = ({ origin, name, id }: ImageRecord): ImageRecord['origin'] =>
+  origin ?? (name.endsWith(id.replace('sha256:', '').slice(0, 12)) ? 'swarm' : undefined);
+
 /**
  * Where a node's images come from, as far as natswarm has seen it. The containerd store cannot tell: it shows a digest for every image, and
  * BuildKit marks a local image as a registry's once another build uses it as its base.
@@ -29,7 +33,7 @@ export class ImageOrigins {
     return this.#records.some(
       (one) =>
         one.id === id &&
-        one.origin === origin &&
+        originOf(one) === origin &&
         (name === undefined || one.name === shortImageName(name)),
     );
   }

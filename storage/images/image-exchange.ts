@@ -80,7 +80,11 @@ export class EngineImages implements ImageExchange {
     this.#options = options;
   }
 
-  async offers(image: string, pins: readonly PinnedImage[]): Promise<readonly ImageOffer[]> {
+  async offers(
+    image: string,
+    pins: readonly PinnedImage[],
+    isForFetch = false,
+  ): Promise<readonly ImageOffer[]> {
     const port = this.#options.port();
     if (port === undefined) return [];
     const arriving = [...this.#transfers.values()]
@@ -93,6 +97,7 @@ export class EngineImages implements ImageExchange {
       }));
     const variants = await this.#variants(image, pins);
     const whole = variants
+      .filter(({ Id }) => isForFetch || pins.length > 0 || !this.#isWithheld(Id))
       .filter((one) => !arriving.some(({ key }) => key === keyOf(one)))
       .map((found) => ({
         id: found.Id,
@@ -113,9 +118,8 @@ export class EngineImages implements ImageExchange {
         ? variantsOf(engine, found)
         : [];
     const named = await given(await inspectImage(engine, image));
-    // An offer would pin a registry's tag to this build, and have it backed up. Existing pins still find their build, or learn why it is not sent.
-    if (pins.length === 0)
-      return named.filter(({ Id }) => !origins.wasPulled(Id, image) && !this.#isWithheld(Id));
+    // An offer would pin a registry's tag to this build, and have it backed up. Existing pins still find their build.
+    if (pins.length === 0) return named.filter(({ Id }) => !origins.wasPulled(Id, image));
     if (named.some(isAmong(pins))) return named;
     for await (const former of formerImages(engine, image, pins)) {
       const variants = await given(former);

@@ -7,7 +7,7 @@ import { type CommandResult, run, SLEEP, stores, until } from '../support/engine
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { createOn, stateOf } from '../support/images.ts';
 import { tools } from '../support/real-apps.ts';
-import { releasedProgram } from '../support/released-program.ts';
+import { daemonOf, releasedProgram } from '../support/released-program.ts';
 import { containerOf, join, said, swarmOfManagers } from '../support/swarm-hosts.ts';
 
 let hosts: Hosts;
@@ -83,15 +83,21 @@ test('a task says that the origin of a manually built base is unknown, and its r
     expect(await docker('build', `--tag=${name}`, `${manager.dir}/${name}`)).toMatchObject({
       code: 0,
     });
-  await createOn(manager, worker, 'manual', '--restart-delay=1s', 'base');
-  const errors = async (): Promise<readonly string[]> =>
-    (await stateOf(manager, 'manual')).match(/^Rejected .*/gm) ?? [];
-  await until(async () => (await errors()).length > 1, 30_000, 'two tasks to be rejected');
-  for (const error of await errors()) expect(error).toMatch(/origin is unknown.*--label rebuilt=1/);
+  // the second service is not pinned, because the manager's node knows the image's mark by then
+  for (const service of ['manual', 'unpinned']) {
+    await createOn(manager, worker, service, '--restart-delay=1s', 'base');
+    const errors = async (): Promise<readonly string[]> =>
+      (await stateOf(manager, service)).match(/^Rejected .*/gm) ?? [];
+    await until(async () => (await errors()).length > 1, 30_000, 'two tasks to be rejected');
+    for (const error of await errors())
+      expect(error).toMatch(/origin is unknown.*--label rebuilt=1/);
+  }
 
   await docker('build', '--label', 'rebuilt=1', '--tag=base', `${manager.dir}/base`);
-  await manager.mustDocker('service', 'update', '--force', '--detach', 'manual');
-  await until(async () => /^Running/m.test(await stateOf(manager, 'manual')), 30_000, 'the task');
+  for (const service of ['manual', 'unpinned']) {
+    await manager.mustDocker('service', 'update', '--force', '--detach', service);
+    await until(async () => /^Running/m.test(await stateOf(manager, service)), 30_000, 'the task');
+  }
 });
 
 test('a build with provenance restarts nothing, also after 0.5.0 has deployed it, until only its health check changes', async () => {
@@ -157,4 +163,28 @@ test('a build whose manifest differs only by its media type restarts nothing', a
     earlier,
     container,
   ]);
+});
+
+test('a base that 0.5.0 has built reaches other nodes after the upgrade, without another deploy', async () => {
+  const program = releasedProgram('4c47de7e', manager.dir);
+  const released = daemonOf(manager, program);
+  await manager.stopDaemon();
+  await released.start(60_000);
+  const onManager = { deploy: { placement: { constraints: ['node.role==manager'] } } };
+  const args = deployArgs('old', {
+    app: { ...building('old-app', `FROM ${SLEEP}\nRUN echo old >/old`), ...onManager },
+    child: { ...building('old-child', 'FROM old-app\nRUN echo child >/child'), ...onManager },
+  });
+  const result = await run(
+    [process.execPath, program, ...args, `--host=unix://${released.socket}`],
+    { env },
+  );
+  expect(result).toEqual({ ...result, code: 0 });
+  await released.signal('SIGTERM');
+  await manager.startDaemon();
+
+  const move = ['--constraint-rm=node.role==manager', '--constraint-add=node.role==worker'];
+  await manager.mustDocker('service', 'update', '--quiet', ...move, 'old_app');
+  const container = await containerOf(worker, 'old_app');
+  expect(await worker.engine.mustDocker('exec', container, 'cat', '/old')).toBe('old');
 });

@@ -27,8 +27,15 @@ export interface ImageExchange {
   has(image: string, key: string): Promise<boolean>;
   /** Finds one of the pinned images in the engine, even if another build has taken its name; undefined if it has none. */
   locate(image: string, pins: readonly PinnedImage[]): Promise<LocatedImage | undefined>;
-  /** What this node may give to others, for each platform: a pinned image, or else the one with this name. */
-  offers(image: string, pins: readonly PinnedImage[]): Promise<readonly ImageOffer[]>;
+  /**
+   * What this node may give to others, for each platform: a pinned image, or else the one with this name.
+   * @param isForFetch includes an image of unknown origin, whose fetch then says why it is not sent
+   */
+  offers(
+    image: string,
+    pins: readonly PinnedImage[],
+    isForFetch?: boolean,
+  ): Promise<readonly ImageOffer[]>;
   /**
    * Brings an image from other nodes into the engine. Rejects with an `EngineError`.
    * @param sources asks again which nodes have it; called from time to time

@@ -27,6 +27,12 @@ export interface SearchResult {
   readonly silent: readonly string[];
 }
 
+interface SearchOptions extends Patience {
+  readonly pins?: readonly PinnedImage[];
+  /** The result serves a fetch, and pins nothing. */
+  readonly isForFetch?: boolean;
+}
+
 export const nodeName = ({ id, description }: Node): string => description?.hostname ?? id;
 
 /** Asks these nodes for an image. Never rejects. */
@@ -34,11 +40,12 @@ export async function findImage(
   { bus, clock }: ImageSearchPorts,
   nodes: readonly Node[],
   image: string,
-  { pins = [], ...patience }: Patience & { readonly pins?: readonly PinnedImage[] } = {},
+  { pins = [], isForFetch, ...patience }: SearchOptions = {},
 ): Promise<SearchResult> {
+  const body = { image, pins, ...(isForFetch && { isForFetch }) };
   const ask = async (node: Node) => {
     const offers = await bus
-      .request(subjects.node(node.id, 'image'), { image, pins }, limits.imageSearchMs / 2)
+      .request(subjects.node(node.id, 'image'), body, limits.imageSearchMs / 2)
       .then(offersFrom, () => undefined);
     return offers && ([node, offers] as const);
   };
@@ -81,7 +88,7 @@ export class ImageSearch {
     const known = this.#searches.get(sought);
     if (known !== undefined && beganAt - known.beganAt < limits.imageSourcesKnownMs)
       return known.result;
-    const result = findImage(this.#ports, nodesWithImages(view), image, { pins });
+    const result = findImage(this.#ports, nodesWithImages(view), image, { pins, isForFetch: true });
     setNewest(this.#searches, sought, { beganAt, result }, limits.imagesSoughtMax);
     return result;
   }

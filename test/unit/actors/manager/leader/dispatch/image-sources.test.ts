@@ -70,7 +70,7 @@ test('a node is told of the others that have the image of its task', async () =>
   });
   expect(await ask('n1', { taskId: 't1' })).toEqual(['host-n2']);
   expect(asked.toSorted()).toEqual(
-    ['n1', 'n2', 'n3'].map((id) => `${id} {"image":"app:1","pins":[]}`),
+    ['n1', 'n2', 'n3'].map((id) => `${id} {"image":"app:1","pins":[],"isForFetch":true}`),
   );
   await ask('n1', { taskId: 't1' });
   expect(asked).toHaveLength(3);
