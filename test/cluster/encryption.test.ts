@@ -8,6 +8,7 @@ import { createOn, untilState } from '../support/images.ts';
 import { breakWg, inside, on, repairWg, untilPage } from '../support/network-hosts.ts';
 import { join, said } from '../support/swarm-hosts.ts';
 import { SwitchingSwarm } from '../support/switching-swarm.ts';
+import { forcedIpv6 } from '../support/tier.ts';
 
 let swarm: SwitchingSwarm;
 let one: Host;
@@ -123,9 +124,12 @@ test('the switch keeps specs, containers and open connections, and leaves nothin
 });
 
 test('new tasks leave space for the tunnel, also within an MTU that the user has set', async () => {
-  await docker('network create -d overlay --opt=com.docker.network.driver.mtu=1300 narrow');
+  const [ipv6, mtu] = forcedIpv6 ? [true, '1280'] : [false, '1220'];
+  await docker(
+    `network create -d overlay --ipv6=${ipv6} --opt=com.docker.network.driver.mtu=1300 narrow`,
+  );
   expect(await mtusOfNewTasks('on', 'back')).toEqual(['1370', '1370']);
-  expect(await mtusOfNewTasks('narrow-on', 'narrow')).toEqual(['1220', '1220']);
+  expect(await mtusOfNewTasks('narrow-on', 'narrow')).toEqual([mtu, mtu]);
 });
 
 test('--off keeps open connections, and gives tasks their full MTU again', async () => {

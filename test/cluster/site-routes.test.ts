@@ -45,7 +45,9 @@ test('six services that listen on $HOSTNAME work, for the proxy and for each oth
   const container = await containerOf(worker, 'six_n0');
   for (const name of names) {
     expect(await visit(swarm.at(name))).toMatch(`200 ${name} /`);
-    const get = ['exec', container, 'wget', '-qO-', `http://${name}:3000/`];
+    // unlike busybox' wget, it also tries IPv4 if the name has both families
+    const script = `fetch('http://${name}:3000/').then((r) => r.text()).then(console.log)`;
+    const get = ['exec', container, process.execPath, '-e', script];
     expect(await worker.engine.mustDocker(...get)).toMatch(`${name} /`);
   }
   await manager.mustDocker('stack', 'rm', 'six');
