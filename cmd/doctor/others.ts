@@ -221,7 +221,7 @@ async function udpPath(
     ...check,
     verdict: 'bad',
     said: `no response to probes for ${what}`,
-    todo: `allow UDP port ${port} in both directions`,
+    todo: `allow UDP port ${port} in both directions. If it is open, see docs/network.md#troubleshooting-networks`,
   };
 }
 

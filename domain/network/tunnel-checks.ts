@@ -49,7 +49,7 @@ const obstacles = {
 /** Some providers' images reject all packets to 169.254.0.0/16. natswarm does not override a rule of the user's. */
 export const blockedOutput: Obstacle = {
   what: `has a firewall that blocks outgoing packets to the tunnel's addresses (${tunnelSubnet})`,
-  remedy: `Run "iptables -I OUTPUT -o nsw0 -d ${tunnelSubnet} -j ACCEPT" on that node, and add this rule to its saved firewall.`,
+  remedy: `Run "iptables -I OUTPUT -o nsw0 -d ${tunnelSubnet} -j ACCEPT" on that node, and add this rule to its saved firewall. With nftables, insert "oifname nsw0 accept" into its output chain instead.`,
 };
 
 const uplinkMtuForIpv6 = mtuMin.ipv6 + vxlanOverheadBytes.ipv4 + tunnelOverheadBytes;

@@ -61,6 +61,7 @@ test.each(documents)('%s: every link within the project leads somewhere', (file)
 test.each([
   'docs/bus.md',
   'docs/install.md',
+  'docs/network.md#troubleshooting-networks',
   'docs/recovery.md#change-the-password',
   'docs/upgrades.md#downgrades',
 ])('%s, which a message prints, exists', (link) => {
