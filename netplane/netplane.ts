@@ -116,6 +116,7 @@ class Plane implements NodeNetplane {
       ...common,
       sleepers: this.#sleepers,
       hostPorts: this.#hostPorts,
+      localBridges: () => this.#devices.localBridges,
     });
     const { networks, dns, newTunnel, keyFile, tables } = options;
     this.#encryption = new Encryption({ ...common, newTunnel, keyFile, tables });

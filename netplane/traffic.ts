@@ -26,6 +26,7 @@ export interface TrafficOptions extends Omit<PlaneParts, 'machine'> {
   >;
   readonly sleepers: Pick<Sleepers, 'watch'>;
   readonly hostPorts: Pick<HostPorts, 'review' | 'closed'>;
+  readonly localBridges: () => readonly string[];
 }
 
 /** Directs packets: by the peers of the VXLAN devices and by natswarm's nftables. */
@@ -137,7 +138,7 @@ export class Traffic {
 
   /** Resolves with the UDP ports that lead to tasks for the first time. */
   async #update(): Promise<readonly string[]> {
-    const { presences, hostPorts, names } = this.#options;
+    const { presences, hostPorts, names, localBridges } = this.#options;
     await hostPorts.review();
     if (presences.size === 0) {
       await this.#rules.remove();
@@ -147,6 +148,7 @@ export class Traffic {
     this.#rules.elements.set(new Map([...presences.values()].map(publishedBy)));
     const bridges = [...presences.keys()].map((id) => names.bridge(id));
     this.#rules.elements.set(new Map([['bridges', bridges.flatMap(bridgeElements)]]));
+    this.#rules.elements.set(new Map([['local bridges', localBridges().map(localBridge)]]));
     const shape = await this.#shape();
     // in the same turn as the update, so that no port of a newer table is missing
     this.#rules.elements.set(new Map([['closed', hostPorts.closed().flatMap(closedPort)]]));
@@ -294,6 +296,8 @@ const publishedBy = ({ id, published }: Presence): readonly [string, Entries] =>
   publishedIn(id),
   published.map((port) => [`ip published_by_engine ${port}`, ''] as const),
 ];
+
+const localBridge = (name: string): Entries[number] => [`ip local_bridges "${name}"`, ''];
 
 const closedPort = (key: string): Entries =>
   ['ip', 'ip6'].map((family) => [`${family} closed ${key.replace('/', ' . ')}`, '']);

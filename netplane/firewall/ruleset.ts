@@ -294,6 +294,7 @@ const common = (shape: Shape): string => {
   set within { type ipv4_addr . ipv4_addr; flags interval; }
   set across { type ipv4_addr . ipv4_addr; flags interval; }
   set gateways { type ipv4_addr; }
+  set local_bridges { type ifname; }
   map nodes { type ether_addr : mark; }
 ${each((protocol) => `  set ${protocol}_hidden { type inet_service; }`)}
 ${published('ip')}
@@ -337,8 +338,8 @@ ${published('ip')}
 };
 
 /**
- * Clients keep their addresses unless responses would not return here: containers that share a network with the task, and this
- * machine itself. Packets for 127.0.0.0/8 from the bridge are containers' attempts to reach this machine's own services.
+ * Clients keep their addresses unless responses would not reach them: containers that share a network with the task, this machine
+ * itself, and containers on its local networks, to which the engine drops packets from other bridges. Packets for 127.0.0.0/8 from the bridge are containers' attempts to reach this machine's own services.
  */
 const mesh = (
   { bridges, subnets, address, sourcePorts: ports }: Mesh,
@@ -347,6 +348,7 @@ const mesh = (
   chain clients {
     ip saddr @networks snat to ${address}
     fib saddr type local snat to ${address}
+    iifname @local_bridges snat to ${address}
 ${each((protocol) => `    meta l4proto ${protocol} ct original proto-dst @${protocol}_hidden snat to ${address}`)}
     ${keepsClients ? '' : `snat to ${address}`}
     ${ports === undefined ? '' : `meta l4proto { ${protocols.join(', ')} } snat to ip saddr:${ports}`}

@@ -8,6 +8,7 @@ import { mtuMin } from '../../domain/network/encryption.ts';
 import { sealedPort } from '../../domain/network/swarm-ports.ts';
 import { Rounds } from '../../lib/async.ts';
 import type { Encryption } from './encryption.ts';
+import { isLocalBridge } from './names.ts';
 import {
   type LocalOverlay,
   mtuOver,
@@ -59,6 +60,8 @@ export class Devices {
   #hasLeft = false;
   /** Whether the last run could not give containers their network's MTU. */
   hasWrongMtus = false;
+  /** The bridges of the engine's local networks, as of the last run. */
+  localBridges: readonly string[] = [];
 
   constructor(options: DevicesOptions) {
     this.#options = options;
@@ -163,6 +166,7 @@ export class Devices {
     const expectsPorts = this.#expectsPorts;
     this.#expectsPorts = false;
     const links = await machine.links();
+    this.localBridges = [...links.keys()].filter(isLocalBridge);
     const isSettled = ({ id, table, name }: Presence): boolean =>
       name !== '' && links.has(names.bridge(id)) && isNeeded(table, self);
     const isNew = this.#isFirst || !here.every(isSettled);

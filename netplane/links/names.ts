@@ -45,3 +45,7 @@ export class DeviceNames {
 /** Derives the MAC from the address, so that no ARP requests are necessary. */
 export const macOf = (address: string): string =>
   ['02', '42', ...address.split('.').map((n) => Number(n).toString(16).padStart(2, '0'))].join(':');
+
+/** Whether a device is the bridge of one of the engine's local networks, unless the user has named that. */
+export const isLocalBridge = (device: string): boolean =>
+  /^(?:docker0|br-[0-9a-f]{12})$/.test(device);

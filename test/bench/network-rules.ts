@@ -55,6 +55,7 @@ export async function measureRules(progress: (line: string) => void): Promise<Ru
       hadNetworks: false,
       hostPorts: { review: nothing, closed: () => [] },
       sleepers: { watch: () => undefined },
+      localBridges: () => [],
     });
     const timed = async (keys: readonly string[]): Promise<number> => {
       const began = performance.now();

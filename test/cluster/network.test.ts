@@ -69,6 +69,21 @@ test('a published port answers on every host, and the task sees the client', asy
   }
 });
 
+test('containers on local bridges reach a published port through their own node', async () => {
+  for (const { engine, ip } of hosts.all) {
+    await engine.mustDocker('network', 'create', 'local');
+    for (const network of ['bridge', 'local']) {
+      // as the container's first process, wget would ignore its time limit
+      const script = `${page(`http://${ip}:8080/`, 2).join(' ')}; exit`;
+      const request = ['run', '--rm', `--network=${network}`, WEB_1, 'sh', '-c', script];
+      const isAnswered = async (): Promise<boolean> =>
+        (await engine.docker(...request)).stdout.includes('asked by 10.255.');
+      await until(isAnswered, 10_000, `a response on ${network}`);
+    }
+    await engine.mustDocker('network', 'rm', 'local');
+  }
+});
+
 test('a service that sleeps answers a client of any host, and a container by its name', async () => {
   const labels = ['min=0', 'max=1'].map((label) => `--label=natswarm.scale.${label}`);
   const on = ['--detach', '--network=back', '--publish=8070:80', '--replicas=0'];
