@@ -55,6 +55,9 @@ const ofNftables = ({
     engine: [...translated, `meta mark & ${toContainer} == ${toContainer} accept`],
   };
 };
+/** Unlike ARP, it passes input chains. Without it, containers do not find their IPv6 gateway, which has the virtual IPs. */
+const neighborDiscovery = ({ bridges }: Devices): string =>
+  `iifname "${bridges}" icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept`;
 /** Input rules that are needed with every engine. */
 const toDaemon = ({ bridges, tunnel }: Devices): readonly string[] => [
   `-i ${tunnel} -p udp -m udp --dport ${sealedPort} -j ACCEPT`,
@@ -184,7 +187,8 @@ function gateOf(chain: string, lines: readonly string[], devices: Devices): read
     line.includes(mark) ? (line.split('# handle ')[1] ?? []) : [],
   );
   const isLeft = lines.some((line) => /^iifname "ns-\S*" (counter .*)?accept/.test(line));
-  const wanted = isClosed ? ofNftables(devices)[kind] : [];
+  const ofIpv6 = kind === 'input' && chain.startsWith('inet ') ? [neighborDiscovery(devices)] : [];
+  const wanted = isClosed ? [...ofNftables(devices)[kind], ...ofIpv6] : [];
   return [{ program: 'nft', chain, kind, wanted, own, isLeft }];
 }
 

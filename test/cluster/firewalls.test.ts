@@ -80,6 +80,17 @@ test('published ports answer, and names are found', async () => {
   await untilPage(hosts, two, 8080, /natswarm-web/);
 });
 
+test('a virtual IPv6 address answers, although the firewall has no rule for ICMPv6', async () => {
+  const [one] = hosts.all as [Host];
+  await one.mustDocker(
+    ...'network create --driver=overlay --ipv6 --subnet=fd00:6::/64 six'.split(' '),
+  );
+  const create =
+    'service create --quiet --no-resolve-image --mode=global --name=dual --network=six';
+  await one.mustDocker(...create.split(' '), WEB_1);
+  for (const host of hosts.all) await untilAnswered(host, 'dual', 'http://[fd00:6::2]/', 2);
+});
+
 test('the manual’s nftables chain restricts a published port to one client', async () => {
   const [one] = hosts.all as [Host];
   const [rules = ''] = programs('docs/network.md', 'nft');

@@ -37,7 +37,9 @@ const table = (name: string, ...chains: readonly string[]): string =>
 const names = 'iifname "ns-*" meta l4proto { tcp, udp } th dport 53 accept comment "natswarm"';
 const tunnel = 'iifname "nsw0" udp dport 4790 accept comment "natswarm"';
 const challenges = 'iifname "ns-*" tcp dport 7949 accept comment "natswarm"';
-const inserted = [names, tunnel, challenges]
+const neighbors =
+  'iifname "ns-*" icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept comment "natswarm"';
+const inserted = [names, tunnel, challenges, neighbors]
   .map((rule) => `insert rule inet filter input ${rule}`)
   .join('\n');
 const toDaemon = [
@@ -72,13 +74,14 @@ test('chains of the administrator that drop what is left let names and ports pas
 test('they are told once, and left as they were', async () => {
   const rules = table(
     'inet filter',
-    chain('input', 'input', 'drop', 'iif "lo" accept', names, tunnel, challenges),
+    chain('input', 'input', 'drop', 'iif "lo" accept', names, tunnel, challenges, neighbors),
   );
   expect(await done(rules, '')).toEqual([]);
   expect(await done(rules, '', 'withdraw')).toEqual([
     'nft delete rule inet filter input handle 3',
     'nft delete rule inet filter input handle 4',
     'nft delete rule inet filter input handle 5',
+    'nft delete rule inet filter input handle 6',
   ]);
 });
 
