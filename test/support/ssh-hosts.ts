@@ -1,7 +1,7 @@
 // Servers with systemd, sshd and Docker Engine but without natswarm, and a laptop that reaches them over SSH. Needs root,
 // `canRunSystemd`, the `ssh` tool of deploy/test-tools.sh and `npm run build`.
 
-import { randomBytes, randomInt } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,6 +10,7 @@ import { Fabric } from './hosts/fabric.ts';
 import { firewall } from './hosts/host.ts';
 import { Laptop } from './hosts/laptop.ts';
 import { must, OWNER_FILE, sweep, thisOwner } from './hosts/processes.ts';
+import { type ReservedSubnet, reserveSubnet } from './hosts/subnets.ts';
 import { settled } from './hosts.ts';
 import { SystemdMachine } from './systemd-machine.ts';
 
@@ -98,10 +99,13 @@ export class SshHost extends SystemdMachine {
   /** Needs `mayReboot`. Afterwards, the units that are enabled run. */
   async reboot(): Promise<void> {
     await this.must('systemctl', 'add-wants', 'machine.target', 'multi-user.target', 'ssh.service');
-    await this.must('touch', '/run/before-reboot');
+    const before = this.init();
     await this.run('systemctl', 'reboot');
-    const check = '[ ! -e /run/before-reboot ] && systemctl is-active multi-user.target';
-    await until(async () => (await this.run(...BASH, check)).code === 0, 60_000, 'the boot');
+    // No command may run meanwhile. systemd stops all processes briefly; nsenter then stops for good, and the namespace cannot end.
+    await until(() => ![0, before].includes(this.init()), 60_000, 'the shutdown');
+    const isUp = async (): Promise<boolean> =>
+      (await this.run('systemctl', 'is-active', 'multi-user.target')).stdout.trim() === 'active';
+    await until(isUp, 60_000, 'the boot');
   }
 
   /** Runs a command with a file of this machine as its input. */
@@ -116,12 +120,14 @@ export class SshHosts {
   /** Programs that run on it (`exec`, `enter`) reach the servers, and are reached at `gateway`. */
   readonly fabric: Fabric;
   readonly dir: string;
+  readonly #reserved: ReservedSubnet;
 
   /** Use `startSshHosts`. */
-  constructor(count: number) {
+  constructor(count: number, reserved: ReservedSubnet) {
+    this.#reserved = reserved;
     const prefix = `natswarm-h-${randomBytes(4).toString('hex')}`;
     this.dir = join(tmpdir(), prefix);
-    this.fabric = new Fabric(prefix, `10.77.${randomInt(256)}`, [this.dir]);
+    this.fabric = new Fabric(prefix, reserved.subnet, [this.dir]);
     this.laptop = new Laptop(join(this.dir, 'laptop'), this.fabric);
     this.all = Array.from({ length: count }, (_, n) => {
       const hostname = `s${n + 1}`;
@@ -148,6 +154,7 @@ export class SshHosts {
       await settled(this.all.map((host) => host.stop()));
     } finally {
       await this.fabric.down();
+      this.#reserved.release();
     }
   }
 }
@@ -155,7 +162,7 @@ export class SshHosts {
 /** The caller must call `down`. */
 export async function startSshHosts(count: number, mayReboot = false): Promise<SshHosts> {
   await sweep();
-  const hosts = new SshHosts(count);
+  const hosts = new SshHosts(count, await reserveSubnet());
   const { dir, fabric, laptop, all } = hosts;
   try {
     await mkdir(dir);

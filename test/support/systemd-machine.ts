@@ -52,14 +52,14 @@ export class SystemdMachine {
     this.#systemd.unref();
     // before systemd runs, systemctl ends well and prints nothing
     const isUp = async (): Promise<boolean> =>
-      this.#init() > 0 &&
+      this.init() > 0 &&
       (await this.run('systemctl', 'is-active', 'machine.target')).stdout.trim() === 'active';
     await until(isUp, 10_000, 'systemd');
   }
 
   /** Put before a command, this runs it on the machine. */
   get entering(): readonly string[] {
-    return ['nsenter', '-t', String(this.#init()), ...'-m -n -u -i -p -C -r -w --'.split(' ')];
+    return ['nsenter', '-t', String(this.init()), ...'-m -n -u -i -p -C -r -w --'.split(' ')];
   }
   exec(argv: readonly string[], options: RunOptions = {}): Promise<CommandResult> {
     return run([...this.entering, ...argv], options);
@@ -88,7 +88,7 @@ export class SystemdMachine {
   }
 
   /** The processes between are nsenter and unshare, and for reboots a shell and another unshare. */
-  #init(): number {
+  protected init(): number {
     let pid = this.#systemd?.pid ?? 0;
     for (let depth = this.#mayReboot ? 4 : 2; depth > 0 && pid > 0; depth--)
       pid = childrenOf(pid)[0] ?? 0;
