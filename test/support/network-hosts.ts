@@ -94,12 +94,12 @@ export function sendForged(ip: string, vni: number, address: string): readonly s
 const frameCounters = `table bridge seen {
   chain frames {
     type filter hook forward priority 0; policy accept;
-    udp dport 4789 counter
+    udp length > 10 udp dport 4789 counter
     udp dport 7946 counter
   }
 }`;
 
-/** Starts counting the VXLAN and WireGuard frames between the hosts. Returns a function that reads a UDP port's count. */
+/** Starts counting the VXLAN and WireGuard frames between the hosts. The nodes' probes are too short for VXLAN, and do not count. Returns a function that reads a UDP port's count. */
 export async function countFrames(hosts: Hosts): Promise<(port: 4789 | 7946) => Promise<number>> {
   expect(await hosts.outside(['nft', '-f', '-'], { input: frameCounters })).toMatchObject({
     code: 0,
