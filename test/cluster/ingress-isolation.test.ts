@@ -5,6 +5,7 @@ import { run, until, WEB_1 } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { inside, untilPage } from '../support/network-hosts.ts';
 import { enterNetworkOf, join } from '../support/swarm-hosts.ts';
+import { withoutForcedIpv6 } from '../support/tier.ts';
 
 let hosts: Hosts;
 let one: Host;
@@ -82,7 +83,7 @@ test.each([0, 1])(
     ]);
     expect(published).toEqual(ofIngress);
     expect(database).toEqual([]);
-    expect(asFriend).toEqual([expect.stringMatching(/^10\.8\.1\./)]);
+    expect(withoutForcedIpv6(asFriend)).toEqual([expect.stringMatching(/^10\.8\.1\./)]);
   },
 );
 

@@ -6,6 +6,7 @@ import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { inside, untilAnswered } from '../support/network-hosts.ts';
 import { page } from '../support/page.ts';
 import { join, swarmOfManagers } from '../support/swarm-hosts.ts';
+import { forcedIpv6, withoutForcedIpv6 } from '../support/tier.ts';
 
 let hosts: Hosts;
 let one: Host;
@@ -39,16 +40,16 @@ test('tasks reach each other across the subnets of a network', async () => {
   const second = '--subnet 10.62.0.0/24 --gateway 10.62.0.9';
   await docker(`network create --driver overlay --attachable ${second} ${first} open`);
   const format = '{{range .IPAM.Config}}{{.Subnet}} {{.Gateway}} {{end}}';
-  expect(await one.mustDocker('network', 'inspect', '--format', format, 'open')).toBe(
+  const config = await one.mustDocker('network', 'inspect', '--format', format, 'open');
+  expect(withoutForcedIpv6(config.split(' ')).join(' ')).toBe(
     '10.61.0.0/24 10.61.0.1 10.62.0.0/24 10.62.0.9',
   );
   await create(`--name on-open --replicas 4 --network open ${WEB_1}`);
   for (const host of hosts.all) await untilAnswered(host, 'on-open', 'http://on-open/', 4);
-  expect(await addressesOf(two, 'on-open', 'tasks.on-open')).toEqual([
+  expect(withoutForcedIpv6(await addressesOf(two, 'on-open', 'tasks.on-open'))).toEqual([
     '10.61.0.5',
-    '10.62.0.1',
-    '10.62.0.2',
-    '10.62.0.3',
+    // an IPv6 gateway takes the first address of both families
+    ...(forcedIpv6 ? [2, 3, 4] : [1, 2, 3]).map((n) => `10.62.0.${n}`),
   ]);
 });
 

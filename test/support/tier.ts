@@ -15,6 +15,10 @@ export const encryptsSwarms = process.env['NATSWARM_TEST_ENCRYPT'] === '1';
 /** With NATSWARM_TEST_IPV6=1, test daemons give IPv6 to every overlay network but the ingress network, and with `ingress` also to that. */
 export const forcedIpv6 = process.env['NATSWARM_TEST_IPV6'];
 
+/** Removes the addresses that a network of IPv4 has only because of that variable. */
+export const withoutForcedIpv6 = (addresses: readonly string[]): readonly string[] =>
+  addresses.filter((address) => !(forcedIpv6 && address.includes(':')));
+
 /** The image store of the engines whose tests name none. NATSWARM_TEST_STORE=overlay2 selects the classic one. */
 export const defaultStore =
   process.env['NATSWARM_TEST_STORE'] === 'overlay2' ? 'overlay2' : 'containerd';
