@@ -34,9 +34,16 @@ export async function markersDuring(
     for (const [, name = ''] of text.matchAll(/MARKER-([a-z]+)-/g)) markers.add(name);
     tail = text.slice(-overlapBytes);
   });
+  // at SIGINT, tcpdump discards the packets that it has not read yet
+  const hasCaughtUp = (): boolean => {
+    tcpdump.kill('SIGUSR1');
+    const counts = [...log.matchAll(/(\d+) packets? captured, (\d+) packets? received/g)];
+    return Number(counts.at(-1)?.[1]) >= Number(counts[0]?.[2]);
+  };
   try {
     await until(() => log.includes('listening on'), 5_000, 'the capture to begin');
     await work();
+    await until(hasCaughtUp, 5_000, 'tcpdump to read the packets of the work');
   } finally {
     tcpdump.kill('SIGINT');
     await closed;
