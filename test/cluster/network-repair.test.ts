@@ -8,6 +8,7 @@ import { BASH, signal, until, WEB_1 } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { untilPage } from '../support/network-hosts.ts';
 import { join as joinSwarm, swarmOfManagers } from '../support/swarm-hosts.ts';
+import { defaultStore } from '../support/tier.ts';
 
 let hosts: Hosts;
 let worker: Host;
@@ -23,13 +24,23 @@ async function sh(host: Host, script: string): Promise<string> {
   return stdout;
 }
 
-/** Makes the daemon record each start of a network program. */
+/** Makes the daemon record each start of these programs. */
 function recordCalls({ dir, daemon }: Host): void {
   const bin = join(dir, 'bin');
   const path = `${process.env['PATH']}:/usr/sbin:/sbin`;
   calls = join(dir, 'calls');
   mkdirSync(bin);
-  for (const name of ['ip', 'bridge', 'nft', 'iptables', 'ip6tables', 'conntrack', 'ss', 'wg']) {
+  for (const name of [
+    'ip',
+    'bridge',
+    'nft',
+    'iptables',
+    'ip6tables',
+    'conntrack',
+    'ss',
+    'wg',
+    'ctr',
+  ]) {
     const script = `#!/bin/sh\necho ${name} "$@" >>${calls}\nPATH='${path}' exec ${name} "$@"\n`;
     writeFileSync(join(bin, name), script, { mode: 0o755 });
   }
@@ -93,6 +104,13 @@ afterAll(async () => {
 });
 
 test('an idle node with an overlay network starts no programs', async () => {
+  // the first measurement of the disks asks containerd for its directory, which is then kept for ten minutes
+  if (defaultStore === 'containerd')
+    await until(
+      () => started().some((line) => line.startsWith('ctr ')),
+      30_000,
+      'the disks to be measured',
+    );
   await untilIdle();
   // grows with every child that ends, whatever its name
   const childFaults = (): string | undefined =>

@@ -12,6 +12,7 @@ import {
   run,
   SLEEP,
   startEngine,
+  stores,
   until,
   WEB_1,
 } from '../support/engine.ts';
@@ -21,7 +22,8 @@ let daemon: Daemon;
 let runDir: string;
 
 beforeAll(async () => {
-  engine = await startEngine({ name: 'settings' });
+  // the containerd store does not support userns-remap
+  engine = await startEngine({ name: 'settings', extraArgs: [stores.overlay2] });
   const ids = join(engine.dir, 'ids');
   await writeFile(ids, 'daemon:300000:65536\n');
   for (const file of ['/etc/subuid', '/etc/subgid']) {
