@@ -10,6 +10,7 @@ import {
   type Step,
 } from '../support/applications/scenario.ts';
 import { applications, type StepName } from '../support/applications/table.ts';
+import { forcedIpv6 } from '../support/tier.ts';
 
 let results: Results;
 
@@ -66,6 +67,8 @@ for (const {
       const isTrue = (warning: string, step: StepName): boolean =>
         (warning.includes(unchecked) && uncheckedIn.includes(step)) ||
         (warning.includes('release 3 has changed nothing') && badDeploy !== undefined) ||
+        // the files do not declare the IPv6 subnets that their networks then have
+        (forcedIpv6 !== undefined && warning.includes('_default already exists')) ||
         (visitorsWait.test(warning) && client !== undefined && step !== 'deploy');
       expect(findings((step) => step.warnings.filter((one) => !isTrue(one, step.name)))).toEqual(
         [],

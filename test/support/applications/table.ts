@@ -5,6 +5,7 @@ import type { RequestOptions } from 'node:https';
 import { dirname, join } from 'node:path';
 import { projectRoot } from '../project-files.ts';
 import { tools } from '../real-apps.ts';
+import { defaultStore } from '../tier.ts';
 import {
   type Client,
   grpcClient,
@@ -69,6 +70,12 @@ function nginx(version: string, location = ''): readonly string[] {
     exec ${servers}/sbin/nginx -p /tmp -c nginx.conf`;
   return ['sh', '-c', script];
 }
+
+/** Each image store words them differently. */
+const registryErrors =
+  defaultStore === 'containerd'
+    ? { missing: /app:3: not found/, refused: /401 Unauthorized/ }
+    : { missing: /manifest unknown/, refused: /unauthorized/ };
 
 /** Returns two rows whose third release cannot be pulled: one without and one with an automatic rollback. */
 function failedPulls(
@@ -177,6 +184,6 @@ export const applications: readonly Application[] = [
     command: () => ['sleep', '2'],
     kind: 'job',
   },
-  ...failedPulls('missingtag', 'a missing tag', 'missing-tag', /manifest unknown/),
-  ...failedPulls('badlogin', 'a refused login', 'refused-login', /unauthorized/),
+  ...failedPulls('missingtag', 'a missing tag', 'missing-tag', registryErrors.missing),
+  ...failedPulls('badlogin', 'a refused login', 'refused-login', registryErrors.refused),
 ];
