@@ -62,17 +62,17 @@ test('a task writes 1 GB of logs, and its neighbour keeps writing', async () => 
 test('a low disk is reported with its largest consumers, until it has room again', async () => {
   const doctor = async (): Promise<string> => said(await node.daemon.natswarm({}, 'doctor'));
   const filler = join(node.engine.dataRoot, 'volumes/data/_data/filler');
-  await onNode(
-    'sh',
-    '-c',
-    'head -c $(($(df -B1 --output=avail "${0%/*}" | tail -1) - 20000000)) /dev/zero >"$0"',
-    filler,
-  );
+  const fill =
+    'n=$(($(df -B1 --output=avail "${0%/*}" | tail -1) - 20000000)); [ $n -le 0 ] || head -c $n /dev/zero >>"$0"';
+  // the engine may still be compressing a log file, which frees space later
+  const isFull = async (): Promise<boolean> => {
+    await onNode('sh', '-c', fill, filler);
+    const shown = said(await node.daemon.natswarm({}, 'node', 'df'));
+    return /^one +400 MiB +1\d(\.\d)? MiB +\d+% +low$/m.test(shown);
+  };
+  await until(isFull, 60_000, 'less than 20 MiB to be shown as low');
   await until(async () => (await doctor()).includes('Largest'), 60_000, 'the report');
   expect(await doctor()).toMatch(/Largest: volumes, \d+ MiB.*container logs, \d+ MiB/s);
-  expect(said(await node.daemon.natswarm({}, 'node', 'df'))).toMatch(
-    /^one +400 MiB +1\d(\.\d)? MiB +\d+% +low$/m,
-  );
   await onNode('rm', filler);
   await until(async () => !(await doctor()).includes('Largest'), 60_000, 'the end of the report');
   await node.daemon.mustDocker('service', 'rm', 'neighbour', 'loud');
