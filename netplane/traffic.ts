@@ -39,6 +39,8 @@ export class Traffic {
   readonly #withWrongPeers = new Set<Presence>();
   #rulesFrames: boolean | undefined;
   #hasZones: boolean | undefined;
+  /** Whether the last search found stray DNS flows. Their late responses can cause more, so the next check repeats it. */
+  #hadStrays = false;
 
   constructor(options: TrafficOptions) {
     this.#options = options;
@@ -102,7 +104,9 @@ export class Traffic {
     } catch (error) {
       problems.fail('rules', error);
     }
+    const hadStrays = this.#hadStrays;
     await this.direct();
+    if (hadStrays) await this.#cutStrayQueries();
     return isRemoved;
   }
 
@@ -167,7 +171,8 @@ export class Traffic {
     try {
       const { text } = await machine.connections(undefined, false);
       const lines = strayQueries(text, new Set(gateways));
-      if (lines.length > 0) await machine.conntrack(lines);
+      this.#hadStrays = lines.length > 0;
+      if (this.#hadStrays) await machine.conntrack(lines);
       problems.resolve('connections');
     } catch (error) {
       problems.report('connections', error);
