@@ -6,7 +6,8 @@ import { addressType, oneOf, protocols } from './syntax.ts';
 
 /**
  * Drops packets between the bridges of different networks, which Engine 29 forwards. Published ports and virtual IPs are translated, and
- * packets between the subnets of one network are marked, except for replies on the ingress network. nftables cannot compare two devices, so `same_bridge` pairs each with itself.
+ * packets between the subnets of one network are marked, except for replies on the ingress network. nftables cannot
+ * compare two devices, so `same_bridge` pairs each with itself.
  * @param bridges a wildcard
  */
 export const networkIsolation = (bridges: string): string => `

@@ -339,7 +339,8 @@ ${published('ip')}
 
 /**
  * Clients keep their addresses unless responses would not reach them: containers that share a network with the task, this machine
- * itself, and containers on its local networks, to which the engine drops packets from other bridges. Packets for 127.0.0.0/8 from the bridge are containers' attempts to reach this machine's own services.
+ * itself, and containers on its local networks, to which the engine drops packets from other bridges. Packets for 127.0.0.0/8
+ * from the bridge are containers' attempts to reach this machine's own services.
  */
 const mesh = (
   { bridges, subnets, address, sourcePorts: ports }: Mesh,
