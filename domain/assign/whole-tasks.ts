@@ -5,7 +5,7 @@ import type { AssignmentPart, OutboxInput } from './outbox.ts';
 
 /*
  * Support for managers and nodes of 8ddd89b, for which each task in the log, in checkpoints and in assignments has its whole template.
- * Version 1.0 removes this file and its users (docs/upgrades.md).
+ * Version 1.0 removes this file and its users (docs/early-versions.md).
  */
 
 /** Whether a manager of that version may read the state: until all managers have reported their feature levels. */
