@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { digestOf } from '../../storage/images/manifest.ts';
 import { type CommandResult, run, SLEEP, stores, until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
-import { createOn, stateOf } from '../support/images.ts';
+import { createOn, imageOf, stateOf } from '../support/images.ts';
 import { tools } from '../support/real-apps.ts';
 import { daemonOf, releasedProgram } from '../support/released-program.ts';
 import { containerOf, join, said, swarmOfManagers } from '../support/swarm-hosts.ts';
@@ -41,14 +41,6 @@ async function deploy(stack: string, services: object, ...flags: string[]): Prom
 
 const docker = (...args: string[]): Promise<CommandResult> =>
   run(['docker', ...args], { env: { ...env, DOCKER_HOST: `unix://${manager.engine.socket}` } });
-
-const imageOf = (service: string): Promise<string> =>
-  manager.mustDocker(
-    'service',
-    'inspect',
-    '--format={{.Spec.TaskTemplate.ContainerSpec.Image}}',
-    service,
-  );
 
 beforeAll(async () => {
   hosts = await startHosts(2, { engineArgs: [stores.containerd] });
@@ -154,12 +146,12 @@ async function loadWithOtherMediaType(image: string, repo: string): Promise<stri
 test('a build whose manifest differs only by its media type restarts nothing', async () => {
   const api = building('api', `FROM ${SLEEP}\nRUN echo api >/api`);
   await deploy('wiki', { api });
-  const earlier = await loadWithOtherMediaType(await imageOf('wiki_api'), 'wiki-api');
-  expect(earlier).not.toBe(await imageOf('wiki_api'));
+  const earlier = await loadWithOtherMediaType(await imageOf(manager, 'wiki_api'), 'wiki-api');
+  expect(earlier).not.toBe(await imageOf(manager, 'wiki_api'));
   await deploy('wiki', { api: { ...api, build: undefined, image: earlier } });
   const container = await containerOf(worker, 'wiki_api');
   await deploy('wiki', { api });
-  expect([await imageOf('wiki_api'), await containerOf(worker, 'wiki_api')]).toEqual([
+  expect([await imageOf(manager, 'wiki_api'), await containerOf(worker, 'wiki_api')]).toEqual([
     earlier,
     container,
   ]);

@@ -8,7 +8,7 @@ import { inspectImage, keyOf } from '../../engine/engine-images.ts';
 import { storedList } from '../../storage/stored-list.ts';
 import { SLEEP, until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
-import { build, mixedStore, createOn, markOf, runningMark } from '../support/images.ts';
+import { build, mixedStore, createOn, imageOf, markOf, runningMark } from '../support/images.ts';
 import { startRegistry } from '../support/registry.ts';
 import { containerOf, join, said, swarmOfManagers } from '../support/swarm-hosts.ts';
 import { mustRun } from '../support/volumes.ts';
@@ -37,14 +37,6 @@ async function publish(image: string): Promise<string> {
 
 const has = async ({ engine }: Host, image: string): Promise<boolean> =>
   (await engine.docker('image', 'inspect', image)).code === 0;
-
-const imageOf = (service: string): Promise<string> =>
-  manager.mustDocker(
-    'service',
-    'inspect',
-    '--format={{.Spec.TaskTemplate.ContainerSpec.Image}}',
-    service,
-  );
 
 const untilMark = (host: Host, service: string, mark: string): Promise<void> =>
   until(
@@ -100,7 +92,7 @@ test('an automatic rollback pulls with the newest password', async () => {
   await setPassword('second');
   const update = '--detach --with-registry-auth --entrypoint=/missing';
   await asUser('service', 'update', ...update.split(' '), `--image=${bad}`, 'app');
-  await until(async () => (await imageOf('app')).startsWith(good), 30_000, 'the rollback');
+  await until(async () => (await imageOf(manager, 'app')).startsWith(good), 30_000, 'the rollback');
   // h2 has never had the image
   await manager.mustDocker('node', 'update', '--label-add=app=1', 'h2');
   await manager.mustDocker('node', 'update', '--label-rm=app', 'h1');
@@ -126,16 +118,16 @@ test('every way to deploy pins the newest digest with the swarm’s login', asyn
     expect(await markOf(worker, await containerOf(worker, 'shop_web'))).toBe(mark);
   }
 
-  const images = [await imageOf('shop_web')];
+  const images = [await imageOf(manager, 'shop_web')];
   await publish(image);
   await manager.mustDocker('stack', 'deploy', '--detach', '--compose-file', file, 'shop');
-  images.push(await imageOf('shop_web'));
+  images.push(await imageOf(manager, 'shop_web'));
   await publish(image);
   await manager.mustDocker('service', 'create', '--detach', '--replicas=0', '--name=one', image);
-  images.push(await imageOf('one'));
+  images.push(await imageOf(manager, 'one'));
   await publish(image);
   await manager.mustDocker('service', 'update', '--detach', `--image=${image}`, 'one');
-  images.push(await imageOf('one'));
+  images.push(await imageOf(manager, 'one'));
   expect(new Set(images.map((one) => /@sha256:\w+$/.exec(one)?.[0] ?? 'none'))).toHaveProperty(
     'size',
     4,
@@ -185,7 +177,7 @@ test('with an expired login, a deploy fails, and the docker CLI warns and keeps 
 
   const unpin = ['--detach', '--no-resolve-image', `--image=${image}`, 'shop_web'];
   await manager.mustDocker('service', 'update', ...unpin);
-  expect(await imageOf('shop_web')).toBe(image);
+  expect(await imageOf(manager, 'shop_web')).toBe(image);
   await removeServices('shop_web');
 });
 

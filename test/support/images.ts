@@ -73,3 +73,12 @@ export async function runningMark(manager: Host, host: Host, service: string): P
   await untilState(manager, service, /^Running/);
   return markOf(host, await containerOf(host, service));
 }
+
+/** The image in a service's spec. */
+export const imageOf = (manager: Host, service: string): Promise<string> =>
+  manager.mustDocker(
+    'service',
+    'inspect',
+    '--format={{.Spec.TaskTemplate.ContainerSpec.Image}}',
+    service,
+  );
