@@ -15,7 +15,7 @@ export type SilentPeers = Pick<NodeDescription, 'silentPeers' | 'silentTunnelPee
 /** So many probes in a row must fail. They are counted, not timed, so that a pause of this node's daemon proves nothing. */
 const missesMin = 5;
 
-export const pathKey = ({ nodeId, isEncrypted, address }: DataPath): string =>
+const pathKey = ({ nodeId, isEncrypted, address }: DataPath): string =>
   `${nodeId} ${isEncrypted} ${address}`;
 
 export class PathHistory {

@@ -38,7 +38,7 @@ interface ReplyRoute {
 const priorities = { connected: 32_000, ports: 32_001, address: 32_002 } as const;
 
 /** Returns the commands that complete the rules. The rule for the address comes last, and shows that all are there. */
-export function replyLines(
+function replyLines(
   { endpoint }: RoutedTask,
   { address, gateway }: ReplyRoute,
   found: readonly RoutingRule[],
