@@ -1,14 +1,9 @@
 import type { Client } from '../client/client.ts';
 import type { InspectedImage } from '../domain/images/offer.ts';
 import { isSameBuild } from '../domain/images/same-build.ts';
-import { HttpError } from '../lib/http-error.ts';
+import { ifNotFound } from '../lib/http-error.ts';
 
 type Reader = Pick<Client, 'get'>;
-
-/** A rejection handler: undefined for an object that the daemon does not have. */
-export function ifNotFound(error: unknown): undefined {
-  if (!(error instanceof HttpError && error.status === 404)) throw error;
-}
 
 /** Resolves with the image for each of its platforms, or with none if the engine cannot show all of them. */
 async function variantsOf(client: Reader, name: string): Promise<readonly InspectedImage[]> {

@@ -1,6 +1,7 @@
 import { shortImageName } from '../domain/spec/image.ts';
 import type { ApiService } from '../domain/model/docker-api.ts';
-import { areEqualBuilds, ifNotFound } from './equal-builds.ts';
+import { ifNotFound } from '../lib/http-error.ts';
+import { areEqualBuilds } from './equal-builds.ts';
 import type { ComposeService } from './service.ts';
 import type { StackApi } from './stack-api.ts';
 import type { ComposeProject } from './stack-file.ts';

@@ -10,3 +10,11 @@ export class HttpError extends Error {
     this.reason = reason;
   }
 }
+
+export const isNotFound = (error: unknown): boolean =>
+  error instanceof HttpError && error.status === 404;
+
+/** A rejection handler: undefined for an object that the server does not have. */
+export function ifNotFound(error: unknown): undefined {
+  if (!isNotFound(error)) throw error;
+}

@@ -3,7 +3,7 @@ import type { ApiInfo } from '../../api/view/info.ts';
 import { getJson } from '../../client/client.ts';
 import type { Finding } from '../../domain/model/finding.ts';
 import { ClusterNames } from '../../domain/network/names.ts';
-import { HttpError } from '../../lib/http-error.ts';
+import { isNotFound } from '../../lib/http-error.ts';
 import { ifMissing } from '../../lib/missing.ts';
 import { TableFiles } from '../../netplane/tables/table-files.ts';
 import { TableStore } from '../../netplane/tables/tables.ts';
@@ -55,7 +55,7 @@ async function engineIp(host: string | undefined): Promise<string | undefined> {
     const bridge = await getJson<{ readonly Options?: Texts }>(host, '/networks/bridge');
     return bridge.Options?.[bindingOption];
   } catch (error) {
-    if (error instanceof HttpError && error.status === 404) return undefined;
+    if (isNotFound(error)) return undefined;
     throw error;
   }
 }

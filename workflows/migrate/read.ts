@@ -1,5 +1,5 @@
 import type { ApiInfo } from '../../api/view/info.ts';
-import { HttpError } from '../../lib/http-error.ts';
+import { HttpError, isNotFound } from '../../lib/http-error.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { type Ask, Client } from '../../client/client.ts';
 import {
@@ -76,7 +76,7 @@ async function networkOf(ask: Ask, id: string): Promise<readonly ApiNetwork[]> {
   try {
     return [await ask<ApiNetwork>('GET', `/networks/${encodeURIComponent(id)}`)];
   } catch (error) {
-    if (error instanceof HttpError && error.status === 404) return [];
+    if (isNotFound(error)) return [];
     throw error;
   }
 }

@@ -5,7 +5,7 @@ import { progress } from '../../client/progress.ts';
 import { waitFor } from '../../client/wait.ts';
 import { errorText } from '../../domain/errors.ts';
 import { framesOf } from '../../engine/docker-logs.ts';
-import { HttpError } from '../../lib/http-error.ts';
+import { isNotFound } from '../../lib/http-error.ts';
 import { askHost } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { type Ask, Client } from '../../client/client.ts';
@@ -123,7 +123,7 @@ async function contentOf(host: DaemonHost, container: string, secretId: string):
 
 async function removeHelper(ask: Ask): Promise<void> {
   await ask('DELETE', `/services/${helperName}`).catch((error: unknown) => {
-    if (!(error instanceof HttpError && error.status === 404))
+    if (!isNotFound(error))
       progress(
         `The service ${helperName}, which mounts all secrets, may still exist (${errorText(error)}): remove it.`,
       );

@@ -9,7 +9,7 @@ import {
   type LocalVolume,
   type LocalVolumeCopy,
 } from '../../domain/operations/local-volume.ts';
-import { HttpError } from '../../lib/http-error.ts';
+import { isNotFound } from '../../lib/http-error.ts';
 
 /** How long a command waits for a leader or a daemon that restarts, ms. */
 const outageMs = 60_000;
@@ -43,16 +43,15 @@ export function untilResult<T, Result>(
   read: () => Promise<T>,
   decide: (answer: T) => Result | undefined,
 ): Promise<Result> {
-  const isRemoved = (error: unknown): boolean => error instanceof HttpError && error.status === 404;
   const explain = (error: unknown): never => {
-    const what = isRemoved(error)
+    const what = isNotFound(error)
       ? 'it was removed meanwhile'
       : 'the result is unknown; see "natswarm volume ls"';
     throw new Error(`${what}: ${errorText(error)}`);
   };
   const patience: Patience = {
     limitMs: outageMs,
-    mayPass: (error) => !isRemoved(error),
+    mayPass: (error) => !isNotFound(error),
     onRetry: (error) => showStatus(`waiting: ${errorText(error)}`),
   };
   return poll(async () => decide(await retry(read, patience).catch(explain)), 200);
