@@ -2,7 +2,7 @@ import { isGlobal, isJob, jobRunOf } from '../../domain/model/mode.ts';
 import type { Node, Service, Task } from '../../domain/model/objects.ts';
 import { endedItself } from '../../domain/model/task-phase.ts';
 import { DirtyCheck } from '../../domain/orchestrate/dirty.ts';
-import { newestOf, type Slot, type SlotKey, slotsOf } from '../../domain/orchestrate/slot.ts';
+import { newestOf, type Slot, type SlotKey, slotsOf } from '../../domain/replicas/slot.ts';
 import { isActive, isPaused } from '../../domain/orchestrate/update-state.ts';
 import type { View } from '../../domain/store/view.ts';
 import { isTerminal, isWanted } from '../../domain/task-state.ts';

@@ -1,6 +1,6 @@
 import { entryIn } from '../../domain/maps.ts';
 import type { Task } from '../../domain/model/objects.ts';
-import type { SlotKey } from '../../domain/orchestrate/slot.ts';
+import type { SlotKey } from '../../domain/replicas/slot.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 import type { View } from '../../domain/store/view.ts';
 import { type CellChange, CellTable } from './cell-table.ts';

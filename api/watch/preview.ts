@@ -6,7 +6,7 @@ import { type Objects, ofKinds } from '../../domain/kinds/table.ts';
 import { type Service, type Task, taskName } from '../../domain/model/objects.ts';
 import { reasonText } from '../../domain/model/reason.ts';
 import { planService } from '../../domain/orchestrate/plan-service.ts';
-import { type SlotKey, slotsOf, wantedOf } from '../../domain/orchestrate/slot.ts';
+import { type SlotKey, slotsOf, wantedOf } from '../../domain/replicas/slot.ts';
 import type { RealUse } from '../../domain/schedule/real-use.ts';
 import { Scheduler } from '../../domain/schedule/schedule.ts';
 import type { Change } from '../../domain/store/changes.ts';

@@ -1,8 +1,8 @@
 import type { Service } from '../model/objects.ts';
 import { DirtyCheck } from '../orchestrate/dirty.ts';
-import { loopIn } from '../orchestrate/exits.ts';
+import { loopIn } from '../replicas/exits.ts';
 import { isGated } from '../orchestrate/gates.ts';
-import { slotsOf } from '../orchestrate/slot.ts';
+import { slotsOf } from '../replicas/slot.ts';
 import { isActive, isPaused } from '../orchestrate/update-state.ts';
 import { isJob } from '../model/mode.ts';
 import { failureText, lastFailure } from '../orchestrate/failure.ts';

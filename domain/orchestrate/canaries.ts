@@ -7,7 +7,7 @@ import { isWanted } from '../task-state.ts';
 import { isUnprepared } from './job-before.ts';
 import { isGated, stableTemplateOf, stableVersionOf } from './gates.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
-import type { Slot } from './slot.ts';
+import type { Slot } from '../replicas/slot.ts';
 import { stopUpdate } from './update-failure.ts';
 import { isActive, isPaused, rolloutOf, updateVersionOf } from './update-state.ts';
 import { hasFailedForGood, ranAt } from './update-steps.ts';

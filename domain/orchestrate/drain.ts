@@ -8,7 +8,7 @@ import type { Task } from '../model/objects.ts';
 import { isWanted } from '../task-state.ts';
 import { isGated } from './gates.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
-import type { Slot } from './slot.ts';
+import type { Slot } from '../replicas/slot.ts';
 import { isActive, isPaused, isRollback, isWindowOpen, rolloutOf } from './update-state.ts';
 
 /**

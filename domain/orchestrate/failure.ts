@@ -1,6 +1,6 @@
 import { type Task, type TaskExit, taskName } from '../model/objects.ts';
-import { currentIn, exitsIn } from './exits.ts';
-import type { Slot } from './slot.ts';
+import { currentIn, exitsIn } from '../replicas/exits.ts';
+import type { Slot } from '../replicas/slot.ts';
 import { isFailure } from '../task-state.ts';
 
 export const lastFailure = (tasks: readonly Task[]): Task | undefined =>

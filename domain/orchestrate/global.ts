@@ -15,7 +15,7 @@ import { holdOf } from './hold.ts';
 import { wantedAs } from './new-task.ts';
 import { markStranded } from './restart.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
-import { newestOf, type Slot, wantedOf } from './slot.ts';
+import { newestOf, type Slot, wantedOf } from '../replicas/slot.ts';
 
 /**
  * Runs one task on every node that is up, not drained and meets the constraints (swarm-compat §4.2). Returns the slots

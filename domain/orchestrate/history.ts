@@ -6,7 +6,7 @@ import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { retainedDonor } from '../volumes/takeover.ts';
 import { isOver, type ServicePlanBuilder } from './service-plan-builder.ts';
-import { completionOf, newestOf, type Slot } from './slot.ts';
+import { completionOf, newestOf, type Slot } from '../replicas/slot.ts';
 import { stepOf } from './update-steps.ts';
 import { isActive } from './update-state.ts';
 

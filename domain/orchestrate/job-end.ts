@@ -15,7 +15,7 @@ import { isFailure, isTerminal } from '../task-state.ts';
 import { recordStart } from './failed-start.ts';
 import { isChangingImage } from './job-image.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
-import { completionOf, isIdle, newestOf } from './slot.ts';
+import { completionOf, isIdle, newestOf } from '../replicas/slot.ts';
 
 type Verdict = Omit<JobEnd, 'run' | 'at'>;
 

@@ -4,7 +4,7 @@ import type { Task } from '../model/objects.ts';
 import { compact } from '../spec/compact.ts';
 import { isWanted, taskStateRank } from '../task-state.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
-import { newestOf, type Slot } from './slot.ts';
+import { newestOf, type Slot } from '../replicas/slot.ts';
 
 function outdatedTaskOf({ service }: ServicePlanBuilder, slot: Slot): Task | undefined {
   const task = service.dispatch && newestOf(slot);

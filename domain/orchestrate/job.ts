@@ -6,7 +6,7 @@ import type { ReplicatedJob } from '../model/spec.ts';
 import { isJobTemplate } from '../spec/job-template.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
 import { isWanted, taskStateRank } from '../task-state.ts';
-import { exitsIn } from './exits.ts';
+import { exitsIn } from '../replicas/exits.ts';
 import { reconcileGlobal } from './global.ts';
 import { historyLimit } from './history.ts';
 import { concludeJob } from './job-end.ts';
@@ -14,7 +14,7 @@ import { changeImage } from './job-image.ts';
 import { nextInQueue } from './job-queue.ts';
 import { repairSlot } from './restart.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
-import { completionOf, isIdle, type Slot } from './slot.ts';
+import { completionOf, isIdle, type Slot } from '../replicas/slot.ts';
 
 /**
  * Runs tasks until each slot of the job has a complete one (swarm-compat §4.2). Every change of the service starts a new run, after

@@ -5,7 +5,7 @@ import { type Template, templateFrom } from '../model/template.ts';
 import { clusterNetworks } from '../spec/networks.ts';
 import type { Draft } from '../store/changes.ts';
 import type { DesiredState } from '../task-state.ts';
-import type { SlotKey } from './slot.ts';
+import type { SlotKey } from '../replicas/slot.ts';
 
 export type TaskExtras = Partial<
   Pick<

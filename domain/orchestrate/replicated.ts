@@ -4,7 +4,7 @@ import type { View } from '../store/view.ts';
 import { sidecarsOf } from '../volumes/claims.ts';
 import { heldTemplate } from './canaries.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
-import { newestOf, runs, type Slot, wantedOf } from './slot.ts';
+import { newestOf, runs, type Slot, wantedOf } from '../replicas/slot.ts';
 
 /**
  * Adds or removes slots until there are as many as the spec says (swarm-compat §4.2). Returns the slots that remain, new

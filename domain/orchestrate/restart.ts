@@ -11,12 +11,12 @@ import { isTerminal, isWanted } from '../task-state.ts';
 import { localClaimsOf } from '../volumes/claims.ts';
 import { heldTemplate } from './canaries.ts';
 import { staysForNow } from './drain.ts';
-import { exitsPassedOn } from './exits.ts';
-import { restartDelayMs } from './health.ts';
+import { exitsPassedOn } from '../replicas/exits.ts';
+import { restartDelayMs } from '../replicas/health.ts';
 import { holdOf, strands } from './hold.ts';
 import { wantedAs } from './new-task.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
-import { newestOf, type Slot, wantedOf } from './slot.ts';
+import { newestOf, type Slot, wantedOf } from '../replicas/slot.ts';
 import { isActive, isPaused, updateVersionOf } from './update-state.ts';
 
 const nsPerMs = 1e6;

@@ -16,7 +16,7 @@ import { isTerminal, isWanted, type TaskState, taskStateRank } from '../task-sta
 import { DirtyCheck } from './dirty.ts';
 import { newTask, type TaskExtras } from './new-task.ts';
 import type { Plan } from './plan.ts';
-import { type Slot, type SlotKey, slotsOf } from './slot.ts';
+import { type Slot, type SlotKey, slotsOf } from '../replicas/slot.ts';
 
 type TaskPatch = Partial<
   Pick<

@@ -2,7 +2,7 @@ import type { Task } from '../model/objects.ts';
 import { endedItself } from '../model/task-phase.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
-import { newestOf, type Slot } from './slot.ts';
+import { newestOf, type Slot } from '../replicas/slot.ts';
 
 /** The update's newest task in the slot, if there is one. */
 export const stepOf = (builder: ServicePlanBuilder, slot: Slot): Task | undefined =>

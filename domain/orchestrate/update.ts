@@ -4,7 +4,7 @@ import { isPrepared, isUnprepared } from './job-before.ts';
 import { isGated } from './gates.ts';
 import { awaitsRegistry } from './own-registry.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
-import { isIdle, newestOf, runs, type Slot, wantedOf } from './slot.ts';
+import { isIdle, newestOf, runs, type Slot, wantedOf } from '../replicas/slot.ts';
 import { rollbackMessage, setStatus, stopUpdate } from './update-failure.ts';
 import {
   isActive,

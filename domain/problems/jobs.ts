@@ -1,8 +1,8 @@
 import { isGlobal, jobEndOf } from '../model/mode.ts';
 import { type Service, taskName } from '../model/objects.ts';
-import { exitsIn, hasAttempts, presentSlots } from '../orchestrate/exits.ts';
-import { failuresMin } from '../orchestrate/health.ts';
-import { completionOf, isIdle, type Slot } from '../orchestrate/slot.ts';
+import { exitsIn, hasAttempts, presentSlots } from '../replicas/exits.ts';
+import { failuresMin } from '../replicas/health.ts';
+import { completionOf, isIdle, type Slot } from '../replicas/slot.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
 import type { View } from '../store/view.ts';
 import { exitCount, failureText, lastExitText, lastFailure } from '../orchestrate/failure.ts';

@@ -1,7 +1,7 @@
 import type { Service } from '../model/objects.ts';
-import { healthIn, loopIn } from '../orchestrate/exits.ts';
+import { healthIn, loopIn } from '../replicas/exits.ts';
 import { unmatchedText } from '../orchestrate/global.ts';
-import { newestOf, type Slot } from '../orchestrate/slot.ts';
+import { newestOf, type Slot } from '../replicas/slot.ts';
 import { isPaused, isRollback } from '../orchestrate/update-state.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
 import { exitedServices } from '../stacks/progress.ts';

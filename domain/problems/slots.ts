@@ -2,8 +2,8 @@ import { expectedUntil, isDown, isLostWith } from '../model/node-state.ts';
 import { isGlobal } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { endedItself } from '../model/task-phase.ts';
-import { healthIn, lackingSince, presentSlots } from '../orchestrate/exits.ts';
-import { completionOf, isIdle, newestOf, type Slot } from '../orchestrate/slot.ts';
+import { healthIn, lackingSince, presentSlots } from '../replicas/exits.ts';
+import { completionOf, isIdle, newestOf, type Slot } from '../replicas/slot.ts';
 import { isActive } from '../orchestrate/update-state.ts';
 import type { View } from '../store/view.ts';
 

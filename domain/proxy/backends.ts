@@ -4,7 +4,7 @@ import type { NetworkAddress } from '../model/network.ts';
 import type { Service, Task } from '../model/objects.ts';
 import type { SiteRoute } from '../model/proxy.ts';
 import { isHere } from '../model/task-phase.ts';
-import { healthIn } from '../orchestrate/exits.ts';
+import { healthIn } from '../replicas/exits.ts';
 import { compact } from '../spec/compact.ts';
 import { drainLimitOf } from '../spec/drain-label.ts';
 import { idleMsOf, isAsleep, isCounted } from '../spec/scale-labels.ts';

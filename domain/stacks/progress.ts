@@ -1,7 +1,7 @@
 import { compareText } from '../ids.ts';
 import { taskCounts } from '../model/convergence.ts';
 import type { ApiService, ApiTask } from '../model/docker-api.ts';
-import { isCrashing } from '../orchestrate/health.ts';
+import { isCrashing } from '../replicas/health.ts';
 import { isDeadRoute } from '../proxy/ports.ts';
 import { mayFinish } from '../spec/compose-labels.ts';
 import {

@@ -1,5 +1,5 @@
 import type { ApiService, ApiTask } from '../model/docker-api.ts';
-import { wellForMs } from '../orchestrate/health.ts';
+import { wellForMs } from '../replicas/health.ts';
 import {
   changedAt,
   isLive,

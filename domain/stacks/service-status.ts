@@ -17,7 +17,7 @@ import {
   isUnknown,
   isWell,
   restartDelayMs,
-} from '../orchestrate/health.ts';
+} from '../replicas/health.ts';
 import { sameData } from '../same-data.ts';
 import { mayFinish } from '../spec/compose-labels.ts';
 import { isJobTemplate } from '../spec/job-template.ts';

@@ -8,7 +8,7 @@ import type { Service, Task } from '../model/objects.ts';
 import { reasonText } from '../model/reason.ts';
 import { reasonOf } from '../model/task-status.ts';
 import { taskTally } from '../model/task-tally.ts';
-import { replicasIn } from '../orchestrate/exits.ts';
+import { replicasIn } from '../replicas/exits.ts';
 import { serviceReasons } from '../orchestrate/reasons.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
-import { replicasIn } from '../../../../domain/orchestrate/exits.ts';
+import { replicasIn } from '../../../../domain/replicas/exits.ts';
 import { currentOf } from '../../../../domain/stacks/history.ts';
 import { planReview } from '../../../../domain/stacks/review.ts';
 import { checkReleases } from '../../../sim/check/releases.ts';
