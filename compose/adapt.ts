@@ -35,6 +35,7 @@ import { deployedAs, isEverywhere, withDataPlaced } from './stateful.ts';
 import { withSwarmNames } from './swarm-names.ts';
 import { risksIn } from './unsafe.ts';
 import { withVolumesFrom } from './volumes-from.ts';
+import { isMemberSpec } from '../domain/spec/quorum-label.ts';
 
 /** Undefined while a manager is too old for local volumes, and for the labels that came with them. */
 export const trackedVolumes = (api: StackApi): Promise<readonly LocalVolume[] | undefined> =>
@@ -150,7 +151,7 @@ function requireShortName(stack: string, service: string): void {
     );
 }
 
-/** Warnings about a deployed stack's exited services and its volumes. */
+/** Warnings about a deployed stack's exited services, its volumes, and members that share a node. */
 export async function stackWarnings(api: StackApi): Promise<ReadonlySet<string>> {
   const [services, tasks, volumes = []] = await Promise.all([
     api.list<ApiService>('services'),
@@ -159,7 +160,13 @@ export async function stackWarnings(api: StackApi): Promise<ReadonlySet<string>>
   ]);
   const exited = exitedServices(services, tasks);
   const own = new Set(services.map(({ Spec }) => Spec.Name));
+  const members = await Promise.all(
+    services
+      .filter(({ Spec }) => isMemberSpec(Spec))
+      .map(({ ID }) => api.call('service.status', { id: ID })),
+  );
   return new Set([
+    ...members.flatMap(({ Quorum }) => Quorum?.Warning ?? []),
     ...exited.map(({ name, what, remedy }) => `${name} ${what}. ${remedy}`),
     ...volumes.flatMap(({ Copies, Warnings }) =>
       Copies.some(({ Users }) => Users.some((name) => own.has(name))) ? Warnings : [],

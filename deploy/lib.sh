@@ -7,7 +7,7 @@ REPO=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 NATSWARM_BIN=${NATSWARM_BIN:-/usr/local/lib/natswarm/bin}
 # This natswarm's release, and the highest feature level that it supports. The installer needs both before there is a Node.js or a build.
 OWN_VERSION=0.6.0
-OWN_LEVEL=27
+OWN_LEVEL=28
 NODE_MIN=20
 # The oldest release that still gets security fixes.
 NODE_SUPPORTED=22

@@ -46,6 +46,8 @@ export const limits = {
   taskStopWaitMs: 60_000,
   /** How long the tasks of a drained node stay because others of their service find no node. */
   drainWaitMs: 30_000,
+  /** How long a backup, or the last step of a volume's move, waits for a member of a replicated database. */
+  memberWaitMs: 300_000,
   /** By then the leader has found out when the window of an update opens that has begun. */
   windowKnownMs: 1_000,
   /** Nodes where tasks could make room among which the best are chosen, for one waiting group of tasks. */

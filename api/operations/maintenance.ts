@@ -4,6 +4,7 @@ import { limits } from '../../domain/limits.ts';
 import { hasBoundData } from '../../domain/volumes/bound-data.ts';
 import { tenantsOf, unmovableData, volumesOn } from '../../domain/maintenance/dependents.ts';
 import { evacuationOf, pausedUpdateAmong } from '../../domain/maintenance/evacuation.ts';
+import { obstacleOn, warningsOn } from '../../domain/maintenance/members.ts';
 import type { EngineDisk } from '../../domain/model/disks.ts';
 import { isActive } from '../../domain/orchestrate/update-state.ts';
 import { senderIn } from '../call.ts';
@@ -30,16 +31,20 @@ export const maintenanceHandlers: Handlers = {
       };
     });
   },
-  async 'node.dependents'({ swarm }, request) {
+  async 'node.dependents'({ swarm, wallNow }, request) {
     const view = await swarm.read();
     const { id, status } = getNode(view, request.id);
     const present = (await swarm.inventories()).get(id);
     if (present === undefined && status.state === 'ready')
       throw daemonFault('Unavailable', `node ${request.id} does not list its volumes`);
     const tenants = tenantsOf(view, id);
-    const Obstacle = pausedUpdateAmong(view, tenants);
+    const ofMembers = obstacleOn(view, id, wallNow());
+    const Obstacle = ofMembers ?? pausedUpdateAmong(view, tenants);
+    const Warnings = warningsOn(view, id, wallNow());
     return {
       ...(Obstacle && { Obstacle }),
+      ...(ofMembers && { LacksMember: true }),
+      ...(Warnings.length > 0 && { Warnings }),
       Services: tenants.map(({ service, tasks, kind }) => ({
         Name: service.spec.Name,
         Tasks: tasks.length,
@@ -73,6 +78,10 @@ export const maintenanceHandlers: Handlers = {
         await swarm.command('service.move', { id: service.id, tasks: ids, ...senderIn(caller) });
     }
     const services = [...leaving.map(({ service }) => service), ...moving.filter(isActive)];
-    return { Services: [...new Set(services.map((service) => service.spec.Name))] };
+    const Waiting = obstacleOn(view, id, wallNow());
+    return {
+      Services: [...new Set(services.map((service) => service.spec.Name))],
+      ...(Waiting && { Waiting }),
+    };
   },
 };

@@ -1,5 +1,6 @@
 import { Fault } from '../../domain/errors.ts';
 import { hasReason } from '../../domain/fault-reasons.ts';
+import { quorumStatusOf } from '../../domain/maintenance/members.ts';
 import { entryIn } from '../../domain/maps.ts';
 import type { Service } from '../../domain/model/objects.ts';
 import { ignoredFields } from '../../domain/spec/ignored-fields.ts';
@@ -20,7 +21,9 @@ const retryLimitMs = 10_000;
 export const serviceHandlers: Handlers = {
   async 'service.status'({ swarm, wallNow }, { id }) {
     const view = await swarm.read();
-    return storedStatusOf(view, getService(view, id), wallNow());
+    const [service, now] = [getService(view, id), wallNow()];
+    const Quorum = quorumStatusOf(view, service, now);
+    return { ...storedStatusOf(view, service, now), ...(Quorum && { Quorum }) };
   },
   async 'service.patch'(deps, { id, patch }, caller) {
     const changed = await change(deps, caller, id, patched(patch));

@@ -55,6 +55,7 @@ export function localVolumeView(view: View, home: VolumeHome): LocalVolume {
         To: hostOfNode(view, transfer.to),
         CopiedBytes: transfer.copiedBytes ?? 0,
         TotalBytes: transfer.facts?.bytes,
+        Waiting: transfer.step === 'stop' ? transfer.waiting?.reason : undefined,
       }),
     LastTransfer:
       lastTransfer &&

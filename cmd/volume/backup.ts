@@ -1,3 +1,4 @@
+import { unlessTooOld } from '../../client/ask-daemon.ts';
 import type { Client } from '../../client/client.ts';
 import { showStatus, showWarning } from '../../client/progress.ts';
 import { bytes } from '../../dashboard/model/words.ts';
@@ -43,31 +44,36 @@ export async function backUp(
     running: 'storing the snapshot, and removing expired ones',
   };
   const path = filtered('/tasks', { service: [id] });
+  const read = async (): Promise<readonly ApiTask[]> => {
+    const tasks = await client.get<readonly ApiTask[]>(path);
+    const waits = tasks.some((one) => one.DesiredState === 'ready' && one.Status.State === 'ready');
+    // managers of 0.1 lack the operation
+    const status = waits
+      ? await client.call('service.status', { id }).catch(unlessTooOld)
+      : undefined;
+    if (status?.Reasons[0]) showStatus(`${name}: ${status.Reasons[0]}`);
+    return tasks;
+  };
   return interruptible('backup', name, () =>
-    untilResult(
-      () => client.get<readonly ApiTask[]>(path),
-      (tasks) => {
-        const states = tasks
-          .filter(
-            ({ JobIteration }) =>
-              (JobIteration?.Index ?? 0) >= (JobStatus?.JobIteration?.Index ?? 0),
-          )
-          .toSorted((a, b) => compareText(a.CreatedAt, b.CreatedAt))
-          .map(({ Status }) => Status);
-        // a task that was shut down has a successor, unless a user has cancelled it
-        const { State = '', Err } =
-          states.find((one) => one.State !== 'shutdown') ?? states[0] ?? {};
-        if (State === 'shutdown') throw new Error(`the backup of ${name} was cancelled`);
-        if (State === 'failed' || State === 'rejected')
-          throw new Error(`the backup of ${name} failed: ${Err}`);
-        if (State === 'complete') {
-          if (Err) showWarning(Err);
-          return `Backed up ${volumes.map((volume) => volumeWord(volume.name)).join(', ')}.`;
-        }
-        if (Err ?? phases[State]) showStatus(`${name}: ${Err ?? phases[State]}`);
-        return undefined;
-      },
-    ),
+    untilResult(read, (tasks) => {
+      const states = tasks
+        .filter(
+          ({ JobIteration }) => (JobIteration?.Index ?? 0) >= (JobStatus?.JobIteration?.Index ?? 0),
+        )
+        .toSorted((a, b) => compareText(a.CreatedAt, b.CreatedAt))
+        .map(({ Status }) => Status);
+      // a task that was shut down has a successor, unless a user has cancelled it
+      const { State = '', Err } = states.find((one) => one.State !== 'shutdown') ?? states[0] ?? {};
+      if (State === 'shutdown') throw new Error(`the backup of ${name} was cancelled`);
+      if (State === 'failed' || State === 'rejected')
+        throw new Error(`the backup of ${name} failed: ${Err}`);
+      if (State === 'complete') {
+        if (Err) showWarning(Err);
+        return `Backed up ${volumes.map((volume) => volumeWord(volume.name)).join(', ')}.`;
+      }
+      if (Err ?? phases[State]) showStatus(`${name}: ${Err ?? phases[State]}`);
+      return undefined;
+    }),
   );
 }
 

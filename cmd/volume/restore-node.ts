@@ -48,7 +48,9 @@ export async function restoreNode(
   };
   for (const names of connected([...volumes.keys()], tiesOf)) {
     const group = names.flatMap((name) => volumes.get(name) ?? []);
-    const targets = options.to ? [options.to] : await targetsBeside(client, copies[0]?.NodeID);
+    const targets = options.to
+      ? [options.to]
+      : await targetsBeside(client, copies[0]?.NodeID, group);
     failures.push(...(await restoreGroup(client, group, targets, options)));
   }
   if (failures.length > 0) throw new Error(failures.join('\n'));

@@ -5,6 +5,7 @@ import { isDown } from '../model/node-state.ts';
 import { isRestoring } from '../model/recovery.ts';
 import type { TransferSource, VolumeCopy, VolumeTransfer } from '../model/volume-home.ts';
 import { verificationEnded } from '../recovery/verification.ts';
+import { canRefill } from '../replicas/quorum.ts';
 import { isVolumeName } from '../spec/volume-labels.ts';
 import type { Change } from '../store/changes.ts';
 import { type Home, homesOf } from '../store/homes.ts';
@@ -16,9 +17,9 @@ import { slotsMounting } from '../volumes/claims.ts';
 import { isDirectory, volumeWord } from '../volumes/directories.ts';
 import { staging } from '../volumes/lifecycle.ts';
 import { sizeText } from '../volumes/overwrite.ts';
-import { wayToMove } from '../volumes/outage.ts';
+import { refillAdvice, wayToMove } from '../volumes/outage.ts';
 import { bindObstacle } from '../transfers/pins.ts';
-import { isPastReturn, transferFailed } from '../transfers/transfer.ts';
+import { isPastReturn, memberObstacle, transferFailed } from '../transfers/transfer.ts';
 import type { FieldsOf } from '../read-fields.ts';
 import { type Command, type Decision, command, field, textFields } from './command.ts';
 import { requireFeature } from './feature.ts';
@@ -112,6 +113,8 @@ export const homeMove = onVolume(
     } as const;
     const changes = homes.map((home) => beginTransfer(view, home, transfer));
     requireFit(view, users, transfer.to, ctx.now);
+    const obstacle = memberObstacle(view, homes, ctx.now);
+    if (obstacle !== undefined) throw refuse(obstacle);
     return { changes, result: { id: transfer.id } };
   },
 );
@@ -149,6 +152,11 @@ function replaceData(
   const warnings = [
     // during a recovery, the nodes are paused and lack their labels
     ...(isRestoring(view) ? [] : requireRehoming(view, home, to, ctx.now)),
+    ...(source.kind === 'restore' && canRefill(view, home.id)
+      ? [
+          `the cluster of this member has moved on since the backup. If it cannot rejoin, ${refillAdvice(home.id)}`,
+        ]
+      : []),
     ...(isOld && mayOverwrite
       ? ['the replaced files are not kept, because the target or a manager runs an older natswarm']
       : []),

@@ -1,5 +1,6 @@
 import * as v from 'valibot';
 import { daemonFault } from '../errors.ts';
+import { quorumSuggestions } from '../maintenance/member-advice.ts';
 import type { Release } from '../model/release.ts';
 import { releaseOperations } from '../operations/release.ts';
 import { unmatchedText } from '../orchestrate/global.ts';
@@ -107,8 +108,13 @@ export const releaseSubmit: Command = command(
     const names = new Set(body.services.map(({ spec }) => nameIn(spec)));
     const deployed = servicesOf(draft.view, stack).filter(({ spec }) => names.has(spec.Name));
     const kept = deployed.flatMap((service) => keptTaskWarning(draft.view, service) ?? []);
+    const suggested = quorumSuggestions(draft.view, deployed);
     // clients print a deploy's warnings as they are, as the docker CLI does
-    for (const line of [...checkDirectoriesOf(draft.view, deployed, body.reports), ...kept])
+    for (const line of [
+      ...checkDirectoriesOf(draft.view, deployed, body.reports),
+      ...kept,
+      ...suggested,
+    ])
       draft.warnings.push(`Warning: ${line}`);
     for (const service of deployed) {
       const why = unmatchedText(draft.view, service);

@@ -11,6 +11,7 @@ import {
   pluginsLevel,
   proxyLevel,
   gatesLevel,
+  quorumLevel,
   scaleLevel,
   sentLoadLevel,
 } from '../format/levels.ts';
@@ -33,6 +34,7 @@ import { isJobTemplate } from '../spec/job-template.ts';
 import { checkServiceLabelNames } from '../spec/known-labels.ts';
 import { newServiceName } from '../spec/name.ts';
 import { portBindingsIn } from '../spec/publish-labels.ts';
+import { checkQuorumLabel, quorumLabel } from '../spec/quorum-label.ts';
 import { checkOutageLabel } from '../spec/outage-label.ts';
 import { checkGateLabels } from '../spec/gate-labels.ts';
 import { checkScaleLabels, isCounted, scaleRuleOf, takesSentLoad } from '../spec/scale-labels.ts';
@@ -44,6 +46,7 @@ import { checkUpdateWindows } from '../spec/window-labels.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { dockerSocketWarnings } from '../problems/docker-socket.ts';
+import { memberWarnings } from '../maintenance/member-advice.ts';
 import { serviceRemovalWarnings } from '../tracking/consequences.ts';
 import { checkDirectories } from '../volumes/directories.ts';
 import { startFirstWarnings } from '../tracking/warnings.ts';
@@ -68,6 +71,8 @@ import { routeWarnings, withProxyNetwork } from './service-routes.ts';
 
 function checkFeatures(view: View, spec: ServiceSpec, before?: ServiceSpec): void {
   checkOutageLabel(spec.Labels);
+  if (checkQuorumLabel(spec))
+    requireFeature(view, quorumLevel, `services with the label ${quorumLabel}`);
   if (checkGateLabels(spec))
     requireFeature(view, gatesLevel, 'updates gated on a job or a URL check');
   const used = [
@@ -109,6 +114,7 @@ function checkFeatures(view: View, spec: ServiceSpec, before?: ServiceSpec): voi
 function warningsOf(view: View, spec: ServiceSpec, before?: ServiceSpec): readonly string[] | null {
   const warnings = [
     ...startFirstWarnings(view, { spec }),
+    ...memberWarnings(view, spec),
     ...routeWarnings(view, spec),
     ...clientWarnings(view, spec),
     ...dockerSocketWarnings(view, spec),

@@ -35,6 +35,7 @@ export const baselineLevel = encryptionLevel;
 export const imageErrorsLevel = encryptionLevel;
 /** Job templates store why their jobs cannot start, and releases fetch their images first. */
 export const jobQueuesLevel = encryptionLevel;
+export const quorumLevel = 28;
 
 /**
  * The feature levels of a cluster, and what each adds. A cluster reaches a level when all of its managers support it; decisions
@@ -89,6 +90,7 @@ export const featureLevels: readonly { readonly level: number; readonly adds: st
     adds: 'releases that fetch their images first, job templates, and cancellations of jobs',
   },
   { level: encryptionLevel, adds: 'encryption of all overlay traffic' },
+  { level: quorumLevel, adds: 'replicated databases that keep their quorum' },
 ];
 export const newestLevel = Math.max(...featureLevels.map(({ level }) => level));
 

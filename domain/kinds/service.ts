@@ -5,6 +5,7 @@ import { volumesSavedBy } from '../spec/backup-labels.ts';
 import { hasClientLabel } from '../spec/client-label.ts';
 import { ownerNameOf } from '../spec/compose-labels.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
+import { quorumOf } from '../spec/quorum-label.ts';
 import { kindRow, listIn } from './kind.ts';
 
 export const serviceKind = kindRow<Service>()({
@@ -29,6 +30,8 @@ export const serviceKind = kindRow<Service>()({
     template: ({ dispatch }) => dispatch?.template,
     unfinished: ({ dispatch }) => (dispatch?.stage === 'finished' ? undefined : dispatch?.template),
     client: ({ spec }) => (hasClientLabel(spec.Labels) ? 'client' : undefined),
+    /** The services of a replicated database, by its cluster. */
+    quorum: ({ spec }) => quorumOf(spec),
     routed: ({ spec }) => httpRoutesOf(spec.Labels) && 'routed',
     mesh: ({ endpoint }) => (portsIn(endpoint?.ports).some(isMeshPort) ? 'mesh' : undefined),
   },

@@ -3,7 +3,7 @@ import { DirtyCheck } from '../orchestrate/dirty.ts';
 import { loopIn } from '../replicas/exits.ts';
 import { isGated } from '../orchestrate/gates.ts';
 import { slotsOf } from '../replicas/slot.ts';
-import { isActive, isPaused } from '../orchestrate/update-state.ts';
+import { isActive, isPaused, keepsOldVersions } from '../orchestrate/update-state.ts';
 import { isJob } from '../model/mode.ts';
 import { failureText, lastFailure } from '../orchestrate/failure.ts';
 import type { View } from '../store/view.ts';
@@ -60,6 +60,7 @@ export const pausedUpdateAmong = (view: View, tenants: readonly Tenant[]): strin
 /** Its old tasks run, but their replacements would get the spec that has failed. */
 function pausedUpdate(view: View, { service, tasks }: Tenant): string | undefined {
   if (!isPaused(service) || service.moving || isGated(service) || isJob(service)) return undefined;
+  if (keepsOldVersions(service)) return undefined;
   const [check, { Name }] = [new DirtyCheck(service), service.spec];
   return tasks.some((task) => check.isDirty(task, view.node(task.nodeId)))
     ? `the update of ${Name} is paused, so its tasks would return with the version that has failed; first roll it back, or update it again`

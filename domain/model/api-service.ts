@@ -18,6 +18,18 @@ export const serviceStatusSchema = v.object({
   MonitorMs: v.exactOptional(v.number()),
   /** The state of its last update. */
   Update: v.exactOptional(v.string()),
+  /** Only for the members of a replicated database. */
+  Quorum: v.exactOptional(
+    v.object({
+      /** How many members its cluster has, and how many are up. */
+      Members: v.number(),
+      Up: v.number(),
+      /** The service's own members that are not up, each with the cause. */
+      Missing: v.exactOptional(v.string()),
+      /** About members that share a node. */
+      Warning: v.exactOptional(v.string()),
+    }),
+  ),
   /** Explanations for people, as in `service.get`. */
   Reasons: v.array(v.string()),
 });

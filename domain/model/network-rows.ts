@@ -52,6 +52,8 @@ export interface ServiceRow {
   readonly virtualIp?: string;
   /** It has one replica, which resolves these names to its own address. */
   readonly resolvesToSelf?: true;
+  /** The cluster of a replicated database, whose members resolve each other while they start. */
+  readonly quorum?: string;
   /** Ports on the routing mesh, in the table of the ingress network only. Each has its published port. */
   readonly ports: readonly PortConfig[];
   /** Ports with their own address or interface. They are not in `ports`, which older nodes would open everywhere. */
@@ -89,6 +91,8 @@ export interface TaskRow {
   readonly address: string;
   /** Whether clients may be sent to it. */
   readonly isServing: boolean;
+  /** It is a member of a replicated database, and is about to serve. */
+  readonly isStarting?: true;
   readonly isProxy?: boolean;
 }
 

@@ -1,5 +1,8 @@
 import type { NodeName, Scaling } from './objects.ts';
 
+/** Ends each wait and refusal for the members of a replicated database. */
+export const quorumOverride = 'to override this, remove the label natswarm.quorum';
+
 /** The kinds of reasons, each with its text. The parameters of a row are the fields of its kind; times are ms since 1970 (UTC). */
 const texts = {
   // services
@@ -28,6 +31,8 @@ const texts = {
     `waiting for ${service}, the registry of its image`,
   'update-check': ({ url, error }: { readonly url: string; readonly error: string | undefined }) =>
     `waiting for ${url} to respond${error === undefined ? '' : `: ${error}`}`,
+  'update-member': ({ missing }: OfMembers) => `waiting while ${missing}; ${quorumOverride}`,
+  'backup-member': ({ missing }: OfMembers) => `waiting while ${missing}; ${quorumOverride}`,
   'update-window-closed': ({ opensAt }: { readonly opensAt: number }) =>
     `waiting for the update window, which opens at ${date(opensAt)}`,
   'update-window-unknown': 'waiting for the next update window',
@@ -92,6 +97,10 @@ interface Until {
 }
 interface OfNode {
   readonly node: string;
+}
+interface OfMembers {
+  /** The members of a replicated database that are not up, each with the cause. */
+  readonly missing: string;
 }
 interface OfJob {
   readonly job: string;

@@ -169,7 +169,8 @@ export interface ReleaseWork {
   readonly isDetached: boolean;
   /** IDs of stopped services that are removed once its changes are certain to stay. */
   readonly pruned: readonly string[];
-  /** Absent if a leader before 0.6 has begun the release. */
+  /** The release's time limit, ms. This and `unchanged` are absent if a leader before 0.6 has begun the release. */
+  readonly timeoutMs?: number;
   readonly unchanged?: UnchangedServices;
   /** Present if a failure is rolled back. */
   readonly before?: StackContent;

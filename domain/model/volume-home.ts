@@ -172,6 +172,8 @@ export interface VolumeTransfer {
   readonly facts?: VolumeFacts;
   readonly copiedBytes?: number;
   readonly warning?: string;
+  /** Since when, ms, and why the step `stop` waits for another member of a replicated database. */
+  readonly waiting?: { readonly since: number; readonly reason: string };
 }
 
 /** The end of the year 9999, ms. */

@@ -72,7 +72,7 @@ export class ClusterNames {
       firstServed(networks.map((network) => network.withIpv6(of(network))));
     return (
       find((network) => network.resolveOwn(wanted, id)) ??
-      find((network) => network.resolve(wanted)) ??
+      find((network) => network.resolve(wanted, id)) ??
       find((network) => network.resolveAttached(wanted, nodeId)) ??
       find((network) => network.resolveHostname(wanted))
     );
@@ -139,6 +139,9 @@ const firstServed = (found: readonly (Resolved | undefined)[]): Resolved | undef
 /** Whether the row belongs to a user's container, which is its own service (`domain/assign/attachment.ts`). */
 const isAttached = (row: TableRow): row is TaskRow =>
   row.kind === 'task' && row.serviceId === row.id;
+
+const isOfQuorum = (service: ServiceRow, quorum: string | undefined): boolean =>
+  quorum !== undefined && service.quorum === quorum;
 
 /** The prefix for the addresses of a service's tasks instead of its virtual IP. */
 const tasksPrefix = 'tasks.';
@@ -228,25 +231,34 @@ class NetworkNames {
    * With `resolvesToSelf`, the task always takes the place of its service, so that it can bind the name.
    */
   resolveOwn(name: string, taskId: string): Resolved | undefined {
-    const task = this.#rows.get(rowKey({ kind: 'task', id: taskId }));
-    if (task?.kind !== 'task') return undefined;
-    const service = this.#rows.get(rowKey({ kind: 'service', id: task.serviceId }));
-    if (service?.kind !== 'service' || (task.isServing && !service.resolvesToSelf))
-      return undefined;
+    const { task, service } = this.#rowsOf(taskId);
+    if (!task || !service || (task.isServing && !service.resolvesToSelf)) return undefined;
     const bare = this.#withoutSuffix(name) ?? name;
     if (!namesOf(service).includes(bare)) return undefined;
-    if (!service.resolvesToSelf)
-      return { addresses: [task.address, ...this.#serving(service)], isOrdered: true };
+    const { quorum, resolvesToSelf } = service;
+    const replicas = resolvesToSelf ? [] : this.#reachable(service, quorum);
     // Members of a cluster may find each other by an alias that their services share.
-    const own = this.#addressesOf(rowKey(service));
-    const others = this.#find(bare)?.addresses.filter((address) => !own.includes(address)) ?? [];
-    return { addresses: [task.address, ...(task.isServing ? others : [])], isOrdered: true };
+    const own = this.#addressesOf(rowKey(service), quorum);
+    const shared = task.isServing || quorum ? this.#find(bare, quorum)?.addresses : undefined;
+    const others = shared?.filter((address) => !own.includes(address)) ?? [];
+    return { addresses: [...new Set([task.address, ...replicas, ...others])], isOrdered: true };
   }
 
-  /** Resolves names of services and tasks: `name` and `tasks.name`, each also followed by the network's name. */
-  resolve(name: string): Resolved | undefined {
+  /**
+   * Resolves names of services and tasks: `name` and `tasks.name`, each also followed by the network's name.
+   * @param taskId the task that sent the query. A member of a replicated database also finds the members that are starting.
+   */
+  resolve(name: string, taskId: string): Resolved | undefined {
     const bare = this.#withoutSuffix(name);
-    return this.#find(name) ?? (bare === undefined ? undefined : this.#find(bare));
+    const quorum = this.#rowsOf(taskId).service?.quorum;
+    return this.#find(name, quorum) ?? (bare === undefined ? undefined : this.#find(bare, quorum));
+  }
+
+  #rowsOf(taskId: string): { readonly task?: TaskRow; readonly service?: ServiceRow } {
+    const task = this.#rows.get(rowKey({ kind: 'task', id: taskId }));
+    if (task?.kind !== 'task') return {};
+    const service = this.#rows.get(rowKey({ kind: 'service', id: task.serviceId }));
+    return service?.kind === 'service' ? { task, service } : { task };
   }
 
   /**
@@ -279,15 +291,17 @@ class NetworkNames {
     return isAttached(row) ? this.#attached : this.#named;
   }
 
-  #find(name: string): Resolved | undefined {
+  /** @param quorum the cluster of the client, if it is a member */
+  #find(name: string, quorum?: string): Resolved | undefined {
     const keys = [...(this.#named.get(name) ?? [])];
     const services = keys.filter((key) => this.#rows.get(key)?.kind === 'service');
     const holders = services.length > 0 ? services : keys;
-    if (holders.length > 0) return { addresses: holders.flatMap((key) => this.#addressesOf(key)) };
+    if (holders.length > 0)
+      return { addresses: holders.flatMap((key) => this.#addressesOf(key, quorum)) };
     if (!name.startsWith(tasksPrefix)) return undefined;
     const found = [...(this.#named.get(name.slice(tasksPrefix.length)) ?? [])].flatMap((key) => {
       const row = this.#rows.get(key);
-      return row?.kind === 'service' ? [this.#serving(row)] : [];
+      return row?.kind === 'service' ? [this.#reachable(row, quorum)] : [];
     });
     return found.length === 0 ? undefined : { addresses: found.flat() };
   }
@@ -312,18 +326,25 @@ class NetworkNames {
     return found?.addresses.includes(address) === true;
   }
 
-  #addressesOf(key: string): readonly string[] {
+  #addressesOf(key: string, quorum: string | undefined): readonly string[] {
     const row = this.#rows.get(key);
     // A task's own name always resolves, because tasks of databases need each other before they are healthy.
     if (row?.kind === 'task') return [row.address];
     if (row?.kind !== 'service') return [];
-    return row.virtualIp === undefined ? this.#serving(row) : [row.virtualIp];
+    if (row.virtualIp === undefined) return this.#reachable(row, quorum);
+    // the virtual IP leads only to tasks that serve
+    const isIdle = isOfQuorum(row, quorum) && this.#reachable(row).length === 0;
+    const starting = isIdle ? this.#reachable(row, quorum) : [];
+    return starting.length > 0 ? starting : [row.virtualIp];
   }
 
-  #serving({ id }: ServiceRow): readonly string[] {
-    return [...(this.#tasks.get(id) ?? [])].flatMap((key) => {
+  /** Returns the addresses of the service's serving tasks, and for a member of its cluster also those of the starting ones. */
+  #reachable(service: ServiceRow, quorum?: string): readonly string[] {
+    const isPeer = isOfQuorum(service, quorum);
+    return [...(this.#tasks.get(service.id) ?? [])].flatMap((key) => {
       const task = this.#rows.get(key);
-      return task?.kind === 'task' && task.isServing ? task.address : [];
+      if (task?.kind !== 'task') return [];
+      return task.isServing || (isPeer && task.isStarting) ? task.address : [];
     });
   }
 }

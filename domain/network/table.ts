@@ -10,8 +10,10 @@ import {
 import { isMeshPort } from '../model/ports.ts';
 import { proxyId } from '../model/proxy.ts';
 import { isHere } from '../model/task-phase.ts';
+import { quorumOfTask } from '../replicas/quorum.ts';
 import { resolvesToSelf } from '../spec/own-name-label.ts';
 import { publishingOf, splitByBinding } from '../spec/publish-labels.ts';
+import { quorumOf } from '../spec/quorum-label.ts';
 import { idleMsOf, isCounted } from '../spec/scale-labels.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
@@ -49,6 +51,12 @@ function getsClients(view: View, task: Task): boolean {
   if (isUnreachable(node) && isLostWith(node, task)) return false;
   return isLastResort(view, task);
 }
+
+const isStartingMember = (view: View, task: Task): boolean =>
+  !task.isServing &&
+  isWanted(task.desired) &&
+  quorumOfTask(view, task) !== undefined &&
+  takesClients(view.node(task.nodeId));
 
 /** Only overlay networks have tables, since other networks are local to a node. */
 type OverlayNetwork = Network & Required<Pick<Network, 'overlay'>>;
@@ -181,12 +189,14 @@ function serviceRow(network: OverlayNetwork, service: Service | undefined): Serv
   const virtualIp = endpoint?.virtualIps.find(({ networkId }) => networkId === network.id)?.address;
   const isByTasks = spec.EndpointSpec?.Mode === 'dnsrr';
   if (target === undefined || !(isByTasks || virtualIp !== undefined)) return undefined;
+  const quorum = quorumOf(spec);
   const leadsTo = isByTasks || virtualIp === undefined ? {} : { virtualIp };
   return {
     ...common,
     aliases: target.Aliases ?? [],
     ...leadsTo,
     ...(resolvesToSelf(spec) && { resolvesToSelf: true }),
+    ...(quorum !== undefined && { quorum }),
     ports: [],
   };
 }
@@ -223,6 +233,7 @@ function taskRow(view: View, network: OverlayNetwork, task: Task | undefined): T
     ...(!network.spec.Ingress && !network.isProxied && hostnameOf(task, view.node(task.nodeId))),
     address,
     isServing: !isOffMesh && getsClients(view, task),
+    ...(isStartingMember(view, task) && { isStarting: true }),
     ...(network.isProxied &&
       task.serviceId === view.get('proxy', proxyId)?.serviceId && { isProxy: true }),
   };

@@ -2,6 +2,7 @@ import { isUnreachable, takesClients } from '../model/node-state.ts';
 import { entryIn } from '../maps.ts';
 import type { Node, Service, Task } from '../model/objects.ts';
 import { isHere } from '../model/task-phase.ts';
+import { isMemberSpec } from '../spec/quorum-label.ts';
 import type { Applied } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
@@ -87,6 +88,9 @@ function touchService(
       touch(Target, 'service', service.id);
     if (ingress !== undefined) touch(ingress.id, 'service', service.id);
   }
+  if (isMemberSpec(before?.spec) === isMemberSpec(after?.spec)) return;
+  for (const { id, addresses = [] } of view.tasksOfService((after ?? before)?.id ?? ''))
+    for (const { networkId } of addresses) touch(networkId, 'task', id);
 }
 
 /** The addresses and the node of a task do not change once assigned. */

@@ -53,6 +53,10 @@ export const maintenanceOperations = {
       ),
       /** Why its tasks cannot be replaced now. */
       Obstacle: v.exactOptional(v.string()),
+      /** The obstacle is that a replicated database lacks a member on another node. */
+      LacksMember: v.exactOptional(v.boolean()),
+      /** About the members of replicated databases on this node. */
+      Warnings: v.exactOptional(v.array(v.string())),
       Volumes: v.array(v.string()),
       Unmovable: v.array(v.object({ Name: v.string(), Reason: v.string() })),
     }),
@@ -64,6 +68,10 @@ export const maintenanceOperations = {
     effect: 'destroy',
     http: { route: 'POST /natswarm/nodes/{id}/evacuate' },
     request: { ...common.request, cancel: takes(flag, 'only end the moves that have begun') },
-    response: v.object({ Services: v.array(v.string()) }),
+    response: v.object({
+      Services: v.array(v.string()),
+      /** Why its members of replicated databases may not stop yet. */
+      Waiting: v.exactOptional(v.string()),
+    }),
   },
 } satisfies Definitions;

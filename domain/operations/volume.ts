@@ -70,6 +70,8 @@ const volume = v.object({
       To: v.string(),
       CopiedBytes: v.number(),
       TotalBytes: v.exactOptional(v.number()),
+      /** Why the volume's member of a replicated database cannot stop yet. */
+      Waiting: v.exactOptional(v.string()),
     }),
   ),
   LastTransfer: v.exactOptional(

@@ -7,6 +7,7 @@ import { type Constraint, nodeMatches, parseConstraints } from '../spec/constrai
 import { recordErrorOf } from '../model/record-error.ts';
 import { permissionsIn } from '../spec/client-label.ts';
 import { withoutBackupLabels } from '../spec/mount-labels.ts';
+import type { View } from '../store/view.ts';
 import { isWanted, taskStateRank } from '../task-state.ts';
 
 /** The parts in which a task's spec differs from its service's. */
@@ -80,6 +81,14 @@ export class DirtyCheck {
     );
     return nodeMatches(this.#constraints, node);
   }
+}
+
+/** Returns the wanted tasks that an update to the service's present spec has yet to replace. */
+export function outdatedTasksOf(view: View, service: Service): readonly Task[] {
+  const check = new DirtyCheck(service);
+  return [...view.tasksOfService(service.id)].filter(
+    (task) => isWanted(task.desired) && check.isDirty(task, view.node(task.nodeId)),
+  );
 }
 
 /** The image is already on the node, so new registry credentials do not matter. */

@@ -2,6 +2,7 @@ import { isLostWith } from '../model/node-state.ts';
 import { levelOf, movesLevel } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import { endedItself } from '../model/task-phase.ts';
+import { isMemberSpec } from '../spec/quorum-label.ts';
 import { isRebooting } from '../spec/reboot-labels.ts';
 import { isGlobal, isJob } from '../model/mode.ts';
 import type { Task } from '../model/objects.ts';
@@ -36,6 +37,7 @@ function mayReplaceFirst(builder: ServicePlanBuilder): boolean {
   return (
     !isGlobal(service) &&
     !isJob(service) &&
+    !isMemberSpec(service.spec) &&
     // a running rollback has its own order
     (isActive(service)
       ? rolloutOf(service).startFirst

@@ -9,6 +9,7 @@ import { type Template, templateFrom } from '../model/template.ts';
 import { sameData } from '../same-data.ts';
 import { canaryOf } from '../spec/canary-labels.ts';
 import { jobBefore, updateCheckOf } from '../spec/gate-labels.ts';
+import { withQuorumOf } from '../spec/quorum-label.ts';
 import { isAsleep, scaleRuleOf } from '../spec/scale-labels.ts';
 import { specDifference } from './dirty.ts';
 import { isActive, isPaused, isRollback } from './update-state.ts';
@@ -80,12 +81,12 @@ export function scaledDuringRollout(service: Service, spec: ServiceSpec) {
   return { spec, previousSpec, scaled: undefined };
 }
 
-/** The spec that a rollback restores: the previous version, at the size that autoscaling has reached since, with the newest credential. */
+/** The spec that a rollback restores: the previous version, at the size that autoscaling has reached since, with the newest credential and the present cluster. */
 export function rollbackSpecOf({ spec, previousSpec, scaled }: Service): ServiceSpec | undefined {
   if (previousSpec === undefined) return undefined;
   const resized = { ...previousSpec, Mode: spec.Mode };
   const keepsSize =
     isAsleep(previousSpec) ||
     (scaled?.to === 0 ? isAsleep(resized) : scaled !== undefined && scaleRuleOf(previousSpec));
-  return withNewerAuth(keepsSize ? resized : previousSpec, spec);
+  return withQuorumOf(spec, withNewerAuth(keepsSize ? resized : previousSpec, spec));
 }

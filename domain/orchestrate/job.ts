@@ -12,6 +12,7 @@ import { historyLimit } from './history.ts';
 import { concludeJob } from './job-end.ts';
 import { changeImage } from './job-image.ts';
 import { nextInQueue } from './job-queue.ts';
+import { takesTurns } from './member-backups.ts';
 import { repairSlot } from './restart.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { completionOf, isIdle, type Slot } from '../replicas/slot.ts';
@@ -181,7 +182,7 @@ function slotsAtWork(
       break;
     }
     const slot = builder.slot(key);
-    builder.create(slot, { desired: 'complete' });
+    builder.create(slot, { desired: takesTurns(builder) ? 'ready' : 'complete' });
     atWork.push(slot);
   }
   return atWork;

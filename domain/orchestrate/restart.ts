@@ -3,6 +3,7 @@ import { homesLevel, levelOf } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import type { Task } from '../model/objects.ts';
 import { endedItself } from '../model/task-phase.ts';
+import { templateOf } from '../model/template.ts';
 import { hasFailedForGood } from '../spec/backup-labels.ts';
 import { compact } from '../spec/compact.ts';
 import { hasFinished } from '../spec/compose-labels.ts';
@@ -14,10 +15,11 @@ import { staysForNow } from './drain.ts';
 import { exitsPassedOn } from '../replicas/exits.ts';
 import { restartDelayMs } from '../replicas/health.ts';
 import { holdOf, strands } from './hold.ts';
+import { hasBackupTurn } from './member-backups.ts';
 import { wantedAs } from './new-task.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { newestOf, type Slot, wantedOf } from '../replicas/slot.ts';
-import { isActive, isPaused, updateVersionOf } from './update-state.ts';
+import { isActive, isPaused, keepsOldVersions, updateVersionOf } from './update-state.ts';
 
 const nsPerMs = 1e6;
 
@@ -173,7 +175,8 @@ function mayRestart(builder: ServicePlanBuilder, task: Task, slot: Slot): boolea
 /** Creates the successor of `last` in its slot. */
 function respawn(builder: ServicePlanBuilder, slot: Slot, last: Task): void {
   const { service, now } = builder;
-  const held = heldTemplate(builder, slot);
+  const isKept = keepsOldVersions(service) && builder.isDirty(last);
+  const held = isKept ? templateOf(last) : heldTemplate(builder, slot);
   const sameVersion = held !== undefined || builder.isCurrent(last);
   const updated = isOvertaken(builder, slot, last);
   const unfinished =
@@ -229,7 +232,8 @@ export function promote(builder: ServicePlanBuilder, slot: Slot): void {
     } else if (mustWait(builder, slot, task)) {
       builder.wake(endOfWait(builder, task));
       builder.note({ kind: 'old-task-stopping' });
-    } else builder.patch(slot, task, { desired: wantedAs(builder.service) });
+    } else if (hasBackupTurn(builder, task))
+      builder.patch(slot, task, { desired: wantedAs(builder.service) });
   }
 }
 

@@ -1,9 +1,13 @@
 import { limits } from '../limits.ts';
 import type { Service, Task, UpdateState } from '../model/objects.ts';
 import { endedItself } from '../model/task-phase.ts';
+import { servicesOfQuorum } from '../replicas/quorum.ts';
 import { hasFinished } from '../spec/compose-labels.ts';
+import { quorumOf } from '../spec/quorum-label.ts';
 import { isWanted } from '../task-state.ts';
+import { outdatedTasksOf } from './dirty.ts';
 import { isGated, rollbackSpecOf } from './gates.ts';
+import type { ServiceFields } from './next-version.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { isActive, isRollback, type Rollout, rolloutOf, updateVersionOf } from './update-state.ts';
 
@@ -45,31 +49,55 @@ function endedEarly(service: Service, task: Task, monitorMs: number): boolean {
   return task.meta.updatedAt - task.runningAt <= monitorMs;
 }
 
-/** Applies the failure action. A rollback is never rolled back. */
+/** Applies the failure action, also to the other members of a replicated database that have yet to take the change. */
 export function stopUpdate(builder: ServicePlanBuilder, { action }: Rollout, cause: string): void {
-  const { service } = builder;
-  // moves of tasks have no previous spec
-  const previous = service.moving === undefined ? rollbackSpecOf(service) : undefined;
-  if (action === 'rollback' && !isRollback(service) && previous !== undefined) {
-    setStatus(builder, 'rollback_started', `update rolled back due to ${cause}`);
-    builder.patchService({
-      spec: previous,
-      specVersion: service.specVersion + 1,
-      previousSpec: undefined,
-      updateProgress: undefined,
-    });
-  } else if (isRollback(service))
-    setStatus(
-      builder,
-      'rollback_paused',
-      `${action === 'rollback' ? 'rollback' : 'update'} paused due to ${cause}`,
-    );
-  else setStatus(builder, 'paused', `update paused due to ${cause}`);
+  const { service, now } = builder;
+  for (const peer of outdatedPeers(builder)) {
+    const ofPeer = `failure of the update of ${service.spec.Name}, a member of the same cluster`;
+    builder.patchOther(peer.id, stopped(peer, rolloutOf(peer).action, ofPeer, now));
+  }
+  builder.patchService(stopped(service, action, cause, now));
 }
 
+const isUpdating = ({ updateStatus, moving }: Service): boolean =>
+  updateStatus?.state === 'updating' && moving === undefined;
+
+function outdatedPeers({ view, service }: ServicePlanBuilder): readonly Service[] {
+  if (!isUpdating(service)) return [];
+  return servicesOfQuorum(view, quorumOf(service.spec)).filter(
+    (peer) => peer.id !== service.id && isUpdating(peer) && outdatedTasksOf(view, peer).length > 0,
+  );
+}
+
+/** Returns the fields of a service whose update has failed. A rollback is never rolled back. */
+function stopped(
+  service: Service,
+  action: Rollout['action'],
+  cause: string,
+  now: number,
+): ServiceFields {
+  const status = (state: UpdateState, what: string) =>
+    withStatus(service, state, `${what} due to ${cause}`, now);
+  if (isRollback(service))
+    return status('rollback_paused', action === 'rollback' ? 'rollback paused' : 'update paused');
+  // moves of tasks have no previous spec
+  const previous = service.moving === undefined ? rollbackSpecOf(service) : undefined;
+  if (action !== 'rollback' || previous === undefined) return status('paused', 'update paused');
+  return {
+    ...status('rollback_started', 'update rolled back'),
+    spec: previous,
+    specVersion: service.specVersion + 1,
+    previousSpec: undefined,
+    updateProgress: undefined,
+  };
+}
+
+const withStatus = (service: Service, state: UpdateState, message: string, now: number) => ({
+  updateStatus: { state, message, startedAt: service.updateStatus?.startedAt ?? now },
+});
+
 export function setStatus(builder: ServicePlanBuilder, state: UpdateState, message: string): void {
-  const startedAt = builder.service.updateStatus?.startedAt ?? builder.now;
-  builder.patchService({ updateStatus: { state, message, startedAt } });
+  builder.patchService(withStatus(builder.service, state, message, builder.now));
 }
 
 /** A rollback that found nothing to replace ends at once, and its cause stays to be seen. */

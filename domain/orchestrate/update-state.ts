@@ -1,5 +1,6 @@
 import { isUpdateActive, isUpdatePaused } from '../model/convergence.ts';
 import type { Service, Task } from '../model/objects.ts';
+import { isMemberSpec } from '../spec/quorum-label.ts';
 import { updateWindowsOf } from '../spec/window-labels.ts';
 
 /** The settings of the running update or rollback, with Swarm's defaults. Times in ms. */
@@ -31,7 +32,8 @@ export function rolloutOf(service: Service): Rollout {
     monitorMs: delayMs >= monitorMs ? delayMs + 1_000 : monitorMs,
     action: config?.FailureAction ?? 'pause',
     failureRatioMax: config?.MaxFailureRatio ?? 0,
-    startFirst: (config ?? orderOfRelease(service))?.Order === 'start-first',
+    startFirst:
+      (config ?? orderOfRelease(service))?.Order === 'start-first' && !isMemberSpec(service.spec),
   };
 }
 
@@ -52,6 +54,10 @@ export const isRollback = (service: Service): boolean =>
 export const isActive = (service: Service): boolean => isUpdateActive(stateOf(service));
 
 export const isPaused = (service: Service): boolean => isUpdatePaused(stateOf(service));
+
+/** Whether its outdated tasks restart with their own spec. One more member with a version that has failed could cost the quorum. */
+export const keepsOldVersions = (service: Service): boolean =>
+  stateOf(service) === 'paused' && isMemberSpec(service.spec);
 
 /** Whether the service's update windows allow replacing tasks now. They do not apply to moves of tasks. */
 export function isWindowOpen(

@@ -1,7 +1,9 @@
 import type { Task } from '../model/objects.ts';
+import { isMemberSpec } from '../spec/quorum-label.ts';
 import { canariesFirst, canaryIn, monitorCanaries } from './canaries.ts';
 import { isPrepared, isUnprepared } from './job-before.ts';
 import { isGated } from './gates.ts';
+import { membersInTurn } from './member-updates.ts';
 import { awaitsRegistry } from './own-registry.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { isIdle, newestOf, runs, type Slot, wantedOf } from '../replicas/slot.ts';
@@ -66,7 +68,10 @@ export function advanceUpdate(
     mayTakeMore(builder, Math.max(1, fresh.length));
   const next = isOpen ? canariesFirst(builder, fresh.sort(downFirst(builder))) : [];
   const waiting = [...begun.sort(downFirst(builder)), ...next];
-  for (const slot of waiting.slice(0, Math.max(0, rollout.parallelism - busy))) {
+  const inTurn = isMemberSpec(builder.service.spec)
+    ? membersInTurn(builder, slots, waiting)
+    : waiting.slice(0, Math.max(0, rollout.parallelism - busy));
+  for (const slot of inTurn) {
     if (builder.isFull) return builder.wake(builder.now);
     take(builder, slot, rollout);
   }

@@ -16,6 +16,7 @@ import { domainProblems } from './domains.ts';
 import { encryptionProblems } from './encryption.ts';
 import { templateProblems } from './job-templates.ts';
 import { jobProblems, retriedJobProblems } from './jobs.ts';
+import { withMembers } from './members.ts';
 import { networkProblems } from './networks.ts';
 import { nodeProblems } from './nodes.ts';
 import { proxyNotices, recoveryNotices, volumeNotices } from './notices.ts';
@@ -59,7 +60,7 @@ export function problems(state: KnownState, now: number): readonly Problem[] {
       ...proxyNotices(view),
     );
   }
-  return found
+  return (view ? withMembers(view, found, now) : found)
     .map((one) => completed(view, one))
     .sort(
       (a, b) =>

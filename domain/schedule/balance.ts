@@ -61,7 +61,8 @@ export class Balance {
     const { TaskTemplate: spec, EndpointSpec: endpoint, Labels: serviceLabels } = service.spec;
     const next = { ...first, spec, specVersion, serviceLabels, ...(endpoint && { endpoint }) };
     const filters = filtersOf(next, this.#view);
-    const ranking = rankingFor(next, filters, this.#now, this.#realUse);
+    const ranking = rankingFor(this.#view, next, filters, this.#now, this.#realUse);
+    const { membersOn = () => 0 } = ranking;
     const spread = new Spread(service, this.#nodes);
     for (const task of tasks) {
       const from = this.#nodes.host(task.nodeId);
@@ -74,7 +75,8 @@ export class Balance {
       const isBetter =
         best !== undefined &&
         !isFlapping(best) &&
-        (spread.overLabels(best, from) ||
+        (membersOn(best) - membersOn(from) ||
+          spread.overLabels(best, from) ||
           (use === undefined
             ? spread.overNodes(best, from)
             : this.#costWith(use, best, spread, gainMin) - this.#costWith(use, from, spread))) < 0;

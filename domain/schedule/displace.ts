@@ -1,5 +1,6 @@
 import { limits } from '../limits.ts';
 import type { Task } from '../model/objects.ts';
+import { quorumOfTask } from '../replicas/quorum.ts';
 import { priorityOf } from '../spec/labels.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
@@ -39,7 +40,10 @@ export function makeRoom(
   const priority = rankOf(waiting);
   const needed = neededBy(waiting, view);
   const mayGo = (task: Task): boolean =>
-    rankOf(task) < priority && comesBack(task) && !needed.has(task.serviceId);
+    rankOf(task) < priority &&
+    comesBack(task) &&
+    !needed.has(task.serviceId) &&
+    quorumOfTask(view, task) === undefined;
   const offers: Offer[] = [];
   if (others.length === filters.length) return [];
   for (const host of hosts) {

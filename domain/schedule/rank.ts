@@ -2,6 +2,7 @@ import { compareText } from '../ids.ts';
 import { groupBy } from '../maps.ts';
 import type { Node, Task } from '../model/objects.ts';
 import type { Placement } from '../model/spec.ts';
+import { quorumOfTask, servicesOfQuorum } from '../replicas/quorum.ts';
 import { placementOf } from '../spec/labels.ts';
 import { labelReader } from '../spec/constraint.ts';
 import { stackOf } from '../spec/stack-label.ts';
@@ -30,22 +31,29 @@ export interface Ranking {
   readonly prepared?: ReadonlySet<string> | undefined;
   /** IDs of the nodes on which other jobs of the task's template could not start. */
   readonly avoided?: ReadonlySet<string> | undefined;
+  /** For a member of a replicated database: how many members of its cluster a host has. */
+  readonly membersOn?: (host: LoadedNode) => number;
 }
 
 /** The ranking of nodes for a task and all others with the same spec. */
 export function rankingFor(
+  view: View,
   task: Task,
   filters: readonly Filter[],
   now: number,
   realUse: RealUse,
 ): Ranking {
   const placement = placementOf(task.serviceLabels);
+  const peers = servicesOfQuorum(view, quorumOfTask(view, task));
+  const membersOn = ({ activeOf }: LoadedNode): number =>
+    peers.reduce((sum, { id }) => sum + (activeOf.get(id) ?? 0), 0);
   return {
     serviceId: task.serviceId,
     failureKey: groupKey(task),
     now,
     packs: placement === 'pack',
     ...(placement === 'use' && { usedOn: (host) => usedOn(host, realUse) }),
+    ...(peers.length > 0 && { membersOn }),
     accepts: (host) => filters.every((filter) => filter.accepts(host)),
   };
 }
@@ -68,8 +76,27 @@ export type Picker = Generator<LoadedNode, void>;
 
 export const isFlapping = ({ node }: LoadedNode): boolean => node.restUntil !== undefined;
 
-/** Flapping and avoided nodes get only the tasks that no other node accepts. */
+/** For a member, few other members on a node come before every other preference, because its data stays where it first runs. */
 export function* pickHosts(
+  set: NodeSet,
+  ranking: Ranking,
+  preferences: Placement['Preferences'],
+): Picker {
+  const { membersOn, failureKey, now } = ranking;
+  if (membersOn === undefined) return yield* pickSteadyFirst(set, ranking, preferences);
+  // a member that keeps failing on the only free node is better off beside another one
+  const crowdOn = (host: LoadedNode): number =>
+    host.recentFailures(failureKey, now) < failuresMax ? membersOn(host) : Number.MAX_VALUE;
+  for (;;) {
+    const least = Math.min(...[...set.hosts()].filter(ranking.accepts).map(crowdOn));
+    if (!Number.isFinite(least)) return;
+    const accepts = (host: LoadedNode): boolean => crowdOn(host) === least && ranking.accepts(host);
+    yield* pickSteadyFirst(set, { ...ranking, accepts }, preferences);
+  }
+}
+
+/** Flapping and avoided nodes get only the tasks that no other node accepts. */
+function* pickSteadyFirst(
   set: NodeSet,
   ranking: Ranking,
   preferences: Placement['Preferences'],

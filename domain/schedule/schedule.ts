@@ -270,7 +270,7 @@ export class Scheduler {
     const { serviceId, spec } = first;
     const load = { serviceId, needs: needsOf(first), active: true, priority: group.priority };
     const ranking = {
-      ...rankingFor(first, filters, draft.now, this.#realUse),
+      ...rankingFor(draft.view, first, filters, draft.now, this.#realUse),
       prepared: preparedNodes(draft.view, first),
       avoided,
     };

@@ -2,6 +2,7 @@ import { isJob } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { hasFinished } from '../spec/compose-labels.ts';
 import { startsAfter } from '../spec/labels.ts';
+import { isMemberSpec, quorumOf } from '../spec/quorum-label.ts';
 import { isAsleep } from '../spec/scale-labels.ts';
 import { serviceMeant } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
@@ -14,9 +15,14 @@ function* namedBy(
   view: View,
 ): Generator<[string, Service | undefined]> {
   // a change of the label replaces no task, and must still end a wait
-  const present = startsAfter(view.service(serviceId)?.spec.Labels ?? serviceLabels);
-  for (const name of startsAfter(serviceLabels))
-    if (present.includes(name)) yield [name, serviceMeant(view, serviceLabels, name)];
+  const spec = view.service(serviceId)?.spec;
+  const present = startsAfter(spec?.Labels ?? serviceLabels);
+  for (const name of startsAfter(serviceLabels)) {
+    const service = serviceMeant(view, serviceLabels, name);
+    // the cluster needs this member most while the other one is down
+    const isPeer = isMemberSpec(spec) && quorumOf(service?.spec) === quorumOf(spec);
+    if (present.includes(name) && !isPeer) yield [name, service];
+  }
 }
 
 /** Names a service that must run before the task and does not; undefined if there is none. */

@@ -20,6 +20,7 @@ import { labelDescriptions } from './label-descriptions.ts';
 import { placementLabel, priorityLabel, startLabel, zoneLabel } from './labels.ts';
 import { volumeBackupLabels } from './mount-labels.ts';
 import { publishLabels } from './publish-labels.ts';
+import { quorumLabel } from './quorum-label.ts';
 import { gateLabels } from './gate-labels.ts';
 import { scaleLabels } from './scale-labels.ts';
 import { scheduleLabels } from './schedule-labels.ts';
@@ -49,6 +50,7 @@ export const knownLabels = {
     ...Object.values(httpLabels),
     drainLabel,
     outageGraceLabel,
+    quorumLabel,
   ],
   container: [
     ...accessLabels,

@@ -146,6 +146,11 @@ export const labelDescriptions = {
     description:
       '[Scheduling priority](scheduling.md). Higher-priority tasks are placed first and can preempt lower-priority ones.',
   },
+  'natswarm.quorum': {
+    value: 'name of a cluster, such as `db`',
+    description:
+      'Makes the replicas the members of a [replicated database](quorum.md), which natswarm stops only one at a time.',
+  },
   'natswarm.start-after': {
     value: 'comma-separated service names',
     description: '[Start order](scheduling.md): tasks wait until these services are running.',

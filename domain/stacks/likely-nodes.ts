@@ -117,7 +117,7 @@ function likelyNodes(view: View, hosts: NodeSet, service: Service, now: number):
   }
   const task = placeholderTask(service, running[0]?.slot ?? 1, now);
   const load = { ...loadOf(task), active: true };
-  const ranking = rankingFor(task, filtersOf(task, view), now, unknownUse);
+  const ranking = rankingFor(view, task, filtersOf(task, view), now, unknownUse);
   const hostsOf = (some: readonly Task[]): LoadedNode[] =>
     some.flatMap(({ nodeId }) => hosts.host(nodeId) ?? []).filter(ranking.accepts);
   const resultOf = (all: readonly LoadedNode[], needed = all): ServiceNodes => ({

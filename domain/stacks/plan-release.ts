@@ -1,7 +1,9 @@
 import { limits } from '../limits.ts';
+import type { Service } from '../model/objects.ts';
 import type { Outcome, Release, ReleaseFailure, StackContent } from '../model/release.ts';
 import { isDraining } from '../proxy/drain.ts';
 import { sameData } from '../same-data.ts';
+import { isMemberSpec } from '../spec/quorum-label.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { contentOf, driftedIn, isSameContent, servicesOf } from './content.ts';
@@ -54,17 +56,30 @@ export const ended = (
     ...(isRepeat && { content: noContent }),
   });
 
-/** The time limit stands still while old tasks finish their requests: visitors decide how long that takes, not the release. */
+/**
+ * The time limit stands still while old tasks finish their requests: visitors decide how long that takes, not the release. It begins
+ * again whenever an updated member of a replicated database comes up, because members take turns.
+ */
 export function clockOf(view: View, release: Release, now: number) {
-  const { id, stack, drainingSince, outcome, undone } = release;
-  const deadline = (release.deadline ?? 0) + now - (drainingSince ?? now);
-  const drains =
-    (outcome === 'running' || undone !== undefined) &&
-    servicesOf(view, stack).some((service) => isDraining(view, service, now));
-  if (drains === (drainingSince !== undefined)) return { deadline, changes: [] };
+  const { id, stack, drainingSince, outcome, undone, work } = release;
+  const drained = (release.deadline ?? 0) + now - (drainingSince ?? now);
+  const services = outcome === 'running' || undone !== undefined ? servicesOf(view, stack) : [];
+  const limitMs = undone ? releaseTimeMs.undo : (work?.timeoutMs ?? 0);
+  const deadline = Math.max(drained, lastMemberUpAt(view, services) + limitMs);
+  const drains = services.some((service) => isDraining(view, service, now));
+  if (deadline === drained && drains === (drainingSince !== undefined))
+    return { deadline, changes: [] };
   const fields = { deadline, drainingSince: drains ? now : undefined };
   return { deadline, changes: [patchOf('release', id, fields)] };
 }
+
+/** Restarts do not count, so a member that keeps crashing cannot prolong a release. */
+const lastMemberUpAt = (view: View, services: readonly Service[]): number =>
+  services
+    .filter(({ spec }) => isMemberSpec(spec))
+    .flatMap(({ id }) => [...view.tasksOfService(id)])
+    .filter(({ byUpdate }) => byUpdate)
+    .reduce((last, { runningAt = -Infinity }) => Math.max(last, runningAt), -Infinity);
 
 export const inStates = (
   all: readonly Standing[],

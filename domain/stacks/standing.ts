@@ -4,7 +4,7 @@ import type { Service, Task } from '../model/objects.ts';
 import { type Reason, reasonText } from '../model/reason.ts';
 import type { Release } from '../model/release.ts';
 import { endedItself } from '../model/task-phase.ts';
-import { DirtyCheck } from '../orchestrate/dirty.ts';
+import { outdatedTasksOf } from '../orchestrate/dirty.ts';
 import { presentSlots, replicasIn } from '../replicas/exits.ts';
 import { isGated } from '../orchestrate/gates.ts';
 import { hasEligibleNode } from '../orchestrate/global.ts';
@@ -35,7 +35,7 @@ const updateReasons = (view: View, service: Service, now: number): readonly Reas
 
 function gateAmong(reasons: readonly Reason[]): string | undefined {
   for (const { count: _, ...reason } of reasons) {
-    if (reason.kind === 'update-window-closed' || reason.kind === 'update-registry')
+    if (['update-window-closed', 'update-registry', 'update-member'].includes(reason.kind))
       return reasonText(reason);
     if (reason.kind === 'update-canary' && reason.until !== undefined)
       return `${reasonText(reason)} until ${new Date(reason.until).toJSON()}`;
@@ -68,12 +68,10 @@ function lacksLiveTask(view: View, service: Service, replicas: readonly Health[]
 
 function standingOf(view: View, service: Service, isRollback: boolean, now: number): Standing {
   const tasks = [...view.tasksOfService(service.id)];
-  const check = new DirtyCheck(service);
-  const isOutdated = (task: Task): boolean =>
-    task.status.state === 'running' &&
-    isWanted(task.desired) &&
-    check.isDirty(task, view.node(task.nodeId));
-  const isBehind = !isJob(service) && service.updateStatus === undefined && tasks.some(isOutdated);
+  const isBehind =
+    !isJob(service) &&
+    service.updateStatus === undefined &&
+    outdatedTasksOf(view, service).some(({ status }) => status.state === 'running');
   const replicas = replicasIn(view, service, now);
   const context = { isRollback, isBehind, now, replicas, gate: updateWaitOf(view, service, now) };
   const progress = progressOf(apiService(service, tasks), tasks.map(apiTask), context);

@@ -1,5 +1,6 @@
 import type { Service } from '../model/objects.ts';
 import { isManagedJob, isRecoveryOn } from '../model/recovery.ts';
+import { canRefill } from '../replicas/quorum.ts';
 import { backupPlanOf, volumesSavedBy } from '../spec/backup-labels.ts';
 import type { Home } from '../store/homes.ts';
 import { hostOfNode, isNodeUp } from '../store/lookups.ts';
@@ -9,6 +10,7 @@ import { listed } from '../words.ts';
 import { backupJobOf } from '../backups/backup.ts';
 import { claimsOf } from '../volumes/claims.ts';
 import { copiesIn } from '../volumes/copies.ts';
+import { volumeWord } from '../volumes/directories.ts';
 import {
   bounded,
   holdsData,
@@ -126,7 +128,18 @@ export function nodeLossNote(view: View, nodeId: string): string {
   const remedy = isNodeUp(view, nodeId)
     ? `Run "natswarm volume move --from ${host}" first`
     : `Bring the node back and run "natswarm volume move --from ${host}", or run "natswarm volume restore VOLUME --to NODE"`;
-  return `Without node ${host}, the swarm would lose ${named('volume', volumes)}${stopped}. ${remedy}.`;
+  const refill = isNodeUp(view, nodeId) ? undefined : refillNote(view, nodeId);
+  return `Without node ${host}, the swarm would lose ${named('volume', volumes)}${stopped}. ${refill ? `${refill} ` : ''}${remedy}.`;
+}
+
+/** Returns a sentence about a lost node's volumes that should be released instead of restored; undefined if it has none. */
+export function refillNote(view: View, nodeId: string): string | undefined {
+  const names = [...view.list('home')]
+    .filter((home) => dependsOn(home, nodeId) && canRefill(view, home.id))
+    .map(({ id }) => volumeWord(id));
+  return names.length === 0
+    ? undefined
+    : `If the node is lost, first run "natswarm volume release" for ${listed(names)}: a member of a replicated database starts empty, and copies its data from the others.`;
 }
 
 /** The same for the last manager, with which the swarm ends. */

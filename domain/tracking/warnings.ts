@@ -1,5 +1,6 @@
 import { isGlobal } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
+import { isMemberSpec } from '../spec/quorum-label.ts';
 import type { Home } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
@@ -12,6 +13,8 @@ import { volumeWord } from '../volumes/directories.ts';
 export function startFirstWarnings(view: View, service: Pick<Service, 'spec'>): readonly string[] {
   const { Name, TaskTemplate, UpdateConfig, RollbackConfig } = service.spec;
   if (![UpdateConfig?.Order, RollbackConfig?.Order].includes('start-first')) return [];
+  // members always stop first
+  if (isMemberSpec(service.spec)) return [];
   if (!isGlobal(service) && volumePolicyOf(view, service) === 'any') return [];
   return localMountsOf(TaskTemplate)
     .filter(({ ReadOnly }) => !ReadOnly)

@@ -8,6 +8,7 @@ import {
   type VolumeHome,
   type VolumeTransfer,
 } from '../model/volume-home.ts';
+import { quorumsUsing, stopObstacle, usesAnyOf } from '../replicas/quorum.ts';
 import { compact } from '../spec/compact.ts';
 import type { Change } from '../store/changes.ts';
 import { type Home, isHome } from '../store/homes.ts';
@@ -72,6 +73,32 @@ export function transferObstacle(view: View, home: Transferred): string | undefi
   return hasLeft ? `the tasks of volume ${home.id} have changed their node` : undefined;
 }
 
+/** Explains why a move of these volumes may not stop the members of a replicated database that use them. */
+export function memberObstacle(
+  view: View,
+  homes: readonly Home[],
+  now: number,
+): string | undefined {
+  const names = homes.map(({ id }) => id);
+  return stopObstacle(view, quorumsUsing(view, names), (one) => usesAnyOf(view, one, names), now);
+}
+
+/** Another member may have stopped during the copy. The wait is limited, because the volume's backups wait for the move. */
+function awaitMember(
+  view: View,
+  homes: readonly Transferred[],
+  reason: string,
+  now: number,
+): readonly Change[] {
+  const { id = '', waiting } = homes[0]?.transfer ?? {};
+  const since = waiting?.since ?? now;
+  if (now - since >= limits.memberWaitMs) return transferFailed(view, id, reason);
+  if (waiting?.reason === reason) return [];
+  return homes.map((home) =>
+    putHome({ ...home, transfer: { ...home.transfer, waiting: { since, reason } } }),
+  );
+}
+
 /** Ends a transfer without a change of the home. */
 export const transferFailed = (view: View, id: string, error: string): readonly Change[] =>
   volumesOfTransfer(view, id).map((home) => {
@@ -89,7 +116,7 @@ export const transferFailed = (view: View, id: string, error: string): readonly 
 /** The next changes of a transfer, for one transaction. Its volumes advance together. */
 export function advanceTransfer(
   view: View,
-  { id, step }: VolumeTransfer,
+  { id, step, source }: VolumeTransfer,
   reports: ReadonlyMap<string, StepReport>,
   now: number,
 ): readonly Change[] {
@@ -99,6 +126,8 @@ export function advanceTransfer(
     .find(Boolean);
   if (obstacle !== undefined) return transferFailed(view, id, obstacle);
   if (step === 'stop') {
+    const missing = source.kind === 'move' ? memberObstacle(view, homes, now) : undefined;
+    if (missing !== undefined) return awaitMember(view, homes, missing, now);
     const users = homes.flatMap((home) =>
       formerCopies(home).flatMap(({ nodeId }) => tasksUsing(view, home.id, nodeId)),
     );

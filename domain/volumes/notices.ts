@@ -1,6 +1,7 @@
 import type { Node, Service } from '../model/objects.ts';
 import { isManagedJob } from '../model/recovery.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
+import { canRefill } from '../replicas/quorum.ts';
 import { backupPlanOf, copiesFiles } from '../spec/backup-labels.ts';
 import type { Home } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
@@ -9,7 +10,7 @@ import { lastBackupOf } from './backup-terms.ts';
 import { isOrphanedVolume, localMountsOf } from './claims.ts';
 import { copiesIn, hostOfCopy, servicesOfCopy } from './copies.ts';
 import { isDirectory, volumeWord } from './directories.ts';
-import { wayToMove } from './outage.ts';
+import { refillAdvice, wayToMove } from './outage.ts';
 
 /** A volume or backup job that has lost its node or its service. */
 export interface Notice {
@@ -63,7 +64,9 @@ export function strandedVolume(
   const [id, host] = [volumeWord(home.id), hostOfCopy(view, copy)];
   const restore =
     home.lastBackupAt === undefined ? '' : `, run "natswarm volume restore ${id} --to NODE"`;
-  const replace = `${restore}, or give up the data with "natswarm volume release ${id}"`;
+  const replace = canRefill(view, home.id)
+    ? `, or ${refillAdvice(home.id)}`
+    : `${restore}, or give up the data with "natswarm volume release ${id}"`;
   const move = `${wayToMove(home.id)}, or "docker node update --availability active ${host}"`;
   const remedies: Readonly<Record<NodeCondition, string>> = {
     drained: move,

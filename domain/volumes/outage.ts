@@ -3,6 +3,7 @@ import { expectedUntil, isDown } from '../model/node-state.ts';
 import { isRebooting } from '../spec/reboot-labels.ts';
 import type { Node } from '../model/objects.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
+import { canRefill } from '../replicas/quorum.ts';
 import { isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { hostOfCopy, isAdoptable } from './copies.ts';
@@ -33,17 +34,22 @@ export function homeProblem(view: View, id: string, copy: VolumeCopy, refusal?: 
   }
   if (copy.state === 'missing')
     return `volume ${name} is missing on its node ${hostOfCopy(view, copy)}: ${replace}`;
-  if (node.status.state !== 'ready') return `${where}, which is down: bring it back, ${replace}`;
+  if (node.status.state !== 'ready')
+    return `${where}, which is down: bring it back, ${canRefill(view, id) ? 'or ' : ''}${replace}`;
   const { Availability } = node.spec;
   if (Availability === 'active')
     return `${where}, which does not fit (${refusal}): change the service, or ${move}`;
   return `${where}, which is ${Availability === 'drain' ? 'drained' : 'paused'}: activate it, or ${move}`;
 }
 
-export const wayToMove = (id: string): string =>
+export const wayToMove = (id: string, host = 'NODE'): string =>
   isDirectory(id)
-    ? `copy the directory to another node, and run "natswarm volume adopt ${volumeWord(id)} --node NODE"`
-    : `run "natswarm volume move ${id} --to NODE"`;
+    ? `copy the directory to another node, and run "natswarm volume adopt ${volumeWord(id)} --node ${host}"`
+    : `run "natswarm volume move ${id} --to ${host}"`;
+
+/** The advice for the lost volume of a member whose cluster has a majority. Older data can keep a member from ever rejoining. */
+export const refillAdvice = (id: string): string =>
+  `run "natswarm volume release ${volumeWord(id)}", so that the member starts empty and copies its data from the others`;
 
 export function waysToReplace(view: View, id: string): string {
   const [home, name] = [view.get('home', id), volumeWord(id)];
@@ -52,5 +58,7 @@ export function waysToReplace(view: View, id: string): string {
     ? `use an older copy with "natswarm volume adopt ${name} --node ${hostOfCopy(view, copy)}", `
     : '';
   const fill = home?.isExcluded && home.lastBackupAt === undefined ? 'import' : 'restore';
+  if (canRefill(view, id))
+    return `${refillAdvice(id)}. Only if it cannot, ${adopt}${adopt && 'or '}run "natswarm volume ${fill} ${name} --to NODE"`;
   return `${adopt}run "natswarm volume ${fill} ${name} --to NODE", or start empty with "natswarm volume release ${name}"`;
 }

@@ -5,10 +5,12 @@ import { groupBy } from '../../domain/maps.ts';
 import { type ApiService, type ApiTask, filtered } from '../../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
 import type { Call, HttpOperation, ResponseOf } from '../../domain/operations/mod.ts';
+import { isMemberSpec } from '../../domain/spec/quorum-label.ts';
 import { type Extent, extentOf, provenMs, RunWatch } from '../../domain/stacks/run-watch.ts';
 import { isJob, type ServiceStatus, serviceStatusOf } from '../../domain/stacks/service-status.ts';
 import { counted, listed } from '../../domain/words.ts';
 import { type Ask, Client } from '../../client/client.ts';
+import { awaitedMembers } from '../quorum.ts';
 import { type Member, nameOfMember } from './members.ts';
 
 export interface MaintenanceOptions {
@@ -33,6 +35,7 @@ export type Health = ReadonlyMap<string, Extent>;
 
 interface Look {
   readonly name: string;
+  readonly isMember: boolean;
   readonly runs: Extent | undefined;
   readonly hasLasted: boolean;
   readonly status: ServiceStatus;
@@ -102,7 +105,8 @@ export class Maintenance<Access extends SwarmAccess = ManagerAccess> {
         const hasLasted = this.#watch.hasLasted(service, own, now);
         const status = serviceStatusOf(service, own, { now });
         const runs = extentOf(service, own, status, now);
-        return { name: service.Spec.Name, runs, hasLasted, status };
+        const isMember = isMemberSpec(service.Spec);
+        return { name: service.Spec.Name, isMember, runs, hasLasted, status };
       });
   }
 
@@ -131,15 +135,15 @@ export class Maintenance<Access extends SwarmAccess = ManagerAccess> {
       const isEnough = before.get(name) === 'partly' && (runs ?? status.TaskReason === 'exited');
       return before.has(name) && !(hasLasted && (runs === 'wholly' || isEnough));
     };
-    return this.#until(
-      'to run',
-      async () => {
-        const open = (await this.#look()).filter(isOpen);
-        for (const one of open) check?.(one);
-        return open.map(({ name }) => name);
-      },
-      provenMs / 1_000,
-    );
+    const awaited = async (): Promise<string> => {
+      const all = await this.#look();
+      const open = all.filter(isOpen);
+      for (const one of open) check?.(one);
+      const members = all.filter(({ name, isMember }) => isMember && before.get(name) === 'wholly');
+      const names = (looks: readonly Look[]): readonly string[] => looks.map(({ name }) => name);
+      return awaiting(names(open), 'to run') || awaitedMembers(this.call, names(members));
+    };
+    return this.#until('to run', awaited, provenMs / 1_000);
   }
 
   /** Starts those of these services whose restart policy leaves them stopped after a drain. */
@@ -152,21 +156,27 @@ export class Maintenance<Access extends SwarmAccess = ManagerAccess> {
     }
   }
 
-  /** Moves the stateless tasks of a paused node, one after another as in an update. A move that fails is ended. */
+  /**
+   * Moves the stateless tasks of a paused node, one after another as in an update, and waits until its members of replicated
+   * databases may stop. A move that fails is ended.
+   */
   async evacuate(node: Member, before: Health): Promise<void> {
     const leaving = new Set<string>();
-    const remaining = async (): Promise<readonly string[]> => {
-      const { Services } = await this.call('node.evacuate', { id: node.ID });
+    const what = `to leave ${nameOfMember(node)}`;
+    const remaining = async (): Promise<string> => {
+      const { Services, Waiting } = await this.call('node.evacuate', { id: node.ID });
       for (const name of Services) leaving.add(name);
-      return Services;
+      return Waiting ? `a quorum: ${Waiting}` : awaiting(Services, what);
     };
     try {
-      await this.#until(`to leave ${nameOfMember(node)}`, remaining);
+      await this.#until(what, remaining);
       const moved = new Map([...before].filter(([name]) => leaving.has(name)));
       await this.untilHealthy(moved, ({ name, status: { TaskReason, Error: cause } }) => {
         if (TaskReason === 'restart-loop')
           throw new Error(`${name} cannot start on another node (${cause ?? 'restart loop'})`);
       });
+      // a member on another node may have failed meanwhile, and the drain follows at once
+      if (moved.size > 0) await this.#until(what, remaining);
     } catch (error) {
       // the first error is the one to report; a manager of 0.1 cannot end a move
       await this.call('node.evacuate', { id: node.ID, cancel: true }).catch(() => undefined);
@@ -178,32 +188,37 @@ export class Maintenance<Access extends SwarmAccess = ManagerAccess> {
   async drain(node: Member): Promise<void> {
     await this.update(node, { Availability: 'drain' });
     const path = filtered('/tasks', { node: [node.ID] });
-    await this.#until(`on ${nameOfMember(node)} to stop`, async () => {
+    const what = `on ${nameOfMember(node)} to stop`;
+    await this.#until(what, async () => {
       const { length } = (await this.ask<readonly ApiTask[]>('GET', path)).filter(({ Status }) =>
         ['starting', 'running'].includes(Status.State),
       );
-      return length > 0 ? [counted(length, 'task')] : [];
+      return awaiting(length > 0 ? [counted(length, 'task')] : [], what);
     });
   }
 
   /**
-   * Waits until `open` returns no names.
+   * Waits until nothing is awaited.
+   * @param awaited returns what follows "waiting for"
    * @param watchS the time for which a result is watched, which the user's limit does not include
    */
-  async #until(what: string, open: () => Promise<readonly string[]>, watchS = 0): Promise<void> {
+  async #until(what: string, awaited: () => Promise<string>, watchS = 0): Promise<void> {
     let last = '';
     const look = async (): Promise<true | undefined> => {
-      const names = listed(await open());
-      if (names !== last && names !== '') this.access.progress(`waiting for ${names} ${what}`);
-      last = names;
-      return names === '' || undefined;
+      const text = await awaited();
+      if (text !== last && text !== '') this.access.progress(`waiting for ${text}`);
+      last = text;
+      return text === '' || undefined;
     };
     await this.access
       .waitFor(`tasks ${what}`, look, this.#limitS + watchS)
       .catch((error: Error) => {
         throw error instanceof WaitTimeout
-          ? new Error(`waited ${this.#limitS} s for ${last} ${what}`)
+          ? new Error(`waited ${this.#limitS} s for ${last}`)
           : error;
       });
   }
 }
+
+const awaiting = (names: readonly string[], what: string): string =>
+  names.length > 0 ? `${listed(names)} ${what}` : '';

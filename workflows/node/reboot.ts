@@ -55,9 +55,18 @@ export async function rebootNodes(
   );
   const obstacle = quorumObstacle(nodes, ordered[0]?.node.ID ?? '');
   if (obstacle !== undefined) throw new Error(`${obstacle}\nNo node was rebooted.`);
-  for (const { node } of ordered.filter((step) => !labelOf(step.node, 'availability'))) {
-    const { Obstacle } = await swarm.call('node.dependents', { id: node.ID });
-    if (Obstacle) throw new Error(`${nameOfMember(node)}: ${Obstacle}\nNo node was rebooted.`);
+  const later = ordered.filter((step) => !labelOf(step.node, 'availability'));
+  for (const { node } of later) {
+    const {
+      Obstacle,
+      LacksMember,
+      Warnings = [],
+    } = await swarm.call('node.dependents', { id: node.ID });
+    // the missing member may be on the interrupted node; each node is checked again before its drain
+    const mayPass = LacksMember && later.length < ordered.length;
+    if (Obstacle && !mayPass)
+      throw new Error(`${nameOfMember(node)}: ${Obstacle}\nNo node was rebooted.`);
+    for (const warning of Warnings) progress(`Warning: ${warning}`);
   }
   const checked = await reachAll(ordered, {
     manager: swarm.ask,

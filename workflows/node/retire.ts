@@ -61,10 +61,12 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
     return options.dryRun
       ? `${name} is empty and down, and would be removed.`
       : remove(swarm, node);
+  const advised = (dependents.Warnings ?? []).map((sentence) => `${sentence} `).join('');
   if (isDown)
     throw new Error(
-      `node ${name} is down, so nothing can be moved. Start it. If it is lost, restore its volumes with "natswarm volume restore --from ${name}", and run "docker node rm --force ${name}"`,
+      `node ${name} is down, so nothing can be moved. Start it. ${advised}If it is lost, restore its volumes with "natswarm volume restore --from ${name}", and run "docker node rm --force ${name}"`,
     );
+  if (dependents.LacksMember) throw new Error(`${dependents.Obstacle}\n${unchanged}`);
   // a demoted node cannot remove itself
   const successor = node.ID === (await swarm.ownNodeId()) ? others[0] : undefined;
   const reach = async (one: Member): Promise<Server> => {

@@ -82,12 +82,12 @@ export function followTransfer(
       if (volume.LastTransfer?.Warning) showWarning(volume.LastTransfer.Warning);
       return volume;
     }
-    const { Step = 'copy', CopiedBytes = 0, TotalBytes } = volume.Transfer ?? {};
+    const { Step = 'copy', CopiedBytes = 0, TotalBytes, Waiting } = volume.Transfer ?? {};
     const amount =
       Step === 'copy' && CopiedBytes > 0
         ? ` ${bytes(CopiedBytes)}${TotalBytes ? ` of ${bytes(TotalBytes)}` : ''}`
         : '';
-    showStatus(`${name}: ${stepTexts[Step]}${amount}`);
+    showStatus(`${name}: ${Waiting ? `waiting, because ${Waiting}` : stepTexts[Step]}${amount}`);
     return undefined;
   };
   return interruptible('transfer', name, () =>

@@ -1,12 +1,17 @@
 import type { Client } from '../../client/client.ts';
 import { showStatus } from '../../client/progress.ts';
+import { waitFor, WaitTimeout } from '../../client/wait.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { LocalVolume } from '../../domain/operations/local-volume.ts';
-import type { ApiNode, ApiService } from '../../domain/model/docker-api.ts';
+import { type ApiNode, type ApiService, filtered } from '../../domain/model/docker-api.ts';
 import { compact } from '../../domain/spec/compact.ts';
+import { quorumLabel, quorumOf } from '../../domain/spec/quorum-label.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { pushToNodes } from '../push-image.ts';
+import { awaitedMembers } from '../quorum.ts';
 import { changeVolume, followTransfer, liveCopies } from './follow.ts';
+
+const rejoinLimitS = 600;
 
 interface MoveOptions {
   readonly host?: string;
@@ -36,7 +41,7 @@ export async function moveVolumes(
     const volume = await client.call('volume.get', { id: one });
     // it may have moved together with an earlier one
     if (name === '' && !isThere(volume)) continue;
-    const targets = to === undefined ? await targetsBeside(client, nodeId) : [to];
+    const targets = to === undefined ? await targetsBeside(client, nodeId, [volume]) : [to];
     await moveTo(client, volume, targets, options).catch((error: unknown) =>
       failures.push(errorText(error)),
     );
@@ -45,19 +50,66 @@ export async function moveVolumes(
   return 'The source keeps its copy until you run "natswarm volume prune".';
 }
 
-/** The other active nodes, the one with the least data first. */
+/** The other active nodes: first those with the fewest members of the clusters that use `volumes`, and then those with the least data. */
 export async function targetsBeside(
   client: Client,
   nodeId: string | undefined,
+  volumes: readonly LocalVolume[] = [],
 ): Promise<readonly string[]> {
   const copies = (await client.call('volume.list', {})).flatMap(liveCopies);
   const dataOn = (id: string): number =>
     copies.reduce((sum, { NodeID, Size = 1 }) => sum + (NodeID === id ? Size : 0), 0);
+  const peers = await peersOf(client, volumes);
+  const membersOn = (id: string): number =>
+    copies.filter(({ NodeID, Users }) => NodeID === id && Users.some((one) => peers.includes(one)))
+      .length;
   return (await client.get<readonly ApiNode[]>('/nodes'))
     .flatMap(({ ID, Spec, Status }) =>
       ID !== nodeId && Status.State === 'ready' && Spec.Availability === 'active' ? ID : [],
     )
-    .sort((a, b) => dataOn(a) - dataOn(b));
+    .sort((a, b) => membersOn(a) - membersOn(b) || dataOn(a) - dataOn(b));
+}
+
+const usersOf = (volumes: readonly LocalVolume[]): ReadonlySet<string> =>
+  new Set(volumes.flatMap(({ Copies }) => Copies).flatMap(({ Users }) => Users));
+
+/** Returns the names of the services of the replicated databases that use these volumes. */
+async function peersOf(
+  client: Client,
+  volumes: readonly LocalVolume[],
+): Promise<readonly string[]> {
+  const path = filtered('/services', { label: [quorumLabel] });
+  const specs = (await client.get<readonly ApiService[]>(path)).map(({ Spec }) => Spec);
+  const users = usersOf(volumes);
+  const quorums = specs.filter(({ Name }) => users.has(Name)).map(quorumOf);
+  return specs.filter((spec) => quorums.includes(quorumOf(spec))).map(({ Name }) => Name);
+}
+
+/** Returns the services that use the volume, and whose members are all up. */
+async function membersUp(client: Client, volume: LocalVolume): Promise<readonly string[]> {
+  const users = usersOf([volume]);
+  const own = (await peersOf(client, [volume])).filter((name) => users.has(name));
+  const awaited = await Promise.all(own.map((name) => awaitedMembers(client.call, [name])));
+  return own.filter((_, i) => awaited[i] === '');
+}
+
+/** Waits until a moved member is up, so that the next one may move. */
+async function untilRejoined(
+  client: Client,
+  volume: LocalVolume,
+  services: readonly string[],
+): Promise<void> {
+  let last = '';
+  const look = async (): Promise<true | undefined> => {
+    last = await awaitedMembers(client.call, services);
+    if (last !== '') showStatus(`${volume.ID}: waiting for ${last}`);
+    return last === '' || undefined;
+  };
+  await waitFor('its members', look, rejoinLimitS).catch((error: unknown) => {
+    throw error instanceof WaitTimeout
+      ? new Error(`volume ${volume.ID} was moved, but then waited ${rejoinLimitS} s for ${last}`)
+      : error;
+  });
 }
 
 /** Uses the first target that the swarm accepts. */
@@ -70,6 +122,7 @@ async function moveTo(
   if (node === undefined) throw new Error(`no other node can take volume ${volume.ID}`);
   const { Description } = await client.get<ApiNode>(`/nodes/${encodeURIComponent(node)}`);
   await sendImages(client, volume, node, options);
+  const members = await membersUp(client, volume);
   let id: string;
   try {
     id = await changeVolume(client, 'volume.move', {
@@ -85,6 +138,7 @@ async function moveTo(
   await followTransfer(client, volume.ID, id);
   for (const { ID, LastTransfer } of await client.call('volume.list', {}))
     if (LastTransfer?.ID === id) process.stdout.write(`Moved ${ID} to ${Description.Hostname}.\n`);
+  await untilRejoined(client, volume, members);
 }
 
 /** Otherwise the target would download them while the services are stopped. */

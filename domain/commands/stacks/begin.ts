@@ -78,7 +78,8 @@ export function begin(
   { command, draft, own, steps }: Decided,
 ): Decision {
   const { ctx } = draft;
-  const deadline = ctx.now + (given.timeoutMs ?? defaultTimeoutMs);
+  const { timeoutMs = defaultTimeoutMs } = given;
+  const deadline = ctx.now + timeoutMs;
   const warnings = [...new Set(draft.warnings)];
   const resultOf = ({ id, number }: Release): object => ({ id, number, steps, warnings });
   const recorded = draft.changes.filter(({ kind, op }) => kind === 'release' && op !== 'delete');
@@ -89,7 +90,8 @@ export function begin(
   const needsImages = !own.isRepeat && !given.ignoreImages;
   const ownRegistries =
     isUpgraded && needsImages ? ownRegistriesOf(view, draft.view, own.content) : [];
-  const fields = { ...own, deadline, ...(ownRegistries.length > 0 && { ownRegistries }) };
+  const work = own.work && { work: { ...own.work, timeoutMs } };
+  const fields = { ...own, ...work, deadline, ...(ownRegistries.length > 0 && { ownRegistries }) };
 
   const fetched = view.get('release', given.fetched);
   if (fetched) {

@@ -9,6 +9,7 @@ import type { ServiceSpec } from '../../model/spec.ts';
 import { sameData } from '../../same-data.ts';
 import { compact } from '../../spec/compact.ts';
 import { referencesOf } from '../../spec/dependency.ts';
+import { withQuorumOf } from '../../spec/quorum-label.ts';
 import { scaleRuleOf } from '../../spec/scale-labels.ts';
 import { stackOf } from '../../spec/stack-label.ts';
 import type { View } from '../../store/view.ts';
@@ -120,7 +121,8 @@ export class Restore {
         'NotFound',
         `its version of ${lost.kind} ${lost.name} was deleted; deploy the old files instead`,
       );
-    const found = stillTracked(view, this.#withPresentIds(old));
+    const tracked = stillTracked(view, this.#withPresentIds(old));
+    const found = present ? withQuorumOf(present.spec, tracked) : tracked;
     const placed = current ? nearData(this.#draft, present?.id ?? id, found) : found;
     const deployed = current?.services.find(({ spec }) => spec.Name === old.Name)?.spec;
     const spec = present

@@ -3,6 +3,7 @@ import { switchesEncryption } from '../../../../domain/network/encryption.ts';
 import type { RealUse } from '../../../../domain/schedule/real-use.ts';
 import { Scheduler } from '../../../../domain/schedule/schedule.ts';
 import { startLabel } from '../../../../domain/spec/labels.ts';
+import { quorumLabel } from '../../../../domain/spec/quorum-label.ts';
 import { volumePolicyIn } from '../../../../domain/spec/volume-labels.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import { isTerminal, isWanted } from '../../../../domain/task-state.ts';
@@ -58,9 +59,12 @@ function concernsScheduler({ kind, before, after }: Applied): boolean {
   return kind === 'node' || kind === 'volume' || kind === 'home';
 }
 
-/** A dependency runs, or a service names other dependencies. */
+/** A dependency runs, or a service names other dependencies or joins their cluster. */
 function mayEndWait({ kind, before, after }: Applied): boolean {
-  if (kind === 'service') return before?.spec.Labels[startLabel] !== after?.spec.Labels[startLabel];
+  if (kind === 'service')
+    return [startLabel, quorumLabel].some(
+      (name) => before?.spec.Labels[name] !== after?.spec.Labels[name],
+    );
   return kind === 'task' && after?.status.state === 'running' && before?.status.state !== 'running';
 }
 

@@ -2,6 +2,7 @@ import { isGlobal } from '../../../../domain/model/mode.ts';
 import { isDown } from '../../../../domain/model/node-state.ts';
 import type { Node } from '../../../../domain/model/objects.ts';
 import { nextInQueue } from '../../../../domain/orchestrate/job-queue.ts';
+import { plansAroundMembers } from '../../../../domain/orchestrate/member-plans.ts';
 import { planService } from '../../../../domain/orchestrate/plan-service.ts';
 import { servicePhase } from '../../../../domain/orchestrate/service-phase.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
@@ -26,6 +27,7 @@ export const services: ObjectReconciler = {
       else if (change.kind === 'task') yield* ofTask(view, change);
       else if (change.kind === 'node' && nodeMattersToPlans(change))
         for (const { serviceId } of view.tasksOfNode(change.id)) yield serviceId;
+    yield* plansAroundMembers(view, applied);
     for (const name of new Set(applied.flatMap(queueOf))) yield* nextInQueue(view, name);
     if (!applied.some((change) => change.kind === 'node' && nodeMattersToPlans(change))) return;
     for (const service of view.list('service')) if (isGlobal(service)) yield service.id;

@@ -1,0 +1,105 @@
+/** Warnings about replicated databases that could not keep their quorum. */
+import { levelOf, quorumLevel } from '../format/levels.ts';
+import { groupBy } from '../maps.ts';
+import { isSchedulable } from '../model/node-state.ts';
+import type { Service } from '../model/objects.ts';
+import type { ServiceSpec } from '../model/spec.ts';
+import { templateFrom } from '../model/template.ts';
+import { outdatedTasksOf } from '../orchestrate/dirty.ts';
+import { placeholderTask } from '../orchestrate/new-task.ts';
+import { membersOf, type QuorumMember } from '../replicas/quorum.ts';
+import { filtersOf } from '../schedule/filter.ts';
+import { loadedNodes } from '../schedule/load.ts';
+import { isMemberSpec, quorumLabel } from '../spec/quorum-label.ts';
+import { hostOfNode } from '../store/lookups.ts';
+import type { View } from '../store/view.ts';
+import { localClaimsOf, localMountsOf } from '../volumes/claims.ts';
+import { wayToMove } from '../volumes/outage.ts';
+import { listed } from '../words.ts';
+import { isAllowedOn } from './dependents.ts';
+
+/** Returns the warnings about a member's spec. */
+export function memberWarnings(view: View, spec: ServiceSpec): readonly string[] {
+  if (!isMemberSpec(spec)) return [];
+  const { Healthcheck } = spec.TaskTemplate.ContainerSpec;
+  const older = [...view.list('node')]
+    .filter((node) => node.description && levelOf(node.description) < quorumLevel)
+    .filter((node) => isAllowedOn({ spec }, node))
+    .map(({ id }) => hostOfNode(view, id));
+  const isDisabled = Healthcheck?.Test?.[0] === 'NONE';
+  const unlessInImage = isDisabled ? '' : ' unless its image has one';
+  return [
+    ...(Healthcheck === undefined || isDisabled
+      ? [
+          `${spec.Name} has no health check${unlessInImage}, so it counts as up before it has rejoined its cluster. Add a check that passes only then`,
+        ]
+      : []),
+    ...(older.length > 0
+      ? [
+          `members of a cluster cannot resolve each other before they are healthy on ${listed(older)}, where an older natswarm runs. Upgrade it there`,
+        ]
+      : []),
+  ];
+}
+
+/** Members that share a node, although one of them could run on a node without any. */
+export interface Crowding {
+  readonly name: string;
+  /** Continues the name. */
+  readonly what: string;
+  readonly remedy: string;
+}
+
+export function crowdingOf(view: View, quorum: string, now: number): Crowding | undefined {
+  const members = membersOf(view, quorum, now).filter(({ nodeId }) => view.node(nodeId));
+  const byNode = groupBy(members, ({ nodeId }) => nodeId);
+  const crowds = [...byNode.values()].filter((crowd) => crowd.length > 1);
+  const free = [...view.list('node')].filter((node) => isSchedulable(node) && !byNode.has(node.id));
+  if (crowds.length === 0 || free.length === 0) return undefined;
+  const hosts = loadedNodes(view);
+  for (const crowd of crowds)
+    for (const member of crowd.toReversed()) {
+      const filters = filtersOf(placeholderTask(member.service, member.slot.key, now), view);
+      const target = free
+        .flatMap(({ id }) => hosts.host(id) ?? [])
+        .find((host) => filters.every((filter) => filter.accepts(host)));
+      if (target === undefined) continue;
+      const [here, there] = [member.nodeId, target.node.id].map((id) => hostOfNode(view, id));
+      return {
+        name: listed(crowd.map(({ name }) => name)),
+        what: `share node ${here}, and would fail together, while node ${there} has no member`,
+        remedy: `To separate them, ${wayToSeparate(view, member, there)}.`,
+      };
+    }
+  return undefined;
+}
+
+function wayToSeparate(view: View, { service, slot }: QuorumMember, host?: string): string {
+  const [claim] = localClaimsOf(view, { ...templateFrom(service), slot: Number(slot.key) });
+  return claim ? wayToMove(claim.name, host) : 'run "natswarm rebalance"';
+}
+
+/** Fewer services than this could not keep a majority. */
+const clusterSizeMin = 3;
+
+/** Suggests the label if a deploy restarts services with volumes, and their names or their volumes' names differ only by a number. */
+export function quorumSuggestions(view: View, deployed: readonly Service[]): readonly string[] {
+  const restarted = deployed
+    .filter(({ spec }) => spec.Mode.Replicated && !isMemberSpec(spec))
+    .filter(({ spec }) => localMountsOf(spec.TaskTemplate).length > 0)
+    .filter((one) => outdatedTasksOf(view, one).some(({ status }) => status.state === 'running'));
+  const named = restarted.flatMap(({ spec: { Name, TaskTemplate } }) =>
+    [Name, ...localMountsOf(TaskTemplate).map(({ Source }) => `/${Source}`)].map((name) => ({
+      service: Name,
+      name,
+    })),
+  );
+  const groups = [...groupBy(named, ({ name }) => name.replaceAll(/\d+/g, '0')).values()]
+    .filter((group) => new Set(group.map(({ name }) => name)).size >= clusterSizeMin)
+    .map((group) => [...new Set(group.map(({ service }) => service))])
+    .filter((services) => services.length >= clusterSizeMin);
+  return [...new Set(groups.map((services) => listed(services)))].map(
+    (names) =>
+      `${names} restart at the same time. If they form a replicated database, give each the label ${quorumLabel}=NAME under deploy.labels, so that they restart one at a time.`,
+  );
+}

@@ -1,0 +1,57 @@
+/*
+ * How the backups of a replicated database take turns (`replicas/quorum.ts`). Their tasks make the first pass at the same time, and
+ * wait in the state `ready`. The rules:
+ *
+ * 1. A backup freezes or stops its member only while no other backup holds one.
+ * 2. It also waits for a member that is starting, but only for a few minutes.
+ * 3. It never waits for a member on a dead node, or for one that keeps crashing, because it matters most then.
+ */
+import { limits } from '../limits.ts';
+import type { Task } from '../model/objects.ts';
+import {
+  absenceText,
+  backupsOf,
+  holdsUsers,
+  interruptsUsers,
+  isUp,
+  membersOf,
+  nextLookAt,
+  quorumsUsing,
+  usesAnyOf,
+} from '../replicas/quorum.ts';
+import { volumesSavedBy } from '../spec/backup-labels.ts';
+import { isNodeUp } from '../store/lookups.ts';
+import type { ServicePlanBuilder } from './service-plan-builder.ts';
+
+/** Whether the service is a backup that freezes or stops a member. */
+export function takesTurns({ view, service }: ServicePlanBuilder): boolean {
+  const spec = service.spec.TaskTemplate;
+  return interruptsUsers({ spec }) && quorumsUsing(view, volumesSavedBy(spec)).size > 0;
+}
+
+/** Whether a task with the desired state `ready` may start. Only backups of members have to wait. */
+export function hasBackupTurn(builder: ServicePlanBuilder, task: Task): boolean {
+  if (!takesTurns(builder)) return true;
+  // a long first pass must not hold the turn
+  if (task.status.state !== 'ready') return false;
+  const { view, now } = builder;
+  const volumes = volumesSavedBy(task.spec);
+  const awaited = [...quorumsUsing(view, volumes)]
+    .flatMap((quorum) => membersOf(view, quorum, now))
+    .filter((member) => !isUp(member) && isNodeUp(view, member.nodeId))
+    .filter((member) => !usesAnyOf(view, member, volumes))
+    .filter((member) => {
+      const backups = backupsOf(view, member);
+      if (backups.some(holdsUsers)) return true;
+      if (['restart-loop', 'ended'].includes(member.health.state)) return false;
+      // a member that its own backup has stopped gets the full time to start again
+      const since = Math.max(...[task, ...backups].map(({ meta }) => meta.updatedAt));
+      if (now >= since + limits.memberWaitMs) return false;
+      builder.wake(since + limits.memberWaitMs);
+      return true;
+    });
+  if (awaited.length === 0) return true;
+  builder.wake(nextLookAt(awaited, now));
+  builder.note({ kind: 'backup-member', missing: absenceText(awaited) });
+  return false;
+}

@@ -1,0 +1,40 @@
+import {
+  interruptsUsers,
+  quorumOfTask,
+  quorumsOn,
+  quorumsUsing,
+  servicesOfQuorum,
+} from '../replicas/quorum.ts';
+import { volumesSavedBy } from '../spec/backup-labels.ts';
+import { quorumOf } from '../spec/quorum-label.ts';
+import type { Applied } from '../store/changes.ts';
+import type { View } from '../store/view.ts';
+import { backupJobsOf } from '../volumes/backup-terms.ts';
+import { claimantsOf, ownClaimsOf } from '../volumes/claims.ts';
+
+/** Returns the IDs of the services that may wait for a member which has changed: those of its cluster, and their backups. */
+export function plansAroundMembers(view: View, applied: readonly Applied[]): readonly string[] {
+  const quorums = new Set(applied.flatMap((change) => quorumsAffectedBy(view, change)));
+  const members = [...quorums].flatMap((quorum) => servicesOfQuorum(view, quorum));
+  // the backup of a service that has just left its cluster waits no longer
+  const leaving = applied.flatMap(({ kind, before, after }) =>
+    kind === 'service' && quorumOf(before?.spec) !== undefined ? (after ?? []) : [],
+  );
+  const backups = [...members, ...leaving]
+    .flatMap(claimantsOf)
+    .flatMap((slot) => ownClaimsOf(view, slot))
+    .flatMap(({ name }) => backupJobsOf(view, name));
+  return [...members, ...backups].map(({ id }) => id);
+}
+
+function quorumsAffectedBy(view: View, { kind, id, before, after }: Applied): readonly string[] {
+  if (kind === 'service') return [before, after].flatMap((one) => quorumOf(one?.spec) ?? []);
+  if (kind === 'node') {
+    const isSame = before?.spec === after?.spec && before?.status.state === after?.status.state;
+    return isSame ? [] : [...quorumsOn(view, id)];
+  }
+  const task = kind === 'task' ? (after ?? before) : undefined;
+  if (task === undefined) return [];
+  if (interruptsUsers(task)) return [...quorumsUsing(view, volumesSavedBy(task.spec))];
+  return [quorumOfTask(view, task) ?? []].flat();
+}
