@@ -55,19 +55,10 @@ export async function rebootNodes(
   );
   const obstacle = quorumObstacle(nodes, ordered[0]?.node.ID ?? '');
   if (obstacle !== undefined) throw new Error(`${obstacle}\nNo node was rebooted.`);
-  const later = ordered.filter((step) => !labelOf(step.node, 'availability'));
-  for (const { node } of later) {
-    const {
-      Obstacle,
-      LacksMember,
-      Warnings = [],
-    } = await swarm.call('node.dependents', { id: node.ID });
-    // the missing member may be on the interrupted node; each node is checked again before its drain
-    const mayPass = LacksMember && later.length < ordered.length;
-    if (Obstacle && !mayPass)
-      throw new Error(`${nameOfMember(node)}: ${Obstacle}\nNo node was rebooted.`);
-    for (const warning of Warnings) progress(`Warning: ${warning}`);
-  }
+  await checkDependents(
+    swarm,
+    ordered.map(({ node }) => node),
+  );
   const checked = await reachAll(ordered, {
     manager: swarm.ask,
     trust: options.trust ?? [],
@@ -102,6 +93,19 @@ export async function rebootNodes(
     });
   }
   return `Rebooted ${total}. To spread the tasks again, run "natswarm rebalance".`;
+}
+
+/** Throws if the tasks of a node could not be stopped now. An interrupted node is finished in any case. */
+async function checkDependents(swarm: Maintenance, nodes: readonly Member[]): Promise<void> {
+  const later = nodes.filter((node) => !labelOf(node, 'availability'));
+  for (const node of later) {
+    const found = await swarm.call('node.dependents', { id: node.ID });
+    // the missing member may be on the interrupted node, and each node is checked again before its drain
+    const mayPass = found.LacksMember && later.length < nodes.length;
+    if (found.Obstacle && !mayPass)
+      throw new Error(`${nameOfMember(node)}: ${found.Obstacle}\nNo node was rebooted.`);
+    for (const warning of found.Warnings ?? []) progress(`Warning: ${warning}`);
+  }
 }
 
 async function planFor(swarm: Maintenance, node: Member): Promise<string> {

@@ -1,0 +1,12 @@
+FROM debian:bookworm-slim AS packages
+RUN apt-get update \
+ && apt-get install -y --no-install-recommends curl etcd-client etcd-server haproxy patroni postgresql-15 python3-etcd \
+ && rm -rf /var/lib/apt/lists/* /var/lib/postgresql/15
+
+FROM packages
+ENV PATH=/usr/lib/postgresql/15/bin:/usr/local/bin:/usr/sbin:/usr/bin:/bin PATRONICTL_CONFIG_FILE=/etc/patroni.yml
+COPY haproxy.cfg /etc/haproxy/
+COPY patroni.yml /etc/
+COPY bin /usr/local/bin/
+RUN chmod -R a+rX /etc/haproxy /etc/patroni.yml && chmod 755 /usr/local/bin/* && install -d -o postgres /data
+USER postgres
