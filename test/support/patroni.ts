@@ -25,7 +25,7 @@ python=$(/usr/bin/python3 -c 'import os; print(os.path.dirname(os.__file__))')
 packages=$(cd /usr/lib/python3/dist-packages && ls -d $PWD/{patroni,etcd,python_etcd,dns,psycopg2,psutil,yaml,_yaml,urllib3,six,click,colorama,prettytable,wcwidth,dateutil,cdiff,ydiff,pkg_resources}* 2>/dev/null) || true
 libraries=$(ldd $programs $(find $python/lib-dynload $packages -name '*.so') 2>/dev/null | grep -o '/lib[^ ]*[.]so[^ :]*\\s' | sort -u | sed 's,^,/usr,')
 tar -chf - --exclude=bitcode --exclude='llvmjit*' --exclude='config-3*' --exclude=test --exclude=sitecustomize.py \\
-  $programs $(ls $libraries 2>/dev/null) $python $packages $1/../lib /usr/share/postgresql /usr/share/zoneinfo/UTC 2>/dev/null | tar -xC $stage
+  $programs $(ls $libraries 2>/dev/null) $python $packages $(dirname $1)/lib /usr/share/postgresql /usr/share/zoneinfo/UTC 2>/dev/null | tar -xC $stage
 tar -cf "$0" -C $stage .`;
 
 /** What only the test needs: a published port for its client, and the watchers. */
@@ -49,7 +49,7 @@ const override = {
  */
 export async function prepareExample({ dir, laptop, all }: SshHosts): Promise<void> {
   const archive = join(dir, 'packages.tar');
-  await must([...BASH, pack, archive, postgresBin().replace(/\/$/, '')]);
+  await must([...BASH, pack, archive, postgresBin()]);
   await Promise.all(
     all.slice(0, 4).map((host) => host.feed(archive, 'docker', 'import', '-', 'packages')),
   );
