@@ -147,7 +147,12 @@ export interface FetchReport {
 export interface ReleaseFailure {
   /** Completes a sentence about the services. */
   readonly what: string;
-  readonly services: readonly { readonly name: string; readonly text: string }[];
+  readonly services: readonly {
+    readonly name: string;
+    readonly text: string;
+    /** A task waited for a node with its volume, so the text may advise to give that data up. */
+    readonly awaitsVolume?: true;
+  }[];
   /** All these services are excused (`domain/stacks/excuses.ts`), so the release has kept its changes. */
   readonly isExcused?: true;
   /** An excused service has a version that the last good release lacks, so this release is not good either. */

@@ -54,6 +54,10 @@ function problemOf(view: View, release: Release, now: number): readonly Found[] 
       what,
       since: endedAt,
       why: `${cause} ${advice}`,
+      ...(failure.services[0]?.awaitsVolume &&
+        !failed && {
+          alertText: `${names} ${failure.what}: a task was waiting for a node with its volume. ${advice}`,
+        }),
       next: `natswarm release ls ${stack}`,
       causes: undone ? [] : services.flatMap((one) => [`update/${one.id}`, `service/${one.id}`]),
     },

@@ -217,8 +217,9 @@ function excuse(
 
 export const failureOf = (what: string, causes: readonly Standing[]): ReleaseFailure => ({
   what,
-  services: causes.map(({ name, text }) => ({
+  services: causes.map(({ name, text, awaitsVolume }) => ({
     name,
+    ...(awaitsVolume && { awaitsVolume }),
     text: text.slice(0, limits.clientEventTextMax),
   })),
 });

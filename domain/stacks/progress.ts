@@ -4,6 +4,7 @@ import type { ApiService, ApiTask } from '../model/docker-api.ts';
 import { isCrashing } from '../replicas/health.ts';
 import { isDeadRoute } from '../proxy/ports.ts';
 import { mayFinish } from '../spec/compose-labels.ts';
+import { isMemberSpec } from '../spec/quorum-label.ts';
 import {
   areTasksDone,
   canEnd,
@@ -73,8 +74,11 @@ export function progressOf(
   if (dead !== undefined && !isRollback) return { state: 'failed', text: dead.Err ?? '' };
   const text = `${Running}/${Desired} running${Exited > 0 ? `, ${Exited} complete` : ''}`;
   const remark = aside(latest.find(({ State, Err }) => State === 'running' && Err)?.Err);
-  if (Reason === 'updating' || Reason === 'rolling-back')
-    return { state: 'waiting', text: `${text}, updating${cause || aside(gate) || remark}` };
+  if (Reason === 'updating' || Reason === 'rolling-back') {
+    // the error of one member does not say why the others wait
+    const why = isMemberSpec(spec) ? aside(gate) + cause : cause || aside(gate);
+    return { state: 'waiting', text: `${text}, updating${why || remark}` };
+  }
   // a restart loop takes several exits to show, and in between its service runs
   if (replicas.some(isCrashing)) {
     const doubt = Reason === 'restart-loop' ? ', restart loop' : ', after a crash';

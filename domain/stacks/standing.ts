@@ -3,7 +3,7 @@ import { nodeNameOf } from '../model/node-names.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { type Reason, reasonText } from '../model/reason.ts';
 import type { Release } from '../model/release.ts';
-import { endedItself } from '../model/task-phase.ts';
+import { endedItself, isWaiting } from '../model/task-phase.ts';
 import { outdatedTasksOf } from '../orchestrate/dirty.ts';
 import { presentSlots, replicasIn } from '../replicas/exits.ts';
 import { isGated } from '../orchestrate/gates.ts';
@@ -17,6 +17,7 @@ import { httpRoutesOf } from '../spec/http-labels.ts';
 import { stackOf } from '../spec/stack-label.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
+import { localClaimsOf } from '../volumes/claims.ts';
 import { servicesOf } from './content.ts';
 import { progressOf, type ServiceProgress } from './progress.ts';
 import { canEnd } from './service-status.ts';
@@ -28,6 +29,7 @@ import { hidesFault } from './switched-off.ts';
 
 export interface Standing extends ServiceProgress {
   readonly name: string;
+  readonly awaitsVolume?: true;
 }
 
 const updateReasons = (view: View, service: Service, now: number): readonly Reason[] =>
@@ -82,8 +84,16 @@ function standingOf(view: View, service: Service, isRollback: boolean, now: numb
       text: 'no task is running on a node that is up',
     };
   const slow = progress.state === 'waiting' && slowStepOf(view, service, now);
-  return { name: service.spec.Name, ...progress, text: progress.text + (slow ? `: ${slow}` : '') };
+  const text = progress.text + (slow ? `: ${slow}` : '');
+  const awaitsVolume =
+    progress.state !== 'done' && tasks.some((task) => waitsForVolume(view, task));
+  return { name: service.spec.Name, ...progress, text, ...(awaitsVolume && { awaitsVolume }) };
 }
+
+const waitsForVolume = (view: View, task: Task): boolean =>
+  (isWaiting(task) || task.isStranded === true) &&
+  task.status.err !== undefined &&
+  localClaimsOf(view, task).length > 0;
 
 /** An update stays paused after its tasks have recovered. Unless a gate has stopped it, the tasks show whether its version runs. */
 function unpaused(service: Service): Service {

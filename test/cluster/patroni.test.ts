@@ -237,7 +237,7 @@ test(
       await must(`docker node demote ${host.name}
         until docker node rm --force ${host.name}; do sleep 1; done
         natswarm node add --manager root@s4
-        for volume in ${volumes.join(' ')}; do natswarm volume release $volume; done`);
+        for volume in ${volumes.join(' ')}; do natswarm volume release --force $volume; done`);
       servers = [...servers, hosts.host(4)];
       await untilWhole();
     });

@@ -8,6 +8,7 @@ import { BuiltJobs } from './combination/built-jobs.ts';
 import { ClosedPort } from './combination/closed-port.ts';
 import { Guarantees } from './combination/guarantees.ts';
 import { OneOffJobs } from './combination/one-off-jobs.ts';
+import { ReplicatedDatabase } from './combination/replicated-database.ts';
 import { imageOf, Scenario } from './combination/scenario.ts';
 import { shopSteps } from './combination/shop-steps.ts';
 import { Shutdowns } from './combination/shutdowns.ts';
@@ -25,14 +26,20 @@ async function attempt(step: () => unknown): Promise<void> {
   }
 }
 
+/** The features that only some seeds have. */
+interface Extras {
+  readonly jobs: OneOffJobs | undefined;
+  readonly wiretap: Wiretap | undefined;
+  readonly built: BuiltJobs | undefined;
+  readonly closedPort: ClosedPort | undefined;
+  readonly database: ReplicatedDatabase | undefined;
+}
+
 async function disturb(
   scenario: Scenario,
   seed: number,
   history: string[],
-  jobs?: OneOffJobs,
-  wiretap?: Wiretap,
-  built?: BuiltJobs,
-  closedPort?: ClosedPort,
+  { jobs, wiretap, built, closedPort, database }: Extras,
 ): Promise<void> {
   const { random, world, features } = scenario;
   // a subset for each seed, so that no operation hides what another would show
@@ -49,6 +56,7 @@ async function disturb(
     jobs?.step();
     await built?.step();
     closedPort?.step();
+    await attempt(() => database?.step(history));
     await attempt(() => wiretap?.step());
     if (jobs) history.push(...shutdowns.step());
     if (jobs && (seed + turn) % 10 === 0)
@@ -120,52 +128,66 @@ const regressions = [
     : []),
 ];
 
-test.each(seedsToRun([...regressions, 13, 38, 63, 88, ...(hasWholeSweeps ? range(1, 26) : [])]))(
-  'features and faults in combination, seed %i',
-  async (seed) => {
-    const scenario = new Scenario(seed);
-    const { world, features } = scenario;
-    await scenario.run(10_000);
-    const guarantees = new Guarantees(scenario);
-    // even seeds keep the histories in which they have found bugs
-    const jobs = seed % 2 === 1 ? new OneOffJobs(world, seed) : undefined;
-    // only a routed scenario has the ingress network, which the tunnel needs
-    const wiretap = jobs && features.isRouted ? new Wiretap(world, seed) : undefined;
-    const built = seed % 8 === 7 ? new BuiltJobs(world, seed) : undefined;
-    const closedPort = seed % 4 === 1 ? new ClosedPort(scenario, seed) : undefined;
-    world.onApplied = (applied) => {
-      closedPort?.observe(applied);
-      built?.observe(applied);
-      wiretap?.observe(applied);
-      jobs?.observe(applied);
-      scenario.observe(applied);
-      guarantees.check(applied);
-      checkReleases({ applied, store: world.store });
-    };
-    const history: string[] = [];
-    try {
-      await disturb(scenario, seed, history, jobs, wiretap, built, closedPort);
-      // the replacements of destroyed nodes have no WireGuard
-      wiretap?.turn(false);
-      await recover(scenario);
-      jobs?.conclude();
-      await built?.conclude();
-    } catch (error) {
-      const { updateStatus, updateProgress, spec } = world.service('web');
-      const state = JSON.stringify({
-        now: world.now,
-        ...features,
-        ...spec.UpdateConfig,
-        updateStatus,
-        updateProgress,
-      });
-      const tasks = show(world.tasks('web').filter(({ desired }) => desired !== 'shutdown'));
-      throw new Error([errorText(error), state, history.join(', '), tasks.join(', ')].join('\n'), {
-        cause: error,
-      });
-    }
-  },
-);
+/** Clusters of two, three and five members. */
+const withDatabase = [43, 59, 75, ...(hasWholeSweeps ? range(91, 250, 16) : [])];
+
+test.each(
+  seedsToRun([
+    ...regressions,
+    13,
+    38,
+    63,
+    88,
+    ...withDatabase,
+    ...(hasWholeSweeps ? range(1, 26) : []),
+  ]),
+)('features and faults in combination, seed %i', async (seed) => {
+  const hasDatabase = seed % 16 === 11;
+  const scenario = new Scenario(seed, hasDatabase ? { isGlobal: false, policy: 'pinned' } : {});
+  const { world, features } = scenario;
+  await scenario.run(10_000);
+  const guarantees = new Guarantees(scenario);
+  // even seeds keep the histories in which they have found bugs
+  const jobs = seed % 2 === 1 ? new OneOffJobs(world, seed) : undefined;
+  // only a routed scenario has the ingress network, which the tunnel needs
+  const wiretap = jobs && features.isRouted ? new Wiretap(world, seed) : undefined;
+  const built = seed % 8 === 7 ? new BuiltJobs(world, seed) : undefined;
+  const closedPort = seed % 4 === 1 ? new ClosedPort(scenario, seed) : undefined;
+  const database = hasDatabase ? new ReplicatedDatabase(scenario, seed) : undefined;
+  world.onApplied = (applied) => {
+    database?.observe(applied);
+    closedPort?.observe(applied);
+    built?.observe(applied);
+    wiretap?.observe(applied);
+    jobs?.observe(applied);
+    scenario.observe(applied);
+    guarantees.check(applied);
+    checkReleases({ applied, store: world.store });
+  };
+  const history: string[] = [];
+  try {
+    await disturb(scenario, seed, history, { jobs, wiretap, built, closedPort, database });
+    // the replacements of destroyed nodes have no WireGuard
+    wiretap?.turn(false);
+    await recover(scenario);
+    jobs?.conclude();
+    await built?.conclude();
+    await database?.conclude();
+  } catch (error) {
+    const { updateStatus, updateProgress, spec } = world.service('web');
+    const state = JSON.stringify({
+      now: world.now,
+      ...features,
+      ...spec.UpdateConfig,
+      updateStatus,
+      updateProgress,
+    });
+    const tasks = show(world.tasks('web').filter(({ desired }) => desired !== 'shutdown'));
+    throw new Error([errorText(error), state, history.join(', '), tasks.join(', ')].join('\n'), {
+      cause: error,
+    });
+  }
+});
 
 test('the tasks of a node that is removed within its grace period are reported as lost', async () => {
   const scenario = new Scenario(1, { isGlobal: true, autoscales: false, policy: '' });

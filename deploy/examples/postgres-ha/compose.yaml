@@ -35,6 +35,7 @@ services:
     hostname: etcd-{{.Task.Slot}}
     networks: [cluster]
     volumes: [etcd:/data]
+    stop_grace_period: 30s
     healthcheck:
       test: [CMD, check-etcd]
       interval: 10s
@@ -53,10 +54,10 @@ volumes:
     name: pg_db-{{.Task.Slot}}
   etcd:
     name: pg_etcd-{{.Task.Slot}}
-    # The backup is an empty directory, because etcd cannot start from copies of different moments. Patroni fills a new etcd again.
+    # The backup leaves the data out, because etcd cannot start from copies of different moments. Patroni fills a new etcd again.
     labels:
       natswarm.backup: dump-tar
-      natswarm.backup.command: tar -C /data --no-recursion -c .
+      natswarm.backup.command: tar -C /data -c name
 
 secrets:
   superuser-password: { external: true }

@@ -1,6 +1,7 @@
 import { strict as assert } from 'node:assert';
 import type { Deps } from '../../../api/call.ts';
 import { maintenanceHandlers } from '../../../api/operations/maintenance.ts';
+import { serviceHandlers } from '../../../api/operations/service.ts';
 import { nodeView } from '../../../api/view/node.ts';
 import { WaitTimeout } from '../../../client/wait.ts';
 import { Maintenance, type SwarmAccess } from '../../../workflows/node/maintenance.ts';
@@ -17,6 +18,7 @@ import { containersOf, isUp, lacksContainers } from './containers.ts';
 import { imageOf, type Scenario } from './scenario.ts';
 
 const jobLimitMs = 30_000;
+const handlers = { ...maintenanceHandlers, ...serviceHandlers };
 
 /**
  * The real operations and commands, on the simulated clock.
@@ -51,7 +53,7 @@ function accessTo(scenario: Scenario, onStop: () => void): SwarmAccess {
       respond(method, path, JSON.parse(JSON.stringify(body ?? {}))) as never,
     call(name, request) {
       if (name === 'node.evacuate') onStop();
-      return (maintenanceHandlers[name] as (...all: unknown[]) => never)(deps, request, {});
+      return (handlers[name] as (...all: unknown[]) => never)(deps, request, {});
     },
     now: () => world.now,
     progress: () => undefined,

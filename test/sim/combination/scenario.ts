@@ -73,6 +73,9 @@ export class Scenario {
   /** If there are any, the shop's application starts only on these. */
   readonly pickyNodes = new Set<string>();
 
+  /** Further periodic work of the leader. */
+  readonly chores: (() => void)[] = [];
+
   readonly #destroyed = new Set<string>();
 
   constructor(seed: number, given: Partial<Scenario['features']> = {}, shopUpdate: object = {}) {
@@ -245,6 +248,7 @@ export class Scenario {
       if (this.features.policy) await this.disks.work();
       await this.subscriber.work();
       this.shop?.work();
+      for (const chore of this.chores) chore();
       await this.onCall.work();
       serve(world, 'web');
       if (this.features.isRouted) this.visitor.visit();

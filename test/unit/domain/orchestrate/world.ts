@@ -63,6 +63,8 @@ export class World {
   fate: (task: Task) => Fate = () => forever;
   /** A task stays in `preparing` while its node cannot get its image. */
   hasImage: (task: Task) => boolean = () => true;
+  /** How long a container takes to become healthy. */
+  startMs: (task: Task) => number = () => 0;
   /** How long a container takes to stop. */
   stopMs: (task: Task) => number = () => 0;
   /** How many of a plan's changes are written; the leader dies then. */
@@ -314,6 +316,8 @@ export class World {
     const fate = this.fate(task);
     if (task.desired === 'shutdown' || task.desired === 'remove') return this.#stop(task);
     if (state === 'preparing' && !this.hasImage(task)) return this.#awaitImage(task);
+    const healthyAt = state === 'starting' ? task.meta.updatedAt + this.startMs(task) : 0;
+    if (healthyAt > this.now) return healthyAt;
     const next = this.#advance(task, fate);
     if (next === undefined) return 'fails' in fate ? never : this.#live(task, fate);
     if (next === state) return never;
@@ -359,8 +363,8 @@ export class World {
 }
 
 /** A world whose managers support all features. */
-export function clusterOf(nodes: number): World {
-  const world = new World(nodes);
+export function clusterOf(nodes: number, Kind = World): World {
+  const world = new Kind(nodes);
   const object = {
     id: 'c',
     spec: clusterDefaults,
