@@ -7,6 +7,7 @@ import { ownerNameOf } from '../domain/spec/compose-labels.ts';
 import { volumeSourcesIn } from '../domain/spec/engine-labels.ts';
 import { startsAfter } from '../domain/spec/labels.ts';
 import { jobBefore } from '../domain/spec/gate-labels.ts';
+import { isMemberSpec, quorumOf } from '../domain/spec/quorum-label.ts';
 import type { ServiceProgress } from '../domain/stacks/progress.ts';
 import { hasFailed } from '../domain/stacks/service-status.ts';
 import { failedCheckOf } from './health-output.ts';
@@ -92,8 +93,14 @@ export async function failureReport(
   const serviceOf = (name: string) => known.find(({ Spec }) => Spec.Name === name);
   const isListed = (name: string | undefined): boolean =>
     services.some(([one]) => one === name || one === `${api.stack}_${name}`);
+  const hasTriedFirst = (peer: Service, { Spec }: Service): boolean =>
+    isListed(peer.Spec.Name) &&
+    quorumOf(peer.Spec) === quorumOf(Spec) &&
+    ownTasks(peer, tasks).length > 0;
   const isBlocked = ([name]: Named): boolean => {
     const service = serviceOf(name);
+    if (service && isMemberSpec(service.Spec) && ownTasks(service, tasks).length === 0)
+      return known.some((peer) => hasTriedFirst(peer, service));
     if (service === undefined || !namesNeededBy(service.Spec).some(isListed)) return false;
     return ownTasks(service, tasks).every(
       ({ NodeID, Status }) => !NodeID || Status.State === 'pending',

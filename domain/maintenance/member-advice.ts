@@ -14,6 +14,8 @@ import { isMemberSpec, quorumLabel } from '../spec/quorum-label.ts';
 import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { localClaimsOf, localMountsOf } from '../volumes/claims.ts';
+import { copyOn } from '../volumes/copies.ts';
+import { isDirectory } from '../volumes/directories.ts';
 import { wayToMove } from '../volumes/outage.ts';
 import { listed } from '../words.ts';
 import { isAllowedOn } from './dependents.ts';
@@ -68,15 +70,19 @@ export function crowdingOf(view: View, quorum: string, now: number): Crowding | 
       return {
         name: listed(crowd.map(({ name }) => name)),
         what: `share node ${here}, and would fail together, while node ${there} has no member`,
-        remedy: `To separate them, ${wayToSeparate(view, member, there)}.`,
+        remedy: `To separate them, ${wayToSeparate(view, member, target.node.id)}.`,
       };
     }
   return undefined;
 }
 
-function wayToSeparate(view: View, { service, slot }: QuorumMember, host?: string): string {
+function wayToSeparate(view: View, { service, slot }: QuorumMember, nodeId: string): string {
   const [claim] = localClaimsOf(view, { ...templateFrom(service), slot: Number(slot.key) });
-  return claim ? wayToMove(claim.name, host) : 'run "natswarm rebalance"';
+  if (claim === undefined) return 'run "natswarm rebalance"';
+  // a node that has returned still has the data which the user has released
+  const isStale = copyOn(view.get('home', claim.name), nodeId)?.state === 'replaced';
+  const flag = isStale && !isDirectory(claim.name) ? ' --overwrite' : '';
+  return wayToMove(claim.name, hostOfNode(view, nodeId) + flag);
 }
 
 /** Fewer services than this could not keep a majority. */

@@ -1,5 +1,5 @@
 /** How the members of a replicated database take turns in an update (`replicas/quorum.ts`). */
-import type { Service } from '../model/objects.ts';
+import type { Service, Task } from '../model/objects.ts';
 import { currentIn } from '../replicas/exits.ts';
 import {
   absenceText,
@@ -9,6 +9,7 @@ import {
   servicesOfQuorum,
 } from '../replicas/quorum.ts';
 import type { Slot } from '../replicas/slot.ts';
+import { hasAffinity } from '../schedule/affinity.ts';
 import { quorumOf } from '../spec/quorum-label.ts';
 import { isRebooting } from '../spec/reboot-labels.ts';
 import { hostOfNode } from '../store/lookups.ts';
@@ -48,10 +49,11 @@ export function membersInTurn(
 function probationOf(builder: ServicePlanBuilder, member: QuorumMember): string | undefined {
   const { view, service: own, now } = builder;
   const { service, slot, health, nodeId } = member;
-  // a move is how a reboot empties its node
-  if (isRebooting(view.node(nodeId)) && own.moving === undefined)
+  const task = currentIn(slot) as Task;
+  const { byUpdate = false, specVersion, restarts = 0 } = task;
+  // A member with data is about to stop with its node. The reboot waits for moves, so they must not wait for it.
+  if (isRebooting(view.node(nodeId)) && hasAffinity(view, task) && own.moving === undefined)
     return `awaits the reboot of node ${hostOfNode(view, nodeId)}`;
-  const { byUpdate = false, specVersion = 0, restarts = 0 } = currentIn(slot) ?? {};
   const { monitorMs } = rolloutOf(service);
   if ((byUpdate || restarts > 0) && health.forMs < monitorMs) {
     builder.wake(now + monitorMs - health.forMs);

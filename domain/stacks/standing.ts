@@ -10,10 +10,12 @@ import { isGated } from '../orchestrate/gates.ts';
 import { hasEligibleNode } from '../orchestrate/global.ts';
 import { areAllUnknown, type Health, isWell, wellForMs } from '../replicas/health.ts';
 import { serviceReasons } from '../orchestrate/reasons.ts';
+import { servicesOfQuorum } from '../replicas/quorum.ts';
 import { newestOf } from '../replicas/slot.ts';
 import { isActive, isPaused, rolloutOf } from '../orchestrate/update-state.ts';
 import { domainsOf } from '../proxy/status.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
+import { quorumOf } from '../spec/quorum-label.ts';
 import { stackOf } from '../spec/stack-label.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
@@ -101,6 +103,12 @@ function unpaused(service: Service): Service {
   return isPaused(service) && !isGated(service) ? rest : service;
 }
 
+/** Members that never took a change have rolled back at once. The release goes on until the member that failed has done so too. */
+const awaitsPeersRollback = (view: View, { spec }: Service): boolean =>
+  servicesOfQuorum(view, quorumOf(spec)).some(
+    ({ updateStatus }) => updateStatus?.state === 'rollback_started',
+  );
+
 /** A rollback runs no jobs, and so waits for none. */
 export function serviceStandings(
   view: View,
@@ -119,6 +127,8 @@ export function serviceStandings(
       const hasOwnSpec = acceptsRollback || service.updateStatus?.state !== 'rollback_paused';
       const judged = ignoresPause && hasOwnSpec ? unpaused(service) : service;
       const standing = standingOf(view, judged, acceptsRollback, now);
+      if (standing.state === 'failed' && awaitsPeersRollback(view, service))
+        return { ...standing, state: 'waiting' as const };
       const prepared = release.likelyNodes?.find(({ serviceId }) => serviceId === service.id);
       return standing.state === 'waiting' && prepared?.nodeIds.length === 0
         ? { ...standing, text: `${standing.text} (no node could fetch its image in advance)` }

@@ -139,7 +139,7 @@ export function refillNote(view: View, nodeId: string): string | undefined {
     .map(({ id }) => volumeWord(id));
   return names.length === 0
     ? undefined
-    : `If the node is lost, first run "natswarm volume release" for ${listed(names)}: a member of a replicated database starts empty, and copies its data from the others.`;
+    : `If ${hostOfNode(view, nodeId)} is lost, first run "natswarm volume release" for ${listed(names, 10)}: a member of a replicated database starts empty, and copies its data from the others.`;
 }
 
 /** The same for the last manager, with which the swarm ends. */

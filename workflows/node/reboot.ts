@@ -104,6 +104,7 @@ async function checkDependents(swarm: Maintenance, nodes: readonly Member[]): Pr
     const mayPass = found.LacksMember && later.length < nodes.length;
     if (found.Obstacle && !mayPass)
       throw new Error(`${nameOfMember(node)}: ${found.Obstacle}\nNo node was rebooted.`);
+    if (node.Status.State === 'down') continue;
     for (const warning of found.Warnings ?? []) progress(`Warning: ${warning}`);
   }
 }

@@ -61,10 +61,14 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
     return options.dryRun
       ? `${name} is empty and down, and would be removed.`
       : remove(swarm, node);
-  const advised = (dependents.Warnings ?? []).map((sentence) => `${sentence} `).join('');
+  const { Warnings = [] } = dependents;
+  const restore =
+    Warnings.length > 0
+      ? `${Warnings.join(' ')} Then restore any other`
+      : 'If it is lost, restore its';
   if (isDown)
     throw new Error(
-      `node ${name} is down, so nothing can be moved. Start it. ${advised}If it is lost, restore its volumes with "natswarm volume restore --from ${name}", and run "docker node rm --force ${name}"`,
+      `node ${name} is down, so nothing can be moved. Start it. ${restore} volumes with "natswarm volume restore --from ${name}", and run "docker node rm --force ${name}"`,
     );
   if (dependents.LacksMember) throw new Error(`${dependents.Obstacle}\n${unchanged}`);
   // a demoted node cannot remove itself

@@ -25,6 +25,8 @@ postgresql:
   listen: 0.0.0.0:5432
   data_dir: /data/postgres
   pgpass: /tmp/pgpass
+  # A former primary from an older backup cannot be rewound, and has to copy the data again.
+  remove_data_directory_on_rewind_failure: true
   use_unix_socket: true
   use_unix_socket_repl: true
   parameters:

@@ -83,3 +83,32 @@ test('a failed deploy blames the dependency and shows its logs in order', async 
     'Last log lines of db:\n  starting\n  no password\nRun "docker service logs db"',
   );
 });
+
+test('a failed deploy blames the member that took the change, not those that waited for it', async () => {
+  const names = ['db1', 'db2', 'db3'];
+  const services = names.map((Name) => ({
+    ID: Name,
+    UpdateStatus: { StartedAt: '2026-01-01T00:00:00Z' },
+    Spec: {
+      Name,
+      Labels: { 'natswarm.quorum': 'db' },
+      Mode: { Replicated: {} },
+      TaskTemplate: { ContainerSpec: {} },
+    },
+  }));
+  const tasks = names.map((name) => ({
+    ID: name,
+    ServiceID: name,
+    NodeID: 'n1',
+    CreatedAt: name === 'db2' ? '2026-01-01T00:00:01Z' : '2025-01-01T00:00:00Z',
+    Status: { State: name === 'db2' ? 'failed' : 'running' },
+  }));
+  const api = Object.assign(new StackApi(socketHost('/nonexistent'), 'shop'), {
+    list: (kind: string) => Promise.resolve(kind === 'services' ? services : tasks),
+    logs: ({ Name }: { readonly Name: string }) => Promise.resolve([`log of ${Name}`]),
+  });
+  const failed = names.map((name) => [name, { state: 'failed', text: 'paused' }] as const);
+  const report = await failureReport(api, 'failed', failed);
+  expect(report).toMatch(/^db2 failed:/);
+  expect(report).toContain('log of db2\nRun "docker service logs db2"');
+});

@@ -158,6 +158,16 @@ describe.each<Shape>(['services', 'slots'])('members as %s', (shape) => {
     expect(quorumStatusOf(db.world.store, db.service(1), db.world.now)?.Warning).toMatch(advice);
   });
 
+  test('the advised move replaces the released data of a node that has returned', () => {
+    const db = new Database(shape);
+    const node = db.lose(3);
+    db.world.send('home.release', { id: 'db-3' });
+    db.run(30_000);
+    db.world.back(node);
+    db.run(5_000);
+    expect(lines(db)).toContain(`"natswarm volume move db-3 --to ${node} --overwrite"`);
+  });
+
   test('a rebalance separates members without volumes, and never joins them', () => {
     const db = new Database(shape, { container: { Mounts: [] } }, { nodes: 2 });
     const { world } = db;

@@ -133,7 +133,9 @@ describe.each<Shape>(['services', 'slots'])('members as %s', (shape) => {
 
     test('failure_action: rollback ends with all up, and the others never take it', () => {
       const db = new Database(shape);
-      db.deploy({ image, update: { FailureAction: 'rollback' } });
+      const { failure } = db.deploy({ image, update: { FailureAction: 'rollback' } });
+      expect(failure?.services[0]?.name).toBe(db.service(1).spec.Name);
+      expect([takers(db), db.running]).toEqual([1, all('good:1')]);
       db.run(120_000);
       expect([takers(db), db.running]).toEqual([1, all('good:1')]);
       expect(db.service(3).spec.TaskTemplate.ContainerSpec.Image).toBe('good:1');
