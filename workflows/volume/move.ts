@@ -1,17 +1,13 @@
 import type { Client } from '../../client/client.ts';
 import { showStatus } from '../../client/progress.ts';
-import { waitFor, WaitTimeout } from '../../client/wait.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { LocalVolume } from '../../domain/operations/local-volume.ts';
-import { type ApiNode, type ApiService, filtered } from '../../domain/model/docker-api.ts';
+import type { ApiNode, ApiService } from '../../domain/model/docker-api.ts';
 import { compact } from '../../domain/spec/compact.ts';
-import { quorumLabel, quorumOf } from '../../domain/spec/quorum-label.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { pushToNodes } from '../push-image.ts';
-import { awaitedMembers } from '../quorum.ts';
 import { changeVolume, followTransfer, liveCopies } from './follow.ts';
-
-const rejoinLimitS = 600;
+import { membersUp, peersOf, untilRejoined } from './members.ts';
 
 interface MoveOptions {
   readonly host?: string;
@@ -68,48 +64,6 @@ export async function targetsBeside(
       ID !== nodeId && Status.State === 'ready' && Spec.Availability === 'active' ? ID : [],
     )
     .sort((a, b) => membersOn(a) - membersOn(b) || dataOn(a) - dataOn(b));
-}
-
-const usersOf = (volumes: readonly LocalVolume[]): ReadonlySet<string> =>
-  new Set(volumes.flatMap(({ Copies }) => Copies).flatMap(({ Users }) => Users));
-
-/** Returns the names of the services of the replicated databases that use these volumes. */
-async function peersOf(
-  client: Client,
-  volumes: readonly LocalVolume[],
-): Promise<readonly string[]> {
-  const path = filtered('/services', { label: [quorumLabel] });
-  const specs = (await client.get<readonly ApiService[]>(path)).map(({ Spec }) => Spec);
-  const users = usersOf(volumes);
-  const quorums = specs.filter(({ Name }) => users.has(Name)).map(quorumOf);
-  return specs.filter((spec) => quorums.includes(quorumOf(spec))).map(({ Name }) => Name);
-}
-
-/** Returns the services that use the volume, and whose members are all up. */
-async function membersUp(client: Client, volume: LocalVolume): Promise<readonly string[]> {
-  const users = usersOf([volume]);
-  const own = (await peersOf(client, [volume])).filter((name) => users.has(name));
-  const awaited = await Promise.all(own.map((name) => awaitedMembers(client.call, [name])));
-  return own.filter((_, i) => awaited[i] === '');
-}
-
-/** Waits until a moved member is up, so that the next one may move. */
-async function untilRejoined(
-  client: Client,
-  volume: LocalVolume,
-  services: readonly string[],
-): Promise<void> {
-  let last = '';
-  const look = async (): Promise<true | undefined> => {
-    last = await awaitedMembers(client.call, services);
-    if (last !== '') showStatus(`${volume.ID}: waiting for ${last}`);
-    return last === '' || undefined;
-  };
-  await waitFor('its members', look, rejoinLimitS).catch((error: unknown) => {
-    throw error instanceof WaitTimeout
-      ? new Error(`volume ${volume.ID} was moved, but then waited ${rejoinLimitS} s for ${last}`)
-      : error;
-  });
 }
 
 /** Uses the first target that the swarm accepts. */
