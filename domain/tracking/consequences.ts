@@ -125,11 +125,18 @@ export function nodeLossNote(view: View, nodeId: string): string {
   const volumes = homes.map((home) => `${home.id} (${protectionOf(view, home, nodeId)})`);
   const jobs = jobsOf(view, homes);
   const stopped = jobs.length > 0 ? `, and ${named('backup job', jobs)} could not run` : '';
+  const [move, restore] = [
+    `"natswarm volume move --from ${host}"`,
+    '"natswarm volume restore VOLUME --to NODE"',
+  ];
+  const refill = refillNote(view, nodeId);
+  const ifLost = refill
+    ? `. ${refill} Then restore any other volumes with ${restore}`
+    : `, or run ${restore}`;
   const remedy = isNodeUp(view, nodeId)
-    ? `Run "natswarm volume move --from ${host}" first`
-    : `Bring the node back and run "natswarm volume move --from ${host}", or run "natswarm volume restore VOLUME --to NODE"`;
-  const refill = isNodeUp(view, nodeId) ? undefined : refillNote(view, nodeId);
-  return `Without node ${host}, the swarm would lose ${named('volume', volumes)}${stopped}. ${refill ? `${refill} ` : ''}${remedy}.`;
+    ? `Run ${move} first`
+    : `Bring the node back and run ${move}${ifLost}`;
+  return `Without node ${host}, the swarm would lose ${named('volume', volumes)}${stopped}. ${remedy}.`;
 }
 
 /** Returns a sentence about a lost node's volumes that should be released instead of restored; undefined if it has none. */
@@ -139,7 +146,7 @@ export function refillNote(view: View, nodeId: string): string | undefined {
     .map(({ id }) => volumeWord(id));
   return names.length === 0
     ? undefined
-    : `If ${hostOfNode(view, nodeId)} is lost, first run "natswarm volume release" for ${listed(names, 10)}: a member of a replicated database starts empty, and copies its data from the others.`;
+    : `If ${hostOfNode(view, nodeId)} is lost, first run "natswarm volume release VOLUME" for ${names.length > 1 ? 'each of ' : ''}${listed(names, 10)}: a member of a replicated database starts empty, and copies its data from the others.`;
 }
 
 /** The same for the last manager, with which the swarm ends. */

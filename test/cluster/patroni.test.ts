@@ -17,11 +17,8 @@ let client: WritingClient;
 let servers: readonly SshHost[];
 let lost: { readonly host: SshHost; readonly volumes: readonly string[] };
 
-const must = async (script: string): Promise<string> => {
-  const output = await mustRunLong(hosts.laptop, `set -e; { ${script}; } 2>&1`);
-  if (process.env['NATSWARM_TEST_VERBOSE']) process.stderr.write(`$ ${script}\n${output}\n`);
-  return output;
-};
+const must = (script: string): Promise<string> =>
+  mustRunLong(hosts.laptop, `set -e; { ${script}; } 2>&1`);
 
 interface Container {
   readonly host: SshHost;

@@ -211,7 +211,9 @@ describe.each<Shape>(['services', 'slots'])('members as %s', (shape) => {
       warningsOn(db.world.store, node, db.world.now)[0],
     ];
     expect(advice()).toEqual(Array(3).fill(expect.stringMatching(releaseFirst)));
-    expect(db.world.send('node.remove', { id: node }).warnings?.[0]).toContain('copies its data');
+    expect(db.world.send('node.remove', { id: node }).warnings?.[0]).toMatch(
+      /volume release .* Then restore any other volumes/,
+    );
     db.lose(2);
     const restoreFirst = expect.stringMatching(/volume restore .*volume release/);
     expect(advice()).toEqual([restoreFirst, restoreFirst, undefined]);
