@@ -33,7 +33,7 @@ const member = (peers: readonly string[], i: number): object => ({
   volumes: [`db${i + 1}:/data`],
   networks: { default: { aliases: [['first', 'second', 'third'][i]] } },
   healthcheck: {
-    test: `wget -qO- 127.0.0.1 && { ${peers.map((peer) => `wget -T1 -qO- ${peer}`).join(' || ')}; }`,
+    test: `wget -qO- 127.0.0.1 && { ${peers.map((peer) => `busybox timeout 1 wget -qO- ${peer}`).join(' || ')}; }`,
     interval: '2s',
     timeout: '5s',
     retries: 10,
