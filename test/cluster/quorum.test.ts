@@ -157,7 +157,7 @@ test(
     const n = await memberOn('s3');
     await must(`natswarm volume move q_db${n} --to s2`);
     expect(await must(`docker service ls -f name=q_db${n} --format '{{.Replicas}}'`)).toBe('1/1');
-    const advice = /share node s2.*"(natswarm volume move q_db\d --to s3)"/;
+    const advice = /share node s2.*\s*.*"(natswarm volume move q_db\d --to s3)"/;
     expect(await must('natswarm doctor')).toMatch(advice);
     expect(await must('natswarm node reboot s2 --dry-run')).toContain(
       '2 of 3 members stop with it',

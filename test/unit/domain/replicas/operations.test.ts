@@ -6,6 +6,7 @@ import type { Task } from '../../../../domain/model/objects.ts';
 import { problems } from '../../../../domain/problems/problems.ts';
 import { Balance } from '../../../../domain/schedule/balance.ts';
 import { patchNode, patchOf } from '../../../../domain/store/changes.ts';
+import { nodeLossNote } from '../../../../domain/tracking/consequences.ts';
 import { advanceTransfer, type Transferred } from '../../../../domain/transfers/transfer.ts';
 import { putHome } from '../../../../domain/volumes/copies.ts';
 import { clusterOf, replicas, type SpecPatch, specOf } from '../orchestrate/world.ts';
@@ -211,9 +212,8 @@ describe.each<Shape>(['services', 'slots'])('members as %s', (shape) => {
       warningsOn(db.world.store, node, db.world.now)[0],
     ];
     expect(advice()).toEqual(Array(3).fill(expect.stringMatching(releaseFirst)));
-    expect(db.world.send('node.remove', { id: node }).warnings?.[0]).toMatch(
-      /volume release .* Then restore any other volumes/,
-    );
+    expect(nodeLossNote(db.world.store, node)).toMatch(/volume release .* Then restore any other/);
+    expect(db.world.send('node.remove', { id: node }).warnings?.[0]).toContain('copies its data');
     db.lose(2);
     const restoreFirst = expect.stringMatching(/volume restore .*volume release/);
     expect(advice()).toEqual([restoreFirst, restoreFirst, undefined]);
