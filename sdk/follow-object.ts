@@ -1,12 +1,11 @@
 import { sameData } from '../domain/same-data.ts';
 import { hasCode } from './errors.ts';
-import { type ChangeEvent, type EventOptions, gap } from './events.ts';
+import { type EventSource, type Listener, listenTo, type Topic } from './event-router.ts';
 import type { BusAnswer } from './link.ts';
 
 /** What it takes to follow an object. */
-export interface SwarmReader {
+export interface SwarmReader extends EventSource {
   askUntil(operation: string, body: object, signal?: AbortSignal): Promise<BusAnswer>;
-  events(options: EventOptions): AsyncGenerator<ChangeEvent, void>;
 }
 
 /** One read of an object. */
@@ -14,18 +13,12 @@ export interface Reading<View> {
   readonly view: View;
   /** The state was at least as new as this record. */
   readonly index: number;
-  /** Whether an event with this data may have changed the view. */
-  readonly isAbout: (data: EventSubject) => boolean;
+  /** Selects the events that may change the view. */
+  readonly topic: Topic;
   /** The view may change without an event. */
   readonly needsPolling?: boolean;
   /** The view looks like a success, but it is too early to tell for this time, ms. */
   readonly unprovenMs?: number | undefined;
-}
-
-export interface EventSubject {
-  readonly id?: string;
-  readonly name?: string;
-  readonly service?: { readonly name: string };
 }
 
 /** Changes within this time are read together, ms. */
@@ -51,31 +44,30 @@ export async function* followObject<R extends Reading<unknown>>(
   let last = await read();
   if (last === undefined) return;
   yield last;
-  const end = new AbortController();
-  const stop = (): void => end.abort();
-  signal?.addEventListener('abort', stop);
-  if (signal?.aborted) stop();
   let isChanged = false;
-  let isEnded = false;
+  let end: { readonly failure?: { readonly error: unknown } | undefined } | undefined;
   let wake = (): void => undefined;
-  const listen = async (after: number): Promise<void> => {
-    const events = swarm.events({ after, awaitsLeader, signal: end.signal });
-    for await (const { type, index, data } of events) {
-      const isNews = last && index >= last.index && last.isAbout(data as EventSubject);
-      if (type !== gap && !isNews) continue;
-      isChanged = true;
-      wake();
-    }
-  };
-  const listening = listen(last.index);
-  const onEnd = (): void => {
-    isEnded = true;
+  const onChange = (index = Infinity): void => {
+    if (last === undefined || index < last.index) return;
+    isChanged = true;
     wake();
   };
-  listening.then(onEnd, onEnd);
+  const onEnd: Listener['onEnd'] = (failure) => {
+    end ??= { failure };
+    wake();
+  };
+  const listen = ({ topic, index: after }: R): (() => void) =>
+    listenTo(swarm, awaitsLeader, { topic, after, onChange, onEnd });
+  if (signal?.aborted) return;
+  let leave = listen(last);
+  const stop = (): void => {
+    leave();
+    onEnd();
+  };
+  signal?.addEventListener('abort', stop);
   try {
     for (;;) {
-      if (!isChanged && !isEnded)
+      if (!isChanged && !end)
         await new Promise<void>((resolve) => {
           const timer = last?.needsPolling ? setTimeout(resolve, pollMs) : undefined;
           wake = () => {
@@ -84,17 +76,22 @@ export async function* followObject<R extends Reading<unknown>>(
           };
         });
       if (isChanged) await new Promise((resolve) => setTimeout(resolve, settleMs));
-      // rejects if the stream has failed
-      if (isEnded) return await listening;
+      if (end?.failure) throw end.failure.error;
+      if (end) return;
       const isPoll = !isChanged;
       isChanged = false;
       const before: R = last;
       last = await read();
       if (last === undefined) return;
+      // a hostname may lead to another node by now
+      if (last.topic !== before.topic && !end) {
+        leave();
+        leave = listen(last);
+      }
       if (!isPoll || !sameData(before.view, last.view)) yield last;
     }
   } finally {
     signal?.removeEventListener('abort', stop);
-    stop();
+    leave();
   }
 }

@@ -49,7 +49,7 @@ async function read({ swarm, name }: NodeInput, signal: AbortSignal): Promise<Re
       ...(isDrained && { remaining: left.length }),
     },
     index,
-    isAbout: (data) => data.id === id,
+    topic: `id ${id}`,
     needsPolling: left.length > 0,
   };
 }

@@ -16,7 +16,7 @@ async function read(
   const { result, index } = await swarm.askUntil('release.get', { id }, signal);
   const view = result as ReleaseView;
   // its progress has no events
-  return { view, index, isAbout: (data) => data.id === id, needsPolling: !hasEnded(view) };
+  return { view, index, topic: `id ${id}`, needsPolling: !hasEnded(view) };
 }
 
 function outcomeOf(view: ReleaseView): Outcome {

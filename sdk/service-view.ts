@@ -57,7 +57,7 @@ export async function readService(
       ...(status.Lost !== undefined && { lost: status.Lost }),
     },
     index: answer.index,
-    isAbout: ({ name, service }) => (service?.name ?? name) === Name,
+    topic: `name ${Name}`,
     // a restart loop ends with time, and the scheduler's errors have no events
     needsPolling: ['restart-loop', 'starting', 'pending'].includes(Reason),
     unprovenMs: status.MonitorMs,

@@ -67,7 +67,7 @@ async function read({ swarm, id }: TaskInput, signal: AbortSignal): Promise<Read
       ...(isLost && { isLost }),
     },
     index,
-    isAbout: (data) => data.id === ID,
+    topic: `id ${ID}`,
     // the scheduler's errors have no events, nor has the return of a stranded task
     needsPolling: state === 'pending' || Status.Reason === 'stranded',
   };

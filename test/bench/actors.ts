@@ -4,9 +4,10 @@ import { runInNewContext } from 'node:vm';
 import { type ActorRefFrom, createActor, waitFor } from 'xstate';
 import { serviceActor, Swarm } from '../../sdk/mod.ts';
 import { letIn } from '../support/bus-clients.ts';
-import { withManager } from '../support/one-manager.ts';
+import { type OneManager, withManager } from '../support/one-manager.ts';
+import { measureBusy } from './actors-busy.ts';
+import { entry } from './idle.ts';
 
-const services = 100;
 const actors = 1_000;
 const rounds = 10;
 const patienceMs = 300_000;
@@ -23,23 +24,28 @@ async function usedMb(): Promise<number> {
   return (heapUsed + external) / 2 ** 20;
 }
 
-/** 1,000 services as actors of one program, and 10,000 that are started and stopped. */
+/** 1,000 services as actors of one program, and 10,000 that are started and stopped. Containers are simulated. */
 export async function bench(progress: (line: string) => void): Promise<Record<string, number>> {
-  return withManager('actors', async ({ daemon, dir }) => {
+  const act = async ({ daemon, dir }: OneManager): Promise<Record<string, number>> => {
     const swarm = await Swarm.connect(await letIn(daemon.socket, dir, 'actors', 'services'));
+    const program = await letIn(daemon.socket, dir, 'program', 'read');
     try {
-      return await measure(swarm, progress);
+      return {
+        ...(await measure(swarm, progress)),
+        ...(await measureBusy(swarm, program, progress)),
+      };
     } finally {
       await swarm.close();
     }
-  });
+  };
+  return withManager('actors', act, { netns: '', entry });
 }
 
 async function measure(
   swarm: Swarm,
   progress: (line: string) => void,
 ): Promise<Record<string, number>> {
-  const names = Array.from({ length: services }, (_, n) => `s${n}`);
+  const names = Array.from({ length: actors }, (_, n) => `s${n}`);
   const TaskTemplate = { ContainerSpec: { Image: 'none' } };
   const Mode = { Replicated: { Replicas: 0 } };
   await Promise.all(
@@ -48,9 +54,7 @@ async function measure(
     ),
   );
   const start = async (): Promise<readonly ServiceActor[]> => {
-    const all = Array.from({ length: actors }, (_, n) =>
-      createActor(serviceActor, { input: { swarm, name: names[n % services] ?? '' } }).start(),
-    );
+    const all = names.map((name) => createActor(serviceActor, { input: { swarm, name } }).start());
     const isConverged = (actor: ServiceActor) =>
       waitFor(actor, (state) => state.matches('converged'), { timeout: patienceMs });
     await Promise.all(all.map(isConverged));

@@ -1,0 +1,114 @@
+// All objects that a connection follows share one event stream, so each event is parsed once, and wakes only those that it is about.
+
+import { entryIn } from '../domain/maps.ts';
+import { type ChangeEvent, type EventOptions, gap } from './events.ts';
+
+export interface EventSource {
+  events(options: EventOptions): AsyncGenerator<ChangeEvent, void>;
+}
+
+/** Selects the events of one object. A service's name also selects those of its tasks. */
+export type Topic = `id ${string}` | `name ${string}`;
+
+/** It never gets an event itself, so it cannot change one for another listener. */
+export interface Listener {
+  readonly topic: Topic;
+  /** It knows of all changes up to this index. */
+  readonly after: number;
+  /** @param index that of the event; undefined if events may have been missed */
+  readonly onChange: (index?: number) => void;
+  /** The stream has ended with its connection, or has failed. */
+  readonly onEnd: (failure?: { readonly error: unknown }) => void;
+}
+
+interface Subject {
+  readonly id?: string;
+  readonly name?: string;
+  readonly service?: { readonly name: string };
+}
+
+/** Limit for the topics whose latest event is remembered. */
+export const topicsKeptMax = 10_000;
+
+/** The routers of each connection, by whether they wait for a missing leader. */
+const routers = new WeakMap<EventSource, Map<boolean, EventRouter>>();
+
+/** Returns a function that removes the listener. The stream runs from the first listener to the last. */
+export function listenTo(
+  source: EventSource,
+  awaitsLeader: boolean,
+  listener: Listener,
+): () => void {
+  const own = entryIn(routers, source, () => new Map());
+  const running = own.get(awaitsLeader);
+  if (running?.isOpen) return running.add(listener);
+  const router = new EventRouter(source, { after: listener.after, awaitsLeader });
+  own.set(awaitsLeader, router);
+  return router.add(listener);
+}
+
+class EventRouter {
+  readonly #end = new AbortController();
+  readonly #listeners = new Map<Topic, Set<Listener>>();
+  /** The index of each topic's latest event. It may arrive between the read of an object and the addition of its listener. */
+  readonly #latest = new Map<Topic, number>();
+  /** `#latest` covers the events after this index. */
+  #knownAfter: number;
+
+  constructor(source: EventSource, options: EventOptions & { readonly after: number }) {
+    this.#knownAfter = options.after;
+    this.#read(source, options).then(
+      () => this.#close(),
+      (error: unknown) => this.#close({ error }),
+    );
+  }
+
+  get isOpen(): boolean {
+    return !this.#end.signal.aborted;
+  }
+
+  add(listener: Listener): () => void {
+    const { topic, after, onChange } = listener;
+    const same = entryIn(this.#listeners, topic, () => new Set()).add(listener);
+    const latest = this.#latest.get(topic) ?? 0;
+    if (after < this.#knownAfter) onChange();
+    else if (after < latest) onChange(latest);
+    return () => {
+      if (same.delete(listener) && same.size === 0) this.#listeners.delete(topic);
+      if (this.#listeners.size === 0) this.#close();
+    };
+  }
+
+  async #read(source: EventSource, options: EventOptions): Promise<void> {
+    const events = source.events({ ...options, signal: this.#end.signal });
+    for await (const { type, index, data } of events) {
+      if (type === gap || this.#latest.size >= topicsKeptMax) this.#forgetUpTo(index);
+      if (type === gap) for (const { onChange } of this.#all()) onChange();
+      const { id, name, service } = data as Subject;
+      const owner = service?.name ?? name;
+      if (id !== undefined) this.#route(`id ${id}`, index);
+      if (owner !== undefined) this.#route(`name ${owner}`, index);
+    }
+  }
+
+  #route(topic: Topic, index: number): void {
+    this.#latest.set(topic, index);
+    for (const { after, onChange } of this.#listeners.get(topic) ?? [])
+      if (index > after) onChange(index);
+  }
+
+  #forgetUpTo(index: number): void {
+    this.#latest.clear();
+    this.#knownAfter = index;
+  }
+
+  #all(): readonly Listener[] {
+    return [...this.#listeners.values()].flatMap((same) => [...same]);
+  }
+
+  #close(failure?: { readonly error: unknown }): void {
+    this.#end.abort();
+    this.#latest.clear();
+    for (const { onEnd } of this.#all()) onEnd(failure);
+  }
+}
