@@ -136,3 +136,9 @@ export interface Archive<T extends PlacedChange> {
 export class JournalError extends Error {
   override readonly name = 'JournalError';
 }
+
+/** A user of the bus whose connections are limited. */
+export interface LimitedUser {
+  /** The name of the client; undefined for a worker. */
+  readonly client?: string;
+}

@@ -172,6 +172,8 @@ export const subjects = {
   ],
   everything: 'natswarm.>',
   inboxPrefix: (node: string): string => `_INBOX_${node}`,
+  /** Tells a client's programs that their connections are being closed. Clients of every version may subscribe to their inbox. */
+  evicted: (client: string): string => `${subjects.inboxPrefix(client)}.evicted`,
   /** Returns the owner of an inbox; '' for none. */
   inboxOwner: (reply: string): string => /^_INBOX_(\w+)\../.exec(reply)?.[1] ?? '',
   /**

@@ -3,6 +3,7 @@ import { type ConnectionOptions, errors, type NatsConnection, wsconnect } from '
 import { p256 } from '@noble/curves/nist.js';
 import { probeName } from '../domain/clients/probe.ts';
 import { SwarmError } from './errors.ts';
+import { warnOfEvictions } from './evictions.ts';
 import { secretIn } from './key.ts';
 import { ClientLink, type ConnectOptions, connectionOptions } from './link.ts';
 import { AnySwarm } from './swarm.ts';
@@ -51,6 +52,7 @@ export class Swarm extends AnySwarm {
       throw Object.assign(new errors.AuthorizationError(message), { code, reason });
     });
     const link = new ClientLink(id, connection, { onWarning, diagnose: () => diagnose(dial, id) });
+    warnOfEvictions(link);
     let known: string | undefined;
     let renewedAt = Date.now();
     return new Swarm(link, {

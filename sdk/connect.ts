@@ -7,6 +7,7 @@ import { untilDone } from '../lib/scopes.ts';
 import type { Credentials } from './credentials.ts';
 import { Dialer } from './dialer.ts';
 import { SwarmError } from './errors.ts';
+import { warnOfEvictions } from './evictions.ts';
 import { ClientLink, type ConnectOptions, connectionOptions } from './link.ts';
 import { openConnection } from './nats-client.ts';
 
@@ -21,12 +22,14 @@ export async function connectWith(
   const connection = await untilDone(new AbortController().signal, (scope) =>
     connectOrDiagnose(credentials, scope),
   );
-  return new ClientLink(credentials.id, connection, {
+  const link = new ClientLink(credentials.id, connection, {
     ...options,
     newHolder: () =>
       `${hostname().replace(/[^\w.-]/g, '')}/${process.pid}/${randomUUID().slice(0, 8)}`,
     diagnose: (downMs, signal) => credentials.diagnose(downMs, signal),
   });
+  warnOfEvictions(link);
+  return link;
 }
 
 async function connectOrDiagnose(

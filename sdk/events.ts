@@ -8,6 +8,7 @@ import {
 import { gap, gapId, generationOf, isLater, placeAfter } from '../domain/model/event-id.ts';
 import type { RecordPlace } from '../domain/record-place.ts';
 import { SwarmError } from './errors.ts';
+import { EventQueue } from './event-queue.ts';
 import { warnOfFilter } from './filter-check.ts';
 import type { ClientLink } from './link.ts';
 import type { CallOptions, ChangeEvent, TypeSelector } from './types.ts';
@@ -104,12 +105,13 @@ async function* follow(
     return;
   }
 
-  const queue = new Queue<ChangeEvent | 'look'>(waitingMax, 'look');
+  const queue = new EventQueue<Msg | 'look'>(link.clock, waitingMax, 'look');
   const end = (): void => queue.end();
   const look = (): void => queue.add('look');
   signal?.addEventListener('abort', end, { once: true });
   const ends = [
-    ...heard.map((subject) => link.subscribe(subject, (message) => queue.add(eventIn(message)))),
+    // Parsing comes later, so that a response behind a burst of events does not wait for it.
+    ...heard.map((subject) => link.subscribe(subject, (message) => queue.add(message))),
     link.subscribe(leaderSubject, look),
     link.onReturn(look),
     link.onRefused((error) => queue.end(error)),
@@ -118,13 +120,16 @@ async function* follow(
   look();
   let last: Cursor | undefined;
   try {
-    for await (const next of queue)
+    for await (const next of queue) {
       if (next === 'look') {
         last = yield* missed(readPage, last?.place ?? begin, last?.generation ?? generation);
-      } else if (last === undefined || isLater(placeOf(next.id), last.place)) {
-        last = { place: placeOf(next.id), generation: generationOf(next.id) };
-        yield next;
+        continue;
       }
+      const event = eventIn(next);
+      if (event === undefined || (last && !isLater(placeOf(event.id), last.place))) continue;
+      last = { place: placeOf(event.id), generation: generationOf(event.id) };
+      yield event;
+    }
   } finally {
     signal?.removeEventListener('abort', end);
     for (const stop of ends) stop();
@@ -172,43 +177,13 @@ export function changeEventOf({ id, type, time, data }: SentEvent): ChangeEvent 
   return { id, index: placeOf(id).after, type, time, data: whole };
 }
 
-function eventIn(message: Msg): ChangeEvent {
+/** Undefined if the message is malformed. */
+function eventIn(message: Msg): ChangeEvent | undefined {
   const header = (name: string): string => message.headers?.get(`ce-${name}`) ?? '';
-  const [id, type, time] = [header('id'), header('type'), header('time')];
-  return changeEventOf({ id, type, time, data: message.json() });
-}
-
-/** Buffers events for the reader. Beyond the limit, `overflow` replaces them. */
-class Queue<T> implements AsyncIterable<T> {
-  readonly #max: number;
-  readonly #overflow: T;
-  #waiting: T[] = [];
-  #wake: () => void = () => undefined;
-  #isEnded = false;
-  #error: Error | undefined;
-
-  constructor(max: number, overflow: T) {
-    this.#max = max;
-    this.#overflow = overflow;
-  }
-
-  add(item: T): void {
-    if (this.#waiting.length === this.#max) this.#waiting = [this.#overflow];
-    this.#waiting.push(item);
-    this.#wake();
-  }
-  /** With an error, the reader throws it. */
-  end(error?: Error): void {
-    this.#error ??= error;
-    this.#isEnded = true;
-    this.#wake();
-  }
-  async *[Symbol.asyncIterator](): AsyncGenerator<T, void> {
-    while (!this.#isEnded) {
-      const next = this.#waiting.shift();
-      if (next !== undefined) yield next;
-      else await new Promise<void>((resolve) => (this.#wake = resolve));
-    }
-    if (this.#error !== undefined) throw this.#error;
+  try {
+    const [id, type, time] = [header('id'), header('type'), header('time')];
+    return changeEventOf({ id, type, time, data: message.json() });
+  } catch {
+    return undefined;
   }
 }

@@ -104,14 +104,16 @@ export class Lease {
     const { signal } = this.#end;
     const { leaseMs } = this.#request;
     while (!signal.aborted) {
-      // the leader counts from the request's arrival, so this copy gives up first
-      const validUntil = clock.now() + leaseMs;
+      const sentAt = clock.now();
       const isHeld = await this.#hold();
       if (signal.aborted) return;
       this.#isAnswered ||= isHeld !== undefined;
-      if (isHeld === true) this.#extend(validUntil);
+      // the leader counts from the request's arrival, so this copy gives up first
+      if (isHeld === true) this.#extend(sentAt + leaseMs);
       if (isHeld === false) this.#lose();
-      await pause(clock, isHeld ? leaseMs / (3 + this.spread / 2) : standbyPollMs, signal);
+      // a slow response has used up part of the lease, and must not postpone the next renewal
+      const dueAt = sentAt + leaseMs / (3 + this.spread / 2);
+      await pause(clock, isHeld ? Math.max(0, dueAt - clock.now()) : standbyPollMs, signal);
     }
   }
 

@@ -76,6 +76,8 @@ const swarmOf = ({ nodeId, manager, taskLogs = unsupported }: SimulatedFront): L
     taskLogs,
     leaderId: () => manager.leaderId(),
     realUse: () => manager.realUse,
+    // no node has directories
+    locate: async () => [],
     // all images come from a registry
     imagesMeant: async () => ({ images: [], silent: [] }),
     images: async (ids) => ids.map((id) => ({ nodeId: id, images: [], left: 0 })),

@@ -1,13 +1,16 @@
 import type { NatsConnection } from '@nats-io/nats-core';
 import { Agent } from '../actors/agent/agent.ts';
+import { StorageHandler } from '../actors/agent/storage-handler.ts';
 import { Manager } from '../actors/manager/manager.ts';
 import type { LogItem, LogReading } from '../actors/manager/remote/task-logs.ts';
+import { subjects } from '../bus/subjects.ts';
 import { withIngress } from '../domain/allocate/ingress.ts';
 import { errorText, Fault } from '../domain/errors.ts';
 import type { Client } from '../domain/model/client.ts';
 import { clusterSpecForInit } from '../domain/spec/cluster.ts';
 import type { Change } from '../domain/store/changes.ts';
 import { isNodeUp } from '../domain/store/lookups.ts';
+import { sharedScope } from '../lib/scopes.ts';
 import { Registry } from '../supervisors/registry.ts';
 import { MemoryArchive } from './archive.ts';
 import { connectionOn } from './client-connection.ts';
@@ -47,7 +50,7 @@ export class SimulatedSwarm {
     latencyMinMs: 0.1,
     latencyMaxMs: 0.3,
   });
-  readonly #end = new AbortController();
+  readonly #end = sharedScope();
   readonly #startedAt = Date.now();
   #unserve = (): void => undefined;
   /** The first error of the manager, an agent or a timer. */
@@ -152,10 +155,20 @@ export class SimulatedSwarm {
   }
 
   #startAgent({ id, engine, process }: SimulatedNode): void {
+    const runtime = this.#runtime(process, id);
+    const terms = { load: () => ({ generation: 0, epoch: 0 }), save: () => undefined };
+    // a task with a pinned volume starts only when the nodes have reported that they lack it
+    const storage = new StorageHandler({
+      storage: undefined,
+      clock: process.clock,
+      terms,
+      scope: this.#end.signal,
+    });
+    runtime.bus.subscribe(subjects.node(id, 'storage'), (message) => void storage.answer(message));
     new Agent({
-      ...this.#runtime(process, id),
+      ...runtime,
       executor: simulatedExecutor(engine),
-      epochStore: { load: () => ({ generation: 0, epoch: 0 }), save: () => undefined },
+      epochStore: terms,
       engineGraceMs: 0,
       log: () => undefined,
       onEscalate: this.#fail,

@@ -33,7 +33,10 @@ export const serviceHandlers: Handlers = {
     return { ...changed, Ignored, Warnings: [warning] };
   },
   'service.scale': (deps, { id, replicas }, caller) =>
-    change(deps, caller, id, patched({ Mode: { Replicated: { Replicas: replicas } } })),
+    change(deps, caller, id, (spec) => ({
+      ...patched({ Mode: { Replicated: { Replicas: replicas } } })(spec),
+      isScale: true,
+    })),
   'service.rollback': (deps, { id }, caller) =>
     change(deps, caller, id, () => ({ rollback: 'previous' })),
   async 'service.load'({ swarm }, { id: word, load }, caller) {

@@ -1,6 +1,6 @@
 import { limits } from '../../domain/limits.ts';
 import { background } from '../../lib/report.ts';
-import type { Unsubscribe } from '../ports.ts';
+import type { LimitedUser, Unsubscribe } from '../ports.ts';
 import { accounts } from './config.ts';
 import type { NatsLink } from './link.ts';
 import { connectionsOf, kick, serverOf } from './server-requests.ts';
@@ -8,7 +8,10 @@ import { connectionsOf, kick, serverOf } from './server-requests.ts';
 export interface NodeConnectionsOptions {
   /** A link of the system account. */
   readonly system: NatsLink;
-  readonly isLimited: (user: string) => boolean;
+  /** Undefined for a user without a limit. */
+  readonly limitedOf: (user: string) => LimitedUser | undefined;
+  /** Tells the programs of a client that they have too many connections. Resolves when the server has the message. */
+  readonly tell: (user: string) => Promise<void>;
   readonly report: (event: string, fields: object) => void;
 }
 
@@ -20,7 +23,7 @@ interface Connected {
 const nodesKnownMax = 65_536;
 
 /**
- * Limits the connections of each node to the server that `system` is connected to: an agent needs one. The oldest are closed,
+ * Limits the connections of each worker and client to the server that `system` is connected to. The oldest are closed,
  * since a node that has returned may have half-open ones. New connections are counted, and the server's list is read only when
  * a node may have too many.
  */
@@ -45,7 +48,7 @@ export class NodeConnections {
 
   #onConnected({ server, client }: Connected): void {
     const node = client?.user ?? '';
-    if (server?.id !== serverOf(this.#options.system) || !this.#options.isLimited(node)) return;
+    if (server?.id !== serverOf(this.#options.system) || !this.#options.limitedOf(node)) return;
     if (this.#counts.size >= nodesKnownMax) this.#counts.clear();
     this.#counts.set(node, this.#count(node) + 1);
     if (!this.#looking.has(node))
@@ -78,13 +81,27 @@ export class NodeConnections {
     const connections = await connectionsOf(system, wanted, limits.busConnectionsMax);
     const cids = connections.map(({ cid }) => cid);
     const old = cids.slice(0, -limits.busConnectionsPerNodeMax);
-    if (old.length > 0)
-      this.#options.report('connections_refused', {
-        member: node,
-        connections: old.length,
-        todo: 'check this node: its agent needs only one connection. If it is compromised, run docker node rm --force',
-      });
+    if (old.length > 0) await this.#announce(node, old.length);
     await kick(system, old);
     return cids.length - old.length;
+  }
+
+  async #announce(user: string, connections: number): Promise<void> {
+    const { limitedOf, report, tell } = this.#options;
+    const { client } = limitedOf(user) ?? {};
+    if (client === undefined)
+      return report('connections_refused', {
+        member: user,
+        connections,
+        todo: 'check this node: its agent needs only one connection. If it is compromised, run docker node rm --force',
+      });
+    report('connections_refused', {
+      client,
+      id: user,
+      connections,
+      todo: `a client may have ${limits.busConnectionsPerNodeMax} connections to a manager: give each program its own credentials with natswarm client create`,
+    });
+    // the limit holds even if nobody can be told
+    await tell(user).catch(() => undefined);
   }
 }

@@ -8,6 +8,7 @@ import { cutOff } from '../../bus/nats/server-requests.ts';
 import { waitForJetStream } from '../../bus/nats/server.ts';
 import { countConnections } from '../../bus/nats/server-requests.ts';
 import { UnauthenticatedConnections } from '../../bus/nats/unauthenticated.ts';
+import { subjects } from '../../bus/subjects.ts';
 import { limits } from '../../domain/limits.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { readings } from '../../lib/readings.ts';
@@ -66,8 +67,16 @@ export async function connectManager(
       group,
       ready: (limit) => waitForJetStream(logLink, limit),
       create: (first, copies) => stateLog.createIfMissing(first, copies),
-      limit: (isLimited) => {
-        new NodeConnections({ system, isLimited, report: warning(report) }).watch();
+      limit: (limitedOf) => {
+        const tell = (id: string): Promise<void> => {
+          bus.publishJson(
+            subjects.evicted(id),
+            { connectionsMax: limits.busConnectionsPerNodeMax },
+            {},
+          );
+          return bus.flush();
+        };
+        new NodeConnections({ system, limitedOf, tell, report: warning(report) }).watch();
       },
       cutOff: (nodeId) => cutOff(system, nodeId, limits.busConnectionsMax),
       close,

@@ -43,7 +43,7 @@ const operationRights = operationsWhere(({ permission }) => permission !== 'any'
 const serviceRights = operationsWhere(
   ({ permission }, name) => name.startsWith('service.') && permission !== 'admin',
 );
-const rootRights = [
+export const rootRights: readonly string[] = [
   'admin',
   'services',
   'service',

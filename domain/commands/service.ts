@@ -23,7 +23,13 @@ import { runsPlugin } from '../model/plugin.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { uncheckedPortWarnings } from '../network/host-listeners.ts';
 import { runFields, type ServiceFields, withFields } from '../orchestrate/next-version.ts';
-import { isGated, rollbackSpecOf, scaledDuringRollout, updatedTo } from '../orchestrate/gates.ts';
+import {
+  isGated,
+  rollbackSpecOf,
+  scaledDuringRollout,
+  scaledDuringUpdate,
+  updatedTo,
+} from '../orchestrate/gates.ts';
 import { isActive, isPaused } from '../orchestrate/update-state.ts';
 import { checkVolumeSettings } from '../recovery/volume-labels.ts';
 import { backupPlanOf, checkBackupLabels } from '../spec/backup-labels.ts';
@@ -168,6 +174,7 @@ const updateFields = {
   id: field.id,
   images: field.raw,
   version: field.whole,
+  isScale: field.flag,
   ...specFields,
   ...textFields('rollback', 'registryAuth', 'registryAuthFrom'),
 } as const;
@@ -297,7 +304,8 @@ export const serviceUpdateWith = (adjust: (spec: ServiceSpec) => ServiceSpec): C
       ? rolledBack(view, service, spec, ctx)
       : { ...updatedTo(service, spec), ...claims };
     checkSpecVersion(service, body.version);
-    const scaled = rollback ? undefined : scaledDuringRollout(service, spec);
+    const ofBus = body.isScale ? scaledDuringUpdate(view, service, spec) : undefined;
+    const scaled = rollback ? undefined : (ofBus ?? scaledDuringRollout(service, spec));
     const change: Change = scaled
       ? { op: 'patch', kind: 'service', id, fields: scaled }
       : withFields(service, next, ctx.now);

@@ -116,7 +116,7 @@ export const objectOperations = {
   },
   'service.scale': {
     ...serviceChange,
-    summary: 'set the number of tasks of a service',
+    summary: 'set the number of tasks of a service; a running or paused update stays as it is',
     request: { id, replicas: needs(whole, 'the number of tasks that the service should have') },
   },
   'service.load': {

@@ -2,6 +2,7 @@
 // `previousSpec` remains the last version that passed its own, whatever other updates arrive.
 
 import { withNewerAuth } from '../images/credentials.ts';
+import { isJob } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import { withSortedPorts } from '../model/ports.ts';
 import type { ServiceSpec } from '../model/spec.ts';
@@ -11,7 +12,8 @@ import { canaryOf } from '../spec/canary-labels.ts';
 import { jobBefore, updateCheckOf } from '../spec/gate-labels.ts';
 import { withQuorumOf } from '../spec/quorum-label.ts';
 import { isAsleep, scaleRuleOf } from '../spec/scale-labels.ts';
-import { specDifference } from './dirty.ts';
+import type { View } from '../store/view.ts';
+import { outdatedTasksOf, specDifference } from './dirty.ts';
 import { isActive, isPaused, isRollback } from './update-state.ts';
 
 const hasGates = ({ Labels }: ServiceSpec): boolean =>
@@ -77,16 +79,32 @@ export function scaledDuringRollout(service: Service, spec: ServiceSpec) {
     return undefined;
   const templateOf = (one: ServiceSpec) => templateFrom({ ...service, spec: withSortedPorts(one) });
   if (!sameData(templateOf(spec), templateOf(service.spec))) return undefined;
-  const previousSpec = service.previousSpec && { ...service.previousSpec, Mode };
-  return { spec, previousSpec, scaled: undefined };
+  return resized({ ...service, spec }, Mode);
 }
+
+/** The same for the bus operation `service.scale`, which leaves every unfinished update as it is, also one that has yet to begin. */
+export function scaledDuringUpdate(view: View, service: Service, { Mode }: ServiceSpec) {
+  const isUnfinished =
+    isActive(service) ||
+    isPaused(service) ||
+    (service.updateStatus === undefined && outdatedTasksOf(view, service).length > 0);
+  return isUnfinished && service.moving === undefined && !isJob(service)
+    ? resized(service, Mode)
+    : undefined;
+}
+
+const resized = ({ spec, previousSpec }: Service, Mode: ServiceSpec['Mode']) => ({
+  spec: { ...spec, Mode },
+  previousSpec: previousSpec && { ...previousSpec, Mode },
+  scaled: undefined,
+});
 
 /** The spec that a rollback restores: the previous version, at the size that autoscaling has reached since, with the newest credential and the present cluster. */
 export function rollbackSpecOf({ spec, previousSpec, scaled }: Service): ServiceSpec | undefined {
   if (previousSpec === undefined) return undefined;
-  const resized = { ...previousSpec, Mode: spec.Mode };
+  const sized = { ...previousSpec, Mode: spec.Mode };
   const keepsSize =
     isAsleep(previousSpec) ||
-    (scaled?.to === 0 ? isAsleep(resized) : scaled !== undefined && scaleRuleOf(previousSpec));
-  return withQuorumOf(spec, withNewerAuth(keepsSize ? resized : previousSpec, spec));
+    (scaled?.to === 0 ? isAsleep(sized) : scaled !== undefined && scaleRuleOf(previousSpec));
+  return withQuorumOf(spec, withNewerAuth(keepsSize ? sized : previousSpec, spec));
 }

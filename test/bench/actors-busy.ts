@@ -7,9 +7,7 @@ import { createInterface } from 'node:readline';
 import type { Swarm } from '../../sdk/mod.ts';
 import { until } from '../support/engine.ts';
 import type { Cost, Setup } from './actors-program.ts';
-import { median } from './statistics.ts';
 
-const rounds = Number(process.env["R"] ?? 5);
 const burstTasks = 2_000;
 const sdk = process.env['ACTORS_SDK'] ?? new URL('../../sdk/mod.js', import.meta.url).href;
 
@@ -36,7 +34,7 @@ async function costOf(identity: string, setup: Setup, act: () => Promise<unknown
 }
 
 /** Another service gets its tasks. Events arrive in order, so the change of s0 marks their end. */
-async function duringBurst(swarm: Swarm, identity: string, setup: Setup): Promise<Cost> {
+export async function duringBurst(swarm: Swarm, identity: string, setup: Setup): Promise<Cost> {
   const spec = {
     Name: 'burst',
     TaskTemplate: { ContainerSpec: { Image: 'none' } },
@@ -56,34 +54,7 @@ async function duringBurst(swarm: Swarm, identity: string, setup: Setup): Promis
   return cost;
 }
 
-const changingEach = (swarm: Swarm, identity: string, actors: number): Promise<Cost> =>
+export const changingEach = (swarm: Swarm, identity: string, actors: number): Promise<Cost> =>
   costOf(identity, { actors, awaited: actors }, () =>
     Promise.all(Array.from({ length: actors }, (_, n) => change(swarm, n))),
   );
-
-/** @param swarm has the services s0 to s999 */
-export async function measureBusy(
-  swarm: Swarm,
-  identity: string,
-  progress: (line: string) => void,
-): Promise<Record<string, number>> {
-  const all = [];
-  for (let round = 1; round <= rounds; round++) {
-    const costs = {
-      one: await duringBurst(swarm, identity, { actors: 1, awaited: 1 }),
-      many: await duringBurst(swarm, identity, { actors: 1_000, awaited: 1 }),
-      consumer: await duringBurst(swarm, identity, { actors: 1, awaited: 1, hasConsumer: true }),
-      hundred: await changingEach(swarm, identity, 100),
-      thousand: await changingEach(swarm, identity, 1_000),
-    };
-    const texts = Object.entries(costs).map(([name, { cpuMs }]) => `${name} ${cpuMs.toFixed(0)}`);
-    progress(`round ${round}, ms of CPU: ${texts.join(', ')}`);
-    all.push(costs);
-  }
-  return {
-    burstRatio: median(all.map(({ one, many }) => many.cpuMs / one.cpuMs)),
-    burstBlockMs: Math.max(...all.map(({ many }) => many.blockMs)),
-    changesRatio: median(all.map(({ hundred, thousand }) => thousand.cpuMs / hundred.cpuMs)),
-    lostLeases: all.reduce((sum, { consumer }) => sum + consumer.lostLeases, 0),
-  };
-}

@@ -5,11 +5,13 @@ import { type ActorRefFrom, createActor, waitFor } from 'xstate';
 import { serviceActor, Swarm } from '../../sdk/mod.ts';
 import { letIn } from '../support/bus-clients.ts';
 import { type OneManager, withManager } from '../support/one-manager.ts';
-import { measureBusy } from './actors-busy.ts';
+import { changingEach, duringBurst } from './actors-busy.ts';
 import { entry } from './idle.ts';
+import { median } from './statistics.ts';
 
 const actors = 1_000;
 const rounds = 10;
+const busyRounds = 5;
 const patienceMs = 300_000;
 const restMs = 2_000;
 
@@ -76,4 +78,31 @@ async function measure(
   const leakMb = (await usedMb()) - before;
   progress(`${rounds * actors} were started and stopped: ${leakMb.toFixed(1)} MB more`);
   return { mb, convergedS, leakMb };
+}
+
+/** @param swarm has the services s0 to s999 */
+async function measureBusy(
+  swarm: Swarm,
+  identity: string,
+  progress: (line: string) => void,
+): Promise<Record<string, number>> {
+  const all = [];
+  for (let round = 1; round <= busyRounds; round++) {
+    const costs = {
+      one: await duringBurst(swarm, identity, { actors: 1, awaited: 1 }),
+      many: await duringBurst(swarm, identity, { actors: 1_000, awaited: 1 }),
+      consumer: await duringBurst(swarm, identity, { actors: 1, awaited: 1, hasConsumer: true }),
+      hundred: await changingEach(swarm, identity, 100),
+      thousand: await changingEach(swarm, identity, 1_000),
+    };
+    const texts = Object.entries(costs).map(([name, { cpuMs }]) => `${name} ${cpuMs.toFixed(0)}`);
+    progress(`round ${round}, ms of CPU: ${texts.join(', ')}`);
+    all.push(costs);
+  }
+  return {
+    burstRatio: median(all.map(({ one, many }) => many.cpuMs / one.cpuMs)),
+    burstBlockMs: Math.max(...all.map(({ many }) => many.blockMs)),
+    changesRatio: median(all.map(({ hundred, thousand }) => thousand.cpuMs / hundred.cpuMs)),
+    lostLeases: all.reduce((sum, { consumer }) => sum + consumer.lostLeases, 0),
+  };
 }

@@ -142,3 +142,35 @@ describe('after a CA rotation', () => {
     await until(() => frozen.swarm.connection.state.status === 'connected', 60_000, 'its return');
   });
 });
+
+test('nine programs with one credential are each warned, and the log names their client', async () => {
+  const dir = await letIn(manager.daemon.socket, manager.dir, 'shared', 'read');
+  const warnings = Array.from({ length: 9 }, (): string[] => []);
+  const programs: Swarm[] = [];
+  try {
+    for (const own of warnings) {
+      // a response of the managers can be sent to any inbox of a client, and must not pass for the notice
+      if (programs.length === 7) await forgeNotice(dir);
+      expect(warnings.flat()).toEqual([]);
+      programs.push(await Swarm.connect(dir, { onWarning: (text) => own.push(text) }));
+      if (programs.length < 9) await programs.at(-1)?.call('client.self', {});
+    }
+    await until(() => warnings.every((own) => own.length > 0), 30_000, 'a warning for each');
+  } finally {
+    await Promise.all(programs.map((swarm) => swarm.close()));
+  }
+  const warning = expect.stringMatching(/more than 8 connections .* "natswarm client create"/);
+  expect(warnings).toEqual(Array(9).fill([warning]));
+  const lines = manager.daemon.log().match(/^.*connections_refused.*$/gm);
+  expect(lines?.[0]).toMatch(/"client":"shared".*natswarm client create/);
+  expect(lines?.join()).not.toContain('node rm');
+});
+
+async function forgeNotice(dir: string): Promise<void> {
+  const { id, bus } = await connectPlain(dir);
+  const reply = `_INBOX_${id}.evicted`;
+  const replies = bus.subscribe(reply, { max: 1 });
+  bus.publish(`natswarm.v1.client.${id}.client.self`, '{}', { reply });
+  await replies.closed;
+  await bus.close();
+}

@@ -16,10 +16,10 @@ beforeAll(async () => {
   bus = await TestBus.start();
   await bus.serveAuth();
   const system = await bus.link('system');
-  const isLimited = (user: string): boolean => user.startsWith('worker');
   new NodeConnections({
     system,
-    isLimited,
+    limitedOf: (user) => (user.startsWith('worker') ? {} : undefined),
+    tell: () => Promise.resolve(),
     report: (event, fields) => reports.push({ event, ...fields }),
   }).watch();
   await system.connection().flush();

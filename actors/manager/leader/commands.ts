@@ -13,6 +13,7 @@ import { decideOnce } from '../../../domain/commands/once.ts';
 import type { SentLoad } from '../../../domain/commands/service.ts';
 import { refusedFor } from '../../../domain/disk-room.ts';
 import { Fault } from '../../../domain/errors.ts';
+import type { Lease } from '../../../domain/kinds/lease.ts';
 import { limits } from '../../../domain/limits.ts';
 import { newMeshPorts, refuseHeldPorts } from '../../../domain/network/host-listeners.ts';
 import { dependencySpecFrom } from '../../../domain/spec/dependency.ts';
@@ -20,7 +21,7 @@ import { networkPluginIn } from '../../../domain/spec/network.ts';
 import { background } from '../../../lib/report.ts';
 import { tracer } from '../../../lib/tracer.ts';
 import type { NetworkDrivers, SecretDrivers } from '../ports.ts';
-import type { Committed, Decide } from './committer.ts';
+import type { Committed, Committer, Decide } from './committer.ts';
 import { nextRun } from './next-run.ts';
 import { findListeners, type PortCheckPorts, UncheckedPorts } from './port-check.ts';
 import type { TermPorts } from './ports.ts';
@@ -28,8 +29,9 @@ import type { Origin } from './proposal.ts';
 import type { CaReconciler } from './reconcile/ca.ts';
 
 export interface LeaderCommandsPorts
-  extends Pick<TermPorts, 'bus' | 'committer' | 'room' | 'random' | 'report'>,
+  extends Pick<TermPorts, 'bus' | 'room' | 'random' | 'report'>,
     Omit<PortCheckPorts, 'bus'> {
+  readonly committer: Pick<Committer, 'propose' | 'now' | 'isCertain'>;
   /** Runs a command as soon as this manager may answer for the cluster; rejects with a Fault. */
   readonly command: (name: string, body: unknown) => Promise<Committed<unknown>>;
   readonly newJoinToken: CommandContext['newJoinToken'];
@@ -38,7 +40,7 @@ export interface LeaderCommandsPorts
   readonly secretDrivers?: SecretDrivers | undefined;
   readonly networkDrivers?: NetworkDrivers | undefined;
   readonly ca: Pick<CaReconciler, 'inquire'> | undefined;
-  readonly leases: { renew(body: unknown): void };
+  readonly leases: { renew(body: unknown): Lease | undefined };
   readonly autoscaler: { takeLoad(sent: SentLoad): void };
 }
 
@@ -68,7 +70,8 @@ export class LeaderCommands {
     const { committer, report, newJoinToken, newUnlockKey, random, room } = this.#ports;
     const refused = refusedFor(name, room());
     if (refused !== undefined) throw refused;
-    if (name === 'lease.hold') this.#ports.leases.renew(body);
+    const renewed = name === 'lease.hold' ? this.#renew(body) : undefined;
+    if (renewed !== undefined) return renewed;
     const sender = senderIn(body);
     const given = { newJoinToken, newUnlockKey, random, nextRun, sender: sender?.by };
     const context = { ...given, now: committer.now(), newId: () => '' };
@@ -88,6 +91,18 @@ export class LeaderCommands {
     report('command', about, 'debug');
     return done;
   };
+
+  /** A renewal writes nothing, so it need not wait for the records of a busy swarm. Undefined if the command has to be decided. */
+  #renew(body: unknown): Committed<unknown> | undefined {
+    const lease = this.#ports.leases.renew(body);
+    if (lease === undefined) return undefined;
+    const holder = lease.holder?.id;
+    return this.#ports.committer.isCertain(
+      (view) => view.get('lease', lease.id)?.holder?.id === holder,
+    )
+      ? { result: { holder }, index: lease.meta.version }
+      : undefined;
+  }
 
   /** Asks the nodes before a decision publishes new ports. */
   async #propose(decide: DecideCommand, origin: Origin): Promise<Committed<unknown>> {

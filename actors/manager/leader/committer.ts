@@ -115,6 +115,13 @@ export class Committer {
     return this.#epoch;
   }
 
+  /** Whether this holds now, whatever becomes of the record in flight. False if only a record could prove that. */
+  isCertain(holds: (view: View) => boolean): boolean {
+    const { replica, generation, isNewest } = this.#ports;
+    if (this.#stopped !== undefined || this.#isFinishing || !isNewest()) return false;
+    return !isClosed(replica.store, generation) && holds(replica.store) && holds(this.#draft);
+  }
+
   /** Appends the record that names this node leader of the next epoch, with the changes that must be in it. */
   claim(decide: Decide<undefined>): Promise<Committed<undefined>> {
     this.#epoch = this.#ports.replica.epoch + 1;

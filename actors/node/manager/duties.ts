@@ -42,7 +42,9 @@ export function followState(
   seen.noteStarts(manager.view(), nodeId);
   links.limit((id) => {
     const view = manager.view();
-    return view.node(id)?.role === 'worker' || clientOf(view, id) !== undefined;
+    const client = clientOf(view, id);
+    if (client !== undefined) return { client: client.spec.Name };
+    return view.node(id)?.role === 'worker' ? {} : undefined;
   });
   const lockKeys = persist(() => {
     if (own.applyLock(lockOf(manager.view())))

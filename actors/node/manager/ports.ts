@@ -1,5 +1,12 @@
 import type { StartAnswer, StartTold } from '../../../bus/bodies.ts';
-import type { Bus, Checkpoint, Journal, LogGroup, StateLog } from '../../../bus/ports.ts';
+import type {
+  Bus,
+  Checkpoint,
+  Journal,
+  LimitedUser,
+  LogGroup,
+  StateLog,
+} from '../../../bus/ports.ts';
 import type { ManagerAddress } from '../../../domain/ca/membership.ts';
 import type { DiskSpace } from '../../../domain/disk-room.ts';
 import type { RoutePeer } from '../../../domain/members/form.ts';
@@ -76,8 +83,8 @@ export interface ManagerLinks {
   ready(scope: AbortSignal): Promise<void>;
   /** Makes the log if it does not exist: its first record, and how many copies it begins with. */
   create(first?: number, copies?: number): Promise<unknown>;
-  /** Each of these nodes may have a few connections to the server only. */
-  limit(isLimited: (nodeId: string) => boolean): void;
+  /** Each of these workers and clients may have a few connections to the server only. */
+  limit(limitedOf: (id: string) => LimitedUser | undefined): void;
   /** Closes a node's connections to the server; it is authenticated again when it returns. Returns their number. */
   cutOff(nodeId: string): Promise<number>;
   close(): Promise<void>;

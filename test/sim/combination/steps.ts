@@ -1,5 +1,8 @@
+import assert from 'node:assert/strict';
+import type { Service } from '../../../domain/model/objects.ts';
 import { planScale } from '../../../domain/orchestrate/autoscale.ts';
 import { planSleep, planWake } from '../../../domain/orchestrate/sleep.ts';
+import { isActive, isPaused } from '../../../domain/orchestrate/update-state.ts';
 import { Balance } from '../../../domain/schedule/balance.ts';
 import { scaleRuleOf } from '../../../domain/spec/scale-labels.ts';
 import { range } from '../../support/tier.ts';
@@ -8,6 +11,23 @@ import { http } from '../../unit/domain/proxy/world.ts';
 import { reboot } from './reboot.ts';
 import { imageOf, replicasMax, type Scenario } from './scenario.ts';
 import { siteHosts } from './visitor.ts';
+
+/** A program's scale must neither resume an update nor change what a rollback restores. */
+function scaleOnBus(world: Scenario['world'], count: number): void {
+  const before = world.service('web');
+  const spec = { ...before.spec, ...replicas(count) };
+  world.send('service.update', { id: 'web', version: before.meta.version, spec, isScale: true });
+  if (before.moving || !(isActive(before) || isPaused(before))) return;
+  const updateOf = ({ updateStatus, previousSpec }: Service) => [
+    updateStatus,
+    previousSpec?.TaskTemplate,
+  ];
+  assert.deepEqual(
+    updateOf(world.service('web')),
+    updateOf(before),
+    'a scale has changed an update',
+  );
+}
 
 /** What users, the load and faults do to a cluster. A new feature adds its operations here, and its rules to `guarantees.ts`. */
 export const steps = {
@@ -38,7 +58,10 @@ export const steps = {
     world.send('secret.renew', { spec: { Name: 'key', Data: btoa(world.newId()) } });
   },
   scale({ world, random, features }) {
-    if (!features.isGlobal) world.request('web', replicas(random.int(0, replicasMax)));
+    if (features.isGlobal) return;
+    const count = random.int(0, replicasMax);
+    if (count % 2 === 0) world.request('web', replicas(count));
+    else scaleOnBus(world, count);
   },
   autoscale({ world, random }) {
     const [target] = scaleRuleOf(world.service('web').spec)?.targets ?? [];

@@ -3,6 +3,7 @@ import { EventFeed, toldEvent } from '../../../api/clients/event-feed.ts';
 import { filterError, matchesFilter } from '../../../domain/events/filter.ts';
 import type { RecordPlace } from '../../../domain/record-place.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
+import { systemClock } from '../../../lib/clock.ts';
 import { SwarmError } from '../../../sdk/errors.ts';
 import { changeEventOf, type EventOptions, followEvents } from '../../../sdk/events.ts';
 import type { ClientLink } from '../../../sdk/link.ts';
@@ -27,6 +28,7 @@ function manager() {
           name === 'client.self' ? { Events: ['natswarm.v1.event.*.*.*.*'] } : pageAfter(from),
         index: 12,
       }),
+    clock: systemClock,
     warn: (text: string) => warnings.push(text),
     onRefused: (listener: (error: SwarmError) => void) => {
       refusals.push(listener);

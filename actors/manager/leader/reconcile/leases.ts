@@ -20,14 +20,16 @@ export class Leases implements ClusterReconciler {
 
   /**
    * Called when `lease.hold` arrives, before it is decided. Otherwise the lease could end between its decision and this note, although
-   * its holder is told that it has been renewed.
+   * its holder is told that it has been renewed. Returns the lease if the sender holds it.
    */
-  renew(body: unknown): void {
+  renew(body: unknown): Lease | undefined {
     const { client, purpose, name, holder } = (body ?? {}) as Record<string, string | undefined>;
     const id = leaseId(String(client), purpose as LeasePurpose, String(name));
     const { view, clock } = this.#ports;
-    if (holder !== undefined && view.get('lease', id)?.holder?.id === holder)
-      this.#heardAt.set(id, clock.now());
+    const lease = view.get('lease', id);
+    if (holder === undefined || lease?.holder?.id !== holder) return undefined;
+    this.#heardAt.set(id, clock.now());
+    return lease;
   }
 
   readonly observe = (applied: readonly Applied[]): boolean => {

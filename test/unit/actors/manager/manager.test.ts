@@ -2,6 +2,9 @@ import { expect, test } from '@jest/globals';
 import { Manager } from '../../../../actors/manager/manager.ts';
 import type { ManagerEvent } from '../../../../actors/manager/ports.ts';
 import type { Journal } from '../../../../bus/ports.ts';
+import { clusterSpecForInit } from '../../../../domain/spec/cluster.ts';
+import { type Change, patchOf } from '../../../../domain/store/changes.ts';
+import { simulatedCluster } from '../../../../simulation/first-objects.ts';
 import { Registry } from '../../../../supervisors/registry.ts';
 import { runUntil } from '../../../../simulation/drive.ts';
 import { noFaults, SimLog } from '../../../../simulation/log.ts';
@@ -10,17 +13,17 @@ import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 
 const reject = (): Promise<never> => Promise.reject(new Error('EIO'));
 
-/** The only manager of its cluster, on a disk that takes nothing. */
-async function buildLone() {
+/** The only manager of its cluster, by default on a disk that takes nothing. */
+async function buildLone(write: () => Promise<void> = reject) {
   const clock = new VirtualClock();
   const reports: string[] = [];
   const events: ManagerEvent[] = [];
   const journal: Journal = {
     load: () => Promise.resolve({ records: [] }),
     append: () => undefined,
-    flush: reject,
-    checkpoint: reject,
-    close: reject,
+    flush: write,
+    checkpoint: write,
+    close: write,
   };
   const manager = await Manager.open({
     nodeId: 'a',
@@ -86,4 +89,31 @@ test('a fail-fast read waits for a leader only during the first 5 s without one'
   expect([await waitedMs(true), await waitedMs(true), await waitedMs(false)]).toEqual([
     5_000, 0, 5_000,
   ]);
+});
+
+test('the renewal of a lease does not wait for the record in flight, unless that ends the lease', async () => {
+  const { manager, clock } = await buildLone(() => Promise.resolve());
+  const write = (...changes: Change[]) => manager.propose(() => ({ changes, result: undefined }));
+  const body = { client: 'c', purpose: 'actor', name: 'a', holder: 'h', leaseMs: 3_000 };
+  const cluster = simulatedCluster(clusterSpecForInit({}));
+  const client = { id: 'c', spec: { Name: 'c', Allow: [] } };
+  void write({ op: 'put', kind: 'cluster', object: cluster }, {
+    op: 'put',
+    kind: 'client',
+    object: client,
+  } as Change);
+  await runUntil(clock, 1_100);
+  void manager.command('lease.hold', body);
+  await runUntil(clock, 1_200);
+  const renewalMs = async (): Promise<number> => {
+    await runUntil(clock, clock.now());
+    const since = clock.now();
+    const renewed = manager.command('lease.hold', body).then(() => clock.now() - since);
+    await runUntil(clock, since + 100);
+    return renewed;
+  };
+  void write(patchOf('client', 'c', { barredUntil: 0 }));
+  expect(await renewalMs()).toBe(0);
+  void manager.command('lease.release', body);
+  expect(await renewalMs()).toBeGreaterThan(0);
 });

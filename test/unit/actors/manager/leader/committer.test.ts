@@ -352,3 +352,23 @@ test('a proposal that can wait shares the next record of others, but never waits
   const indexes = (await Promise.all([alone, riding, other, last])).map(({ index }) => index);
   expect(indexes).toEqual([2, 4, 4, 5]);
 });
+
+test('a fact is certain only if it holds with and without the record in flight, and nobody else can have written', async () => {
+  const { committer, newest, go } = await buildLeading();
+  void committer.propose(put('n1'));
+  await go(100);
+  void committer.propose(put('n2'));
+  const isCertain = (id: string, exists: boolean): boolean =>
+    committer.isCertain((view) => (view.node(id) !== undefined) === exists);
+  expect([isCertain('n1', true), isCertain('n2', true), isCertain('n2', false)]).toEqual([
+    true,
+    false,
+    false,
+  ]);
+  await go(100);
+  newest.value = false;
+  expect(isCertain('n1', true)).toBe(false);
+  newest.value = true;
+  committer.retire();
+  expect(isCertain('n1', true)).toBe(false);
+});
