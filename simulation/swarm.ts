@@ -10,6 +10,7 @@ import type { Client } from '../domain/model/client.ts';
 import { clusterSpecForInit } from '../domain/spec/cluster.ts';
 import type { Change } from '../domain/store/changes.ts';
 import { isNodeUp } from '../domain/store/lookups.ts';
+import { background } from '../lib/report.ts';
 import { sharedScope } from '../lib/scopes.ts';
 import { Registry } from '../supervisors/registry.ts';
 import { MemoryArchive } from './archive.ts';
@@ -164,7 +165,9 @@ export class SimulatedSwarm {
       terms,
       scope: this.#end.signal,
     });
-    runtime.bus.subscribe(subjects.node(id, 'storage'), (message) => void storage.answer(message));
+    runtime.bus.subscribe(subjects.node(id, 'storage'), (message) =>
+      background(storage.answer(message), runtime.report, 'storage_not_answered'),
+    );
     new Agent({
       ...runtime,
       executor: simulatedExecutor(engine),

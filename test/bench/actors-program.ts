@@ -3,6 +3,7 @@
 
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { createActor, waitFor } from 'xstate';
+import type * as Sdk from '../../sdk/mod.ts';
 
 export interface Setup {
   readonly actors: number;
@@ -19,7 +20,7 @@ export interface Cost {
 
 const [sdk = '', identity, json = ''] = process.argv.slice(2);
 const { actors, awaited, hasConsumer } = JSON.parse(json) as Setup;
-const { Swarm, serviceActor, succeeded } = (await import(sdk)) as typeof import('../../sdk/mod.ts');
+const { Swarm, serviceActor, succeeded } = (await import(sdk)) as typeof Sdk;
 const swarm = await Swarm.connect(identity);
 
 let lostLeases = 0;

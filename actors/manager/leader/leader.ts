@@ -133,13 +133,7 @@ export class Leader {
     const leases = new Leases(shared);
     this.#logServers = new LogServersReconciler(shared);
     this.#autoscaler = new Autoscaler(shared);
-    this.commands = new LeaderCommands({
-      ...shared,
-      committer: this.committer,
-      ca,
-      leases,
-      autoscaler: this.#autoscaler,
-    });
+    this.commands = new LeaderCommands({ ...shared, ca, leases, autoscaler: this.#autoscaler });
     this.#reconcilers = new Reconcilers({
       ...shared,
       objects: [...objectReconcilers, nodePlans((id) => this.#dispatcher?.mayBeBack(id) ?? true)],

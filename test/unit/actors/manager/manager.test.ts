@@ -96,7 +96,7 @@ test('the renewal of a lease does not wait for the record in flight, unless that
   const write = (...changes: Change[]) => manager.propose(() => ({ changes, result: undefined }));
   const body = { client: 'c', purpose: 'actor', name: 'a', holder: 'h', leaseMs: 3_000 };
   const cluster = simulatedCluster(clusterSpecForInit({}));
-  const client = { id: 'c', spec: { Name: 'c', Allow: [] } };
+  const client = { id: 'c', spec: { Name: 'c', Allow: [], Labels: {} } };
   void write({ op: 'put', kind: 'cluster', object: cluster }, {
     op: 'put',
     kind: 'client',
