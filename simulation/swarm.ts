@@ -1,5 +1,6 @@
 import type { NatsConnection } from '@nats-io/nats-core';
 import { Agent } from '../actors/agent/agent.ts';
+import { Prefetcher } from '../actors/agent/prefetcher.ts';
 import { StorageHandler } from '../actors/agent/storage-handler.ts';
 import { Manager } from '../actors/manager/manager.ts';
 import type { LogItem, LogReading } from '../actors/manager/remote/task-logs.ts';
@@ -158,19 +159,21 @@ export class SimulatedSwarm {
   #startAgent({ id, engine, process }: SimulatedNode): void {
     const runtime = this.#runtime(process, id);
     const terms = { load: () => ({ generation: 0, epoch: 0 }), save: () => undefined };
-    // a task with a pinned volume starts only when the nodes have reported that they lack it
-    const storage = new StorageHandler({
-      storage: undefined,
-      clock: process.clock,
-      terms,
-      scope: this.#end.signal,
-    });
-    runtime.bus.subscribe(subjects.node(id, 'storage'), (message) =>
-      background(storage.answer(message), runtime.report, 'storage_not_answered'),
-    );
+    const executor = simulatedExecutor(engine);
+    const ports = { clock: process.clock, scope: this.#end.signal };
+    const handlers = [
+      // a task with a pinned volume starts only when the nodes have reported that they lack it
+      ['storage', new StorageHandler({ ...ports, storage: undefined, terms })],
+      // a release waits until the nodes have its images
+      ['image', new Prefetcher({ ...ports, executor })],
+    ] as const;
+    for (const [verb, handler] of handlers)
+      runtime.bus.subscribe(subjects.node(id, verb), (message) =>
+        background(handler.answer(message), runtime.report, 'request_not_answered'),
+      );
     new Agent({
       ...runtime,
-      executor: simulatedExecutor(engine),
+      executor,
       epochStore: terms,
       engineGraceMs: 0,
       log: () => undefined,

@@ -99,7 +99,7 @@ export class NodeConnections {
       client,
       id: user,
       connections,
-      todo: `a client may have ${limits.busConnectionsPerNodeMax} connections to a manager: give each program its own credentials with natswarm client create`,
+      todo: `these connections were closed, because a client may have ${limits.busConnectionsPerNodeMax} to a manager: give each program its own credentials with natswarm client create`,
     });
     // the limit holds even if nobody can be told
     await tell(user).catch(() => undefined);

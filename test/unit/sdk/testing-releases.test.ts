@@ -40,7 +40,8 @@ test('a stack is deployed, fails to update, and is rolled back', async () => {
   const release = createActor(releaseActor, { input: { swarm, id } }).start();
   expect(await succeeded(release)).toMatchObject({ Outcome: 'succeeded' });
   release.stop();
-  await expect(stack.deploy({ services: services('web:bad') })).rejects.toThrow('ended as failed');
+  const failure = await stack.deploy({ services: services('web:bad') }).catch(String);
+  expect(failure).toMatch(/ended as failed; shop_web: update paused/);
   expect(await stack.rollback()).toMatchObject({ Outcome: 'succeeded' });
   expect((await stateOf('shop_web'))[1]).toBe('web:1');
 }, 60_000);
