@@ -111,7 +111,7 @@ const failing: readonly Row[] = [
     killAfterMs: 2_500,
     unordered: true,
     differs: 'the bar says why there is no such image',
-    natswarm: /1\/1: No such image: natswarm-missing:2: Get/,
+    natswarm: /1\/1: No such image: natswarm-missing:2: (?:Get|failed to resolve reference)/,
   }),
   docker("service ls --filter name=never --format '{{.Name}} {{.Replicas}}'"),
   docker("service ps --format '{{.Image}} {{.Error}}' never", {
