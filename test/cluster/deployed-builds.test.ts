@@ -13,6 +13,7 @@ import { containerOf, join, said, swarmOfManagers } from '../support/swarm-hosts
 let hosts: Hosts;
 let manager: Host;
 let worker: Host;
+let program: string;
 let env: Readonly<Record<string, string>>;
 
 /** Writes a Dockerfile, and returns a service that builds it and runs on the worker. */
@@ -42,19 +43,49 @@ async function deploy(stack: string, services: object, ...flags: string[]): Prom
 const docker = (...args: string[]): Promise<CommandResult> =>
   run(['docker', ...args], { env: { ...env, DOCKER_HOST: `unix://${manager.engine.socket}` } });
 
+/** Deploys with the CLI of 0.5.0. */
+async function deployReleased(stack: string, services: object): Promise<void> {
+  const host = `--host=unix://${manager.daemon.socket}`;
+  const result = await run([process.execPath, program, ...deployArgs(stack, services), host], {
+    env,
+  });
+  expect(result).toEqual({ ...result, code: 0 });
+}
+
+/** 0.5.0 creates the swarm and builds a base, before its manager is upgraded. It cannot open a swarm that this version has created. */
+async function upgradeWithOldBuilds(): Promise<void> {
+  const released = daemonOf(manager, program);
+  await Promise.all([manager.loadImage(), released.start(60_000), worker.startDaemon()]);
+  await swarmOfManagers([manager]);
+  await join(worker, manager, 'worker');
+  const onManager = { deploy: { placement: { constraints: ['node.role==manager'] } } };
+  await deployReleased('old', {
+    app: { ...building('old-app', `FROM ${SLEEP}\nRUN echo old >/old`), ...onManager },
+    child: { ...building('old-child', 'FROM old-app\nRUN echo child >/child'), ...onManager },
+  });
+  await released.signal('SIGTERM');
+  await manager.startDaemon();
+}
+
 beforeAll(async () => {
   hosts = await startHosts(2, { engineArgs: [stores.containerd] });
   [manager, worker] = hosts.all as [Host, Host];
-  await Promise.all([manager.loadImage(), hosts.startDaemons()]);
-  await swarmOfManagers([manager]);
-  await join(worker, manager, 'worker');
+  program = releasedProgram('4c47de7e', manager.dir);
   const plugins = `${manager.dir}/config/cli-plugins`;
   mkdirSync(plugins, { recursive: true });
   for (const name of ['docker-buildx', 'docker-compose'])
     symlinkSync(`${tools}/bin/${name}`, `${plugins}/${name}`);
   env = { DOCKER_CONFIG: `${manager.dir}/config` };
+  await upgradeWithOldBuilds();
 });
 afterAll(() => hosts?.down());
+
+test('a base that 0.5.0 has built reaches other nodes after the upgrade, without another deploy', async () => {
+  const move = ['--constraint-rm=node.role==manager', '--constraint-add=node.role==worker'];
+  await manager.mustDocker('service', 'update', '--quiet', ...move, 'old_app');
+  const container = await containerOf(worker, 'old_app');
+  expect(await worker.engine.mustDocker('exec', container, 'cat', '/old')).toBe('old');
+});
 
 test('builds that other builds use in FROM and COPY --from reach the other nodes', async () => {
   await deploy('shop', {
@@ -99,10 +130,7 @@ test('a build with provenance restarts nothing, also after 0.5.0 has deployed it
       web: building('web', `FROM ${SLEEP}\nRUN echo web >/web\n${check}`, { provenance: true }),
     };
   };
-  const released = [process.execPath, releasedProgram('4c47de7e', manager.dir)];
-  const host = `--host=unix://${manager.daemon.socket}`;
-  const first = await run([...released, ...deployArgs('blog', withCheck(1)), host], { env });
-  expect(first).toEqual({ ...first, code: 0 });
+  await deployReleased('blog', withCheck(1));
   const [container, id] = [
     await containerOf(worker, 'blog_web'),
     said(await docker('images', '-q', 'blog-web:latest')),
@@ -155,28 +183,4 @@ test('a build whose manifest differs only by its media type restarts nothing', a
     earlier,
     container,
   ]);
-});
-
-test('a base that 0.5.0 has built reaches other nodes after the upgrade, without another deploy', async () => {
-  const program = releasedProgram('4c47de7e', manager.dir);
-  const released = daemonOf(manager, program);
-  await manager.stopDaemon();
-  await released.start(60_000);
-  const onManager = { deploy: { placement: { constraints: ['node.role==manager'] } } };
-  const args = deployArgs('old', {
-    app: { ...building('old-app', `FROM ${SLEEP}\nRUN echo old >/old`), ...onManager },
-    child: { ...building('old-child', 'FROM old-app\nRUN echo child >/child'), ...onManager },
-  });
-  const result = await run(
-    [process.execPath, program, ...args, `--host=unix://${released.socket}`],
-    { env },
-  );
-  expect(result).toEqual({ ...result, code: 0 });
-  await released.signal('SIGTERM');
-  await manager.startDaemon();
-
-  const move = ['--constraint-rm=node.role==manager', '--constraint-add=node.role==worker'];
-  await manager.mustDocker('service', 'update', '--quiet', ...move, 'old_app');
-  const container = await containerOf(worker, 'old_app');
-  expect(await worker.engine.mustDocker('exec', container, 'cat', '/old')).toBe('old');
 });
