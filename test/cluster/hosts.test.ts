@@ -274,7 +274,7 @@ test('another set of hosts, with the same addresses and a place for its state, i
     expect(await reaches(others.host(1), two)).toBe(false);
     await untilReached(one, two);
     expect(readdirSync(stateRoot)).toEqual([`${others.prefix}-h1`]);
-    expect(existsSync(join(others.host(1).stateDir, 'engine/image'))).toBe(true);
+    expect(existsSync(join(others.host(1).stateDir, 'engine/containers'))).toBe(true);
   } finally {
     await others.down();
   }
