@@ -169,8 +169,8 @@ test('nine programs with one credential are each warned, and the log names their
 async function forgeNotice(dir: string): Promise<void> {
   const { id, bus } = await connectPlain(dir);
   const reply = `_INBOX_${id}.evicted`;
-  const replies = bus.subscribe(reply, { max: 1 });
+  const replies = bus.subscribe(reply);
   bus.publish(`natswarm.v1.client.${id}.client.self`, '{}', { reply });
-  await replies.closed;
+  await until(() => replies.getReceived() > 0, 30_000, 'the response');
   await bus.close();
 }
