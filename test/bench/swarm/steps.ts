@@ -230,7 +230,7 @@ export const steps: Readonly<
   },
 
   async logs(cluster, progress) {
-    const script = `yes ${'x'.repeat(lineBytes - 1)} | head -n ${bulkLines}; echo >/tmp/done; exec start-sleep`;
+    const script = `yes ${'x'.repeat(lineBytes - 1)} | head -n ${bulkLines}; echo end; exec start-sleep`;
     const worker = cluster.hosts.host(4);
     await cluster.send('POST', '/services/create', {
       Name: 'bulk',
@@ -243,7 +243,8 @@ export const steps: Readonly<
     });
     await cluster.untilRunning(1);
     const id = await worker.engine.mustDocker('ps', '-q');
-    await poll(async () => (await worker.engine.docker('exec', id, 'cat', '/tmp/done')).code === 0);
+    // the engine stores the output some time after the container has written it
+    await poll(async () => (await worker.engine.mustDocker('logs', '--tail=1', id)) === 'end');
     const pids = cluster.hosts.all.flatMap((host) => host.processes());
     const before = pids.map(cpuMs);
     const ms = await logsMs(cluster, 'bulk', bulkLines * (lineBytes + 8), 1, progress);
