@@ -1,6 +1,6 @@
 // The project's own files, for tests that read its text. Everything but what .gitignore names.
 
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 
 /** Benchmarks run from a build of the tests in dist-test/. */
@@ -29,4 +29,10 @@ function matches(name: string, pattern: string): boolean {
 
 export function readProjectFile(path: string): string {
   return readFileSync(join(projectRoot, path), 'utf8');
+}
+
+/** Reads a page that a test generates. With UPDATE_DOCS=1, it is first rewritten with the wanted text. */
+export function generatedPage(path: string, wanted: string): string {
+  if (process.env['UPDATE_DOCS'] === '1') writeFileSync(join(projectRoot, path), wanted);
+  return readProjectFile(path);
 }

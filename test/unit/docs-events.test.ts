@@ -2,12 +2,10 @@
 
 import { expect, test } from '@jest/globals';
 import { toJsonSchema } from '@valibot/to-json-schema';
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import * as v from 'valibot';
 import { causeFields, eventKinds } from '../../domain/events/schemas.ts';
 import type { FieldSchemas } from '../../domain/read-fields.ts';
-import { projectRoot, readProjectFile } from '../support/project-files.ts';
+import { generatedPage, readProjectFile } from '../support/project-files.ts';
 
 function fieldCells(fields: FieldSchemas): readonly string[] {
   const { properties = {}, required } = toJsonSchema(v.object(fields), { errorMode: 'ignore' });
@@ -52,6 +50,5 @@ test('docs/bus.md lists every event type and field', () => {
   const page = readProjectFile('docs/bus.md');
   const [before, rest = ''] = page.split(start);
   const wanted = `${before}${start}\n\n${block}\n\n${rest.slice(rest.indexOf(end))}`;
-  if (process.env['UPDATE_DOCS'] === '1') writeFileSync(join(projectRoot, 'docs/bus.md'), wanted);
-  expect(readProjectFile('docs/bus.md')).toBe(wanted);
+  expect(generatedPage('docs/bus.md', wanted)).toBe(wanted);
 });

@@ -1,11 +1,9 @@
 // Generates docs/labels.md from the label definitions. Run with UPDATE_DOCS=1 to rewrite the page.
 
 import { expect, test } from '@jest/globals';
-import { readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { knownLabels } from '../../domain/spec/known-labels.ts';
 import { labelDescriptions } from '../../domain/spec/label-descriptions.ts';
-import { projectRoot } from '../support/project-files.ts';
+import { generatedPage } from '../support/project-files.ts';
 
 const table = (names: readonly string[]): string =>
   [
@@ -58,9 +56,7 @@ ${table(knownLabels.cluster)}
 `;
 
 test('docs/labels.md is up to date (regenerate it with UPDATE_DOCS=1)', () => {
-  const path = join(projectRoot, 'docs/labels.md');
-  if (process.env['UPDATE_DOCS'] === '1') writeFileSync(path, page);
-  expect(readFileSync(path, 'utf8')).toBe(page);
+  expect(generatedPage('docs/labels.md', page)).toBe(page);
 });
 
 test('the reference lists exactly the labels that are accepted', () => {

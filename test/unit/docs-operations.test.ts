@@ -1,11 +1,9 @@
 // Generates the table of operations in docs/bus.md. Run with UPDATE_DOCS=1 to rewrite it.
 
 import { expect, test } from '@jest/globals';
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import type { Definition } from '../../domain/operations/definition.ts';
 import { busOperations, definitionOf, operationNames } from '../../domain/operations/mod.ts';
-import { projectRoot, readProjectFile } from '../support/project-files.ts';
+import { generatedPage, readProjectFile } from '../support/project-files.ts';
 
 function fieldsOf({ request, needsOneOf = [] }: Definition): string {
   const fields = Object.entries(request).flatMap(([field, { type }]) => {
@@ -57,6 +55,5 @@ test('docs/bus.md has the table of operations', () => {
   const page = 'docs/bus.md';
   const [before, after = ''] = readProjectFile(page).split(`${marker}\n\n`);
   const wanted = `${before}${marker}\n\n${rows.join('\n')}\n${after.replace(/^(?:\|.*\n)+/, '')}`;
-  if (process.env['UPDATE_DOCS'] === '1') writeFileSync(join(projectRoot, page), wanted);
-  expect(readProjectFile(page)).toBe(wanted);
+  expect(generatedPage(page, wanted)).toBe(wanted);
 });

@@ -1,10 +1,8 @@
 // Generates the list of root-equivalent permissions in docs/security.md. Run with UPDATE_DOCS=1 to rewrite it.
 
 import { expect, test } from '@jest/globals';
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { rootRights } from '../../domain/clients/rights.ts';
-import { projectRoot, readProjectFile } from '../support/project-files.ts';
+import { generatedPage, readProjectFile } from '../support/project-files.ts';
 
 const marker =
   '<!-- Generated from domain/clients/rights.ts by: UPDATE_DOCS=1 npx jest test/unit/docs-root-rights -->';
@@ -17,6 +15,5 @@ test('docs/security.md lists the permissions that are equivalent to root', () =>
   const [before, after = ''] = readProjectFile(page).split(`${marker}\n\n`);
   const list = words.map((word) => `\`${word}\``).join(', ');
   const wanted = `${before}${marker}\n\n${after.replace(/.*/, list)}`;
-  if (process.env['UPDATE_DOCS'] === '1') writeFileSync(join(projectRoot, page), wanted);
-  expect(readProjectFile(page)).toBe(wanted);
+  expect(generatedPage(page, wanted)).toBe(wanted);
 });

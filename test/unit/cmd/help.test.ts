@@ -1,10 +1,10 @@
-import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
 import type { Command, Option } from 'commander';
 import { hostFrom } from '../../../client/host.ts';
 import { commandFirst, dockerHint } from '../../../cmd/docker-compat.ts';
 import { examples, fullName } from '../../../cmd/help.ts';
 import { addCommands, program } from '../../../cmd/program.ts';
+import { generatedPage } from '../../support/project-files.ts';
 
 addCommands();
 const below = (parent: Command): readonly Command[] =>
@@ -112,8 +112,7 @@ test('docs/commands.md is current; UPDATE_DOCS=1 regenerates it', () => {
     'Example: `source <(natswarm complete bash)`',
   ];
   const page = `${parts.filter(Boolean).join('\n\n')}\n`;
-  if (process.env['UPDATE_DOCS'] === '1') writeFileSync('docs/commands.md', page);
-  expect(readFileSync('docs/commands.md', 'utf8')).toBe(page);
+  expect(generatedPage('docs/commands.md', page)).toBe(page);
 });
 
 test('help starts with deploy, and every command has an example that parses', () => {

@@ -183,10 +183,7 @@ test('every operation works, or fails with Unimplemented and is listed on the SD
     await cluster.close();
   }
   const page = readProjectFile('sdk/README.md');
-  const [listed = ''] =
-    /^These operations fail with `Unimplemented`[^]*?\n\n/m.exec(
-      readProjectFile('sdk/README.md'),
-    ) ?? [];
+  const [listed = ''] = /^These operations fail with `Unimplemented`[^]*?\n\n/m.exec(page) ?? [];
   const expected = [...busOperations.keys()].map((name) => [
     name,
     listed.includes(`\`${name}\``) ? 'Unimplemented' : (refused[name] ?? 'works'),
