@@ -14,8 +14,8 @@ afterEach(() => node.release());
 afterAll(() => node?.stop());
 
 const random = (file: string, bytes = 5_000): string => `head -c ${bytes} /dev/urandom >${file}`;
-/** Large enough for placeholders, and old enough to get them. */
-const settled = `${random('large', 9e6)}; sleep 1.5`;
+/** Large enough for placeholders, and old enough to get them: a first pass touches the files of the last two seconds. */
+const settled = `${random('large', 9e6)}; sleep 2.5`;
 
 /** Names, attributes and contents. */
 const listing = String.raw`find . -mindepth 1 \( -type d -printf '%p %U:%G %m %T@\n' -o -printf '%p %y %U:%G %m %n %s %l %T@\n' \) | sort | cat -v
@@ -74,8 +74,7 @@ line' "$(printf 'caf\\351')"; do head -c 5000 /dev/urandom >"$f"; done; touch -r
 
 test('the next backup reads no unchanged file', async () => {
   node.cheapRepositories('quiet');
-  // a first pass touches the files of the last two seconds
-  await node.serve('quiet', `${settled}; sleep 1`);
+  await node.serve('quiet', settled);
   for (const _ of [1, 2]) {
     await node.shell('quiet', random('log'));
     await backUp('quiet');
