@@ -38,11 +38,11 @@ export function hasBackupTurn(builder: ServicePlanBuilder, task: Task): boolean 
   const volumes = volumesSavedBy(task.spec);
   const awaited = [...quorumsUsing(view, volumes)]
     .flatMap((quorum) => membersOf(view, quorum, now))
-    .filter((member) => !isUp(member) && isNodeUp(view, member.nodeId))
-    .filter((member) => !usesAnyOf(view, member, volumes))
+    .filter((member) => !isUp(member) && !usesAnyOf(view, member, volumes))
     .filter((member) => {
       const backups = backupsOf(view, member);
-      if (backups.some(holdsUsers)) return true;
+      if (backups.some((one) => holdsUsers(one) && isNodeUp(view, one.nodeId))) return true;
+      if (!isNodeUp(view, member.nodeId)) return false;
       if (['restart-loop', 'ended'].includes(member.health.state)) return false;
       // a member that its own backup has stopped gets the full time to start again
       const since = Math.max(...[task, ...backups].map(({ meta }) => meta.updatedAt));

@@ -1,7 +1,7 @@
+import type { Task } from '../model/objects.ts';
 import {
   interruptsUsers,
   quorumOfTask,
-  quorumsOn,
   quorumsUsing,
   servicesOfQuorum,
 } from '../replicas/quorum.ts';
@@ -31,10 +31,14 @@ function quorumsAffectedBy(view: View, { kind, id, before, after }: Applied): re
   if (kind === 'service') return [before, after].flatMap((one) => quorumOf(one?.spec) ?? []);
   if (kind === 'node') {
     const isSame = before?.spec === after?.spec && before?.status.state === after?.status.state;
-    return isSame ? [] : [...quorumsOn(view, id)];
+    return isSame ? [] : [...view.tasksOfNode(id)].flatMap((task) => quorumsAround(view, task));
   }
   const task = kind === 'task' ? (after ?? before) : undefined;
-  if (task === undefined) return [];
+  return task === undefined ? [] : quorumsAround(view, task);
+}
+
+/** Returns the clusters of the members that a task runs or backs up. */
+function quorumsAround(view: View, task: Task): readonly string[] {
   if (interruptsUsers(task)) return [...quorumsUsing(view, volumesSavedBy(task.spec))];
   return [quorumOfTask(view, task) ?? []].flat();
 }

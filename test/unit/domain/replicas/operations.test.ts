@@ -9,6 +9,7 @@ import { patchNode, patchOf } from '../../../../domain/store/changes.ts';
 import { nodeLossNote } from '../../../../domain/tracking/consequences.ts';
 import { advanceTransfer, type Transferred } from '../../../../domain/transfers/transfer.ts';
 import { putHome } from '../../../../domain/volumes/copies.ts';
+import { range } from '../../../support/tier.ts';
 import { clusterOf, replicas, type SpecPatch, specOf } from '../orchestrate/world.ts';
 import { Database, type Shape } from './database.ts';
 
@@ -63,6 +64,19 @@ describe.each<Shape>(['services', 'slots'])('members as %s', (shape) => {
     const db = new Database(shape);
     const dies = (): void => db.world.lose(db.task(1).nodeId);
     expect(backUp(db, 'pause', [1, 2, 3], dies)).toEqual([0, 1, 4]);
+  });
+
+  test.each([
+    ['waits for it', false, [0, 3]],
+    ['begins when its node dies', true, [0, 1]],
+  ])('if a member without a node is backed up, the next backup %s', (_, isLost, expected) => {
+    const db = new Database(shape);
+    const { nodeId } = db.task(1);
+    // these push the tasks that had a node out of the history
+    for (const n of range(2, 10))
+      db.deploy({ image: `good:${n}`, task: { Placement: { Constraints: ['node.id==none'] } } });
+    const dies = (): unknown => isLost && db.world.lose(nodeId);
+    expect(backUp(db, 'pause', [1, 2], dies)).toEqual(expected);
   });
 
   test('a backup waits five minutes for a member that does not become healthy', () => {
