@@ -16,17 +16,26 @@ import {
   isUp,
   membersOf,
   nextLookAt,
+  quorumOfTask,
   quorumsUsing,
   usesAnyOf,
 } from '../replicas/quorum.ts';
 import { volumesSavedBy } from '../spec/backup-labels.ts';
 import { isNodeUp } from '../store/lookups.ts';
+import { slotsMounting } from '../volumes/claims.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 
 /** Whether the service is a backup that freezes or stops a member. */
 export function takesTurns({ view, service }: ServicePlanBuilder): boolean {
   const spec = service.spec.TaskTemplate;
-  return interruptsUsers({ spec }) && quorumsUsing(view, volumesSavedBy(spec)).size > 0;
+  if (!interruptsUsers({ spec })) return false;
+  const volumes = volumesSavedBy(spec);
+  // a released volume has no recorded users until its member is placed again
+  const mounters = volumes.flatMap((name) => slotsMounting(view, name));
+  return (
+    quorumsUsing(view, volumes).size > 0 ||
+    mounters.some((slot) => quorumOfTask(view, slot) !== undefined)
+  );
 }
 
 /** Whether a task with the desired state `ready` may start. Only backups of members have to wait. */

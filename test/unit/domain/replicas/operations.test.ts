@@ -79,6 +79,15 @@ describe.each<Shape>(['services', 'slots'])('members as %s', (shape) => {
     expect(backUp(db, 'pause', [1, 2], dies)).toEqual(expected);
   });
 
+  test('backups that have waited for lost volumes take turns once those are released', () => {
+    const db = new Database(shape, {}, { nodes: 5 });
+    for (const n of [1, 2]) db.lose(n);
+    const release = (): void => {
+      for (const id of ['db-1', 'db-2']) db.world.send('home.release', { id });
+    };
+    expect(backUp(db, 'stop', [1, 2], release)).toEqual([4, 10]);
+  });
+
   test('a backup waits five minutes for a member that does not become healthy', () => {
     const db = new Database(shape);
     db.submit({ image: 'stuck:2' });
