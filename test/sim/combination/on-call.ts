@@ -24,6 +24,7 @@ export class OnCall {
   readonly #crashes = new Map<string, { readonly first: number; readonly last: number }>();
   #leader!: ClusterReconciler;
   #leaderSince = 0;
+  #plannedAt = 0;
   #violation: string | undefined;
 
   constructor(world: World) {
@@ -53,7 +54,9 @@ export class OnCall {
   crashed({ serviceName }: Task): void {
     const { now } = this.#world;
     const { first = now, last = now } = this.#crashes.get(serviceName) ?? {};
-    this.#crashes.set(serviceName, { first: now - last > 45_000 ? now : first, last: now });
+    // no alert can be sent in time that a scenario skips without the leader's periodic work
+    const isNew = now - last > 45_000 || now - this.#plannedAt > minute;
+    this.#crashes.set(serviceName, { first: isNew ? now : first, last: now });
   }
 
   async work(): Promise<void> {
@@ -81,6 +84,7 @@ export class OnCall {
     for (const name of this.#downSince.keys()) if (!down.has(name)) this.#downSince.delete(name);
     for (const name of down) this.#downSince.set(name, this.#downSince.get(name) ?? now);
     await this.#leader.plan();
+    this.#plannedAt = now;
     if (this.#violation !== undefined) assert.fail(this.#violation);
     if (now - this.#leaderSince < minute) return;
     for (const [name, since] of this.#downSince) this.#requireNamed(name, since, 'down');
