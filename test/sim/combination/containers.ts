@@ -11,6 +11,18 @@ export const isUp = ({ store }: World, nodeId: string): boolean =>
 export const containersOf = (world: World, { id }: Service): readonly Task[] =>
   world.tasks(id).filter(({ status, nodeId }) => status.state === 'running' && isUp(world, nodeId));
 
+/** Whether a replica has crashed three times in ten minutes, and has not yet run for twice as long as before its last crash. */
+export const isInRestartLoop = (world: World, service: Service): boolean =>
+  containersOf(world, service).some(({ slot, nodeId, runningAt = world.now }) => {
+    const crashes = world
+      .tasks(service.id)
+      .filter((task) => (service.spec.Mode.Global ? task.nodeId === nodeId : task.slot === slot))
+      .filter(({ status }) => status.state === 'failed' && world.now - status.at < 600_000);
+    const last = crashes.at(-1);
+    const ranMs = last?.runningAt === undefined ? 0 : last.status.at - last.runningAt;
+    return crashes.length >= 3 && world.now - runningAt < 2 * ranMs;
+  });
+
 /** A global service needs at least one container, if any node may run it. */
 export function lacksContainers(world: World, service: Service): boolean {
   const { length } = containersOf(world, service);

@@ -14,7 +14,7 @@ import { apiService, apiTask } from '../../../domain/stacks/stored-status.ts';
 import { slotsMounting } from '../../../domain/volumes/claims.ts';
 import { isHere } from '../../../domain/model/task-phase.ts';
 import { isWanted } from '../../../domain/task-state.ts';
-import { containersOf, isUp, lacksContainers } from './containers.ts';
+import { containersOf, isInRestartLoop, isUp, lacksContainers } from './containers.ts';
 import { imageOf, type Scenario } from './scenario.ts';
 
 const jobLimitMs = 30_000;
@@ -86,6 +86,7 @@ export async function reboot(scenario: Scenario, id: string): Promise<Error | un
     ) &&
     (service.updateStatus?.state ?? 'completed').endsWith('completed');
   const ran = all.filter(isSteady).map((one) => one.id);
+  const awaited = present(ran).flatMap((one) => (isInRestartLoop(world, one) ? [] : one.id));
   // a drain that the user has just begun moves the database in any case
   const home = (
     shop && ran.includes(shop.database.id) ? containersOf(world, shop.database) : []
@@ -140,7 +141,9 @@ export async function reboot(scenario: Scenario, id: string): Promise<Error | un
   if (shop && home)
     for (const { nodeId } of containersOf(world, shop.database))
       assert.equal(nodeId, home.nodeId, 'the reboot has separated the database from its data');
-  const down = present(ran).filter((one) => lacksContainers(world, one) && !isMovingElsewhere(one));
+  const down = present(awaited).filter(
+    (one) => lacksContainers(world, one) && !isMovingElsewhere(one),
+  );
   if (!error)
     assert.equal(namesOf(down), '', `the reboot has succeeded, but ${namesOf(down)} is down`);
   // as the manual says to give up
