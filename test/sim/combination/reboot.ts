@@ -94,16 +94,20 @@ export async function reboot(scenario: Scenario, id: string): Promise<Error | un
   const elsewhere = all
     .filter((one) => containersOf(world, one).every(({ nodeId }) => nodeId !== id))
     .map((one) => one.id);
-  // the user's own move of a volume stops one replica, which the reboot of another node need not await
-  const isMovingElsewhere = (service: Service): boolean =>
-    elsewhere.includes(service.id) &&
-    containersOf(world, service).length > 0 &&
+  const isMoving = (service: Service): boolean =>
     [...world.store.list('home')].some(
       (volume) =>
         volume.transfer !== undefined &&
         slotsMounting(world.store, volume.id).some((slot) => slot.serviceId === service.id),
     );
   const beganAt = world.now;
+  const isPreempted = (service: Service): boolean =>
+    world.tasks(service.id).some(({ displaced, status }) => displaced && status.at >= beganAt);
+  // the user's own move of a volume or priority stops one replica, which the reboot of another node need not await
+  const yieldsElsewhere = (service: Service): boolean =>
+    elsewhere.includes(service.id) &&
+    containersOf(world, service).length > 0 &&
+    (isMoving(service) || isPreempted(service));
   const hasAppFailed = (): boolean =>
     shop !== undefined &&
     ran.includes(shop.app.id) &&
@@ -142,7 +146,7 @@ export async function reboot(scenario: Scenario, id: string): Promise<Error | un
     for (const { nodeId } of containersOf(world, shop.database))
       assert.equal(nodeId, home.nodeId, 'the reboot has separated the database from its data');
   const down = present(awaited).filter(
-    (one) => lacksContainers(world, one) && !isMovingElsewhere(one),
+    (one) => lacksContainers(world, one) && !yieldsElsewhere(one),
   );
   if (!error)
     assert.equal(namesOf(down), '', `the reboot has succeeded, but ${namesOf(down)} is down`);
