@@ -66,7 +66,10 @@ export function serviceStatusOf(
   const judged = areAllUnknown(replicas) ? replicas : replicas.filter((one) => !isUnknown(one));
   const hasLoop = judged.some(({ state, loop }) => state !== 'ended' && loop.length > 0);
   const exited = slots.filter(([latest]) => latest?.Status.State === 'complete').length;
-  const TaskReason = taskReasonOf(service, slots, exited, hasLoop);
+  // Docker's count includes tasks that are being stopped or removed, and for a day those of a lost node
+  const isCounted = (task: ApiTask): boolean => isRunning(task) && !isStranded(task);
+  const leaving = tasks.filter((task) => isCounted(task) && !isWanted(task)).length;
+  const TaskReason = taskReasonOf(service, slots, { exited, leaving, hasLoop });
   const isSurplus = TaskReason === 'running' && running > desired;
   const ofTasks = isSurplus ? 'stopping' : TaskReason;
   const open = slots.filter(([latest]) => !isRunning(latest) || isStranded(latest));
@@ -115,8 +118,7 @@ function updateReasonOf(
 function taskReasonOf(
   service: ApiService,
   slots: readonly Slot[],
-  exited: number,
-  hasLoop: boolean,
+  { exited, leaving, hasLoop }: { exited: number; leaving: number; hasLoop: boolean },
 ): TaskReason {
   const { Spec: spec } = service;
   // A template is like a service with 0 replicas. A code of its own would break programs that handle every code.
@@ -130,9 +132,6 @@ function taskReasonOf(
   if (Condition === 'none' && failed.length > 0) return 'failed';
   if (isJob(spec) && running >= desired) return 'completed';
   if (hasLoop) return 'restart-loop';
-  // Docker's count includes tasks that are being stopped, and for a day those of a lost node
-  const isCounted = (task: ApiTask): boolean => isRunning(task) && !isStranded(task);
-  const leaving = slots.flat().filter((task) => isCounted(task) && !isWanted(task)).length;
   const serving = isJob(spec) ? running : Math.max(0, running - leaving);
   const finished = canEnd(spec) && !isJob(spec) ? exited : 0;
   // Docker's count of desired tasks omits a global service's tasks during their restart delay
@@ -178,7 +177,8 @@ export const hasExited = (task: ApiTask): boolean =>
 const isRunning = (task: ApiTask | undefined): boolean => task?.Status.State === 'running';
 export const isStranded = (task: ApiTask | undefined): boolean =>
   task?.Status.Reason === 'stranded';
-const isWanted = ({ DesiredState }: ApiTask): boolean => DesiredState !== 'shutdown';
+const isWanted = ({ DesiredState }: ApiTask): boolean =>
+  DesiredState !== 'shutdown' && DesiredState !== 'remove';
 export const isServing = (task: ApiTask): boolean => isRunning(task) && isWanted(task);
 export const isLive = (task: ApiTask): boolean => isServing(task) && !isStranded(task);
 const isUnscheduled = ({ Status }: ApiTask): boolean =>

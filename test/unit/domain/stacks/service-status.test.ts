@@ -73,6 +73,12 @@ test.each<[string, readonly ApiTask[], Given, string]>([
   ['all tasks run', [running(1)], {}, 'running'],
   ['no task is wanted', [], { desired: 0 }, 'running'],
   ['a surplus task runs', [running(9, { DesiredState: 'remove' })], { desired: 0 }, 'stopping'],
+  [
+    'only a task that was scaled away runs',
+    [unscheduled, running(99, { Slot: 2, DesiredState: 'remove' })],
+    {},
+    'pending',
+  ],
   ['a task is prepared', [task('preparing', 1, 1)], {}, 'starting'],
   [
     'only the task of a lost node runs',
@@ -216,5 +222,11 @@ test.each<[string, Given]>([
 ])('a %s service does not run if its only task is on a node that is down', (_, given) => {
   const tasks = [running(60, { Status: { State: 'running', Reason: 'stranded' } })];
   const web = service([], given);
+  expect(extentOf(web, tasks, serviceStatusOf(web, tasks, { now }), now)).toBeUndefined();
+});
+
+test('a service does not run, even partly, through a task that was scaled away', () => {
+  const tasks = [unscheduled, running(99, { Slot: 2, DesiredState: 'remove' })];
+  const web = service(tasks, {});
   expect(extentOf(web, tasks, serviceStatusOf(web, tasks, { now }), now)).toBeUndefined();
 });
