@@ -8,6 +8,7 @@
  */
 import { limits } from '../limits.ts';
 import type { Task } from '../model/objects.ts';
+import { templateFrom } from '../model/template.ts';
 import {
   absenceText,
   backupsOf,
@@ -16,13 +17,16 @@ import {
   isUp,
   membersOf,
   nextLookAt,
+  type QuorumMember,
   quorumOfTask,
   quorumsUsing,
   usesAnyOf,
 } from '../replicas/quorum.ts';
 import { volumesSavedBy } from '../spec/backup-labels.ts';
+import { homesOf } from '../store/homes.ts';
 import { isNodeUp } from '../store/lookups.ts';
-import { slotsMounting } from '../volumes/claims.ts';
+import type { View } from '../store/view.ts';
+import { ownClaimsOf, slotsMounting } from '../volumes/claims.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 
 /** Whether the service is a backup that freezes or stops a member. */
@@ -49,7 +53,9 @@ export function hasBackupTurn(builder: ServicePlanBuilder, task: Task): boolean 
     .flatMap((quorum) => membersOf(view, quorum, now))
     .filter((member) => !isUp(member) && !usesAnyOf(view, member, volumes))
     .filter((member) => {
-      const backups = backupsOf(view, member);
+      const backups = nodesOf(view, member).flatMap((nodeId) =>
+        backupsOf(view, { ...member, nodeId }),
+      );
       if (backups.some((one) => holdsUsers(one) && isNodeUp(view, one.nodeId))) return true;
       if (!isNodeUp(view, member.nodeId)) return false;
       if (['restart-loop', 'ended'].includes(member.health.state)) return false;
@@ -63,4 +69,13 @@ export function hasBackupTurn(builder: ServicePlanBuilder, task: Task): boolean 
   builder.wake(nextLookAt(awaited, now));
   builder.note({ kind: 'backup-member', missing: absenceText(awaited) });
   return false;
+}
+
+/** The nodes on which a member's backups may run. They run beside its data, even while its own task has no node. */
+function nodesOf(view: View, { service, slot, nodeId }: QuorumMember): readonly string[] {
+  const claims = ownClaimsOf(view, { ...templateFrom(service), slot: Number(slot.key) });
+  const homes = claims.flatMap(({ name, user }) =>
+    homesOf(view.get('home', name)).filter(({ users }) => users.includes(user)),
+  );
+  return [...new Set([nodeId, ...homes.map((home) => home.nodeId)])];
 }

@@ -9,14 +9,12 @@ import { majorityOf } from '../majority.ts';
 import { isLostWith } from '../model/node-state.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { quorumOverride } from '../model/reason.ts';
-import { templateFrom } from '../model/template.ts';
 import { backupPlanOf, volumesSavedBy } from '../spec/backup-labels.ts';
 import { quorumOf } from '../spec/quorum-label.ts';
 import { homesOf } from '../store/homes.ts';
 import { hostOfNode, isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isWanted, taskStateRank } from '../task-state.ts';
-import { ownClaimsOf } from '../volumes/claims.ts';
 import { listed } from '../words.ts';
 import { currentIn, healthIn, presentSlots } from './exits.ts';
 import { type Health, isCrashing } from './health.ts';
@@ -35,8 +33,6 @@ export interface QuorumMember {
   /** Continues its name with the reason why it is not up; undefined if it is up. */
   readonly absence: string | undefined;
 }
-
-type MemberPlace = Pick<QuorumMember, 'service' | 'slot' | 'nodeId'>;
 
 export const servicesOfQuorum = (view: View, quorum: string | undefined): readonly Service[] =>
   quorum === undefined ? [] : [...view.where('service', 'quorum', quorum)];
@@ -73,23 +69,15 @@ export function interruptsUsers({ spec }: Pick<Task, 'spec'>): boolean {
 }
 
 /** Returns the tasks of such backups of a member that have been told to start. Those that have ended are included. */
-export const backupsOf = (view: View, member: MemberPlace): readonly Task[] =>
-  [...new Set([member.nodeId, ...volumeNodesOf(view, member)])]
-    .flatMap((nodeId) => [...view.tasksOfNode(nodeId)])
-    .filter(
-      (task) =>
-        task.desired === 'complete' &&
-        interruptsUsers(task) &&
-        usesAnyOf(view, member, volumesSavedBy(task.spec)),
-    );
-
-/** The nodes that have a member's data. Its backups run there, even while its own task has no node. */
-const volumeNodesOf = (view: View, { service, slot }: MemberPlace): readonly string[] =>
-  ownClaimsOf(view, { ...templateFrom(service), slot: Number(slot.key) }).flatMap(
-    ({ name, user }) =>
-      homesOf(view.get('home', name)).flatMap(({ nodeId, users }) =>
-        users.includes(user) ? nodeId : [],
-      ),
+export const backupsOf = (
+  view: View,
+  member: Pick<QuorumMember, 'service' | 'slot' | 'nodeId'>,
+): readonly Task[] =>
+  [...view.tasksOfNode(member.nodeId)].filter(
+    (task) =>
+      task.desired === 'complete' &&
+      interruptsUsers(task) &&
+      usesAnyOf(view, member, volumesSavedBy(task.spec)),
   );
 
 /** A backup holds the volume's users until its task is `running`, when only the upload remains. */
