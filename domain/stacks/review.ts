@@ -4,7 +4,7 @@ import type { Service } from '../model/objects.ts';
 import type { Release, StackContent } from '../model/release.ts';
 import { endedItself } from '../model/task-phase.ts';
 import { currentIn, exitsIn, healthIn, presentSlots, replicasIn } from '../replicas/exits.ts';
-import { earlyCrashMs, isUnknown, isWell } from '../replicas/health.ts';
+import { earlyCrashMs, isUnknown, isWell, wellForMs } from '../replicas/health.ts';
 import type { Plan } from '../orchestrate/plan.ts';
 import type { Slot } from '../replicas/slot.ts';
 import { patchOf } from '../store/changes.ts';
@@ -84,7 +84,14 @@ export function markOf(
   if (suspect && isSwitchedOff(view, suspect)) return loop ?? { service: suspect, at: now };
   if (loop === undefined || isSwitchedOff(view, loop.service)) return loop;
   const service = view.serviceByName(loop.service);
-  return service && !runsItsSpec(view, service, now) ? loop : undefined;
+  return service && !hasRecovered(view, service, loop.at, now) ? loop : undefined;
+}
+
+/** The tasks of a forced update know nothing of the earlier exits, so they must first outlast an early crash. */
+function hasRecovered(view: View, service: Service, markedAt: number, now: number): boolean {
+  if (!runsItsSpec(view, service, now)) return false;
+  const wasUpdated = (service.updateStatus?.startedAt ?? -Infinity) >= markedAt;
+  return !wasUpdated || wellForMs(replicasIn(view, service, now)) >= earlyCrashMs;
 }
 
 /** Whether the current release has failed or is crashing. A slow start, a lost node or an excused service is no fault of its version. */

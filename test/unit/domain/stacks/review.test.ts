@@ -100,6 +100,24 @@ describe('the default rollback', () => {
     expect(shop.running()).toEqual(['web:1']);
   });
 
+  test.each([
+    ['skips a release whose restart loop a forced update has only interrupted', false, 15, 1],
+    ['reaches a release that has run for a minute after a forced update', true, 75, 2],
+  ])('%s', (_, isMended, seconds, restored) => {
+    for (const image of ['web:1', 'web:2']) shop.deploy([web(image)]);
+    const usual = shop.world.fate;
+    const crashing = { runsMs: 25_000, ends: 'failed' } as const;
+    shop.world.fate = (task) =>
+      task.spec.ContainerSpec.Image === 'web:2' ? crashing : usual(task);
+    pass(120);
+    expect(currentOf(shop.store, 'shop')?.loop).toBeDefined();
+    if (isMended) shop.world.fate = usual;
+    shop.world.request(shop.service('web').id, { task: { ForceUpdate: 1 } });
+    pass(seconds);
+    shop.deploy([web('broken:3')]);
+    expect(shop.rollBack().restores).toBe(restored);
+  });
+
   test.each<[string, (task: Task) => unknown]>([
     ['a reboot', (task) => shop.world.report(task, 'shutdown')],
     ['the loss of its node', ({ nodeId }) => shop.world.lose(nodeId)],
