@@ -10,6 +10,7 @@ import { RebootTurn } from '../../../workflows/node/reboot-turn.ts';
 import { isJob } from '../../../domain/model/mode.ts';
 import type { Node, Service } from '../../../domain/model/objects.ts';
 import { isPaused } from '../../../domain/orchestrate/update-state.ts';
+import { unfinishedOf } from '../../../domain/stacks/history.ts';
 import { apiService, apiTask } from '../../../domain/stacks/stored-status.ts';
 import { slotsMounting } from '../../../domain/volumes/claims.ts';
 import { isHere } from '../../../domain/model/task-phase.ts';
@@ -114,6 +115,13 @@ export async function reboot(scenario: Scenario, id: string): Promise<Error | un
     world
       .tasks(shop.app.id)
       .some(({ status }) => status.state === 'failed' && status.at >= beganAt);
+  const release = unfinishedOf(world.store, 'shop');
+  // a release that was already under way may end in a rollback, which is not a move of the reboot
+  const isRolledBack = ({ id: serviceId, updateStatus }: Service): boolean =>
+    release !== undefined &&
+    serviceId === shop?.app.id &&
+    updateStatus?.state === 'rollback_paused' &&
+    world.store.get('release', release.id)?.undone !== undefined;
   let wasHarmful = false;
   const onStop = (): void => {
     const jobs = [...world.store.tasksOfNode(id)].filter(
@@ -140,7 +148,7 @@ export async function reboot(scenario: Scenario, id: string): Promise<Error | un
     return thrown;
   });
   assert(!wasHarmful, 'the node was rebooted although a service cannot start elsewhere');
-  const paused = present(ran).filter(isPaused);
+  const paused = present(ran).filter((one) => isPaused(one) && !isRolledBack(one));
   assert.equal(namesOf(paused), '', 'the reboot has left a paused update');
   if (shop && home)
     for (const { nodeId } of containersOf(world, shop.database))
