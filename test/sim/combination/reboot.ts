@@ -85,7 +85,8 @@ export async function reboot(scenario: Scenario, id: string): Promise<Error | un
         !task.isStranded &&
         (task.runningAt ?? 0) < world.now - 30_000,
     ) &&
-    (service.updateStatus?.state ?? 'completed').endsWith('completed');
+    // an update that was just requested has no status yet
+    (service.updateStatus?.state.endsWith('completed') ?? service.updateProgress === undefined);
   const ran = all.filter(isSteady).map((one) => one.id);
   const awaited = present(ran).flatMap((one) => (isInRestartLoop(world, one) ? [] : one.id));
   // a drain that the user has just begun moves the database in any case
