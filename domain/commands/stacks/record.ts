@@ -46,17 +46,19 @@ const leftoverMs = 3_600_000;
 
 /**
  * Whether a service that has failed the release was not mended in this content: it is as it failed, or has its earlier version
- * back, beside services that have the new one.
+ * back, beside services that have the new one. A service that the release did not change has nothing to mend.
  */
 function isLeftover(view: View, release: Release, content: StackContent): boolean {
   const { failure, stack } = release;
-  const good = historyOf(view, stack).findLast(isGood)?.content ?? release.content;
+  const earlier = historyOf(view, stack).findLast(isGood)?.content;
+  const good = earlier ?? release.content;
   const between = (from: StackContent, to: StackContent, name: string) =>
     driftedIn(from, to).find((one) => one.name === name);
   return (failure?.services ?? []).some(({ name }) => {
+    const byRelease = between(good, release.content, name);
+    if (earlier && !byRelease) return false;
     const fromGood = between(good, content, name);
-    const hasOldImage =
-      between(good, release.content, name)?.hasOtherImage && !fromGood?.hasOtherImage;
+    const hasOldImage = byRelease?.hasOtherImage && !fromGood?.hasOtherImage;
     return !between(release.content, content, name) || !fromGood || hasOldImage;
   });
 }

@@ -254,6 +254,22 @@ describe('the default rollback', () => {
     });
   });
 
+  test('reaches a fix by hand, although an unchanged service was also down when the release failed', () => {
+    shop.deploy([web('web:1'), service('db', 'db:1')]);
+    const id = shop.submit([web('broken:2'), service('db', 'db:1')], { timeoutMs: 30_000 });
+    const usual = shop.world.fate;
+    shop.world.fate = (task) =>
+      task.spec.ContainerSpec.Image === 'db:1' ? { fails: 'starting' } : usual(task);
+    shop.world.request(shop.service('db').id, { task: { ForceUpdate: 1 } });
+    const names = shop.finish(id).failure?.services.map(({ name }) => name);
+    expect(names?.toSorted()).toEqual(['shop_db', 'shop_web']);
+    shop.world.fate = usual;
+    byCli('web:2', 200);
+    shop.deploy([web('broken:3'), service('db', 'db:1')]);
+    shop.rollBack();
+    expect(shop.running().toSorted()).toEqual(['db:1', 'web:2']);
+  });
+
   test('brings a removed stack back as it was', () => {
     for (const image of ['web:1', 'web:2']) shop.deploy([web(image)]);
     shop.world.send('service.remove', { id: shop.service('web').id });
