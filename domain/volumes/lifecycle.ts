@@ -59,15 +59,17 @@ const spared = (copy: VolumeCopy, error?: string): VolumeCopy => ({
   error,
 });
 
+const mayBeOnlyCopy = ({ id }: Home): string =>
+  `the home of volume ${id} has other data now, so this copy may be the only one of its data`;
+
 /**
  * Rule 4: the volume is about to get other data.
  * @param leftBy the slot that continues without its data, if no user has chosen that
  */
 function superseded(home: Home, leftBy?: string): Home {
-  const why = `the home of volume ${home.id} has other data now, so this copy may be the only one of its data`;
   const copies = home.copies.map((copy): VolumeCopy => {
     const isPending = copy.isPruned && copy.proof !== 'none';
-    const rest = isPending ? spared(copy, why) : copy;
+    const rest = isPending ? spared(copy, mayBeOnlyCopy(home)) : copy;
     if (rest.state !== 'moved') return rest;
     return leftBy ? { ...rest, state: 'abandoned', leftBy } : { ...rest, state: 'replaced' };
   });
@@ -266,19 +268,26 @@ export function passed(home: Home, transfer: VolumeTransfer): Home {
   return copy && isReachable ? withCopy(home, { ...copy, state: 'staged' }) : home;
 }
 
+/** Requests the erasure of what a failed transfer has received, unless the volume has got other data meanwhile (rule 4). */
+function discarded(home: Home, { source, facts }: VolumeTransfer, copy: VolumeCopy): VolumeCopy {
+  // an archive or a snapshot is still where it came from
+  if (source.kind !== 'move') return doomed(copy, 'none');
+  const origin = homesOf(home).find(({ nodeId }) => nodeId === source.from);
+  const isContinued = origin && (facts?.dataId ?? origin.dataId) === origin.dataId;
+  return isContinued ? doomed(copy, 'newer') : spared(copy, mayBeOnlyCopy(home));
+}
+
 /** @param target the target's own volume, if the transfer has ended during the exchange, which the node may yet complete */
 export function aborted(home: Home, transfer: VolumeTransfer, target?: VolumeCopy): Home {
   const copy = stagedCopy(home, transfer);
   if (copy === undefined || transfer.source.kind === 'adopt') return home;
-  // an archive or a snapshot is still where it came from
-  const proof = transfer.source.kind === 'move' ? 'newer' : 'none';
-  if (target === undefined) return withCopy(home, doomed(copy, proof));
+  if (target === undefined) return withCopy(home, discarded(home, transfer, copy));
   // either volume may have the data of the other
   const unknown = { dataId: undefined, bytes: undefined };
   const spare = { ...copy, ...unknown };
   return withCopy(
     withCopy(home, { ...target, ...unknown }),
-    target.state === 'moved' ? doomed(spare, proof) : leftover(spare, 'replaced'),
+    target.state === 'moved' ? discarded(home, transfer, spare) : leftover(spare, 'replaced'),
   );
 }
 

@@ -380,3 +380,31 @@ test('a move does not take an empty volume for the one that was deleted a moment
     expect.stringContaining('created again'),
   ]);
 });
+
+describe('the data that an unfinished move has received', () => {
+  beforeEach(async () => {
+    world.request('db', { Labels: { 'natswarm.volumes': 'prefer' } });
+    await run(2);
+    world.send('home.move', { id: 'data', node: 'n2' });
+    for (const _ of range(0, 10)) if (home().transfer?.step !== 'copy') await run(1);
+    expect(copies()).toEqual(['n1 live', 'n2 partial']);
+  });
+
+  test('is erased after a cancellation, because the source has it too', async () => {
+    await send('cancel');
+    expect(copies()).toEqual(['n1 live']);
+  });
+
+  test('is kept if the task has left for an empty volume meanwhile, which proves nothing', async () => {
+    world.node('n2', { spec: { Availability: 'pause' } });
+    world.node('n1', { spec: { Availability: 'drain' } });
+    world.run(30_000);
+    expect(copies()).toEqual(['n1 abandoned', 'n2 partial', 'n3 live']);
+    world.lose('n1');
+    await run();
+    expect([copies(), home().transfer]).toEqual([
+      ['n1 abandoned', 'n2 partial', 'n3 live'],
+      undefined,
+    ]);
+  });
+});
