@@ -98,9 +98,13 @@ export class Disks {
 
   /** The result of the checks that a node makes before it starts the task; undefined if it has no objection. */
   fateOf(task: Task): Fate | undefined {
-    if (task.status.state !== 'preparing') return this.#fates.get(task.id);
-    const disk = this.on(task.nodeId);
+    const { state } = task.status;
     const isBackup = backupPlanOf(task.spec) !== undefined;
+    // a backup may wait for its turn after it was prepared, and its volume may be deleted meanwhile
+    if (isBackup && state === 'starting' && !this.repositories.accepts(task, this.on(task.nodeId)))
+      return { fails: 'starting' };
+    if (state !== 'preparing') return this.#fates.get(task.id);
+    const disk = this.on(task.nodeId);
     const isRejected = isBackup
       ? !this.repositories.accepts(task, disk)
       : task.localVolumes?.some(
