@@ -264,3 +264,30 @@ test('files with a device number of their own are stored, and mounts are omitted
     await onNode(`umount --lazy ${data} ${dir}/top`);
   }
 });
+
+test.each([
+  ['stop', 'case "$*" in *first-pass*) ;; *) false ;; esac'],
+  ['live', 'case "$*" in *" backup "*) ;; *) false ;; esac'],
+])(
+  'a backup with the method %s does not count if its volume was replaced meanwhile',
+  async (method, step) => {
+    const name = `replaced-${method}`;
+    const flags = ['--keep=last=1', `--${method}`];
+    node.cheapRepositories(name);
+    await node.serve(name, 'echo good >table');
+    await backUp(name, ...flags);
+    await node.daemon.mustDocker('service', 'scale', '--detach', `${name}=0`);
+    const users = (): Promise<string> =>
+      node.engine.mustDocker('ps', '-aq', `--filter=volume=${name}`);
+    await until(async () => (await users()) === '', 30_000, 'the removal of the container');
+    const held = node.hold(step);
+    const result = backUp(name, ...flags);
+    await held();
+    await node.engine.mustDocker('volume', 'rm', name);
+    await node.engine.mustDocker('volume', 'create', name);
+    await node.shell(name, 'echo other >table');
+    node.release();
+    await expect(result).rejects.toThrow(`the backup of ${name} failed`);
+    expect(await node.stored(name, 'cat table')).toBe('good');
+  },
+);
