@@ -11,7 +11,10 @@ export const isUp = ({ store }: World, nodeId: string): boolean =>
 export const containersOf = (world: World, { id }: Service): readonly Task[] =>
   world.tasks(id).filter(({ status, nodeId }) => status.state === 'running' && isUp(world, nodeId));
 
-/** Whether a replica has crashed three times in ten minutes, and has not yet run for twice as long as before its last crash. */
+/**
+ * Whether a replica has crashed three times in ten minutes, and has not yet run for 10 s and for twice as long as before its last crash.
+ * Only the time since its node's last outage counts, because nobody would have seen a crash during it.
+ */
 export const isInRestartLoop = (world: World, service: Service): boolean =>
   containersOf(world, service).some(({ slot, nodeId, runningAt = world.now }) => {
     const crashes = world
@@ -20,7 +23,8 @@ export const isInRestartLoop = (world: World, service: Service): boolean =>
       .filter(({ status }) => status.state === 'failed' && world.now - status.at < 600_000);
     const last = crashes.at(-1);
     const ranMs = last?.runningAt === undefined ? 0 : last.status.at - last.runningAt;
-    return crashes.length >= 3 && world.now - runningAt < 2 * ranMs;
+    const seenSince = Math.max(runningAt, world.store.node(nodeId)?.backAt ?? 0);
+    return crashes.length >= 3 && world.now - seenSince < Math.max(10_000, 2 * ranMs);
   });
 
 /** A global service needs at least one container, if any node may run it. */
