@@ -82,6 +82,8 @@ export async function reboot(scenario: Scenario, id: string): Promise<Error | un
       (task) =>
         task.specVersion === service.specVersion &&
         task.desired === 'running' &&
+        // a drain that the user has just begun stops the task in any case
+        world.store.node(task.nodeId)?.spec.Availability !== 'drain' &&
         !task.isStranded &&
         (task.runningAt ?? 0) < world.now - 30_000,
     ) &&
@@ -89,10 +91,7 @@ export async function reboot(scenario: Scenario, id: string): Promise<Error | un
     (service.updateStatus?.state.endsWith('completed') ?? service.updateProgress === undefined);
   const ran = all.filter(isSteady).map((one) => one.id);
   const awaited = present(ran).flatMap((one) => (isInRestartLoop(world, one) ? [] : one.id));
-  // a drain that the user has just begun moves the database in any case
-  const home = (
-    shop && ran.includes(shop.database.id) ? containersOf(world, shop.database) : []
-  ).find(({ nodeId }) => world.store.node(nodeId)?.spec.Availability !== 'drain');
+  const [home] = shop && ran.includes(shop.database.id) ? containersOf(world, shop.database) : [];
   const elsewhere = all
     .filter((one) => containersOf(world, one).every(({ nodeId }) => nodeId !== id))
     .map((one) => one.id);
