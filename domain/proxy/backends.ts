@@ -74,6 +74,12 @@ export const isAwaited = (view: View, service: Service): boolean =>
     return ready.length === 0 && coming.length > 0;
   });
 
+/** Whether the task would accept connections on one of these ports, although its own route names another. Nothing probes it there. */
+const isUnchecked = (route: ServiceRoute, task: Task, ports: readonly number[]): boolean =>
+  task.isServing === true &&
+  !isListening(route, task) &&
+  ports.some((port) => task.sockets?.open.includes(port));
+
 /**
  * The proxy connects to tasks, because its idle connections to a virtual IP would stay with tasks that stop. Services that scale
  * on connections need the virtual IP, where those are counted. So do held requests: they keep the backends that they arrived with.
@@ -119,11 +125,12 @@ export function backendsOf(
       : schemes[0];
   const serving = usable.filter((_, i) => schemes[i] === scheme);
   const tasks = serving.flatMap((task) => at(portOf(route, task), task.addresses)).sort();
+  const ports = [...new Set(serving.map((task) => portOf(route, task)))].sort((a, b) => a - b);
   // the virtual IP leads to all tasks, also to a new one that does not respond
   const isUneven =
-    serving.length < usable.length || unready.some((task) => isUnproven(route, task));
+    serving.length < usable.length ||
+    unready.some((task) => isUnproven(route, task) || isUnchecked(route, task, ports));
   if (!isCounted(spec) || isUneven) return compact({ backends: tasks, maySleep: false, scheme });
-  const ports = [...new Set(serving.map((task) => portOf(route, task)))].sort((a, b) => a - b);
   const backends = ports.flatMap((port) => at(port, endpoint?.virtualIps));
   return {
     backends,

@@ -180,3 +180,24 @@ test('a new scheme applies when the first task of its version is ready', () => {
   serve(world, 'web');
   expect(state()).toEqual(['h2c', 1]);
 });
+
+test('requests avoid the virtual IP while it leads to a task that is not checked on their port', () => {
+  const Labels = { ...http({ host }), 'natswarm.scale.min': '0', 'natswarm.scale.max': '2' };
+  const world = running({}, { ...replicas(2), Labels });
+  const [old, other] = world.tasks('web') as [Task, Task];
+  for (const task of [old, other]) listen(world, task, { open: [80] });
+  const addressesOf = () => routeOf(world)?.backends.map((one) => one.split(':')[0]);
+  const virtualIps = world.service('web').endpoint?.virtualIps.map(({ address }) => address);
+  expect(virtualIps).toEqual(expect.arrayContaining(addressesOf() ?? []));
+
+  // the new version ignores its label, and its update waits after the first task
+  const UpdateConfig = { Parallelism: 1, Delay: 3_600e9, MaxFailureRatio: 0 };
+  const changed = { ...Labels, ...http({ port: '3000' }) };
+  world.request('web', { image: 'web:2', Labels: changed, UpdateConfig });
+  world.run(10_000);
+  serve(world, 'web');
+  listen(world, newest(world), { open: [80] });
+  const kept = world.tasks('web').find(({ desired }) => desired === 'running');
+  expect([old.id, other.id]).toContain(kept?.id);
+  expect(kept?.addresses?.map(({ address }) => address)).toContain(addressesOf()?.join());
+});
