@@ -4,6 +4,7 @@ import type { ClusterReconciler } from '../../../actors/manager/leader/reconcile
 import { bodyOf, type Envelope } from '../../../domain/alerts/formats.ts';
 import { isJob } from '../../../domain/model/mode.ts';
 import type { Task } from '../../../domain/model/objects.ts';
+import { isTerminal } from '../../../domain/task-state.ts';
 import type { World } from '../../unit/domain/orchestrate/world.ts';
 import { containersOf, isUp, lacksContainers } from './containers.ts';
 
@@ -87,9 +88,24 @@ export class OnCall {
     this.#plannedAt = now;
     if (this.#violation !== undefined) assert.fail(this.#violation);
     if (now - this.#leaderSince < minute) return;
-    for (const [name, since] of this.#downSince) this.#requireNamed(name, since, 'down');
+    for (const [name, since] of this.#downSince)
+      if (!this.#hasGapMoved(name)) this.#requireNamed(name, since, 'down');
     for (const [name, { first, last }] of this.#crashes)
       if (now - last < 10_000) this.#requireNamed(name, first, 'failing');
+  }
+
+  /** One replica has just returned and another has just stopped, which is too recent for an alert. */
+  #hasGapMoved(name: string): boolean {
+    const world = this.#world;
+    const service = world.store.serviceByName(name);
+    if (service === undefined) return false;
+    const isRecent = (at = 0): boolean => world.now - at < 40_000;
+    return (
+      containersOf(world, service).some(({ runningAt }) => isRecent(runningAt)) &&
+      world
+        .tasks(service.id)
+        .some(({ status, meta }) => isTerminal(status.state) && isRecent(meta.updatedAt))
+    );
   }
 
   #requireNamed(name: string, since: number, state: string): void {
