@@ -195,8 +195,8 @@ export class Shop {
 
   /** @param isOwnFault false if only its node lacks something */
   crashed(task: Task, isOwnFault: boolean): void {
-    const version = this.#versions.at(-1);
-    if (task.serviceId !== this.app.id || version?.image !== imageOf(task)) return;
+    const version = this.#present;
+    if (task.serviceId !== this.app.id || version.image !== imageOf(task)) return;
     version.since = undefined;
     // each of the two replicas has been restarted several times
     const isLooping = ++version.crashes >= 8 && isOwnFault;
@@ -207,7 +207,7 @@ export class Shop {
     const world = this.#world;
     advanceFetches(world);
     world.apply(planStack(world.store, 'shop', world.ctx()).changes);
-    const version = this.#versions.at(-1) as Version;
+    const version = this.#present;
     const isWhole =
       ![this.app, this.database].some((one) => lacksContainers(world, one)) &&
       containersOf(world, this.app).every((task) => imageOf(task) === version.image);
@@ -227,7 +227,14 @@ export class Shop {
     return this.app.spec.TaskTemplate.ContainerSpec.Image;
   }
 
+  /** The last one that was asked for, or the one that an automatic rollback has brought back. */
+  get #present(): Version {
+    const returned = this.#versions.findLast(({ image }) => image === this.#image);
+    return returned ?? (this.#versions.at(-1) as Version);
+  }
+
   #ask(image: string): void {
+    for (const version of this.#versions) version.since = undefined;
     this.#versions.push({
       image,
       verdict: image.startsWith('broken') ? 'bad' : 'unknown',
