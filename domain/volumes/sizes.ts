@@ -7,8 +7,9 @@ import { backupPlanOf } from '../spec/backup-labels.ts';
 import type { Change } from '../store/changes.ts';
 import { type Home, isHome, isSameCopy } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
-import { presentUsers, tasksUsing } from './claims.ts';
+import { ownClaimsOf, presentUsers, slotsMounting, tasksUsing } from './claims.ts';
 import { copiesIn, putHome, recordOf } from './copies.ts';
+import { isRequired } from './expectations.ts';
 import { deleted, seen, shared, vanished } from './lifecycle.ts';
 
 /** What the nodes have just reported; undefined for a copy whose node has not responded. */
@@ -93,5 +94,18 @@ function isNeeded(view: View, home: Home, copy: VolumeCopy): boolean {
   if (!isHome(copy)) return false;
   // a home whose tasks were all rejected before they created the volume does not bind later ones
   if (copy.confirmedAt === undefined) return tasksUsing(view, home.id, copy.nodeId).length > 0;
-  return presentUsers(view, home.id, copy).length > 0 || copiesIn(home, 'moved').length > 0;
+  return (
+    presentUsers(view, home.id, copy).length > 0 ||
+    copiesIn(home, 'moved').length > 0 ||
+    awaitsFirstUser(view, home, copy)
+  );
 }
+
+/** Whether the data was adopted, restored or imported for a pinned service that has had no task since. */
+const awaitsFirstUser = (view: View, { id }: Home, copy: VolumeCopy): boolean =>
+  copy.users.length === 0 &&
+  slotsMounting(view, id).some((slot) =>
+    ownClaimsOf(view, slot).some(
+      (claim) => claim.name === id && isRequired(view, slot, claim, copy),
+    ),
+  );

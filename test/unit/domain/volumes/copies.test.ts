@@ -119,6 +119,40 @@ describe('after the removal of the service and of its volume', () => {
   });
 });
 
+describe.each([
+  ['adopted', (): Promise<unknown> => send('adopt', { node: 'n1' })],
+  ['restored', (): Promise<unknown> => restore({ node: 'n1' })],
+])('a released volume that was %s at 0 replicas, and deleted before a task used it', (_, fill) => {
+  const states = (): string[] =>
+    world
+      .tasks('db')
+      .filter(({ desired }) => desired === 'running')
+      .map(({ status }) => status.state);
+
+  beforeEach(async () => {
+    await backUp();
+    await scale(0);
+    await send('release');
+    await fill();
+    disks.remove('n1', 'data');
+    await run();
+  });
+
+  test('is missing, and its pinned task waits until it is released again', async () => {
+    await scale(1);
+    expect([copies().includes('n1 missing'), states()]).toEqual([true, ['pending']]);
+    disks.oracle.expect('data', ['']);
+    await send('release');
+    expect(states()).toEqual(['running']);
+  });
+
+  test('is forgotten with its service', async () => {
+    world.send('service.remove', { id: 'db' });
+    await run();
+    expect(copies()).not.toContain('n1 missing');
+  });
+});
+
 describe('after a move from n1 to n2, at 0 replicas', () => {
   beforeEach(async () => {
     await send('move', { node: 'n2' });
