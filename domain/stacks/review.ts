@@ -83,15 +83,16 @@ export function markOf(
   if (crashing) return loop ?? { service: crashing, at: now };
   if (suspect && isSwitchedOff(view, suspect)) return loop ?? { service: suspect, at: now };
   if (loop === undefined || isSwitchedOff(view, loop.service)) return loop;
-  const service = view.serviceByName(loop.service);
-  return service && !hasRecovered(view, service, loop.at, now) ? loop : undefined;
+  return hasRecovered(view, loop.service, now) ? undefined : loop;
 }
 
-/** The tasks of a forced update know nothing of the earlier exits, so they must first outlast an early crash. */
-function hasRecovered(view: View, service: Service, markedAt: number, now: number): boolean {
+/** Tasks that an update or a scale has created know nothing of the earlier exits, so they must first outlast an early crash. */
+export function hasRecovered(view: View, name: string, now: number): boolean {
+  const service = view.serviceByName(name);
+  if (service === undefined) return true;
   if (!runsItsSpec(view, service, now)) return false;
-  const wasUpdated = (service.updateStatus?.startedAt ?? -Infinity) >= markedAt;
-  return !wasUpdated || wellForMs(replicasIn(view, service, now)) >= earlyCrashMs;
+  const knowsExits = presentSlots(view, service).some((slot) => exitsIn(slot).length > 0);
+  return knowsExits || wellForMs(replicasIn(view, service, now)) >= earlyCrashMs;
 }
 
 /** Whether the current release has failed or is crashing. A slow start, a lost node or an excused service is no fault of its version. */

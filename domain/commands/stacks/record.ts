@@ -15,7 +15,7 @@ import {
   unfinishedOf,
 } from '../../stacks/history.ts';
 import { failureOf } from '../../stacks/plan-release.ts';
-import { driftsKept, isReviewed, markOf, reviewMs } from '../../stacks/review.ts';
+import { driftsKept, hasRecovered, isReviewed, markOf, reviewMs } from '../../stacks/review.ts';
 import { brokenServices, ranForMs } from '../../stacks/standing.ts';
 
 /** Adds releases to a history, also those that no deploy has made. */
@@ -63,6 +63,12 @@ function isLeftover(view: View, release: Release, content: StackContent): boolea
   });
 }
 
+/** Whether the service that has marked the release still has the same image, and has yet to show that it runs. */
+const mayStillLoop = (view: View, { loop, content }: Release, present: StackContent, now: number) =>
+  loop !== undefined &&
+  !driftedIn(content, present).some((one) => one.name === loop.service && one.hasOtherImage) &&
+  !hasRecovered(view, loop.service, now);
+
 /** Turns the drift that ran well into releases, before another release replaces it. */
 export function recordDrift(draft: Draft, stack: string): readonly Release[] {
   const { view, ctx } = draft;
@@ -74,7 +80,9 @@ export function recordDrift(draft: Draft, stack: string): readonly Release[] {
   const isSame = !hasDrifted(current.content, present);
   const loop = isSame ? markOf(view, current, ctx.now, true) : current.loop;
   if (loop !== current.loop) draft.apply(patchOf('release', current.id, { loop }));
-  const isWell = (ranForMs(view, stack, ctx.now) ?? -1) >= reviewMs.release;
+  const isWell =
+    (ranForMs(view, stack, ctx.now) ?? -1) >= reviewMs.release &&
+    !mayStillLoop(view, current, present, ctx.now);
   if (isWell && isSame && isGood(current) && !loop) return [];
   const well = isWell ? [...drifts.filter((one) => hasDrifted(one, present)), present] : drifts;
   const mayBeMix = !isGood(current) && ctx.now - (current.endedAt ?? 0) < leftoverMs;

@@ -19,11 +19,11 @@ function byCli(image: string, seconds = 90): void {
   shop.world.request(shop.service('web').id, { image });
   pass(seconds);
 }
-/** Containers of this image crash after 10 s, until the result is called. */
-function spoil(image: string): () => void {
+/** Containers of this image crash after `runsMs`, until the result is called. */
+function spoil(image: string, runsMs = 10_000): () => void {
   const usual = shop.world.fate;
   shop.world.fate = (task) =>
-    task.spec.ContainerSpec.Image === image ? { runsMs: 10_000, ends: 'failed' } : usual(task);
+    task.spec.ContainerSpec.Image === image ? { runsMs, ends: 'failed' } : usual(task);
   return () => (shop.world.fate = () => forever);
 }
 
@@ -100,22 +100,55 @@ describe('the default rollback', () => {
     expect(shop.running()).toEqual(['web:1']);
   });
 
-  test.each([
-    ['skips a release whose restart loop a forced update has only interrupted', false, 15, 1],
-    ['reaches a release that has run for a minute after a forced update', true, 75, 2],
-  ])('%s', (_, isMended, seconds, restored) => {
-    for (const image of ['web:1', 'web:2']) shop.deploy([web(image)]);
-    const usual = shop.world.fate;
-    const crashing = { runsMs: 25_000, ends: 'failed' } as const;
-    shop.world.fate = (task) =>
-      task.spec.ContainerSpec.Image === 'web:2' ? crashing : usual(task);
-    pass(120);
-    expect(currentOf(shop.store, 'shop')?.loop).toBeDefined();
-    if (isMended) shop.world.fate = usual;
-    shop.world.request(shop.service('web').id, { task: { ForceUpdate: 1 } });
-    pass(seconds);
-    shop.deploy([web('broken:3')]);
-    expect(shop.rollBack().restores).toBe(restored);
+  describe('after release 2 has crashed every 25 s', () => {
+    const change = (fields: object): void =>
+      void shop.world.request(shop.service('web').id, fields);
+    const force = (): void => change({ task: { ForceUpdate: 1 } });
+    function forceAndDeploy(): void {
+      force();
+      pass(5);
+      shop.deploy([web('web:2')]);
+    }
+    function switchOffAndOn(): void {
+      change(replicas(0));
+      pass(10);
+      change(replicas(1));
+    }
+    function restoredAfter(seconds: number): number | undefined {
+      pass(seconds);
+      shop.deploy([web('broken:3')]);
+      return shop.rollBack().restores;
+    }
+    let mend: () => void;
+    beforeEach(() => {
+      for (const image of ['web:1', 'web:2']) shop.deploy([web(image)]);
+      mend = spoil('web:2', 25_000);
+      pass(120);
+      expect(currentOf(shop.store, 'shop')?.loop).toBeDefined();
+    });
+
+    describe.each([
+      ['a forced update', force, 2],
+      ['a forced update and an unchanged deploy', forceAndDeploy, 2],
+      ['scaling to 0 and back', switchOffAndOn, 2],
+      ['a changed setting', () => change({ task: { RestartPolicy: { MaxAttempts: 9 } } }), 3],
+    ])('and got new tasks through %s', (_, interrupt, mended) => {
+      test('skips it before they can have crashed', () => {
+        interrupt();
+        expect(restoredAfter(15)).toBe(1);
+      });
+
+      test('reaches it once they have run for a minute', () => {
+        mend();
+        interrupt();
+        expect(restoredAfter(75)).toBe(mended);
+      });
+    });
+
+    test('reaches another image by the docker CLI without that wait', () => {
+      change({ image: 'web:mended' });
+      expect(restoredAfter(15)).toBe(3);
+    });
   });
 
   test.each<[string, (task: Task) => unknown]>([
