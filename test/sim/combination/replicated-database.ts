@@ -103,7 +103,9 @@ export class ReplicatedDatabase {
 
   /** Once the faults are over, a good version reaches every member. */
   async conclude(): Promise<void> {
-    const { world } = this.#scenario;
+    const { world, onCall } = this.#scenario;
+    // An hour has passed unobserved. Without this look, an outage before it and the update below would count as one.
+    await onCall.work();
     this.#deploy({ image: 'good:last' });
     await this.#scenario.run(600_000);
     const images = this.#services.flatMap((service) => containersOf(world, service)).map(imageOf);
