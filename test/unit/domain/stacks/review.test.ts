@@ -101,8 +101,7 @@ describe('the default rollback', () => {
   });
 
   describe('after release 2 has crashed every 25 s', () => {
-    const change = (fields: object): void =>
-      void shop.world.request(shop.service('web').id, fields);
+    const change = (fields: object): void => shop.world.request(shop.service('web').id, fields);
     const force = (): void => change({ task: { ForceUpdate: 1 } });
     function forceAndDeploy(): void {
       force();
