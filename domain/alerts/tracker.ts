@@ -1,5 +1,5 @@
 import { limits } from '../limits.ts';
-import type { Alert } from '../model/alerting.ts';
+import type { Alert, PendingSubject } from '../model/alerting.ts';
 import type { Problem } from '../problems/problem.ts';
 import type { View } from '../store/view.ts';
 import { shortenedInTests } from '../test-waits.ts';
@@ -34,6 +34,9 @@ const upgraded = (alert: Alert): Alert =>
     ? { ...alert, subjects: alert.subjects.map((one) => one.replace(/^service\//, 'update/')) }
     : alert;
 
+const namedIn = (alerts: readonly Alert[]): ReadonlySet<string> =>
+  new Set(alerts.flatMap(({ subjects, effects }) => [...subjects, ...effects]));
+
 /** The subjects that need no new alert. The alert for a flapping node covers its brief outages, but not one that lasts. */
 function coveredBy(
   open: readonly Alert[],
@@ -55,11 +58,30 @@ function coveredBy(
 
 /**
  * Turns problems into alerts. An alert covers only what its message has named, and only until that works again, so it hides nothing.
- * The tracker remembers only when it has seen each subject, so a new one continues with the stored alerts.
+ * The tracker remembers only when it has seen each subject, so a new one continues with the stored alerts and pending subjects.
  */
 export class AlertTracker {
   readonly #sightings = new Map<string, Sighting>();
   #lookedAt = 0;
+
+  /** Continues the waits of an earlier leader, before the first look. An entry older than any wait was not kept up to date. */
+  resume(pending: readonly PendingSubject[], now: number): void {
+    if (this.#lookedAt > 0) return;
+    for (const { subject, kind, since } of pending)
+      if (now - since < plannedMs.unstarted)
+        this.#sightings.set(subject, { firstAt: now, since, lastAt: now, kind });
+  }
+
+  /** The oldest subjects that still wait for an alert. Recent ones are left out, to save writes. */
+  pending(open: readonly Alert[], now: number): readonly PendingSubject[] {
+    const named = namedIn(open);
+    return [...this.#sightings]
+      .map(([subject, { kind, since }]) => ({ subject, kind, since }))
+      .filter(({ subject }) => !named.has(subject) && !this.#isOver(subject, now, waitMs.gone))
+      .filter(({ since }) => now - since >= waitMs.lasted)
+      .sort((a, b) => a.since - b.since)
+      .slice(0, limits.alertsOpenMax);
+  }
 
   /** The alerts that are open from now on. */
   next(
@@ -104,7 +126,7 @@ export class AlertTracker {
         sightings.set(subject, { firstAt: now, since, ...known, lastAt: now, kind });
       }
     // the sightings of open alerts stay, because they time the recovery of their effects
-    const stored = new Set(open.flatMap(({ subjects, effects }) => [...subjects, ...effects]));
+    const stored = namedIn(open);
     for (const subject of sightings.keys())
       if (!stored.has(subject) && this.#isOver(subject, now, waitMs.gone))
         sightings.delete(subject);

@@ -7,6 +7,16 @@ export type TargetType = (typeof targetTypes)[number];
 /** The swarm's alerts. There is no queue of messages: each target is told how the open alerts differ from those that it knows. */
 export interface Alerting extends Stored, AlertState {
   readonly silencedUntil?: number | undefined;
+  /** Leaders before 0.6 neither read nor update it. */
+  readonly pending?: readonly PendingSubject[] | undefined;
+}
+
+/** A lasting problem that no alert names yet. The tasks that show when it began may be gone before the next leader looks. */
+export interface PendingSubject {
+  readonly subject: string;
+  readonly kind: string;
+  /** ms. */
+  readonly since: number;
 }
 
 export interface AlertState {

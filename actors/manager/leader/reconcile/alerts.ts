@@ -20,7 +20,7 @@ export function alertsOf(ports: AlertsPorts): ClusterReconciler {
   const tracker = new AlertTracker();
   let beatAt = 0;
   const record = async (
-    fieldsOf: (present: Alerting) => Partial<Pick<Alerting, 'open' | 'targets'>>,
+    fieldsOf: (present: Alerting) => Partial<Pick<Alerting, 'open' | 'pending' | 'targets'>>,
   ): Promise<void> => {
     const changesOf = (present: Alerting | undefined) =>
       present && !sameData({ ...present, ...fieldsOf(present) }, present)
@@ -31,8 +31,10 @@ export function alertsOf(ports: AlertsPorts): ClusterReconciler {
         changes: changesOf(alertingOf(state)),
       }));
   };
-  const work = async ({ open: before, silencedUntil = 0 }: Alerting): Promise<void> => {
+  const work = async (stored: Alerting): Promise<void> => {
+    const { open: before, silencedUntil = 0 } = stored;
     const at = now();
+    tracker.resume(stored.pending ?? [], at);
     const open = tracker.next(
       view,
       problems({ view, nextRun }, at),
@@ -40,7 +42,8 @@ export function alertsOf(ports: AlertsPorts): ClusterReconciler {
       at,
       at < silencedUntil,
     );
-    await record(() => ({ open }));
+    const pending = tracker.pending(open, at);
+    await record(() => ({ open, pending: pending.length > 0 ? pending : undefined }));
     const isBeatDue = at >= beatAt + heartbeatMs;
     if (isBeatDue) beatAt = at;
     const results = await sendDue(ports, view, alertingOf(view) as Alerting, at, isBeatDue);

@@ -2,7 +2,8 @@ import { beforeEach, describe, expect, test } from '@jest/globals';
 import { sendDue } from '../../../../actors/manager/alerts/send.ts';
 import { schedules } from '../../../../actors/manager/leader/reconcile/schedules.ts';
 import { subjectOf } from '../../../../domain/alerts/formats.ts';
-import { alertingOf, type AlertState } from '../../../../domain/model/alerting.ts';
+import { limits } from '../../../../domain/limits.ts';
+import { alertingId, alertingOf, type AlertState } from '../../../../domain/model/alerting.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import { failureText } from '../../../../domain/orchestrate/failure.ts';
 import { checkClusterLabels } from '../../../../domain/spec/cluster-labels.ts';
@@ -94,6 +95,40 @@ test('an update does not delay the alert for a replica whose node has failed bef
   await pager.after(7 / 12);
   world.update('web', { image: 'app:2' });
   expect((await pager.after(1 / 2)).join()).toMatch(/^n2 is down\n.*web has 0\/1 replicas running/);
+});
+
+describe('a new leader', () => {
+  const pending = () => alertingOf(world.store)?.pending;
+  const nowhere = { Placement: { Constraints: ['node.id==n9'] } };
+
+  test('continues the wait for an alert, although updates have replaced the tasks that show its start', async () => {
+    pager.keepTasks(1);
+    world.create('web', { task: nowhere });
+    const titles: string[] = [];
+    for (const version of range(0, 10)) {
+      if (version === 6) pager.changeLeader();
+      world.update('web', { image: `app:${version + 2}` });
+      titles.push(...(await pager.titlesAfter(1 / 2)));
+    }
+    expect(titles).toEqual(['web has 0/1 replicas running']);
+    expect(pending()).toBeUndefined();
+  });
+
+  test('ignores a wait that a leader of 0.5 has left unchanged for an hour', async () => {
+    await pager.after(1);
+    const stale = [{ subject: 'service/web', kind: 'service-short', since: world.now }];
+    world.run(3_600_000);
+    world.create('web', { task: nowhere });
+    world.apply([patchOf('alerting', alertingId, { pending: stale })]);
+    pager.changeLeader();
+    expect(await pager.titlesAfter(3)).toEqual([]);
+  });
+
+  test('inherits a bounded number of waits', async () => {
+    for (const n of range(0, limits.alertsOpenMax + 5)) world.create(`web${n}`, { task: nowhere });
+    await pager.after(2);
+    expect(pending()).toHaveLength(limits.alertsOpenMax);
+  });
 });
 
 test('the alert for a global service stays open when its last node fails', async () => {

@@ -29,6 +29,10 @@ export class Pager extends Shop {
     return (await this.after(minutes)).map((text) => text.slice(0, text.indexOf('\n')));
   }
 
+  changeLeader(): void {
+    this.#onCall.changeLeader();
+  }
+
   keepTasks(TaskHistoryRetentionLimit: number): void {
     const { id = '', spec } = this.store.cluster() ?? {};
     const fields = { spec: { ...spec, Orchestration: { TaskHistoryRetentionLimit } } };
