@@ -1,6 +1,6 @@
 import type { Task } from '../model/objects.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
-import { homesOf } from '../store/homes.ts';
+import { type Home, homesOf } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 import { claimsOf } from '../volumes/claims.ts';
 import { hostOfCopy } from '../volumes/copies.ts';
@@ -15,6 +15,13 @@ export interface AwaitedVolume {
   readonly subject?: string;
   readonly nodeId?: string;
 }
+
+/** Whether the volume or its node has returned since the task got its error, which then still advises to replace the data. */
+const isBackFor = (view: View, home: Home, { meta }: Task): boolean =>
+  homesOf(home).some(
+    ({ nodeId, confirmedAt = 0 }) =>
+      Math.max(confirmedAt, view.node(nodeId)?.backAt ?? 0) > meta.updatedAt,
+  );
 
 /** The volume that keeps a task from running, if it has any. */
 export function awaitedVolume(view: View, task: Task): AwaitedVolume | undefined {
@@ -33,6 +40,8 @@ export function awaitedVolume(view: View, task: Task): AwaitedVolume | undefined
       return { text: `volume ${word}${where}`, subject: volumeSubject(word), nodeId: copy.nodeId };
     }
   // the task's error says why no node does, but may also advise to delete a copy
-  const unclear = homes.find((home) => home.copies.length !== 1 || homesOf(home).length !== 1);
+  const unclear = homes.find(
+    (home) => home.copies.length !== 1 || homesOf(home).length !== 1 || isBackFor(view, home, task),
+  );
   return unclear && { text: `a node that can use volume ${volumeWord(unclear.id)}` };
 }

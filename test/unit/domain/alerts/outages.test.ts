@@ -6,6 +6,7 @@ import { limits } from '../../../../domain/limits.ts';
 import { alertingId, alertingOf, type AlertState } from '../../../../domain/model/alerting.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import { failureText } from '../../../../domain/orchestrate/failure.ts';
+import { problems } from '../../../../domain/problems/problems.ts';
 import { checkClusterLabels } from '../../../../domain/spec/cluster-labels.ts';
 import { patchOf } from '../../../../domain/store/changes.ts';
 import { range } from '../../../support/tier.ts';
@@ -269,6 +270,23 @@ describe('a dead worker', () => {
       `Closed: ${nodeId} is down`,
       `Closed: volume data has data left behind on ${nodeId}`,
     ]);
+  });
+
+  test('gets no advice to replace its volume between its return and the next scheduling', async () => {
+    const task = { ContainerSpec: { Image: 'db:1', Mounts } };
+    world.create('db', { Labels: { 'natswarm.volumes': 'pinned' }, task });
+    await pager.after(2);
+    const { nodeId } = world.tasks('db')[0] as Task;
+    world.node(nodeId, { spec: { Availability: 'drain' } });
+    await pager.after(1);
+    world.lose(nodeId);
+    world.node(nodeId, { spec: { Availability: 'active' } });
+    await pager.after(10);
+    world.back(nodeId);
+    const found = problems({ view: world.store }, world.now);
+    expect(found.find(({ kind }) => kind === 'service-short')?.alertText).toBe(
+      '1 task is waiting for a node that can use volume data.',
+    );
   });
 
   test('with the only copy of a volume is not to be removed', async () => {
