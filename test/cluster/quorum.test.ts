@@ -13,9 +13,12 @@ let hosts: SshHosts;
 const must = (script: string): Promise<string> =>
   mustRunLong(hosts.laptop, `set -e; { ${script}; } 2>&1`);
 
-/** It serves its number, unless its volume has the file `stuck`. Its log has a line for each start and stop. */
+/**
+ * It serves its number, unless its volume has the file `stuck`, and does not exit while it has the file `slow`.
+ * Its log has a line for each start and stop.
+ */
 const program = (n: number): string => `log() { echo "$$(date +%s) $$1" >>/data/log; }
-  trap 'log stop; exit' TERM; log start
+  trap 'log stop; while [ -e /data/slow ]; do sleep 1; done; exit' TERM; log start
   while [ -e /data/stuck ]; do sleep 1; done
   mkdir -p /w; echo ${n} >/w/index.html; busybox httpd -h /w; sleep 9999 & wait`;
 
@@ -31,6 +34,7 @@ const member = (peers: readonly string[], i: number): object => ({
   command: ['sh', '-c', program(i + 1)],
   environment: { VERSION: '${VERSION:-1}' },
   volumes: [`db${i + 1}:/data`],
+  stop_grace_period: '1m',
   networks: { default: { aliases: [['first', 'second', 'third'][i]] } },
   healthcheck: {
     test: `wget -qO- 127.0.0.1 && { ${peers.map((peer) => `busybox timeout 1 wget -qO- ${peer}`).join(' || ')}; }`,
@@ -57,6 +61,13 @@ const inVolume = async (n: number, script: string): Promise<string> =>
   mustRunLong(
     hosts.host(Number((await nodeOf(n)).slice(1))),
     `cd /var/lib/docker/volumes/q_db${n}/_data && ${script}`,
+  );
+/** Each server must have the volume of one member, which need not run. */
+const inAllVolumes = (script: string): Promise<string[]> =>
+  Promise.all(
+    hosts.all.map((host) =>
+      mustRunLong(host, `cd /var/lib/docker/volumes/q_db?/_data && ${script}`),
+    ),
   );
 
 /** Returns the most members that were stopped at the same time, by their own logs. */
@@ -138,8 +149,11 @@ test(
 test(
   'an interrupted reboot of all nodes finishes its node first',
   async () => {
+    // the command must not get from the drain to the reboot before it is killed
+    await inAllVolumes('touch slow');
     await must(`natswarm node reboot --all >log 2>&1 &
       until docker node ls | grep -q Drain; do kill -0 $!; sleep 0.05; done; kill -9 $!`);
+    await inAllVolumes('rm slow');
     await until(
       async () => (await must('docker service ls')).includes(' 0/1 '),
       30_000,
