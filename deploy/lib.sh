@@ -6,8 +6,8 @@ REPO=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 # Binaries that are ours, not the package manager's (see install_binary).
 NATSWARM_BIN=${NATSWARM_BIN:-/usr/local/lib/natswarm/bin}
 # This natswarm's release, and the highest feature level that it supports. The installer needs both before there is a Node.js or a build.
-OWN_VERSION=0.6.0
-OWN_LEVEL=28
+OWN_VERSION=0.7.0
+OWN_LEVEL=29
 NODE_MIN=20
 # The oldest release that still gets security fixes.
 NODE_SUPPORTED=22

@@ -36,6 +36,7 @@ export const imageErrorsLevel = encryptionLevel;
 /** Job templates store why their jobs cannot start, and releases fetch their images first. */
 export const jobQueuesLevel = encryptionLevel;
 export const quorumLevel = 28;
+export const safeDefaultsLevel = 29;
 
 /**
  * The feature levels of a cluster, and what each adds. A cluster reaches a level when all of its managers support it; decisions
@@ -91,6 +92,10 @@ export const featureLevels: readonly { readonly level: number; readonly adds: st
   },
   { level: encryptionLevel, adds: 'encryption of all overlay traffic' },
   { level: quorumLevel, adds: 'replicated databases that keep their quorum' },
+  {
+    level: safeDefaultsLevel,
+    adds: 'replicas that wait for their data by default, and members that outlast a failing health check',
+  },
 ];
 export const newestLevel = Math.max(...featureLevels.map(({ level }) => level));
 
