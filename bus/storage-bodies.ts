@@ -1,5 +1,6 @@
 import * as v from 'valibot';
 import { limits } from '../domain/limits.ts';
+import { pathStorages } from '../domain/model/host-path.ts';
 import { isImageReference } from '../domain/spec/image.ts';
 import { isDataId, isVolumeName } from '../domain/spec/volume-labels.ts';
 import { directoryFates, latestTime } from '../domain/model/volume-home.ts';
@@ -106,6 +107,10 @@ const storageAsk = v.variant('ask', [
   v.object({ ask: v.literal('usage') }),
   v.object({ ask: v.literal('measure'), volumes: perVolume(volume) }),
   v.object({ ask: v.literal('locate'), paths: perVolume(path) }),
+  v.object({
+    ask: v.literal('classify'),
+    paths: listWithin(shortText(limits.hostPathLengthMax), limits.directoriesMax),
+  }),
   snapshots,
   offer,
   // begins the job once for each key, and reports on it when repeated
@@ -133,6 +138,7 @@ export const storageReplies = {
       }),
     ),
   }),
+  classify: v.object({ storages: listWithin(v.picklist(pathStorages), limits.directoriesMax) }),
   snapshots: v.object({
     snapshots: listWithin(
       v.object({

@@ -100,7 +100,7 @@ export function untrackedWarnings(
   return [
     ...paths.map(
       (path) =>
-        `Warning: ${name} writes to ${path} on its node. That is not backed up, and on another node the service would not have it. Add "${directoriesLabel}: ${path}" to its deploy.labels to pin it and back it up, or "${path}=none" if it is shared storage.`,
+        `Warning: ${name} writes to ${path} on its node. That is not backed up. Add "${directoriesLabel}: ${path}" to its deploy.labels to back it up, or "${path}=none" if it is shared storage.`,
     ),
     ...unlistable.map(
       (path) =>

@@ -3,6 +3,8 @@ import type { ApiService } from '../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../domain/model/spec.ts';
 import { ownNameLabel } from '../domain/spec/own-name-label.ts';
 import { isTmpfsEntry, tmpfsLabel, tmpfsParts } from '../domain/spec/tmpfs-label.ts';
+import { dataPathsOf } from '../domain/volumes/bound-data.ts';
+import { localMountsOf } from '../domain/volumes/claims.ts';
 import { tmpfsEntriesOf } from './mounts.ts';
 import type { ComposeService } from './service.ts';
 import { withDeployLabels } from './stateful.ts';
@@ -40,7 +42,10 @@ export function withOwnName(
 export function startPeriodAdvice({ Mode, UpdateConfig, TaskTemplate }: ServiceSpec): string[] {
   const isSlow = TaskTemplate.ContainerSpec.Healthcheck?.StartPeriod === startPeriodS * 1e9;
   const isDown = Mode.Replicated?.Replicas === 1 && UpdateConfig?.Order !== 'start-first';
-  const advice = `Note: if an update never becomes healthy, the service is down for ${startPeriodS / 60} min before its rollback. Set a shorter healthcheck.start_period, or the update order start-first.`;
+  const mayHaveData =
+    localMountsOf(TaskTemplate).some(({ ReadOnly }) => !ReadOnly) ||
+    dataPathsOf(TaskTemplate).length > 0;
+  const advice = `Note: if an update never becomes healthy, the service is down for ${startPeriodS / 60} min before its rollback. Set a shorter healthcheck.start_period${mayHaveData ? '' : ', or the update order start-first'}.`;
   return isSlow && isDown && UpdateConfig?.FailureAction === 'rollback' ? [advice] : [];
 }
 

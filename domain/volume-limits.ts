@@ -6,6 +6,9 @@ export const volumeLimits = {
   volumePeersMax: 64,
   /** Paths in a service's label `natswarm.directories`. */
   directoriesMax: 64,
+  /** Bind mounts on local disks that are recorded for one service, and the length of their paths. */
+  hostPathsMax: 256,
+  hostPathLengthMax: 1_024,
   /** Tracked for each slot. */
   anonymousVolumesMax: 16,
   /** Copies, restores and deletions that a node runs at a time. */

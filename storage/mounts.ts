@@ -2,6 +2,8 @@ import { readFile } from 'node:fs/promises';
 
 export interface MountedFiles {
   readonly point: string;
+  /** Such as `ext4`. */
+  readonly type: string;
   /** The same in every mount namespace that has this mount. */
   readonly identity: string;
 }
@@ -18,6 +20,7 @@ export async function mountsOfProcess(pid: number | 'self'): Promise<readonly Mo
         point: point.replaceAll(/\\(\d{3})/g, (_, code: string) =>
           String.fromCharCode(Number.parseInt(code, 8)),
         ),
+        type: line.split(' - ')[1]?.split(' ')[0] ?? '',
         identity: `${device} ${root} ${point}`,
       };
     });

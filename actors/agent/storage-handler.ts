@@ -71,6 +71,8 @@ export class StorageHandler {
       if (ask.ask === 'measure') return this.#measure(storage, ask.volumes);
       if (ask.ask === 'locate')
         return { facts: await Promise.all(ask.paths.map((path) => storage.locate(path))) };
+      if (ask.ask === 'classify')
+        return { storages: await Promise.all(ask.paths.map((path) => storage.classify(path))) };
       if (ask.ask === 'snapshots') return this.#snapshots(storage, ask);
       if (isNewer(this.#term, ask.term) || isNewer(terms.load(), ask.term))
         throw new Fault('Aborted', 'the request comes from a former leader');

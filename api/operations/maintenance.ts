@@ -2,7 +2,12 @@ import { lackOf } from '../../domain/model/engine-disk.ts';
 import { daemonFault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import { hasBoundData } from '../../domain/volumes/bound-data.ts';
-import { tenantsOf, unmovableData, volumesOn } from '../../domain/maintenance/dependents.ts';
+import {
+  pinnedPathsOn,
+  tenantsOf,
+  unmovableData,
+  volumesOn,
+} from '../../domain/maintenance/dependents.ts';
 import { evacuationOf, pausedUpdateAmong } from '../../domain/maintenance/evacuation.ts';
 import { obstacleOn, warningsOn } from '../../domain/maintenance/members.ts';
 import type { EngineDisk } from '../../domain/model/disks.ts';
@@ -41,7 +46,9 @@ export const maintenanceHandlers: Handlers = {
     const ofMembers = obstacleOn(view, id, wallNow());
     const Obstacle = ofMembers ?? pausedUpdateAmong(view, tenants);
     const Warnings = warningsOn(view, id, wallNow());
+    const PinnedPaths = pinnedPathsOn(view, id);
     return {
+      ...(PinnedPaths.length > 0 && { PinnedPaths }),
       ...(Obstacle && { Obstacle }),
       ...(ofMembers && { LacksMember: true }),
       ...(Warnings.length > 0 && { Warnings }),
@@ -57,6 +64,11 @@ export const maintenanceHandlers: Handlers = {
         Reason: reason,
       })),
     };
+  },
+  async 'node.abandon'({ swarm }, request, caller) {
+    const { id } = getNode(await swarm.read(), request.id);
+    await swarm.command('node.abandon', { id, ...senderIn(caller) });
+    return { ID: id };
   },
   async 'node.evacuate'({ swarm, wallNow }, request, caller) {
     const view = await swarm.read();

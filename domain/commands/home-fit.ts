@@ -18,6 +18,7 @@ import {
 } from '../volumes/claims.ts';
 import { copyOn, hostOfCopy } from '../volumes/copies.ts';
 import { isDirectory, volumeWord } from '../volumes/directories.ts';
+import { hostOfPath, type PinnedPath, pinnedPathsOf, waysToUnpin } from '../volumes/host-paths.ts';
 import { bindObstacle, pinningPaths, repinned } from '../transfers/pins.ts';
 import { refuse } from './home-checks.ts';
 
@@ -73,6 +74,20 @@ export function requireFit(
   }
 }
 
+/** Refuses a move whose users would stay behind with their bind mounts. */
+export function requireNoHostPath(view: View, users: readonly Claimant[]): void {
+  for (const user of users) {
+    const [pin] = pinnedPathsOf(view, user);
+    if (pin)
+      throw refuse(
+        `${pathNeed(view, user, pin)}, and a move takes only volumes along. Copy the files if it needs them, and ${waysToUnpin(pin)}`,
+      );
+  }
+}
+
+const pathNeed = (view: View, { serviceName }: Claimant, pin: PinnedPath): string =>
+  `${serviceName} also writes to ${pin.path} on node ${hostOfPath(view, pin)}`;
+
 /**
  * The checks of a move, for a restore or an import that gives the volume a new home. Returns warnings about the users' other
  * volumes that have yet to follow.
@@ -99,8 +114,17 @@ export function requireRehoming(
   const hasDirectory = (user: Claimant): boolean =>
     claimsOf(view, user).some(({ name }) => isDirectory(name));
   requireFit(view, arriving, to, now, arriving.some(hasDirectory));
-  return [...new Set(users.flatMap((user) => volumesApart(view, user, home.id, to)))];
+  const warnings = users.flatMap((user) => [
+    ...volumesApart(view, user, home.id, to),
+    ...pathsApart(view, user, to),
+  ]);
+  return [...new Set(warnings)];
 }
+
+const pathsApart = (view: View, user: Claimant, to: string): readonly string[] =>
+  pinnedPathsOf(view, user)
+    .filter(({ nodeId }) => nodeId !== to)
+    .map((pin) => `${pathNeed(view, user, pin)}: it waits until you ${waysToUnpin(pin)}`);
 
 function volumesApart(view: View, user: Claimant, name: string, to: string): readonly string[] {
   return localClaimsOf(view, user).flatMap((claim) => {

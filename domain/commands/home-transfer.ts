@@ -32,7 +32,7 @@ import {
   requireLiveCopy,
   requireStorageNode,
 } from './home-checks.ts';
-import { groupOf, requireFit, requireRehoming } from './home-fit.ts';
+import { groupOf, requireFit, requireNoHostPath, requireRehoming } from './home-fit.ts';
 
 /** Commands that bring data to a node. */
 
@@ -105,6 +105,7 @@ export const homeMove = onVolume(
     requireStorageNode(view, from);
     const { homes, users } = groupOf(view, name, from);
     requireVolumes(view, homes);
+    requireNoHostPath(view, users);
     const transfer = {
       id: ctx.newId(),
       to: targetIn(body),

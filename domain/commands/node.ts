@@ -8,9 +8,11 @@ import type { NodeSpec } from '../model/spec.ts';
 import { checkLabelNames } from '../spec/known-labels.ts';
 import { nodeSpecFrom } from '../spec/node.ts';
 import type { Change } from '../store/changes.ts';
+import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal } from '../task-state.ts';
 import { nodeLossNote, nodeWarnings, withNote } from '../tracking/consequences.ts';
+import { abandonedOn } from '../tracking/host-paths.ts';
 import { conditionOf } from '../volumes/notices.ts';
 import { type Command, type CommandContext, command, field } from './command.ts';
 import { checkSpecVersion, existing } from './faults.ts';
@@ -68,6 +70,20 @@ export const nodeUpdate: Command = command(
     const isWithdrawn = isChanged && spec.Availability !== 'active';
     const result = isWithdrawn ? nodeWarnings(view, node.id, conditionOf({ ...node, spec })) : {};
     return { changes: [{ op: 'patch', kind: 'node', id: node.id, fields }], result };
+  },
+);
+
+export const nodeAbandon: Command = command(
+  'node.abandon',
+  { id: field.id },
+  (view, _ctx, { id }) => {
+    const node = existing('node', id, view.node(id));
+    if (node.spec.Availability === 'active')
+      throw new Fault(
+        'FailedPrecondition',
+        `node ${hostOfNode(view, id)} is active: pause it first`,
+      );
+    return { changes: abandonedOn(view, id), result: { id } };
   },
 );
 

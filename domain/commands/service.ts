@@ -49,7 +49,7 @@ import { checkServiceSpec, convertServiceSpec } from '../spec/service.ts';
 import { checkTmpfsLabel } from '../spec/tmpfs-label.ts';
 import { checkVolumeLabels } from '../spec/volume-labels.ts';
 import { checkUpdateWindows } from '../spec/window-labels.ts';
-import type { Change } from '../store/changes.ts';
+import type { Change, Draft } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { dockerSocketWarnings } from '../problems/docker-socket.ts';
 import { memberWarnings } from '../maintenance/member-advice.ts';
@@ -65,6 +65,7 @@ import {
   specFields,
   textFields,
 } from './command.ts';
+import { requireDataInReach } from './data-in-reach.ts';
 import { checkDependencies } from './dependency.ts';
 import { checkSpecVersion, existing, objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
@@ -117,9 +118,14 @@ function checkFeatures(view: View, spec: ServiceSpec, before?: ServiceSpec): voi
     requireFeature(view, controllersLevel, 'bus credentials for services');
 }
 
-function warningsOf(view: View, spec: ServiceSpec, before?: ServiceSpec): readonly string[] | null {
+function warningsOf(
+  view: View,
+  service: Draft<'service'>,
+  before?: ServiceSpec,
+): readonly string[] | null {
+  const { spec } = service;
   const warnings = [
-    ...startFirstWarnings(view, { spec }),
+    ...startFirstWarnings(view, service),
     ...memberWarnings(view, spec),
     ...routeWarnings(view, spec),
     ...clientWarnings(view, spec),
@@ -166,7 +172,7 @@ export const serviceCreate: Command = command(
     const ofJob = { ...runFields(spec, undefined, ctx.now), ...(jobDigest && { jobDigest }) };
     const object = { id, spec, specVersion: 1, ...claims, ...ofJob };
     const change: Change = { op: 'put', kind: 'service', object };
-    return { changes: [change], result: { id, warnings: warningsOf(view, spec) } };
+    return { changes: [change], result: { id, warnings: warningsOf(view, object) } };
   },
 );
 
@@ -309,7 +315,9 @@ export const serviceUpdateWith = (adjust: (spec: ServiceSpec) => ServiceSpec): C
     const change: Change = scaled
       ? { op: 'patch', kind: 'service', id, fields: scaled }
       : withFields(service, next, ctx.now);
-    return { changes: [change], result: { warnings: warningsOf(view, spec, service.spec) } };
+    requireDataInReach(view, { ...service, spec: next.spec ?? spec });
+    const warnings = warningsOf(view, { ...service, spec }, service.spec);
+    return { changes: [change], result: { warnings } };
   });
 
 export const serviceUpdate: Command = serviceUpdateWith((spec) => spec);

@@ -12,6 +12,7 @@ import { isWanted } from '../task-state.ts';
 import { isOrphanedVolume, slotsMounting } from '../volumes/claims.ts';
 import { volumeOfCopy } from '../volumes/copies.ts';
 import { isDirectory, volumeWord } from '../volumes/directories.ts';
+import { pinnedPathsOfService } from '../volumes/host-paths.ts';
 import { mountsOf } from '../volumes/mounts.ts';
 import { holdsData } from '../volumes/notices.ts';
 
@@ -58,6 +59,12 @@ export const volumesOn = (view: View, nodeId: string): readonly string[] =>
     .filter((home) => homesOf(home).some((copy) => copy.nodeId === nodeId && copy.state === 'live'))
     .map(({ id }) => id);
 
+/** The bind mounts on its local disks that keep a replica there. */
+export const pinnedPathsOn = (view: View, nodeId: string): readonly string[] =>
+  [...view.list('service')]
+    .flatMap((service) => pinnedPathsOfService(view, service))
+    .flatMap((pin) => (pin.nodeId === nodeId ? pin.path : []));
+
 /**
  * The data on a node that no move takes along, by its path or volume name.
  * @param present the node's named volumes, and whether each is on shared storage
@@ -70,6 +77,7 @@ export function unmovableData(
   const node = view.node(nodeId) as Node;
   // one without tasks may have run wherever its constraints allow
   const services = [...view.list('service')].filter((service) => {
+    if (pinnedPathsOfService(view, service).some((pin) => pin.nodeId === nodeId)) return true;
     const tasks = [...view.tasksOfService(service.id)];
     return tasks.length > 0
       ? tasks.some((task) => task.nodeId === nodeId)

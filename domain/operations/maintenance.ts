@@ -1,6 +1,6 @@
 import * as v from 'valibot';
-import { copiesLevel } from '../format/levels.ts';
-import { type Definitions, flag, id, takes } from './definition.ts';
+import { copiesLevel, safeDefaultsLevel } from '../format/levels.ts';
+import { changed, type Definitions, flag, id, takes } from './definition.ts';
 
 const common = {
   permission: 'admin',
@@ -59,7 +59,18 @@ export const maintenanceOperations = {
       Warnings: v.exactOptional(v.array(v.string())),
       Volumes: v.array(v.string()),
       Unmovable: v.array(v.object({ Name: v.string(), Reason: v.string() })),
+      /** The bind mounts on its local disks that keep a replica there, until `node.abandon`. */
+      PinnedPaths: v.exactOptional(v.array(v.string())),
     }),
+  },
+  'node.abandon': {
+    ...common,
+    summary:
+      'let replicas leave a paused or drained node without the files of their bind mounts, until it is active again. It deletes nothing',
+    effect: 'destroy',
+    feature: [safeDefaultsLevel, 'bind mounts that pin their replica'],
+    http: { route: 'POST /natswarm/nodes/{id}/abandon' },
+    response: changed,
   },
   'node.evacuate': {
     ...common,

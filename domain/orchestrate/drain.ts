@@ -2,7 +2,6 @@ import { isLostWith } from '../model/node-state.ts';
 import { levelOf, movesLevel } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import { endedItself } from '../model/task-phase.ts';
-import { isMemberSpec } from '../spec/quorum-label.ts';
 import { isRebooting } from '../spec/reboot-labels.ts';
 import { isGlobal, isJob } from '../model/mode.ts';
 import type { Task } from '../model/objects.ts';
@@ -10,7 +9,14 @@ import { isWanted } from '../task-state.ts';
 import { isGated } from './gates.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import type { Slot } from '../replicas/slot.ts';
-import { isActive, isPaused, isRollback, isWindowOpen, rolloutOf } from './update-state.ts';
+import {
+  isActive,
+  isPaused,
+  isRollback,
+  isWindowOpen,
+  mayOverlap,
+  startsFirst,
+} from './update-state.ts';
 
 /**
  * Whether a task stays on its drained node until its replacement runs, as tasks of services with start-first updates do. If the
@@ -37,11 +43,10 @@ function mayReplaceFirst(builder: ServicePlanBuilder): boolean {
   return (
     !isGlobal(service) &&
     !isJob(service) &&
-    !isMemberSpec(service.spec) &&
     // a running rollback has its own order
     (isActive(service)
-      ? rolloutOf(service).startFirst
-      : service.spec.UpdateConfig?.Order === 'start-first') &&
+      ? startsFirst(view, service)
+      : service.spec.UpdateConfig?.Order === 'start-first' && mayOverlap(view, service)) &&
     !isPaused(service) &&
     !isGated(service) &&
     !isHeldUp(builder) &&

@@ -15,7 +15,8 @@ import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { localClaimsOf } from '../volumes/claims.ts';
 import { newCopy } from '../volumes/copies.ts';
-import { awaitedUntil, homeProblem } from '../volumes/outage.ts';
+import { pathProblem, pinnedPathsOf } from '../volumes/host-paths.ts';
+import { awaitedUntil, claimProblem } from '../volumes/outage.ts';
 import { DirtyCheck } from './dirty.ts';
 import { isGated } from './gates.ts';
 import { isActive, updateVersionOf } from './update-state.ts';
@@ -115,13 +116,16 @@ const isAwaitedJob = (view: View, job: Service): boolean =>
 function volumeHold(view: View, node: Node, task: Task, main: Task, now: number): Hold | undefined {
   const claims = [...new Set([task, main])].flatMap((one) => localClaimsOf(view, one));
   const claim = claims.find(({ isPinned }) => isPinned) ?? claims[0];
+  const path = pinnedPathsOf(view, main).find(({ nodeId }) => nodeId === node.id);
+  if (path && !claim?.isPinned)
+    return { reason: 'volume', until: Number.POSITIVE_INFINITY, err: pathProblem(view, path) };
   if (claim === undefined || backupPlanOf(task.spec)) return undefined;
   const until = claim.isPinned ? Number.POSITIVE_INFINITY : awaitedUntil(node);
   if (until <= now) return undefined;
   return {
     reason: 'volume',
     until,
-    err: homeProblem(view, claim.name, newCopy(view, node.id, 'live')),
+    err: claimProblem(view, claim, newCopy(view, node.id, 'live')),
   };
 }
 

@@ -1,7 +1,10 @@
 import { isUpdateActive, isUpdatePaused } from '../model/convergence.ts';
 import type { Service, Task } from '../model/objects.ts';
+import type { UpdateConfig } from '../model/spec.ts';
 import { isMemberSpec } from '../spec/quorum-label.ts';
 import { updateWindowsOf } from '../spec/window-labels.ts';
+import type { View } from '../store/view.ts';
+import { exclusiveDataOf } from '../volumes/own-data.ts';
 
 /** The settings of the running update or rollback, with Swarm's defaults. Times in ms. */
 export interface Rollout {
@@ -12,15 +15,16 @@ export interface Rollout {
   readonly monitorMs: number;
   readonly action: 'pause' | 'continue' | 'rollback';
   readonly failureRatioMax: number;
-  readonly startFirst: boolean;
 }
 
 const nsPerMs = 1e6;
 const monitorNsDefault = 5e9;
 
+const configOf = (service: Service): UpdateConfig | undefined =>
+  isRollback(service) ? service.spec.RollbackConfig : service.spec.UpdateConfig;
+
 export function rolloutOf(service: Service): Rollout {
-  const { UpdateConfig, RollbackConfig } = service.spec;
-  const config = isRollback(service) ? RollbackConfig : UpdateConfig;
+  const config = configOf(service);
   const parallelism = config?.Parallelism ?? 1;
   // Swarm does not check a RollbackConfig, so negative durations are possible there.
   const delayMs = Math.max(0, (config?.Delay ?? 0) / nsPerMs);
@@ -32,10 +36,17 @@ export function rolloutOf(service: Service): Rollout {
     monitorMs: delayMs >= monitorMs ? delayMs + 1_000 : monitorMs,
     action: config?.FailureAction ?? 'pause',
     failureRatioMax: config?.MaxFailureRatio ?? 0,
-    startFirst:
-      (config ?? orderOfRelease(service))?.Order === 'start-first' && !isMemberSpec(service.spec),
   };
 }
+
+/** Whether the running update or rollback starts a slot's new task before it stops the old one. */
+export const startsFirst = (view: View, service: Service): boolean =>
+  (configOf(service) ?? orderOfRelease(service))?.Order === 'start-first' &&
+  mayOverlap(view, service);
+
+/** Whether two tasks of one slot may run at the same time. They must share neither a member's identity nor local data. */
+export const mayOverlap = (view: View, service: Service): boolean =>
+  !isMemberSpec(service.spec) && exclusiveDataOf(view, service) === undefined;
 
 /**
  * Without a `RollbackConfig`, the rollback of a release loses no more requests than its deploy. Docker's own rollbacks keep Swarm's

@@ -15,6 +15,7 @@ import {
   isWindowOpen,
   type Rollout,
   rolloutOf,
+  startsFirst,
   updateVersionOf,
 } from './update-state.ts';
 import { hasFailedForGood, isOnItsWay, ranAt, stepOf } from './update-steps.ts';
@@ -52,15 +53,16 @@ export function advanceUpdate(
   open: readonly Slot[],
 ): void {
   const rollout = rolloutOf(builder.service);
+  const startFirst = startsFirst(builder.view, builder.service);
   monitorCanaries(builder);
   for (const slot of open) {
     if (isActive(builder.service)) takeOver(builder, slot);
-    finish(builder, slot, rollout);
+    finish(builder, slot, startFirst);
   }
   if (isPaused(builder.service)) return builder.note({ kind: 'update-paused' });
   const begun: Slot[] = [];
   const fresh: Slot[] = [];
-  const due = new Set(open.filter((slot) => isDue(builder, slot, rollout)));
+  const due = new Set(open.filter((slot) => isDue(builder, slot, startFirst)));
   for (const slot of due) (isBegun(builder, slot) ? begun : fresh).push(slot);
   const busy = slots.filter((slot) => !due.has(slot) && isBusy(builder, slot, rollout)).length;
   const isOpen =
@@ -73,7 +75,7 @@ export function advanceUpdate(
     : waiting.slice(0, Math.max(0, rollout.parallelism - busy));
   for (const slot of inTurn) {
     if (builder.isFull) return builder.wake(builder.now);
-    take(builder, slot, rollout);
+    take(builder, slot, startFirst);
   }
   if (waiting.length > 0) builder.note({ kind: 'update-queued' });
   else if (isOpen && isActive(builder.service) && !stopIfStuck(builder, slots, rollout))
@@ -130,7 +132,7 @@ const isHalfway = (builder: ServicePlanBuilder, slot: Slot): boolean =>
   currentOf(builder, slot) !== undefined && oldOf(builder, slot) !== undefined;
 
 /** The slot still has to be updated. With start-first, slots that an earlier update left halfway are already in progress. */
-const isDue = (builder: ServicePlanBuilder, slot: Slot, { startFirst }: Rollout): boolean =>
+const isDue = (builder: ServicePlanBuilder, slot: Slot, startFirst: boolean): boolean =>
   needsUpdate(builder, slot) || (!startFirst && leftHalfway(builder, slot) !== undefined);
 
 /** The new task of an earlier, unfinished update that fits the present spec, so that this update can continue with it. */
@@ -162,7 +164,7 @@ const downFirst =
 const byKey = ({ key: a }: Slot, { key: b }: Slot): number => (a < b ? -1 : a > b ? 1 : 0);
 
 /** Updates one slot. Stop-first prepares the new task while the old one stops; start-first stops the old one when the new one runs. */
-function take(builder: ServicePlanBuilder, slot: Slot, { startFirst }: Rollout): void {
+function take(builder: ServicePlanBuilder, slot: Slot, startFirst: boolean): void {
   const left = leftHalfway(builder, slot);
   if (left !== undefined) return end(builder, slot, left);
   const old = wantedOf(slot);
@@ -176,7 +178,7 @@ function take(builder: ServicePlanBuilder, slot: Slot, { startFirst }: Rollout):
 }
 
 /** Stops the old task of a slot if the new one runs or need not run first, even while the update is paused. */
-function finish(builder: ServicePlanBuilder, slot: Slot, { startFirst }: Rollout): void {
+function finish(builder: ServicePlanBuilder, slot: Slot, startFirst: boolean): void {
   const current = currentOf(builder, slot);
   if (current === undefined) return;
   const mayWait = startFirst || current === leftHalfway(builder, slot);

@@ -5,7 +5,8 @@ import type { View } from '../store/view.ts';
 import { claimsOf } from '../volumes/claims.ts';
 import { hostOfCopy } from '../volumes/copies.ts';
 import { volumeWord } from '../volumes/directories.ts';
-import { conditionOf } from '../volumes/notices.ts';
+import { hostOfPath, pinnedPathsOf } from '../volumes/host-paths.ts';
+import { conditionOf, type NodeCondition } from '../volumes/notices.ts';
 import { volumeSubject } from './problem.ts';
 
 export interface AwaitedVolume {
@@ -23,7 +24,10 @@ const isBackFor = (view: View, home: Home, { meta }: Task): boolean =>
       Math.max(confirmedAt, view.node(nodeId)?.backAt ?? 0) > meta.updatedAt,
   );
 
-/** The volume that keeps a task from running, if it has any. */
+const onNode = (host: string, condition: NodeCondition): string =>
+  ` on node ${host}, which ${condition === 'removed' ? 'was' : 'is'} ${condition}`;
+
+/** The volume or host path that keeps a task from running, if it has any. */
 export function awaitedVolume(view: View, task: Task): AwaitedVolume | undefined {
   const { volume } = backupPlanOf(task.spec) ?? {};
   const homes = (volume ? [volume] : claimsOf(view, task).map(({ name }) => name)).flatMap(
@@ -34,11 +38,14 @@ export function awaitedVolume(view: View, task: Task): AwaitedVolume | undefined
       const [word, host] = [volumeWord(home.id), hostOfCopy(view, copy)];
       const condition = conditionOf(view.node(copy.nodeId));
       if (copy.state !== 'missing' && condition === undefined) continue;
-      const where = condition
-        ? ` on node ${host}, which ${condition === 'removed' ? 'was' : 'is'} ${condition}`
-        : `, which is missing on node ${host}`;
+      const where = condition ? onNode(host, condition) : `, which is missing on node ${host}`;
       return { text: `volume ${word}${where}`, subject: volumeSubject(word), nodeId: copy.nodeId };
     }
+  for (const pin of pinnedPathsOf(view, task)) {
+    const condition = conditionOf(view.node(pin.nodeId));
+    if (condition === undefined) continue;
+    return { text: pin.path + onNode(hostOfPath(view, pin), condition), nodeId: pin.nodeId };
+  }
   // the task's error says why no node does, but may also advise to delete a copy
   const unclear = homes.find(
     (home) => home.copies.length !== 1 || homesOf(home).length !== 1 || isBackFor(view, home, task),

@@ -102,6 +102,8 @@ function restoredService(view: View, service: Service, { restore, now }: Restore
     spec: { ...spec, TaskTemplate },
     nextRunAt: undefined,
     moving: undefined,
+    // no backup has these files, and the restore reports that
+    hostPaths: undefined,
     ...(dropsRun(view, service) && { runVersion: 0 }),
     ...interruptedJob(service, now),
   });

@@ -33,7 +33,8 @@ import {
   type Wait,
 } from '../volumes/homes.ts';
 import { conditionOf } from '../volumes/notices.ts';
-import { awaitedUntil, homeProblem } from '../volumes/outage.ts';
+import { pathProblem, type PinnedPath, pinnedPathsOf } from '../volumes/host-paths.ts';
+import { awaitedUntil, claimProblem } from '../volumes/outage.ts';
 import { donorsOf, isDonor } from '../volumes/takeover.ts';
 import { explainRefusal } from './explain.ts';
 import { type Filter, onNode } from './filter.ts';
@@ -69,14 +70,17 @@ export const hasAffinity = (view: View, task: Task): boolean =>
   awaitsNode(task) ||
   followsOtherService(task) ||
   localClaimsOf(view, task).length > 0 ||
+  pinnedPathsOf(view, task).length > 0 ||
   isDonor(view, task);
 
-/** The same for waiting tasks with the spec of `first`. Only anonymous volumes and sidecars differ between slots. */
+/** The same for waiting tasks with the spec of `first`. Only anonymous volumes, host paths and sidecars differ between slots. */
 export function anyHasAffinity(view: View, first: Task, ids: readonly string[]): boolean {
   if (!tracksVolumes(view)) return false;
   if (followsOtherService(first)) return true;
   if (first.nodeId !== '') return false;
-  if (dataPathsOf(first.spec).length > 0 && ids.some((id) => awaitsNode(view.task(id))))
+  const followsPath = (task: Task | undefined): boolean =>
+    awaitsNode(task) || (task !== undefined && pinnedPathsOf(view, task).length > 0);
+  if (dataPathsOf(first.spec).length > 0 && ids.some((id) => followsPath(view.task(id))))
     return true;
   if (volumePeersIn(first.serviceLabels).length + claimsOf(view, first).length > 0) return true;
   const donors = donorsOf(view, first.serviceId);
@@ -111,6 +115,8 @@ export function affinityOf(
     return {
       err: `waiting for the reboot of node ${hostOfNode(view, awaited.id)}, which has its data`,
     };
+  const paths = pinnedPathsOf(view, task);
+  if (paths.some((path) => isStillWritten(view, path, task))) return { err: '' };
   // whoever gives the reboot up has the usual rules again, but the node is still the best place
   const nearData = awaited ? [onNode(({ id }) => id === awaited.id, 'its data is not on')] : [];
   const placed = needs.filter(({ copies }) => copies.length > 0);
@@ -123,6 +129,7 @@ export function affinityOf(
     ...shared.required,
     ...(isRebooting(awaited) ? nearData : []),
     ...pinned.map(atHome),
+    ...paths.map(({ nodeId, path }) => onNode(({ id }) => id === nodeId, `${path} is not on`)),
     ...needs.map(avoidLeftovers),
   ];
   const preferred = [
@@ -142,12 +149,16 @@ export function affinityOf(
       required,
     ],
     explain(nodes) {
+      const refusalOf = ({ nodeId }: { readonly nodeId: string }): string | undefined => {
+        const host = nodes.host(nodeId);
+        return host && explainRefusal(required, host);
+      };
       const [need] = pinned;
       const [copy] = need?.copies ?? [];
-      const host = nodes.host(copy?.nodeId ?? '');
-      return (
-        need && copy && homeProblem(view, need.name, copy, host && explainRefusal(required, host))
-      );
+      // after a restore or a release of the volume, only the path is in the way
+      const path = paths.find(({ nodeId }) => nodeId !== copy?.nodeId);
+      if (path) return pathProblem(view, path, refusalOf(path));
+      return need && copy && claimProblem(view, need, copy, refusalOf(copy));
     },
     take(nodeId) {
       if (!backupPlanOf(task.spec)) for (const need of needs) homes.bind(need, nodeId);
@@ -159,6 +170,14 @@ export function affinityOf(
     },
   };
 }
+
+/** Whether an earlier task of the slot is still stopping. It may take longer than an update waits for it. */
+const isStillWritten = (view: View, { nodeId }: PinnedPath, { serviceId, slot }: Task): boolean =>
+  isNodeUp(view, nodeId) &&
+  [...view.tasksOfService(serviceId)].some(
+    (other) =>
+      other.slot === slot && other.nodeId === nodeId && isHere(other) && !isWanted(other.desired),
+  );
 
 function waitForSurvey(view: View, homes: HomeDrafts, task: Task, now: number): Wait | undefined {
   const until = (view.service(task.serviceId)?.meta.createdAt ?? 0) + peersWaitMs;
@@ -203,7 +222,7 @@ function volumeNeeds(
     if ('err' in copies) return copies;
     const own = copies.find(({ users }) => users.includes(claim.user));
     const until = awaitedUntil(view.node(own?.nodeId ?? ''));
-    if (own && until > now) return { err: homeProblem(view, claim.name, own), until };
+    if (own && until > now) return { err: claimProblem(view, claim, own), until };
     needs.push({ ...claim, isPinned: claim.isPinned && !home.isShared, home, copies });
   }
   return needs;

@@ -1,4 +1,5 @@
 import type { Service, Task } from '../model/objects.ts';
+import { mayOverlap } from '../orchestrate/update-state.ts';
 import { isAwaited } from '../proxy/backends.ts';
 import { drainLabel } from '../spec/drain-label.ts';
 import { isNodeUp } from '../store/lookups.ts';
@@ -15,7 +16,7 @@ export function slowStepOf(view: View, service: Service, now: number): string | 
     const ms = isNodeUp(view, nodeId) ? now - meta.updatedAt : 0;
     const isStopping = status.state === 'running' && !isWanted(desired);
     if (isStopping && ms >= slowMs.stop && isAwaited(view, service))
-      return `visitors wait while the old task finishes its requests and stops; use the update order start-first, or shorten the drain with the label ${drainLabel}`;
+      return `visitors wait while the old task finishes its requests and stops; ${mayOverlap(view, service) ? 'use the update order start-first, or ' : ''}shorten the drain with the label ${drainLabel}`;
     // nodes report sockets only after the health check has passed
     if (status.state === 'starting' && isWanted(desired) && !sockets && ms >= slowMs.start)
       return healthText(task, ms);

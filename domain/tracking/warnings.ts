@@ -1,6 +1,7 @@
 import { isGlobal } from '../model/mode.ts';
-import type { Service } from '../model/objects.ts';
 import { isMemberSpec } from '../spec/quorum-label.ts';
+import { volumeLabels } from '../spec/volume-labels.ts';
+import type { Draft } from '../store/changes.ts';
 import type { Home } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
@@ -8,14 +9,26 @@ import { awaitsConsent, consentAdvice } from '../backups/backup.ts';
 import { localMountsOf, presentUsers, volumePolicyOf } from '../volumes/claims.ts';
 import { copiesIn, hostOfCopy, replacedSets } from '../volumes/copies.ts';
 import { volumeWord } from '../volumes/directories.ts';
+import { exclusiveDataOf } from '../volumes/own-data.ts';
 
-/** Warns of two writers on one volume during updates. */
-export function startFirstWarnings(view: View, service: Pick<Service, 'spec'>): readonly string[] {
-  const { Name, TaskTemplate, UpdateConfig, RollbackConfig } = service.spec;
-  if (![UpdateConfig?.Order, RollbackConfig?.Order].includes('start-first')) return [];
+const wantsOverlap = ({ spec }: Draft<'service'>): boolean =>
+  [spec.UpdateConfig?.Order, spec.RollbackConfig?.Order].includes('start-first') &&
   // members always stop first
-  if (isMemberSpec(service.spec)) return [];
-  if (!isGlobal(service) && volumePolicyOf(view, service) === 'any') return [];
+  !isMemberSpec(spec);
+
+/** Says that the order start-first is not in force, or else warns of two writers on one volume. */
+export function startFirstWarnings(view: View, service: Draft<'service'>): readonly string[] {
+  const data = wantsOverlap(service) ? exclusiveDataOf(view, service) : undefined;
+  if (data === undefined) return overlapWarnings(view, service);
+  return [
+    `start-first is ignored: ${service.spec.Name} stops its old task first, because two tasks would write to ${data}. If the application allows that, set the label ${volumeLabels.policy}=prefer and a node constraint`,
+  ];
+}
+
+function overlapWarnings(view: View, service: Draft<'service'>): readonly string[] {
+  const { Name, TaskTemplate } = service.spec;
+  if (!wantsOverlap(service)) return [];
+  if (!isGlobal(service) && volumePolicyOf(view, service) !== 'prefer') return [];
   return localMountsOf(TaskTemplate)
     .filter(({ ReadOnly }) => !ReadOnly)
     .map(
@@ -36,7 +49,7 @@ export function volumeWarnings(view: View, home: Home): readonly string[] {
           `volume ${volumeWord(home.id)} is split: ${listed(live.map((copy) => hostOfCopy(view, copy)))} each have their own data`,
         ]
       : []),
-    ...services.flatMap((service) => startFirstWarnings(view, service)),
+    ...services.flatMap((service) => overlapWarnings(view, service)),
     ...(home.backup?.warning
       ? [`the last backup of volume ${volumeWord(home.id)} is complete, but ${home.backup.warning}`]
       : []),

@@ -1,14 +1,15 @@
+import { listIn } from '../kinds/kind.ts';
 import type { Service, Task } from '../model/objects.ts';
-import type { TaskSpec } from '../model/spec.ts';
+import type { Mount, TaskSpec } from '../model/spec.ts';
 import type { View } from '../store/view.ts';
 import { volumePolicyOf } from './claims.ts';
 import { holdsNoData } from './directories.ts';
 import { isRebooting } from '../spec/reboot-labels.ts';
 
-/** Data in bind mounts that the swarm does not track. A drain leaves it behind, but a reboot has no reason to. */
+/** Data in bind mounts that the swarm does not track. A drain leaves it behind unless it pins its replica (`host-paths.ts`), but a reboot has no reason to. */
 
-export const dataPathsOf = ({ ContainerSpec }: TaskSpec): readonly string[] =>
-  (ContainerSpec.Mounts ?? []).flatMap(({ Type, Source = '', ReadOnly }) =>
+export const dataPathsOf = (spec: TaskSpec | undefined): readonly string[] =>
+  listIn<Mount>(spec?.ContainerSpec?.Mounts).flatMap(({ Type, Source = '', ReadOnly }) =>
     Type === 'bind' && !ReadOnly && !holdsNoData(Source) ? Source : [],
   );
 

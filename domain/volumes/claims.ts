@@ -19,7 +19,7 @@ import {
   volumePolicyIn,
 } from '../spec/volume-labels.ts';
 import type { Change } from '../store/changes.ts';
-import type { Home } from '../store/homes.ts';
+import { type Home, homesOf } from '../store/homes.ts';
 import { jobTemplateNamed } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
@@ -31,6 +31,8 @@ export interface VolumeClaim {
   /** `service.slot`. Names outlive a service, unlike its ID. */
   readonly user: string;
   readonly isPinned: boolean;
+  /** It is pinned although no label says so. Messages then mention the policy `prefer`. */
+  readonly isPinnedByDefault?: true;
   /** For an anonymous volume that several services mount: the slot that it belongs to. Its users are never split. */
   readonly owner?: string;
 }
@@ -78,15 +80,27 @@ export const sidecarsOf = (view: View, serviceName: string): readonly Service[] 
   ...view.where('service', 'owner', serviceName.toLowerCase()),
 ];
 
+/**
+ * Without a label, a replica is placed as under `prefer` until it is recorded on a copy that it writes to, and is pinned from then on.
+ * `pinned` itself is no safe default: it puts all replicas on one copy, and delays a new service while any node is down.
+ */
+export type EffectivePolicy = VolumePolicy | 'default';
+
 /** The service's present policy applies to all of its tasks, so a new one takes effect without a restart. */
-export function volumePolicyOf(view: View, service: Pick<Service, 'spec'>): VolumePolicy {
+export function volumePolicyOf(view: View, service: Pick<Service, 'spec'>): EffectivePolicy {
   if (isGlobal(service) || !tracksVolumes(view)) return 'any';
   const { Labels: labels, Mode, TaskTemplate } = service.spec;
   if (backupPlanOf(TaskTemplate)) return 'pinned';
-  const policy = volumePolicyIn(labels) ?? volumePolicyIn(view.cluster()?.spec.Labels) ?? 'prefer';
+  const unlabelled = isJob(service) ? 'prefer' : 'default';
+  const policy =
+    volumePolicyIn(labels) ?? volumePolicyIn(view.cluster()?.spec.Labels) ?? unlabelled;
   const slots = Mode.Replicated?.Replicas ?? Mode.ReplicatedJob?.TotalCompletions ?? 1;
-  return policy === 'prefer' && slots > limits.volumeUsersMax ? 'any' : policy;
+  return policy !== 'pinned' && slots > limits.volumeUsersMax ? 'any' : policy;
 }
+
+/** Whether the service's policy makes its replicas wait for their data. */
+export const waitsForData = (view: View, service: Pick<Service, 'spec'>): boolean =>
+  ['default', 'pinned'].includes(volumePolicyOf(view, service));
 
 /** The volumes that decide where a task runs: its own and those of its sidecars. */
 export const claimsOf = (view: View, task: Claimant): readonly VolumeClaim[] => [
@@ -107,7 +121,7 @@ export function anonymousHomesOf(view: View, slot: Claimant): readonly Home[] {
   return homes.length > 0 && policyOfSlot(view, slot) === 'any' ? [] : homes;
 }
 
-function policyOfSlot(view: View, { serviceId }: Claimant): VolumePolicy {
+function policyOfSlot(view: View, { serviceId }: Claimant): EffectivePolicy {
   const service = view.service(serviceId);
   return service === undefined ? 'prefer' : volumePolicyOf(view, service);
 }
@@ -145,6 +159,9 @@ function isSourceSlot(view: View, { spec, serviceId, slot }: Claimant): boolean 
 const directoriesOf = (view: View, { serviceId, spec }: Claimant): readonly string[] =>
   directoryNamesOf(view.service(serviceId)?.spec.Labels, listIn<Mount>(spec.ContainerSpec?.Mounts));
 
+const isRecordedOn = (home: Home | undefined, user: string): boolean =>
+  homesOf(home).some(({ users }) => users.includes(user));
+
 export function ownClaimsOf(view: View, task: Claimant): readonly VolumeClaim[] {
   const named = volumeNamesOf(task);
   const directories = directoriesOf(view, task);
@@ -155,8 +172,13 @@ export function ownClaimsOf(view: View, task: Claimant): readonly VolumeClaim[] 
   if (policy === 'any') return fromSources;
   const user = userNameOf(view, task);
   const terms = isSourceSlot(view, task) ? { isPinned: true, owner: user } : { isPinned: false };
+  const written = policy === 'default' ? writtenVolumesOf(task) : [];
+  const claimOn = (name: string): VolumeClaim =>
+    written.includes(name) && isRecordedOn(view.get('home', name), user)
+      ? { name, user, isPinned: true, isPinnedByDefault: true }
+      : { name, user, isPinned: policy === 'pinned' };
   return [
-    ...named.map((name) => ({ name, user, isPinned: policy === 'pinned' })),
+    ...named.map(claimOn),
     ...directories.map((name) => ({ name, user, isPinned: true })),
     ...anonymous.map(({ id }) => ({ name: id, user, ...terms })),
     ...fromSources,
@@ -172,9 +194,17 @@ export const localMountsOf = (spec: TaskSpec | undefined): readonly Mount[] =>
       isNodeLocal(VolumeOptions?.DriverConfig?.Name, VolumeOptions?.DriverConfig?.Options),
   );
 
+const namesIn = (mounts: readonly Mount[], task: Claimant): readonly string[] =>
+  [...new Set(mounts.map(({ Source = '' }) => stableName(Source, task)))].filter(isVolumeName);
+
 export const volumeNamesOf = (task: Claimant): readonly string[] =>
-  [...new Set(localMountsOf(task.spec).map(({ Source = '' }) => stableName(Source, task)))].filter(
-    isVolumeName,
+  namesIn(localMountsOf(task.spec), task);
+
+/** The names of the local volumes that the slot mounts writable. */
+export const writtenVolumesOf = (task: Claimant): readonly string[] =>
+  namesIn(
+    localMountsOf(task.spec).filter(({ ReadOnly }) => !ReadOnly),
+    task,
   );
 
 /** '' for a template that gives each task or node another name, or that the task's node will reject. */

@@ -23,7 +23,7 @@ import {
 import { copiesIn, copyOn, isUnfinished, hostOfCopy } from './copies.ts';
 import { isDirectory, volumeWord } from './directories.ts';
 import { isRequired } from './expectations.ts';
-import { homeProblem, waysToReplace } from './outage.ts';
+import { claimProblem, waysToReplace } from './outage.ts';
 
 /** A task cannot be placed yet. */
 export interface Wait {
@@ -54,7 +54,7 @@ export function homesFor(
   const mustExist = (copy: VolumeCopy): boolean =>
     backupPlanOf(task.spec) !== undefined || isRequired(view, task, claim, copy);
   const missing = copies.find((copy) => copy.state === 'missing' && mustExist(copy));
-  return missing ? { err: homeProblem(view, home.id, missing) } : copies;
+  return missing ? { err: claimProblem(view, claim, missing) } : copies;
 }
 
 function candidatesFor(

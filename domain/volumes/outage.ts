@@ -4,8 +4,11 @@ import { isRebooting } from '../spec/reboot-labels.ts';
 import type { Node } from '../model/objects.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
 import { canRefill } from '../replicas/quorum.ts';
+import { volumeLabels } from '../spec/volume-labels.ts';
+import { homesOf } from '../store/homes.ts';
 import { isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
+import type { VolumeClaim } from './claims.ts';
 import { hostOfCopy, isAdoptable } from './copies.ts';
 import { isDirectory, volumeWord } from './directories.ts';
 
@@ -19,12 +22,18 @@ export function awaitedUntil(node: Node | undefined): number {
   return Math.max(expectedUntil(node), (node.outages?.at(-1)?.at ?? 0) + limits.outageGraceMs);
 }
 
+const isSplit = (view: View, id: string): boolean => homesOf(view.get('home', id)).length > 1;
+
 /** Why a task cannot run where its volume is, and the ways out. */
 export function homeProblem(view: View, id: string, copy: VolumeCopy, refusal?: string): string {
   const [node, name] = [view.node(copy.nodeId), volumeWord(id)];
   const where = `volume ${name} is on node ${hostOfCopy(view, copy)}`;
-  const replace = waysToReplace(view, id);
-  const move = wayToMove(id);
+  const replace = waysToReplace(
+    view,
+    id,
+    isSplit(view, id) ? ` --node ${hostOfCopy(view, copy)}` : '',
+  );
+  const move = wayToMoveCopy(view, id, copy);
   if (node === undefined) {
     const hasRejoined = [...view.list('node')].some(
       (one) => one.description?.hostname === copy.hostname,
@@ -42,16 +51,37 @@ export function homeProblem(view: View, id: string, copy: VolumeCopy, refusal?: 
   return `${where}, which is ${Availability === 'drain' ? 'drained' : 'paused'}: activate it, or ${move}`;
 }
 
+/** Returns `homeProblem` for a replica. Users who have chosen no policy also learn how to let it start without its data. */
+export function claimProblem(
+  view: View,
+  claim: VolumeClaim,
+  copy: VolumeCopy,
+  refusal?: string,
+): string {
+  const problem = homeProblem(view, claim.name, copy, refusal);
+  return claim.isPinnedByDefault
+    ? `${problem}. To let it start without its data, set the service label ${volumeLabels.policy}=prefer`
+    : problem;
+}
+
 export const wayToMove = (id: string, host = 'NODE'): string =>
   isDirectory(id)
     ? `copy the directory to another node, and run "natswarm volume adopt ${volumeWord(id)} --node ${host}"`
     : `run "natswarm volume move ${id} --to ${host}"`;
 
+/** Returns `wayToMove` for one home of a volume that may have several. */
+export const wayToMoveCopy = (view: View, id: string, copy: VolumeCopy): string =>
+  wayToMove(
+    id,
+    isSplit(view, id) && !isDirectory(id) ? `NODE --from ${hostOfCopy(view, copy)}` : 'NODE',
+  );
+
 /** The advice for the lost volume of a member whose cluster has a majority. Older data can keep a member from ever rejoining. */
 export const refillAdvice = (id: string): string =>
   `run "natswarm volume release ${volumeWord(id)}", so that the member starts empty and copies its data from the others`;
 
-export function waysToReplace(view: View, id: string): string {
+/** @param nodeFlag selects the copy to release, if the volume has several homes */
+export function waysToReplace(view: View, id: string, nodeFlag = ''): string {
   const [home, name] = [view.get('home', id), volumeWord(id)];
   const copy = home?.copies.findLast((one) => isAdoptable(one) && isNodeUp(view, one.nodeId));
   const adopt = copy
@@ -60,5 +90,5 @@ export function waysToReplace(view: View, id: string): string {
   const fill = home?.isExcluded && home.lastBackupAt === undefined ? 'import' : 'restore';
   if (canRefill(view, id))
     return `${refillAdvice(id)}. Only if it cannot, ${adopt}${adopt && 'or '}run "natswarm volume ${fill} ${name} --to NODE"`;
-  return `${adopt}run "natswarm volume ${fill} ${name} --to NODE", or start empty with "natswarm volume release ${name}"`;
+  return `${adopt}run "natswarm volume ${fill} ${name} --to NODE", or start empty with "natswarm volume release ${name}${nodeFlag}"`;
 }

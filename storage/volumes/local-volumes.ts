@@ -9,6 +9,7 @@ import type {
 import type { VolumeArchive, VolumeJob, VolumeOffer } from '../../bus/storage-bodies.ts';
 import type { DiskUsage, EngineDisks } from '../../domain/model/disks.ts';
 import { errorText } from '../../domain/errors.ts';
+import type { PathStorage } from '../../domain/model/host-path.ts';
 import type { Observation, PathFacts } from '../../domain/model/volume-home.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { isNodeLocal, isVolumeName } from '../../domain/spec/volume-labels.ts';
@@ -41,6 +42,7 @@ import {
 } from './engine-volumes.ts';
 import { dataIdOf, writeNote, isEmptyDir } from '../../engine/volume-notes.ts';
 import { ownerOf, setOwner } from './layout.ts';
+import { PathClassifier } from './path-storage.ts';
 import { diskUsage, flushDisk, outputOf, summarize } from './programs.ts';
 import { Repository } from './restic.ts';
 import { restoreSnapshot } from './restore.ts';
@@ -82,6 +84,7 @@ export class LocalVolumes implements VolumeStorage {
   readonly #engine: EngineClient;
   readonly #peers: PeerPorts;
   readonly #spares: Spares;
+  readonly #paths: PathClassifier;
   readonly #sizes = new Map<string, Size>();
   readonly #measuring = new Queue();
   readonly #imports = new Map<string, ByteStream>();
@@ -95,6 +98,7 @@ export class LocalVolumes implements VolumeStorage {
     this.#engine = engine;
     this.#peers = peers;
     this.#spares = new Spares(engine);
+    this.#paths = new PathClassifier(engine);
     this.sender = new VolumeSender(peers.memberOf);
   }
 
@@ -141,6 +145,10 @@ export class LocalVolumes implements VolumeStorage {
     return requireSameMounts(path)
       .then(() => locate(this.#engine, path))
       .catch(() => ({}));
+  }
+
+  classify(path: string): Promise<PathStorage> {
+    return this.#paths.classify(path);
   }
 
   /** A directory that never had data cannot be missing. One that natswarm must not touch fails its backup, with the reason. */

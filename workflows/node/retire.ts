@@ -57,10 +57,11 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
     node.Spec.Availability === 'drain' &&
     node.ManagerStatus === undefined &&
     dependents.Volumes.length === 0
-  )
-    return options.dryRun
-      ? `${name} is empty and down, and would be removed.`
-      : remove(swarm, node);
+  ) {
+    if (options.dryRun) return `${name} is empty and down, and would be removed.`;
+    await abandonPaths(swarm, node, options);
+    return remove(swarm, node);
+  }
   const { Warnings = [] } = dependents;
   const restore =
     Warnings.length > 0
@@ -126,6 +127,18 @@ function requireDispensable(dependents: Dependents, { abandon = [] }: RetireOpti
   ];
   if (lines.length > 0)
     throw new Error(['the node cannot be retired yet.', ...lines].map(printableLine).join('\n'));
+}
+
+/** Lets replicas leave the bind mounts that the user has named. A deploy may have added one since the last check. */
+async function abandonPaths(
+  swarm: Maintenance,
+  { ID: id }: Member,
+  options: RetireOptions,
+): Promise<void> {
+  const dependents = await swarm.call('node.dependents', { id });
+  if (dependents.PinnedPaths === undefined) return;
+  requireDispensable(dependents, options);
+  await swarm.call('node.abandon', { id });
 }
 
 async function imagesOnlyOn(swarm: Maintenance, { ID }: Member): Promise<readonly string[]> {
@@ -200,6 +213,7 @@ async function empty(
     );
     if (failed) throw new Error(`image ${image} was not copied: ${pushLine(failed)}`);
   }
+  await abandonPaths(swarm, node, options);
   await moveVolumes(client, '', { from: node.ID, ...(options.host && { host: options.host }) });
   await swarm.evacuate(node, awaited);
   // a deploy may have added something meanwhile

@@ -1,5 +1,6 @@
 import type { VolumeJob, VolumeOffer } from '../../../bus/storage-bodies.ts';
 import type { DiskUsage, EngineDisks } from '../../../domain/model/disks.ts';
+import type { PathStorage } from '../../../domain/model/host-path.ts';
 import type { Observation, PathFacts } from '../../../domain/model/volume-home.ts';
 import type { Snapshot } from '../../../domain/backups/snapshots.ts';
 import type { StepReport } from '../../../domain/transfers/transfer.ts';
@@ -25,6 +26,8 @@ export interface VolumeStorage {
   measure(volume: string): Promise<Observation>;
   /** Unlike `measure`, it leaves no trace of a path that is not tracked. */
   locate(path: string): Promise<PathFacts>;
+  /** Whether the path of a bind mount leads to files on a local disk. Never rejects. */
+  classify(path: string): Promise<PathStorage>;
   /** The backups of a volume, including inconsistent ones, the oldest first. `settings` is the text of the secret. */
   snapshots(volume: string, settings: string, scope: AbortSignal): Promise<readonly Snapshot[]>;
   /** Resolves with the port at which the peer can read. */

@@ -33,6 +33,7 @@ import { imageCleanupOf } from './reconcile/image-cleanup.ts';
 import { Leases } from './reconcile/leases.ts';
 import { type LogServersEvent, LogServersReconciler } from './reconcile/log-servers.ts';
 import { logReplicasOf } from './reconcile/log-replicas.ts';
+import { hostPathsOf } from './reconcile/host-paths.ts';
 import { jobBuildsOf } from './reconcile/job-builds.ts';
 import { nodeDisksOf } from './reconcile/node-disks.ts';
 import { type ClusterReconciler, Reconcilers } from './reconcile/reconciler.ts';
@@ -82,6 +83,7 @@ export type LeaderEvent =
 const storageReconcilers = (ports: RecoveryStatePorts): readonly ClusterReconciler[] => [
   volumeHomesOf(ports),
   volumeSizesOf(ports),
+  hostPathsOf(ports),
   nodeDisksOf(ports),
   jobBuildsOf(ports),
   new VolumeTransfers(ports),

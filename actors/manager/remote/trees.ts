@@ -29,7 +29,7 @@ export async function treesOf(
 }
 
 /** Asks a few at a time; answers in their order. */
-export async function inTurn<T>(names: readonly string[], ask: (name: string) => Promise<T>) {
+export async function inTurn<Name, T>(names: readonly Name[], ask: (name: Name) => Promise<T>) {
   const answers: T[] = [];
   for (let at = 0; at < names.length; at += limits.treesAskedMax)
     answers.push(...(await Promise.all(names.slice(at, at + limits.treesAskedMax).map(ask))));

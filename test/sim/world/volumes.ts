@@ -73,6 +73,10 @@ export class SimVolumes implements VolumeStorage {
 
   readonly locate: VolumeStorage['locate'] = async () => ({});
 
+  /** Paths below /mnt stand for network storage. */
+  readonly classify: VolumeStorage['classify'] = async (path) =>
+    path.startsWith('/mnt/') ? 'other' : 'local';
+
   readonly snapshots: VolumeStorage['snapshots'] = async (volume) =>
     this.#ports.repositories?.snapshots(volume) ?? [];
 
@@ -135,13 +139,14 @@ export class SimVolumes implements VolumeStorage {
   }
 
   guarded(process: SimProcess): VolumeStorage {
-    const { list, space, usage, measure, locate, offer, snapshots } = this;
+    const { list, space, usage, measure, locate, classify, offer, snapshots } = this;
     return {
       list,
       space,
       usage,
       measure,
       locate,
+      classify,
       offer,
       snapshots,
       run: (name, job, run) =>

@@ -4,7 +4,7 @@ import type { RealUse } from '../../../../domain/schedule/real-use.ts';
 import { Scheduler } from '../../../../domain/schedule/schedule.ts';
 import { startLabel } from '../../../../domain/spec/labels.ts';
 import { quorumLabel } from '../../../../domain/spec/quorum-label.ts';
-import { volumePolicyIn } from '../../../../domain/spec/volume-labels.ts';
+import { directoriesLabel, volumeLabels } from '../../../../domain/spec/volume-labels.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import { isTerminal, isWanted } from '../../../../domain/task-state.ts';
 import { type TraceSpan, tracer } from '../../../../lib/tracer.ts';
@@ -54,8 +54,11 @@ export function schedulerOf(
 /** A node, a volume or its policy changed, a task waits for a node, or one freed resources: it ended, or has ended and is no longer wanted. */
 function concernsScheduler({ kind, before, after }: Applied): boolean {
   if (kind === 'task') return needsPass(before, after);
+  if (kind === 'service' && before?.hostPaths !== after?.hostPaths) return true;
   if (kind === 'service' || kind === 'cluster')
-    return volumePolicyIn(before?.spec.Labels) !== volumePolicyIn(after?.spec.Labels);
+    return [volumeLabels.policy, directoriesLabel].some(
+      (name) => before?.spec.Labels?.[name] !== after?.spec.Labels?.[name],
+    );
   return kind === 'node' || kind === 'volume' || kind === 'home';
 }
 

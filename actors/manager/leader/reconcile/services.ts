@@ -5,6 +5,7 @@ import { nextInQueue } from '../../../../domain/orchestrate/job-queue.ts';
 import { plansAroundMembers } from '../../../../domain/orchestrate/member-plans.ts';
 import { planService } from '../../../../domain/orchestrate/plan-service.ts';
 import { servicePhase } from '../../../../domain/orchestrate/service-phase.ts';
+import { volumePolicyIn } from '../../../../domain/spec/volume-labels.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import { proxyServiceOf } from '../../../../domain/store/lookups.ts';
 import type { View } from '../../../../domain/store/view.ts';
@@ -29,9 +30,9 @@ export const services: ObjectReconciler = {
         for (const { serviceId } of view.tasksOfNode(change.id)) yield serviceId;
     yield* plansAroundMembers(view, applied);
     for (const name of new Set(applied.flatMap(queueOf))) yield* nextInQueue(view, name);
-    if (!applied.some((change) => change.kind === 'node' && nodeMattersToPlans(change))) return;
+    if (!applied.some(concernsAllPlans)) return;
     for (const service of view.list('service')) if (isGlobal(service)) yield service.id;
-    // another node may be able to run a stranded task now
+    // a stranded task may be able to run elsewhere now
     for (const node of view.list('node'))
       for (const task of isDown(node) ? view.tasksOfNode(node.id) : [])
         if (task.isStranded) yield task.serviceId;
@@ -72,6 +73,15 @@ function queueOf(change: Applied): readonly string[] {
 function hasTasks(view: View, serviceId: string): boolean {
   for (const _ of view.tasksOfService(serviceId)) return true;
   return false;
+}
+
+/** A node has changed, or the swarm's default policy for volumes. */
+function concernsAllPlans(change: Applied): boolean {
+  const { kind, before, after } = change;
+  if (kind === 'node') return nodeMattersToPlans(change);
+  return (
+    kind === 'cluster' && volumePolicyIn(before?.spec.Labels) !== volumePolicyIn(after?.spec.Labels)
+  );
 }
 
 export const nodeMattersToPlans = ({ before, after }: NodeChange): boolean =>

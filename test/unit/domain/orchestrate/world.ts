@@ -28,6 +28,11 @@ import { assertSuccession } from '../../../../domain/store/succession.ts';
 import { isTerminal, taskStateRank } from '../../../../domain/task-state.ts';
 import { tracksVolumes } from '../../../../domain/volumes/claims.ts';
 import {
+  mayHaveHostPaths,
+  planHostPaths,
+  type StorageReports,
+} from '../../../../domain/tracking/host-paths.ts';
+import {
   mayUseVolumes,
   planHomes,
   surveyDue,
@@ -75,6 +80,8 @@ export class World {
   onLost: (nodeId: string) => void = () => {};
   /** The volumes that each node has before any task runs, each with whether it is shared. */
   readonly disks = new Map<string, ReadonlyMap<string, boolean>>();
+  /** What a task's node reports about a bind mount. Paths below /mnt stand for network storage. */
+  storageOf: StorageReports = (_task, path) => (path.startsWith('/mnt/') ? 'other' : 'local');
   #ids = 0;
   #index = 0;
   readonly #stops = new Map<string, number>();
@@ -257,6 +264,7 @@ export class World {
       for (const { id } of this.store.list('node')) next = Math.min(next, this.#planNode(id));
       if (this.isAllocationDue) this.#allocate();
       this.#trackVolumes();
+      this.#trackPaths();
       const { changes, wakeAt = next } = this.scheduler.pass(this.store, this.ctx());
       this.apply(changes);
       next = Math.min(next, wakeAt, this.#work());
@@ -275,6 +283,11 @@ export class World {
       ({ id }) => [id, isNodeUp(store, id) ? new Map(this.disks.get(id)) : undefined] as const,
     );
     this.apply(surveyed(store, surveyDue(store, tasks), new Map(found), now));
+  }
+
+  #trackPaths(): void {
+    for (const service of [...this.store.list('service')].filter(mayHaveHostPaths))
+      this.apply(planHostPaths(this.store, service, this.storageOf));
   }
 
   #allocate(): void {

@@ -1,0 +1,81 @@
+import { levelOf, safeDefaultsLevel } from '../../../../domain/format/levels.ts';
+import type { PathStorage } from '../../../../domain/model/host-path.ts';
+import type { Service, Task } from '../../../../domain/model/objects.ts';
+import type { Applied } from '../../../../domain/store/changes.ts';
+import { isNodeUp } from '../../../../domain/store/lookups.ts';
+import type { View } from '../../../../domain/store/view.ts';
+import {
+  mayHaveHostPaths,
+  type PathUse,
+  pathUsesOf,
+  planHostPaths,
+} from '../../../../domain/tracking/host-paths.ts';
+import { askStorage } from '../../remote/storage.ts';
+import { inTurn } from '../../remote/trees.ts';
+import { type ClusterReconciler, commitPlan } from './reconciler.ts';
+import { nodeMattersToPlans } from './services.ts';
+import type { StoragePorts } from './volume-homes.ts';
+
+/** How soon a node that could not report on a path is queried again, ms. */
+const retryMs = 10_000;
+
+interface Report {
+  readonly storages: ReadonlyMap<string, PathStorage>;
+  readonly at: number;
+}
+
+/** Queries the node of each started task about its writable bind mounts, and records those on local disks. */
+export function hostPathsOf(ports: Omit<StoragePorts, 'term'>): ClusterReconciler {
+  const { bus, view, now } = ports;
+  const name = 'host-paths';
+  const ids = new Set([...view.list('service')].filter(mayHaveHostPaths).map(({ id }) => id));
+  /** By the task's ID. */
+  let reports = new Map<string, Report>();
+
+  const servicesIn = (state: View): readonly Service[] =>
+    [...ids].flatMap((id) => state.service(id) ?? []);
+  const storageOf = ({ id }: Task, path: string): PathStorage =>
+    reports.get(id)?.storages.get(path) ?? 'unknown';
+  const isOpen = ({ task, paths }: PathUse): boolean =>
+    isNodeUp(view, task.nodeId) &&
+    levelOf(view.node(task.nodeId)?.description) >= safeDefaultsLevel &&
+    paths.some((path) => storageOf(task, path) === 'unknown');
+  const dueAt = ({ task }: PathUse): number => (reports.get(task.id)?.at ?? -Infinity) + retryMs;
+
+  async function query({ task, paths }: PathUse): Promise<void> {
+    const { storages } = await askStorage(bus, task.nodeId, { ask: 'classify', paths }).catch(
+      () => ({ storages: [] }),
+    );
+    const found = paths.map((path, i) => [path, storages[i] ?? 'unknown'] as const);
+    reports.set(task.id, { storages: new Map(found), at: now() });
+  }
+
+  function isRelevant(change: Applied): boolean {
+    const { kind, id, before, after } = change;
+    if (kind === 'task')
+      return ids.has(after?.serviceId ?? '') && before?.status.state !== after?.status.state;
+    if (kind !== 'service') return kind === 'node' && ids.size > 0 && nodeMattersToPlans(change);
+    if (after && mayHaveHostPaths(after)) ids.add(id);
+    else ids.delete(id);
+    return ids.has(id) && before?.spec !== after?.spec;
+  }
+
+  return {
+    name,
+    observe: (applied) => applied.filter(isRelevant).length > 0,
+    async plan() {
+      reports = new Map([...reports].filter(([id]) => view.task(id)));
+      if (ids.size === 0) return { gone: false, idle: true };
+      const uses = servicesIn(view).flatMap((service) => pathUsesOf(view, service));
+      await inTurn(
+        uses.filter((use) => isOpen(use) && dueAt(use) <= now()),
+        query,
+      );
+      const outcome = await commitPlan(ports, { part: name }, (state) => ({
+        changes: servicesIn(state).flatMap((service) => planHostPaths(state, service, storageOf)),
+      }));
+      const open = uses.filter(isOpen);
+      return open.length > 0 ? { ...outcome, wakeAt: Math.min(...open.map(dueAt)) } : outcome;
+    },
+  };
+}

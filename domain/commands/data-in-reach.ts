@@ -1,0 +1,66 @@
+import { daemonFault } from '../errors.ts';
+import type { Service, Task } from '../model/objects.ts';
+import { templateFrom } from '../model/template.ts';
+import { homesOf } from '../store/homes.ts';
+import { hostOfNode, isNodeUp } from '../store/lookups.ts';
+import { Store } from '../store/store.ts';
+import type { View } from '../store/view.ts';
+import { isWanted } from '../task-state.ts';
+import { type Claimant, localClaimsOf } from '../volumes/claims.ts';
+import { constraintsAllow } from '../volumes/homes.ts';
+import { pinnedPathsOf, waysToUnpin } from '../volumes/host-paths.ts';
+import { wayToMoveCopy } from '../volumes/outage.ts';
+import { dataName } from '../volumes/own-data.ts';
+
+/**
+ * Refuses an update whose constraints would stop a running task, although its successor can run only on that node. A replica that is
+ * already down loses nothing, so it does not count. Automatic rollbacks never come here.
+ * @param service with its new spec
+ */
+export function requireDataInReach(view: View, service: Service): void {
+  const template = templateFrom(service);
+  const replicas = service.spec.Mode.Replicated?.Replicas ?? 0;
+  if (!template.spec.Placement?.Constraints?.length) return;
+  const isEvicted = ({ slot, nodeId, desired, status }: Task): boolean =>
+    slot > 0 &&
+    slot <= replicas &&
+    isWanted(desired) &&
+    status.state === 'running' &&
+    isNodeUp(view, nodeId) &&
+    !constraintsAllow({ ...template, slot }, view.node(nodeId));
+  const evicted = [...view.tasksOfService(service.id)].filter(isEvicted);
+  if (evicted.length === 0) return;
+  // the same update may change the labels or the mounts
+  const next = Store.copyOf(view);
+  next.apply({
+    index: next.index + 1,
+    at: service.meta.updatedAt,
+    changes: [{ op: 'patch', kind: 'service', id: service.id, fields: { spec: service.spec } }],
+  });
+  for (const { slot, nodeId } of evicted) {
+    const [data, remedy] = tieOf(next, { ...template, slot }, nodeId) ?? [];
+    if (data === undefined) continue;
+    throw daemonFault(
+      'FailedPrecondition',
+      `the constraints exclude node ${hostOfNode(view, nodeId)}, which has ${data}, so ${service.spec.Name}.${slot} would stop and could not start again. To move it, ${remedy}`,
+    );
+  }
+}
+
+/** Returns the data that ties the slot to this node, and how to move it. */
+function tieOf(view: View, slot: Claimant, nodeId: string): readonly [string, string] | undefined {
+  const scaleDown = `run "docker service scale ${slot.serviceName}=0"`;
+  for (const { name, user, isPinned } of localClaimsOf(view, slot)) {
+    const copy = homesOf(view.get('home', name)).find(({ users }) => users.includes(user));
+    if (!isPinned || copy?.nodeId !== nodeId) continue;
+    const move = wayToMoveCopy(view, name, copy);
+    return [dataName(name), `${scaleDown}, change the constraints, ${move}, and scale it up again`];
+  }
+  const path = pinnedPathsOf(view, slot).find((one) => one.nodeId === nodeId);
+  return (
+    path && [
+      `${path.path} on a local disk`,
+      `${scaleDown}, copy the files, change the constraints, ${waysToUnpin(path)}, and scale it up again`,
+    ]
+  );
+}

@@ -1,0 +1,15 @@
+/** A writable bind mount whose node has reported it on a local disk. The swarm neither tracks nor backs up its files. */
+export interface HostPath {
+  /** The replica that has written to it. */
+  readonly slot: number;
+  readonly path: string;
+  readonly nodeId: string;
+  /** For messages after the node was removed. */
+  readonly hostname: string;
+  /** A user who retires the node has given up the files. That ends if the node becomes active again. */
+  readonly isAbandoned?: true | undefined;
+}
+
+/** `other`: a network file system, one of an unknown type, a socket or a system directory. `unknown`: the node could not find out. */
+export const pathStorages = ['local', 'other', 'unknown'] as const;
+export type PathStorage = (typeof pathStorages)[number];

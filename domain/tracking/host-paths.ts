@@ -1,0 +1,122 @@
+import { limits } from '../limits.ts';
+import type { HostPath, PathStorage } from '../model/host-path.ts';
+import type { Service, Task } from '../model/objects.ts';
+import { sameData } from '../same-data.ts';
+import { compact } from '../spec/compact.ts';
+import { isMemberSpec } from '../spec/quorum-label.ts';
+import { type Change, patchOf } from '../store/changes.ts';
+import { hostOfNode } from '../store/lookups.ts';
+import type { View } from '../store/view.ts';
+import { isWanted } from '../task-state.ts';
+import { dataPathsOf } from '../volumes/bound-data.ts';
+import { stableName } from '../volumes/claims.ts';
+import { overlaps, writtenPathsOf } from '../volumes/host-paths.ts';
+
+/*
+ * Keeps `Service.hostPaths` in line with where the replicas run. The rules:
+ *
+ * 1. A path is recorded once its task has started, and its node has reported a local disk.
+ * 2. It must be that replica's own. Replicas that mount the same path are interchangeable, unless they are members of a database.
+ * 3. The record follows the replica under every policy, so that it is never outdated when a label changes.
+ * 4. It outlasts the replica and the mount, so that scaling up and rolling back find the files again.
+ */
+
+/** A cheap test for whether the service can have records. */
+export const mayHaveHostPaths = ({ spec, hostPaths }: Service): boolean =>
+  hostPaths !== undefined ||
+  (spec.Mode?.Replicated !== undefined && dataPathsOf(spec.TaskTemplate).length > 0);
+
+/** The paths that a started task writes to, and that no other replica shares. */
+export interface PathUse {
+  readonly task: Task;
+  readonly paths: readonly string[];
+}
+
+const isStarted = ({ desired, status }: Task): boolean =>
+  isWanted(desired) && (status.state === 'starting' || status.state === 'running');
+
+/** Rule 2. A replica that is recorded stays so after the service is scaled up. */
+function ownPathsOf({ spec, hostPaths = [] }: Service, task: Task): readonly string[] {
+  const ownsAll =
+    spec.Mode.Replicated?.Replicas === 1 ||
+    isMemberSpec(spec) ||
+    hostPaths.some(({ slot }) => slot === task.slot);
+  const neighbour = { ...task, slot: task.slot + 1 };
+  const isPerSlot = (source: string): boolean =>
+    stableName(source, task) !== stableName(source, neighbour);
+  const own = writtenPathsOf(task).filter(({ source }) => ownsAll || isPerSlot(source));
+  return [...new Set(own.map(({ path }) => path))]
+    .filter((path) => path.length <= limits.hostPathLengthMax)
+    .slice(0, limits.directoriesMax);
+}
+
+/** Returns the use of each slot's newest started task. */
+export function pathUsesOf(view: View, service: Service): readonly PathUse[] {
+  const started = [...view.tasksOfService(service.id)]
+    .filter(isStarted)
+    .sort((a, b) => a.meta.createdAt - b.meta.createdAt);
+  return [...new Map(started.map((task) => [task.slot, task])).values()]
+    .map((task) => ({ task, paths: ownPathsOf(service, task) }))
+    .filter(({ paths }) => paths.length > 0);
+}
+
+/** What the task's node has reported about one of its paths. */
+export type StorageReports = (task: Task, path: string) => PathStorage;
+
+export function planHostPaths(
+  view: View,
+  service: Service,
+  storageOf: StorageReports,
+): readonly Change[] {
+  const before = service.hostPaths ?? [];
+  let records = before.map((one) =>
+    view.node(one.nodeId)?.spec.Availability === 'active'
+      ? compact({ ...one, isAbandoned: undefined })
+      : one,
+  );
+  const uses = pathUsesOf(view, service);
+  for (const { task, paths } of uses)
+    for (const path of paths) records = withUse(view, records, task, path, storageOf(task, path));
+  records = bounded(records, uses);
+  return sameData(records, before)
+    ? []
+    : [patchOf('service', service.id, { hostPaths: records.length > 0 ? records : undefined })];
+}
+
+function withUse(
+  view: View,
+  records: readonly HostPath[],
+  { slot, nodeId }: Task,
+  path: string,
+  storage: PathStorage,
+): HostPath[] {
+  const isSame = (one: HostPath): boolean => one.slot === slot && one.path === path;
+  const isOutdated = (one: HostPath): boolean =>
+    one.nodeId === nodeId
+      ? isSame(one) && storage === 'other'
+      : one.slot === slot && overlaps(one.path, path);
+  const kept = records.filter((one) => !isOutdated(one));
+  if (storage !== 'local' || kept.some(isSame)) return kept;
+  return [...kept, { slot, path, nodeId, hostname: hostOfNode(view, nodeId) }];
+}
+
+/** Drops the oldest records that no task uses, and then the newest others. */
+function bounded(records: readonly HostPath[], uses: readonly PathUse[]): HostPath[] {
+  const isUnused = ({ slot, path }: HostPath): boolean =>
+    !uses.some(({ task, paths }) => task.slot === slot && paths.includes(path));
+  const excess = records.length - limits.hostPathsMax;
+  const dropped = excess > 0 ? records.filter(isUnused).slice(0, excess) : [];
+  return records.filter((one) => !dropped.includes(one)).slice(0, limits.hostPathsMax);
+}
+
+/** Lets the replicas leave the files that they have on this node. */
+export const abandonedOn = (view: View, nodeId: string): readonly Change[] =>
+  [...view.list('service')]
+    .filter(({ hostPaths = [] }) => hostPaths.some((one) => one.nodeId === nodeId))
+    .map(({ id, hostPaths = [] }) =>
+      patchOf('service', id, {
+        hostPaths: hostPaths.map((one) =>
+          one.nodeId === nodeId ? { ...one, isAbandoned: true as const } : one,
+        ),
+      }),
+    );

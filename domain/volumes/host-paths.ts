@@ -1,0 +1,81 @@
+import type { HostPath } from '../model/host-path.ts';
+import { directoriesLabel, volumeLabels } from '../spec/volume-labels.ts';
+import type { Draft } from '../store/changes.ts';
+import type { View } from '../store/view.ts';
+import { dataPathsOf } from './bound-data.ts';
+import { type Claimant, claimantsOf, stableName, waitsForData } from './claims.ts';
+import {
+  cleanPath,
+  directoriesIn,
+  directoryOfMount,
+  isSystemPath,
+  isWithin,
+} from './directories.ts';
+import { conditionOf } from './notices.ts';
+
+/*
+ * A replica stays on the node whose local disk has the files of its writable bind mounts. The service records where that is
+ * (`domain/tracking/host-paths.ts`), and its labels decide whether the record counts.
+ */
+
+/** A writable bind mount that may hold data. */
+export interface WrittenPath {
+  /** As the spec has it, perhaps with a template. */
+  readonly source: string;
+  readonly path: string;
+}
+
+export const writtenPathsOf = (slot: Claimant): readonly WrittenPath[] =>
+  dataPathsOf(slot.spec)
+    .map((source) => ({ source, path: cleanPath(stableName(source, slot)) }))
+    .filter(({ path }) => path.startsWith('/') && !isSystemPath(path));
+
+/** Whether two paths have files in common. */
+export const overlaps = (a: string, b: string): boolean => isWithin(a, b) || isWithin(b, a);
+
+export type PinnedPath = HostPath & WrittenPath;
+
+/** Returns the untracked paths that keep a slot on their node. A path in `natswarm.directories` is either tracked or excluded. */
+export function pinnedPathsOf(view: View, slot: Claimant): readonly PinnedPath[] {
+  const service = view.service(slot.serviceId);
+  return service ? pinsOf(view, service, slot) : [];
+}
+
+function pinsOf(view: View, service: Draft<'service'>, slot: Claimant): readonly PinnedPath[] {
+  if (service.hostPaths === undefined || !waitsForData(view, service)) return [];
+  const listed = directoriesIn(service.spec.Labels);
+  const recorded = service.hostPaths.filter((one) => one.slot === slot.slot && !one.isAbandoned);
+  return writtenPathsOf(slot)
+    .filter(({ source }) => !directoryOfMount(listed, { Type: 'bind', Source: source }))
+    .flatMap((written) => {
+      const record = recorded.findLast(({ path }) => overlaps(path, written.path));
+      return record ? { ...record, ...written } : [];
+    });
+}
+
+/** Returns the paths that keep any replica of the service on their node. */
+export const pinnedPathsOfService = (
+  view: View,
+  service: Draft<'service'>,
+): readonly PinnedPath[] =>
+  service.hostPaths ? claimantsOf(service).flatMap((slot) => pinsOf(view, service, slot)) : [];
+
+export const hostOfPath = (view: View, { nodeId, hostname }: HostPath): string =>
+  view.node(nodeId)?.description?.hostname ?? hostname;
+
+/** The labels with which a replica may leave the path. */
+export const waysToUnpin = ({ source }: WrittenPath): string =>
+  `set the service label ${volumeLabels.policy}=prefer or ${directoriesLabel}=${cleanPath(source)}=none`;
+
+/** Explains why a task cannot run where its files are, and the ways out. */
+export function pathProblem(view: View, pin: PinnedPath, refusal?: string): string {
+  const node = view.node(pin.nodeId);
+  const state = {
+    removed: 'was removed',
+    down: 'is down: bring it back',
+    drained: 'is drained: activate it',
+    paused: 'is paused: activate it',
+    active: `does not fit (${refusal}): change the service`,
+  }[conditionOf(node) ?? (node?.status.state === 'ready' ? 'active' : 'down')];
+  return `${pin.path} is on a local disk of node ${hostOfPath(view, pin)}, which ${state}. To let it start elsewhere, copy the files if it needs them, and ${waysToUnpin(pin)}`;
+}

@@ -1,0 +1,34 @@
+import type { Draft } from '../store/changes.ts';
+import type { View } from '../store/view.ts';
+import {
+  type Claimant,
+  firstSlotOf,
+  localClaimsOf,
+  waitsForData,
+  writtenVolumesOf,
+} from './claims.ts';
+import { directoryNamesOf, isDirectory, volumeWord } from './directories.ts';
+import { pinnedPathsOf, pinnedPathsOfService } from './host-paths.ts';
+import { mountsOf } from './mounts.ts';
+
+/* Questions about all of a replica's local data: named volumes, tracked directories and host paths. */
+
+/** Whether the slot can run only where its data is. */
+export const isPinnedToData = (view: View, slot: Claimant): boolean =>
+  localClaimsOf(view, slot).some(({ isPinned }) => isPinned) ||
+  pinnedPathsOf(view, slot).length > 0;
+
+/** `volume data`, or the path of a tracked directory. */
+export const dataName = (name: string): string =>
+  isDirectory(name) ? volumeWord(name) : `volume ${name}`;
+
+/** Names the data that the old and the new task of a slot must not write to at once; undefined if they may overlap. */
+export function exclusiveDataOf(view: View, service: Draft<'service'>): string | undefined {
+  if (service.spec.Mode.Replicated === undefined || !waitsForData(view, service)) return undefined;
+  const writable = mountsOf(service).filter(({ ReadOnly }) => !ReadOnly);
+  const [name] = [
+    ...writtenVolumesOf(firstSlotOf(service)),
+    ...directoryNamesOf(service.spec.Labels, writable),
+  ].filter((one) => !view.get('home', one)?.isShared);
+  return name === undefined ? pinnedPathsOfService(view, service)[0]?.path : dataName(name);
+}

@@ -1,0 +1,62 @@
+import { Fault } from '../../domain/errors.ts';
+import { entryIn } from '../../domain/maps.ts';
+import type { PathStorage } from '../../domain/model/host-path.ts';
+import { directoryName, isWithin } from '../../domain/volumes/directories.ts';
+import { directoryAt } from '../../engine/directories.ts';
+import type { EngineClient } from '../../engine/engine-client.ts';
+import { mountsOfProcess } from '../mounts.ts';
+import { requireSameMounts } from './same-files.ts';
+
+/** File systems that only one machine can mount at a time. */
+const localTypes = [
+  'ext2',
+  'ext3',
+  'ext4',
+  'xfs',
+  'btrfs',
+  'zfs',
+  'f2fs',
+  'bcachefs',
+  'jfs',
+  'reiserfs',
+  'nilfs2',
+  'ntfs3',
+  'exfat',
+  'vfat',
+];
+
+/** Reads only the mount table, so that a network file system whose server hangs is not touched. */
+async function isOnLocalType(path: string): Promise<boolean> {
+  const innermost = (await mountsOfProcess('self'))
+    .filter(({ point }) => point === '/' || isWithin(path, point))
+    .sort((a, b) => a.point.length - b.point.length)
+    .at(-1);
+  return localTypes.includes(innermost?.type ?? '');
+}
+
+/** Finds out whether the paths of bind mounts lead to local disks. */
+export class PathClassifier {
+  readonly #engine: EngineClient;
+  /** A link into a network file system may block a thread for long, so repeated requests share one lookup. */
+  readonly #open = new Map<string, Promise<PathStorage>>();
+
+  constructor(engine: EngineClient) {
+    this.#engine = engine;
+  }
+
+  classify(path: string): Promise<PathStorage> {
+    return entryIn(this.#open, path, () =>
+      this.#lookUp(path)
+        // `directoryAt` refuses sockets, system directories, and paths that the daemon cannot see
+        .catch((error: unknown): PathStorage => (error instanceof Fault ? 'other' : 'unknown'))
+        .finally(() => this.#open.delete(path)),
+    );
+  }
+
+  async #lookUp(path: string): Promise<PathStorage> {
+    if (!(await isOnLocalType(path))) return 'other';
+    const { Mountpoint } = await directoryAt(this.#engine, directoryName(path));
+    await requireSameMounts(Mountpoint);
+    return (await isOnLocalType(Mountpoint)) ? 'local' : 'other';
+  }
+}
