@@ -159,8 +159,17 @@ function isSourceSlot(view: View, { spec, serviceId, slot }: Claimant): boolean 
 const directoriesOf = (view: View, { serviceId, spec }: Claimant): readonly string[] =>
   directoryNamesOf(view.service(serviceId)?.spec.Labels, listIn<Mount>(spec.ContainerSpec?.Mounts));
 
-const isRecordedOn = (home: Home | undefined, user: string): boolean =>
-  homesOf(home).some(({ users }) => users.includes(user));
+/**
+ * Whether the slot is recorded on a copy of the volume. Data that a user has adopted, restored or released has no recorded slot yet, and
+ * belongs to the first one that mounts it.
+ */
+function belongsTo(home: Home | undefined, task: Claimant, user: string): boolean {
+  const homes = homesOf(home);
+  if (homes.some(({ users }) => users.length > 0))
+    return homes.some(({ users }) => users.includes(user));
+  if (home === undefined || (homes.length === 0 && !home.isReleased)) return false;
+  return task.slot === 1 || !volumeNamesOf({ ...task, slot: 1 }).includes(home.id);
+}
 
 export function ownClaimsOf(view: View, task: Claimant): readonly VolumeClaim[] {
   const named = volumeNamesOf(task);
@@ -174,7 +183,7 @@ export function ownClaimsOf(view: View, task: Claimant): readonly VolumeClaim[] 
   const terms = isSourceSlot(view, task) ? { isPinned: true, owner: user } : { isPinned: false };
   const written = policy === 'default' ? writtenVolumesOf(task) : [];
   const claimOn = (name: string): VolumeClaim =>
-    written.includes(name) && isRecordedOn(view.get('home', name), user)
+    written.includes(name) && belongsTo(view.get('home', name), task, user)
       ? { name, user, isPinned: true, isPinnedByDefault: true }
       : { name, user, isPinned: policy === 'pinned' };
   return [

@@ -95,6 +95,7 @@ const others = [
   'manager/leader/client-leases',
   'manager/leader/dispatcher',
   'manager/leader/feature-level',
+  'manager/leader/host-paths',
   'manager/leader/image-cleanup',
   'manager/leader/job-builds',
   'manager/leader/log-replicas',

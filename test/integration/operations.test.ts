@@ -158,12 +158,14 @@ test('readers see alerts and disks; only administrators change targets and empty
   expect(await http('encryption.status', {})).toMatchObject({ Encrypted: false });
   expect(await bus('node.dependents', { id })).toMatchObject({ Volumes: ['data'] });
   await expect(http('node.evacuate', { id })).rejects.toThrow('pause it first');
+  await expect(http('node.abandon', { id })).rejects.toThrow('pause it first');
   for (const [name, request] of [
     ['alert.add', { id: 'a', secret: 'url' }],
     ['alert.remove', { id: 'ops' }],
     ['alert.test', { id: 'ops' }],
     ['alert.silence', { seconds: 1 }],
     ['node.dependents', { id }],
+    ['node.abandon', { id }],
     ['node.evacuate', { id }],
   ] as const)
     await expect(reader.request(name, request)).rejects.toMatchObject({ code: 'PermissionDenied' });

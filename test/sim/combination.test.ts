@@ -134,9 +134,18 @@ const regressions = [
 /** Clusters of two, three and five members. */
 const withDatabase = [43, 59, 75, ...(hasWholeSweeps ? range(91, 250, 16) : [])];
 
+/** The features that a seed does not draw. Those in `regressions` keep the labels with which they have found bugs. */
+function givenFor(seed: number, hasDatabase: boolean): Partial<Scenario['features']> {
+  if (hasDatabase) return { isGlobal: false, policy: 'pinned' };
+  const isUnlabelled = [1, 2].includes(seed % 7) && !regressions.includes(seed);
+  return isUnlabelled ? { isGlobal: false, policy: 'default' } : {};
+}
+
 test.each(
   seedsToRun([
     ...regressions,
+    8,
+    9,
     13,
     38,
     63,
@@ -146,7 +155,7 @@ test.each(
   ]),
 )('features and faults in combination, seed %i', async (seed) => {
   const hasDatabase = seed % 16 === 11;
-  const scenario = new Scenario(seed, hasDatabase ? { isGlobal: false, policy: 'pinned' } : {});
+  const scenario = new Scenario(seed, givenFor(seed, hasDatabase));
   const { world, features } = scenario;
   await scenario.run(10_000);
   const guarantees = new Guarantees(scenario);

@@ -17,7 +17,7 @@ export class DataOracle {
   readonly #isUp: (nodeId: string) => boolean;
   /** Contents whose loss the user has accepted. */
   readonly #accepted = new Set<string>();
-  /** For each volume, the contents on which a pinned task may start. */
+  /** For each volume, the contents on which a task may start. */
   readonly #expected = new Map<string, readonly string[]>();
   readonly #transfers = new Map<string, { failed(): void; succeeded(): void }>();
   #violation: string | undefined;
@@ -60,13 +60,19 @@ export class DataOracle {
     this.#transfers.delete(name);
   }
 
-  started({ nodeId, serviceLabels, desired }: Task, name: string): void {
+  /**
+   * No replica starts without its data, or beside another task that writes to it, unless the user has chosen that.
+   * @param writers how many containers run on the volume now
+   */
+  started({ nodeId, serviceLabels, desired }: Task, name: string, writers: number): void {
     const expected = this.#expected.get(name);
-    const isPinned = serviceLabels['natswarm.volumes'] === 'pinned' || isDirectory(name);
-    if (!isPinned || !expected || !isWanted(desired)) return;
+    const isChosen = ['prefer', 'any'].includes(serviceLabels['natswarm.volumes'] ?? '');
+    if (isChosen && !isDirectory(name)) return;
+    if (writers > 1) this.#violation ??= `two tasks write to ${name} on ${nodeId}`;
+    if (!expected || !isWanted(desired)) return;
     const text = this.#disks.get(nodeId)?.data.get(name) ?? '';
     if (!expected.includes(text))
-      this.#violation ??= `a pinned task has started on ${text ? 'other data' : 'an empty volume'}: ${name} on ${nodeId}`;
+      this.#violation ??= `a task has started on ${text ? 'other data' : 'an empty volume'}: ${name} on ${nodeId}`;
   }
 
   written({ nodeId, desired }: Task, name: string, before: string): void {

@@ -151,7 +151,8 @@ export class Disks {
     }
     for (const name of storesOf(task)) {
       if (!disk.data.has(name)) disk.data.set(name, '');
-      if (state === 'running') this.oracle.started(task, name);
+      if (state === 'running')
+        this.oracle.started(task, name, this.#containers(task.nodeId, name, ['running']).length);
     }
     if (state === 'running') this.#write(task);
     this.#list();

@@ -3,6 +3,7 @@ import { isDown, isLostWith } from '../../../domain/model/node-state.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import type { UpdateConfig } from '../../../domain/model/spec.ts';
 import { checked, dueCheckOf } from '../../../domain/orchestrate/update-check.ts';
+import type { VolumePolicy } from '../../../domain/spec/volume-labels.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import {
   clusterOf,
@@ -36,6 +37,8 @@ const fates: Readonly<Record<string, (task: Task) => Fate>> = {
 };
 export const imageOf = ({ spec }: Pick<Task, 'spec'>): string => spec.ContainerSpec.Image;
 
+type Policy = '' | 'default' | VolumePolicy;
+
 function drawFeatures(random: Random) {
   const isGlobal = random.chance(0.2);
   return {
@@ -45,8 +48,8 @@ function drawFeatures(random: Random) {
     hasJob: random.chance(0.4),
     hasWindow: random.chance(0.25),
     autoscales: !isGlobal && random.chance(0.5),
-    /** The policy of its volumes; '' for a service without any. */
-    policy: isGlobal ? '' : random.weighted({ '': 3, pinned: 4, prefer: 2, any: 1 }),
+    /** The policy of its volumes; '' for a service without any. The policy `default` has no label. */
+    policy: isGlobal ? '' : (random.weighted({ '': 3, pinned: 4, prefer: 2, any: 1 }) as Policy),
     isRouted: random.chance(0.4),
     hasDirectory: random.chance(0.3),
     hasShop: random.chance(0.5),
@@ -186,7 +189,7 @@ export class Scenario {
     return {
       ...(this.features.isRouted && { 'natswarm.http.host': 'web.example' }),
       ...(this.features.grace && { 'natswarm.outage.grace': this.features.grace }),
-      ...(policy && { 'natswarm.volumes': policy }),
+      ...(policy && policy !== 'default' && { 'natswarm.volumes': policy }),
       ...(canaries > 0 && {
         'natswarm.update.canary': `${canaries}`,
         'natswarm.update.canary.wait': `${canaryWaitMs / 1_000}s`,

@@ -155,7 +155,7 @@ async function nodes(call: Call, cluster: TestSwarm): Promise<void> {
     spec: { ...Spec, Availability: 'pause' },
   });
   await call('node.disks');
-  for (const verb of ['dependents', 'evacuate']) await call(`node.${verb}`, { id });
+  for (const verb of ['dependents', 'abandon', 'evacuate']) await call(`node.${verb}`, { id });
   await cluster.loseNode(id);
   await call('node.remove', { id });
 }

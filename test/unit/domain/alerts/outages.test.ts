@@ -257,7 +257,8 @@ describe('a dead worker', () => {
   });
 
   test('with data that a service has left behind is not resolved by its removal', async () => {
-    world.create('db', { task: { ContainerSpec: { Image: 'db:1', Mounts } } });
+    const task = { ContainerSpec: { Image: 'db:1', Mounts } };
+    world.create('db', { Labels: { 'natswarm.volumes': 'prefer' }, task });
     await pager.after(2);
     const { nodeId } = world.tasks('db')[0] as Task;
     world.lose(nodeId);

@@ -350,7 +350,8 @@ describe('a rollback', () => {
         Mounts: [{ Type: 'bind', Source: '/a', Target: '/a' }],
       };
       const Placement = { Constraints: [`node.id==${node}`] };
-      return service('db', '', {}, { TaskTemplate: { ContainerSpec, Placement } });
+      const Labels = { 'natswarm.volumes': 'prefer' };
+      return service('db', '', {}, { Labels, TaskTemplate: { ContainerSpec, Placement } });
     };
     shop.deploy([db(1, 'n1'), web(1)]);
     shop.deploy([db(2, 'n2'), web(2)]);

@@ -321,6 +321,19 @@ describe('a named volume', () => {
     expect(places()).toEqual([expect.stringMatching(/data is on node n1, which is drained/)]);
   });
 
+  test('that a user has adopted keeps the first replica of a new service waiting', () => {
+    world.send('home.adopt', { id: 'data', node: 'n2' });
+    setAvailability('n2', 'drain');
+    create([volume]);
+    expect(places()).toEqual([expect.stringMatching(/data is on node n2, which is drained/)]);
+  });
+
+  test('that a user has adopted goes to only one of two replicas', () => {
+    world.send('home.adopt', { id: 'data', node: 'n2' });
+    create([volume], replicas(2));
+    expect(places()).toEqual(['n2', 'n1']);
+  });
+
   test('keeps the overlap of start-first if the nodes mount it from network storage', () => {
     for (const id of ['n1', 'n2', 'n3']) world.disks.set(id, new Map([['data', true]]));
     create([volume], startFirst);

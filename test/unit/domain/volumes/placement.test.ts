@@ -24,6 +24,7 @@ beforeEach(() => {
 });
 
 const pinned = { 'natswarm.volumes': 'pinned' };
+const prefer = { 'natswarm.volumes': 'prefer' };
 const on = (node: string) => ({ task: { Placement: { Constraints: [`node.id==${node}`] } } });
 
 function create(
@@ -56,7 +57,8 @@ const store = (node: string, name = 'data', isShared = false): unknown =>
 
 describe.each([
   ['pinned', pinned],
-  ['prefer', {}],
+  ['prefer', prefer],
+  ['no label', {}],
 ])('%s', (_, labels) => {
   beforeEach(() => {
     create('db', labels, ['data']);
@@ -124,7 +126,7 @@ test('after a release, a pinned task starts empty and avoids the old copy', () =
 });
 
 test('prefer moves after 15 s, reports the data, and can return to it', () => {
-  create('db', {}, ['data']);
+  create('db', prefer, ['data']);
   const events: unknown[] = [];
   world.onApplied = (applied) => events.push(...applied.map((one) => changeEvent(one)?.action));
   world.lose('n1');
@@ -200,7 +202,8 @@ test('a deliberate split is kept and reported; a changed constraint is not one',
   expect(volumeWarnings(world.store, world.store.get('home', 'data')!)).toEqual([
     expect.stringContaining('n1 and n2'),
   ]);
-  world.request('db', on('n3'));
+  world.request('db', { ...on('n3'), ...replicas(0) });
+  world.request('db', replicas(1));
   world.run(10_000);
   expect(places()[0]).toContain('on node n2, which does not fit');
 });
