@@ -17,6 +17,7 @@ import {
   jobResultsLevel,
   jobTemplatesLevel,
   newestLevel,
+  quorumLevel,
 } from '../../domain/format/levels.ts';
 import { letIn } from '../support/bus-clients.ts';
 import { type Daemon, startDaemon } from '../support/daemon.ts';
@@ -152,6 +153,14 @@ async function reportsFailedStart(daemon: Daemon): Promise<void> {
   expect(stdout).toContain('/no-such');
 }
 
+/** Checks that a release that has failed for an excused service succeeds once that service has a node. */
+async function completesRelease(daemon: Daemon): Promise<void> {
+  await daemon.mustDocker('node', 'update', '--label-add=office=1', await nodeIdOf(daemon));
+  const hasSucceeded = async (): Promise<boolean> =>
+    (await daemon.natswarm({}, 'release', 'ls', 'office')).stdout.includes('succeeded');
+  await until(hasSucceeded, 30_000, 'the release to succeed');
+}
+
 describe.each(isFull ? releasesOfTier(versions) : [latestRelease])('%s', (version) => {
   const file = (name: string): string => join(fixtures, version, name);
   const shown = JSON.parse(readFileSync(file('shown.json'), 'utf8')) as Shown;
@@ -179,6 +188,7 @@ describe.each(isFull ? releasesOfTier(versions) : [latestRelease])('%s', (versio
       if (level >= jobResultsLevel) await continuesJobs(daemon, own);
       if (level >= jobTemplatesLevel) await continuesQueue(daemon, own);
       if (level >= jobQueuesLevel) await reportsFailedStart(daemon);
+      if (level >= quorumLevel) await completesRelease(daemon);
       await works(daemon);
     });
   });

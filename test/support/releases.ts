@@ -20,6 +20,7 @@ export const recordedReleases = [
   { commit: '9b3a56a3', version: '0.3.0', level: 25 },
   { commit: '2ba1786b', version: '0.4.0', level: 26 },
   { commit: '4c47de7e', version: '0.5.0', level: 27 },
+  { commit: '5ab45661', version: '0.6.0', level: 28 },
 ] as const satisfies readonly Release[];
 
 export const releases: readonly string[] = recordedReleases.map(({ commit }) => commit);

@@ -31,6 +31,7 @@ const digests: Readonly<Record<string, string>> = {
   '9b3a56a3': '4cc9a752d673558f',
   '2ba1786b': '0f636001fe8858a6',
   '4c47de7e': 'c55a2e98ec0e6bd4',
+  '5ab45661': 'd8d5dbcee8e972b2',
 };
 
 const dir = mkdtempSync(join(tmpdir(), 'natswarm-replay-'));
