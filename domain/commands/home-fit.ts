@@ -80,13 +80,13 @@ export function requireNoHostPath(view: View, users: readonly Claimant[]): void 
     const [pin] = pinnedPathsOf(view, user);
     if (pin)
       throw refuse(
-        `${pathNeed(view, user, pin)}, and a move takes only volumes along. Copy the files if it needs them, and ${waysToUnpin(pin)}`,
+        `${pathNeed(view, pin)}, and a move takes only volumes along. Copy the files if it needs them, and ${waysToUnpin(pin)}`,
       );
   }
 }
 
-const pathNeed = (view: View, { serviceName }: Claimant, pin: PinnedPath): string =>
-  `${serviceName} also writes to ${pin.path} on node ${hostOfPath(view, pin)}`;
+const pathNeed = (view: View, pin: PinnedPath): string =>
+  `${pin.serviceName} also writes to ${pin.path} on node ${hostOfPath(view, pin)}`;
 
 /**
  * The checks of a move, for a restore or an import that gives the volume a new home. Returns warnings about the users' other
@@ -124,7 +124,7 @@ export function requireRehoming(
 const pathsApart = (view: View, user: Claimant, to: string): readonly string[] =>
   pinnedPathsOf(view, user)
     .filter(({ nodeId }) => nodeId !== to)
-    .map((pin) => `${pathNeed(view, user, pin)}: it waits until you ${waysToUnpin(pin)}`);
+    .map((pin) => `${pathNeed(view, pin)}: it waits until you ${waysToUnpin(pin)}`);
 
 function volumesApart(view: View, user: Claimant, name: string, to: string): readonly string[] {
   return localClaimsOf(view, user).flatMap((claim) => {

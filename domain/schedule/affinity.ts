@@ -18,6 +18,7 @@ import {
   sidecarsOf,
   tracksVolumes,
   type VolumeClaim,
+  withSidecars,
 } from '../volumes/claims.ts';
 import { copiesIn } from '../volumes/copies.ts';
 import type { HomeDrafts } from '../volumes/drafts.ts';
@@ -80,8 +81,8 @@ export function anyHasAffinity(view: View, first: Task, ids: readonly string[]):
   if (first.nodeId !== '') return false;
   const followsPath = (task: Task | undefined): boolean =>
     awaitsNode(task) || (task !== undefined && pinnedPathsOf(view, task).length > 0);
-  if (dataPathsOf(first.spec).length > 0 && ids.some((id) => followsPath(view.task(id))))
-    return true;
+  const hasPaths = withSidecars(view, first).some(({ spec }) => dataPathsOf(spec).length > 0);
+  if (hasPaths && ids.some((id) => followsPath(view.task(id)))) return true;
   if (volumePeersIn(first.serviceLabels).length + claimsOf(view, first).length > 0) return true;
   const donors = donorsOf(view, first.serviceId);
   if (donors.size > 0 && ids.some((id) => donors.has((view.task(id) ?? first).slot))) return true;

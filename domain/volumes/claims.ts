@@ -102,13 +102,17 @@ export function volumePolicyOf(view: View, service: Pick<Service, 'spec'>): Effe
 export const waitsForData = (view: View, service: Pick<Service, 'spec'>): boolean =>
   ['default', 'pinned'].includes(volumePolicyOf(view, service));
 
-/** The volumes that decide where a task runs: its own and those of its sidecars. */
-export const claimsOf = (view: View, task: Claimant): readonly VolumeClaim[] => [
-  ...ownClaimsOf(view, task),
+/** The slot, and those of its sidecars, which run wherever it does. */
+export const withSidecars = (view: View, task: Claimant): readonly Claimant[] => [
+  task,
   ...sidecarsOf(view, task.serviceName)
     .filter(({ spec }) => task.slot <= (spec.Mode.Replicated?.Replicas ?? 0))
-    .flatMap((sidecar) => ownClaimsOf(view, { ...templateFrom(sidecar), slot: task.slot })),
+    .map((sidecar) => ({ ...templateFrom(sidecar), slot: task.slot })),
 ];
+
+/** The volumes that decide where a task runs: its own and those of its sidecars. */
+export const claimsOf = (view: View, task: Claimant): readonly VolumeClaim[] =>
+  withSidecars(view, task).flatMap((one) => ownClaimsOf(view, one));
 
 /** Those of `claimsOf` whose data is on one node. */
 export const localClaimsOf = (view: View, task: Claimant): readonly VolumeClaim[] =>

@@ -3,7 +3,7 @@ import { directoriesLabel, volumeLabels } from '../spec/volume-labels.ts';
 import type { Draft } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { dataPathsOf } from './bound-data.ts';
-import { type Claimant, claimantsOf, stableName, waitsForData } from './claims.ts';
+import { type Claimant, claimantsOf, stableName, waitsForData, withSidecars } from './claims.ts';
 import {
   cleanPath,
   directoriesIn,
@@ -33,14 +33,18 @@ export const writtenPathsOf = (slot: Claimant): readonly WrittenPath[] =>
 /** Whether two paths have files in common. */
 export const overlaps = (a: string, b: string): boolean => isWithin(a, b) || isWithin(b, a);
 
-export type PinnedPath = HostPath & WrittenPath;
-
-/** Returns the untracked paths that keep a slot on their node. A path in `natswarm.directories` is either tracked or excluded. */
-export function pinnedPathsOf(view: View, slot: Claimant): readonly PinnedPath[] {
-  const service = view.service(slot.serviceId);
-  return service ? pinsOf(view, service, slot) : [];
+export interface PinnedPath extends HostPath, WrittenPath {
+  readonly serviceName: string;
 }
 
+/** Returns the untracked paths that keep a slot on their node: its own and those of its sidecars. */
+export const pinnedPathsOf = (view: View, task: Claimant): readonly PinnedPath[] =>
+  withSidecars(view, task).flatMap((slot) => {
+    const service = view.service(slot.serviceId);
+    return service ? pinsOf(view, service, slot) : [];
+  });
+
+/** A path in the label `natswarm.directories` is either tracked or excluded, so its record does not count. */
 function pinsOf(view: View, service: Draft<'service'>, slot: Claimant): readonly PinnedPath[] {
   if (service.hostPaths === undefined || !waitsForData(view, service)) return [];
   const listed = directoriesIn(service.spec.Labels);
@@ -49,7 +53,7 @@ function pinsOf(view: View, service: Draft<'service'>, slot: Claimant): readonly
     .filter(({ source }) => !directoryOfMount(listed, { Type: 'bind', Source: source }))
     .flatMap((written) => {
       const record = recorded.findLast(({ path }) => overlaps(path, written.path));
-      return record ? { ...record, ...written } : [];
+      return record ? { ...record, ...written, serviceName: slot.serviceName } : [];
     });
 }
 
@@ -64,8 +68,8 @@ export const hostOfPath = (view: View, { nodeId, hostname }: HostPath): string =
   view.node(nodeId)?.description?.hostname ?? hostname;
 
 /** The labels with which a replica may leave the path. */
-export const waysToUnpin = ({ source }: WrittenPath): string =>
-  `set the service label ${volumeLabels.policy}=prefer or ${directoriesLabel}=${cleanPath(source)}=none`;
+export const waysToUnpin = ({ source, serviceName }: PinnedPath): string =>
+  `give ${serviceName} the label ${volumeLabels.policy}=prefer or ${directoriesLabel}=${cleanPath(source)}=none`;
 
 /** Explains why a task cannot run where its files are, and the ways out. */
 export function pathProblem(view: View, pin: PinnedPath, refusal?: string): string {

@@ -72,12 +72,12 @@ describe.each<Shape>(['services', 'slots'])('members as %s', (shape) => {
   ])('if a member without a node is backed up, the next backup %s', (_, isLost, expected) => {
     const db = new Database(shape);
     const { nodeId } = db.task(1);
-    // a running member would refuse the constraint
-    db.world.node(nodeId, { spec: { Availability: 'drain' } });
-    db.run(1_000);
-    // these push the tasks that had a node out of the history
-    for (const n of range(2, 10))
-      db.deploy({ image: `good:${n}`, task: { Placement: { Constraints: ['node.id==none'] } } });
+    // These push the tasks that had a node out of the history. A deploy would refuse the constraint, but an automatic rollback does not.
+    for (const n of range(2, 10)) {
+      const task = { Placement: { Constraints: ['node.id==none'] } };
+      db.world.update(db.service(1).id, { image: `good:${n}`, task });
+      db.run(60_000);
+    }
     const dies = (): unknown => isLost && db.world.lose(nodeId);
     expect(backUp(db, 'pause', [1, 2], dies)).toEqual(expected);
   });

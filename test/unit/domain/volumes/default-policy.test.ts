@@ -8,6 +8,7 @@ import { pinnedPathsOn, tenantsOf } from '../../../../domain/maintenance/depende
 import type { Task } from '../../../../domain/model/objects.ts';
 import type { Mount } from '../../../../domain/model/spec.ts';
 import { problems } from '../../../../domain/problems/problems.ts';
+import { sidecarLabel } from '../../../../domain/spec/compose-labels.ts';
 import { isWanted } from '../../../../domain/task-state.ts';
 import { range } from '../../../support/tier.ts';
 import {
@@ -400,6 +401,19 @@ describe('a bind mount', () => {
     expect(places()[0]).toContain('natswarm.directories=/srv/pg=none');
     update({ Labels: { 'natswarm.directories': '/srv/pg=none' } });
     expect(places()).toEqual(['n2']);
+  });
+
+  test('of a sidecar keeps its owner on the node too', () => {
+    world.create('vpn');
+    const ContainerSpec = {
+      Image: 'app:1',
+      Mounts: [bind('/srv/pg')],
+      Labels: { [sidecarLabel]: 'vpn' },
+    };
+    create([], { task: { ContainerSpec } });
+    world.request('vpn', { image: 'app:2' });
+    world.run(30_000);
+    expect([places(), wanted()[0]?.status.state]).toEqual([['n1'], 'running']);
   });
 
   test('keeps the replica if an update mounts a subdirectory', () => {

@@ -203,6 +203,7 @@ test('a deliberate split is kept and reported; a changed constraint is not one',
     expect.stringContaining('n1 and n2'),
   ]);
   world.request('db', { ...on('n3'), ...replicas(0) });
+  world.run(1_000);
   world.request('db', replicas(1));
   world.run(10_000);
   expect(places()[0]).toContain('on node n2, which does not fit');
