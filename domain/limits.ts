@@ -48,6 +48,10 @@ export const limits = {
   drainWaitMs: 30_000,
   /** How long a backup, or the last step of a volume's move, waits for a member of a replicated database. */
   memberWaitMs: 300_000,
+  /** How long such a member keeps running while its health check fails. */
+  unhealthyGraceMs: 300_000,
+  /** A node that returns reports within this time what has become of its containers. */
+  findingMs: 10_000,
   /** By then the leader has found out when the window of an update opens that has begun. */
   windowKnownMs: 1_000,
   /** Nodes where tasks could make room among which the best are chosen, for one waiting group of tasks. */

@@ -6,7 +6,9 @@ import {
   type Controller,
   EngineError,
   type FoundContainer,
+  type HealthVerdict,
   NoContainer,
+  onlyHealthy,
 } from '../actors/agent/ports/executor.ts';
 import type { ContainerHost, ControllerHooks } from '../actors/agent/ports/hooks.ts';
 import type { LocatedImage } from '../actors/agent/ports/images.ts';
@@ -157,13 +159,13 @@ export class DockerController implements Controller {
     });
   }
 
-  async wait(scope: AbortSignal): Promise<ContainerExit> {
-    const exit = await this.#watch(scope, (facts) => {
+  async wait(scope: AbortSignal, tolerates?: HealthVerdict): Promise<ContainerExit> {
+    const exitIn = (facts: Facts | undefined): ContainerExit | undefined => {
       if (facts !== undefined) return hasEnded(facts) ? this.#explained(exitOf(facts)) : undefined;
       const container = { id: this.#seen?.facts.id ?? '', pid: 0, exitCode: killedExitCode };
       return { container, reason: 'container destroyed' };
-    });
-    return this.#judged(exit, scope);
+    };
+    return this.#judged(await this.#watch(scope, exitIn, tolerates), scope);
   }
 
   async shutdown(scope: AbortSignal): Promise<ContainerExit | undefined> {
@@ -277,6 +279,7 @@ export class DockerController implements Controller {
   async #watch<T>(
     scope: AbortSignal,
     decide: (facts: Facts | undefined) => T | undefined,
+    tolerates = onlyHealthy,
   ): Promise<T> {
     const { events } = this.#shared;
     for (let isStale = false; ; ) {
@@ -286,13 +289,17 @@ export class DockerController implements Controller {
       const facts: Facts | undefined = isValid && seen ? seen.facts : await this.#look(scope);
       const answer = decide(facts);
       if (answer !== undefined) return answer;
-      if (facts?.isRunning === true && facts.health === 'unhealthy') {
+      const health: Facts['health'] = facts?.isRunning === true ? facts.health : undefined;
+      const isChecked = health === 'healthy' || health === 'unhealthy';
+      // a stop that has begun is completed, because the task's clients were sent elsewhere for good
+      const mustStop = isChecked && (this.#isSick || !tolerates(health === 'healthy'));
+      if (mustStop) {
         this.#isSick = true;
         await this.#stop(scope);
       }
       const { facts: last, at } = this.#seen ?? { facts: { id: '' }, at: 0 };
-      // after a pause, no event reports that it has really become unhealthy
-      isStale = facts?.isRunning === true && facts.health === 'unknown';
+      // no event reports that it has really become unhealthy after a pause, or that its grace period has ended
+      isStale = health === 'unknown' || (health === 'unhealthy' && !mustStop);
       if (isStale)
         await untilDone(scope, (own) =>
           Promise.race([events.changed(last.id, at, own), pause(systemClock, healthPollMs, own)]),

@@ -320,6 +320,11 @@ export class SimulatedEngine {
     return this.#next(container.watchers, scope);
   }
 
+  /** Wakes those who wait for a change of the container, after the pause between two inspections of the real controller. */
+  pollHealth(container: Container): void {
+    this.#after(2_000, () => this.#changed(container));
+  }
+
   ready(scope: AbortSignal): Promise<void> {
     return this.isUp && !scope.aborted ? Promise.resolve() : this.#next(this.#whenUp, scope);
   }

@@ -7,10 +7,12 @@ import {
   EngineError,
   type Executor,
   type FoundContainer,
+  type HealthVerdict,
   type ImagePull,
   type LogOptions,
   type LogSubject,
   NoContainer,
+  onlyHealthy,
 } from '../actors/agent/ports/executor.ts';
 import { type ControllerHooks, noHooks } from '../actors/agent/ports/hooks.ts';
 import { EarlyExit, exitError } from '../actors/agent/task-status.ts';
@@ -169,15 +171,16 @@ class SimulatedController implements Controller {
     return run;
   }
 
-  wait(scope: AbortSignal): Promise<ContainerExit> {
-    return this.#watch(scope, (container) => {
+  wait(scope: AbortSignal, tolerates?: HealthVerdict): Promise<ContainerExit> {
+    const exitIn = (container: Container | undefined): ContainerExit | undefined => {
       if (container === undefined)
         return {
           container: { id: '', pid: 0, exitCode: killed },
           reason: 'container destroyed',
         };
       return container.state === 'exited' ? this.#exitOf(container) : undefined;
-    });
+    };
+    return this.#watch(scope, exitIn, tolerates);
   }
 
   async shutdown(scope: AbortSignal): Promise<ContainerExit | undefined> {
@@ -216,6 +219,7 @@ class SimulatedController implements Controller {
   async #watch<T>(
     scope: AbortSignal,
     decide: (container: Container | undefined) => T | undefined,
+    tolerates = onlyHealthy,
   ): Promise<T> {
     for (;;) {
       if (scope.aborted) throw abortedError();
@@ -223,11 +227,16 @@ class SimulatedController implements Controller {
       const container = this.#engine.get(this.#task.id);
       const answer = decide(container);
       if (answer !== undefined || container === undefined) return answer as T;
-      if (container.state === 'running' && container.health === 'unhealthy' && !this.#isSick) {
+      const health = container.state === 'running' && !this.#isSick ? container.health : 'none';
+      const isChecked = health === 'healthy' || health === 'unhealthy';
+      if (isChecked && !tolerates(health === 'healthy')) {
         this.#isSick = true;
         await this.#hooks.stopping(this.#task, scope);
         this.#engine.stopNow(container);
-      } else await this.#engine.changed(container, scope);
+      } else {
+        if (health === 'unhealthy') this.#engine.pollHealth(container);
+        await this.#engine.changed(container, scope);
+      }
     }
   }
 

@@ -2,6 +2,7 @@ import type { Assign } from '../../bus/protocol.ts';
 import { endedTaskFrom, hasEndedOnNode } from '../../domain/assign/ended.ts';
 import { limits } from '../../domain/limits.ts';
 import { type Task, taskName, type TaskStatus } from '../../domain/model/objects.ts';
+import { isUnhealthy } from '../../domain/model/task-status.ts';
 import { taskFrom } from '../../domain/model/template.ts';
 import { isAdvance, isTerminal, type TaskState, taskStateRank } from '../../domain/task-state.ts';
 import { Queue } from '../../lib/async.ts';
@@ -12,6 +13,7 @@ import { inScope } from '../../lib/scopes.ts';
 import { Supervisor } from '../../supervisors/supervisor.ts';
 import { type TraceSpan, tracer } from '../../lib/tracer.ts';
 import { EngineCalls } from './engine-calls.ts';
+import { HealthGrace } from './health-grace.ts';
 import type { TaskHooks } from './hooks/task-hooks.ts';
 import type { AgentPartPorts, StatusReporter } from './ports/agent.ts';
 import { abortedError, type Controller, type Executor } from './ports/executor.ts';
@@ -33,6 +35,9 @@ interface Entry {
   status: TaskStatus;
   readonly controller: Controller;
   readonly drain: TaskEngine['drain'];
+  readonly tolerates: TaskEngine['tolerates'];
+  /** Absent until it runs with a health check. */
+  grace?: HealthGrace;
   /** The calls of the actor's present incarnation. */
   calls?: TaskEngine['calls'];
   /** Whether it is no longer assigned: its container is removed when it has stopped. */
@@ -160,7 +165,9 @@ export class Worker {
     }
     entry.task = isWhole ? task : { ...known, status: task.status, desired: task.desired };
     // The leader may have lost what it once acknowledged (after a restore or a forced start).
-    if (full && isAdvance(task.status.state, entry.status.state))
+    const hasOtherHealth =
+      entry.status.state === 'running' && isUnhealthy(task) !== isUnhealthy(entry);
+    if (full && (isAdvance(task.status.state, entry.status.state) || hasOtherHealth))
       this.#ports.reporter.report(task.id, entry.status);
     if (full && isWhole) this.#ports.hooks.assigned(task, this.#ports.scope);
     if (known.desired !== task.desired) this.#desire(task);
@@ -171,12 +178,19 @@ export class Worker {
     const span = tracer.begin('run', traceparent, { task: task.id, name: taskName(task) });
     const controller = executor.controller(task, hooks, span?.traceparent);
     const drain = (own: AbortSignal): Promise<void> => hooks.drain(task, own);
+    const tolerates = (isHealthy: boolean): boolean => this.#graceOf(entry).tolerates(isHealthy);
     const state = { status: task.status, leaving: false, crashed: false, span };
-    const entry: Entry = { task, isWhole, controller, drain, ...state };
+    const entry: Entry = { task, isWhole, controller, drain, tolerates, ...state };
     this.#entries.set(task.id, entry);
     if (isWhole) this.#templates.use(task);
     if (full && isWhole) hooks.assigned(task, scope);
     if (!hasEndedOnNode(task)) this.#start(entry);
+  }
+
+  #graceOf(entry: Entry): HealthGrace {
+    const { clock, wallNow } = this.#ports;
+    const report = (status: TaskStatus): void => this.#report(entry.task.id, status);
+    return (entry.grace ??= new HealthGrace({ clock, wallNow, current: () => entry, report }));
   }
 
   #start(entry: Entry, failure?: string): void {

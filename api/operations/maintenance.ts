@@ -90,7 +90,7 @@ export const maintenanceHandlers: Handlers = {
         await swarm.command('service.move', { id: service.id, tasks: ids, ...senderIn(caller) });
     }
     const services = [...leaving.map(({ service }) => service), ...moving.filter(isActive)];
-    const Waiting = obstacleOn(view, id, wallNow());
+    const Waiting = obstacleOn(view, id, wallNow(), true);
     return {
       Services: [...new Set(services.map((service) => service.spec.Name))],
       ...(Waiting && { Waiting }),

@@ -1,6 +1,7 @@
 import { isGlobal, isJob, jobRunOf } from '../../domain/model/mode.ts';
 import type { Node, Service, Task } from '../../domain/model/objects.ts';
 import { endedItself } from '../../domain/model/task-phase.ts';
+import { isUnhealthy } from '../../domain/model/task-status.ts';
 import { DirtyCheck } from '../../domain/orchestrate/dirty.ts';
 import { newestOf, type Slot, type SlotKey, slotsOf } from '../../domain/replicas/slot.ts';
 import { isActive, isPaused } from '../../domain/orchestrate/update-state.ts';
@@ -90,6 +91,7 @@ function stateOf(
   if (status.state === 'complete') return undefined;
   if (node?.status.state === 'down' && !isTerminal(status.state))
     return { state: cellState.lost, since: downSince(node) ?? status.at };
+  if (isUnhealthy(task)) return { state: cellState.failed, since: status.at };
   if (status.state === 'running')
     return { state: isOnNext(task, node), since: runningAt ?? status.at };
   const before = slot.tasks[slot.tasks.indexOf(task) - 1];

@@ -25,19 +25,27 @@ export function nodeReady(
   const at = moved(node, description);
   if (node.status.state !== 'ready')
     return [patchNode(nodeId, { ...news(node, description), ...backFields(at, now) })];
-  return describedAt(node, description);
+  return describedAt(node, description, heardFields(node, now));
 }
+
+const heardFields = ({ isUnheard }: Node, now: number): object =>
+  isUnheard ? { isUnheard: undefined, heardAt: now } : {};
 
 /** The description if it has changed. It is large, and every record goes to the disks of all managers. */
 export const news = (node: Node, description: NodeDescription) =>
   sameJson(node.description, description) ? {} : { ...keptKeys(node), description };
 
-function describedAt(node: Node, description: NodeDescription): readonly Change[] {
+function describedAt(
+  node: Node,
+  description: NodeDescription,
+  more: object = {},
+): readonly Change[] {
   const at = moved(node, description);
   const fields = {
     ...news(node, description),
     ...(at !== node && { status: at.status }),
     ...(node.stoppedAt !== undefined && { stoppedAt: undefined }),
+    ...more,
   };
   return Object.keys(fields).length === 0 ? [] : [patchNode(node.id, fields)];
 }
@@ -75,6 +83,7 @@ export function backFields(node: Node, now: number) {
     status,
     restUntil,
     backAt,
+    ...heardFields(node, now),
     ...over,
     absence: undefined,
     stoppedAt: undefined,

@@ -1,6 +1,8 @@
 import { limits } from '../limits.ts';
 import { shortIdOf } from '../model/container-id.ts';
 import type { Task, TaskStatus } from '../model/objects.ts';
+import { isUnhealthy, runsHealthy } from '../model/task-status.ts';
+import { quorumOfTask } from '../replicas/quorum.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 import { isAdvance, isTerminal, taskStateRank } from '../task-state.ts';
@@ -30,26 +32,29 @@ export function taskReports(
       foreign.push(taskId);
       return [];
     }
-    if (!accepts(task, status) && !isProgress(task, status, ctx.now)) return [];
+    const isNews =
+      accepts(task, status) ||
+      isProgress(task, status, ctx.now) ||
+      isHealthNews(view, task, status);
+    if (!isNews) return [];
+    const hasRecovered = isUnhealthy(task) && runsHealthy({ status });
     const runningAt = task.runningAt ?? (status.state === 'running' ? ctx.now : undefined);
     return patchOf('task', taskId, {
       status: timely(ownOf(view, nodeId, status), ctx.now),
       ...(runningAt !== undefined && { runningAt }),
+      ...(hasRecovered && { recoveredAt: ctx.now }),
       ...(isEndInOutage(view, task, status, ctx.now) && { endedInOutage: true }),
     });
   });
   return { changes, foreign };
 }
 
-/** A node that returns reports within this time what has become of its containers, ms. */
-const findingMs = 10_000;
-
 /** A reboot ends containers with any exit code, which says nothing about their application. The end of a job is its outcome. */
 function isEndInOutage(view: View, task: Task, status: TaskStatus, now: number): boolean {
   const { state, exitedBeforeShutdown } = status;
   if (exitedBeforeShutdown) return false;
   const backAt = view.node(task.nodeId)?.backAt ?? 0;
-  const isFound = task.meta.createdAt < backAt && now < backAt + findingMs;
+  const isFound = task.meta.createdAt < backAt && now < backAt + limits.findingMs;
   return isFound && task.desired === 'running' && (state === 'failed' || state === 'complete');
 }
 
@@ -73,6 +78,17 @@ const isProgress = (task: Task, status: TaskStatus, now: number): boolean =>
   task.status.state === 'preparing' &&
   status.err !== task.status.err &&
   now - task.meta.updatedAt >= limits.progressEveryMsMin;
+
+/**
+ * A change of a running member's health. Its state stays the same, so the node's times show which report is the newest. A recovery is
+ * stored even if the failure before it is unknown, because that report may still arrive.
+ */
+function isHealthNews(view: View, task: Task, status: TaskStatus): boolean {
+  if (task.status.state !== 'running' || status.state !== 'running') return false;
+  // the label may have been removed since the check began to fail
+  const isOfMember = [task, { status }].some(isUnhealthy) || quorumOfTask(view, task) !== undefined;
+  return isOfMember && status.at > task.status.at;
+}
 
 /** Limits the time to the manager's own, because a later one would sort the task after all others. */
 const timely = (status: TaskStatus, now: number): TaskStatus => ({

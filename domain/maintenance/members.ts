@@ -10,8 +10,19 @@ import { listed } from '../words.ts';
 import { crowdingOf } from './member-advice.ts';
 
 /** Explains why the members on this node may not stop now. */
-export const obstacleOn = (view: View, nodeId: string, now: number): string | undefined =>
-  stopObstacle(view, quorumsOn(view, nodeId), (member) => member.nodeId === nodeId, now);
+export const obstacleOn = (
+  view: View,
+  nodeId: string,
+  now: number,
+  isLastCheck = false,
+): string | undefined =>
+  stopObstacle(
+    view,
+    quorumsOn(view, nodeId),
+    (member) => member.nodeId === nodeId,
+    now,
+    isLastCheck,
+  );
 
 /** Warns of members that would stop together with a live node, or advises on the volumes of a dead one. */
 export function warningsOn(view: View, nodeId: string, now: number): readonly string[] {

@@ -91,7 +91,7 @@ export interface TaskRow {
   readonly address: string;
   /** Whether clients may be sent to it. */
   readonly isServing: boolean;
-  /** It is a member of a replicated database, and is about to serve. */
+  /** It is a member of a replicated database, and is starting or unhealthy. */
   readonly isStarting?: true;
   readonly isProxy?: boolean;
 }

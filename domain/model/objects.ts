@@ -211,6 +211,10 @@ export interface Node extends Stored {
   readonly absence?: Absence;
   /** When it returned from an outage in which it may have been rebooted, ms. */
   readonly backAt?: number;
+  /** It runs a member of a replicated database, and has not opened a session with the present leader. */
+  readonly isUnheard?: true;
+  /** When that last ended, ms. */
+  readonly heardAt?: number;
   /** Until when the scheduler prefers other nodes (flap cooldown), ms. */
   readonly restUntil?: number;
   /** Until when it is blocked from the bus because it sent too much, ms. */
@@ -344,6 +348,8 @@ export interface Task extends Stored {
   readonly desired: DesiredState;
   /** When the task was first reported as running, ms. The update monitor starts then. */
   readonly runningAt?: number;
+  /** When it last recovered from a failing health check, ms. */
+  readonly recoveredAt?: number;
   /** Until when a replacement waits with desired state `ready` (restart delay), ms. */
   readonly startAfter?: number;
   /** A task of higher priority needs its place, or an operation its volume, so it stops, and its replacement waits for a node. */
@@ -386,6 +392,8 @@ export interface Task extends Stored {
   readonly proxyRole?: 'proxy' | 'backend';
   /** In assignments only: the service's credential for that registry, if it is newer than the one in `spec`. */
   readonly serviceAuth?: string;
+  /** In assignments only: it is a member of a replicated database, and outlasts a failing health check once it has run this long, ms. */
+  readonly memberMonitorMs?: number;
   /** Its node is down, and it stays there after its grace period (`holdOf`). */
   readonly isStranded?: boolean;
   /** When that last happened, ms. From it, its node learns that its credentials were revoked. */
@@ -402,7 +410,7 @@ export interface Task extends Stored {
   readonly addresses?: readonly NetworkAddress[];
   /** Its addresses on networks of Docker plugins; absent without any. */
   readonly pluginAddresses?: readonly DualAddress[];
-  /** Its container is healthy, so names, virtual IPs and published ports lead to it while it is wanted. */
+  /** Its container has become healthy, so names, virtual IPs and published ports lead to it. Read it with `passesChecks`. */
   readonly isServing?: boolean;
   /** Of a task with routes. Nodes of earlier versions do not report them. */
   readonly sockets?: TaskSockets;

@@ -1,6 +1,6 @@
 import type { NodeName, Scaling } from './objects.ts';
 
-/** Ends each wait and refusal for the members of a replicated database. */
+/** Ends each refusal for the members of a replicated database, and each wait that is not part of a healthy rollout. */
 export const quorumOverride = 'to override this, remove the label natswarm.quorum';
 
 /** The kinds of reasons, each with its text. The parameters of a row are the fields of its kind; times are ms since 1970 (UTC). */
@@ -31,7 +31,8 @@ const texts = {
     `waiting for ${service}, the registry of its image`,
   'update-check': ({ url, error }: { readonly url: string; readonly error: string | undefined }) =>
     `waiting for ${url} to respond${error === undefined ? '' : `: ${error}`}`,
-  'update-member': ({ missing }: OfMembers) => `waiting while ${missing}; ${quorumOverride}`,
+  'update-member': ({ missing, isRoutine }: OfMembers & { readonly isRoutine: boolean }) =>
+    `waiting while ${missing}${isRoutine ? '' : `; ${quorumOverride}`}`,
   'backup-member': ({ missing }: OfMembers) => `waiting while ${missing}; ${quorumOverride}`,
   'update-window-closed': ({ opensAt }: { readonly opensAt: number }) =>
     `waiting for the update window, which opens at ${date(opensAt)}`,

@@ -1,6 +1,7 @@
 /** Where a task is in its life. */
 import { isTerminal, isWanted, taskStateRank } from '../task-state.ts';
 import type { Task } from './objects.ts';
+import { isUnhealthy } from './task-status.ts';
 
 /** A task is assigned to its node from the scheduler's confirmation until it is deleted. */
 export const isAssigned = (task: Task | undefined): task is Task =>
@@ -11,6 +12,9 @@ export const isAssigned = (task: Task | undefined): task is Task =>
 /** Whether the task's container exists or will soon, so that it has its addresses. */
 export const isHere = (task: Task | undefined): task is Task =>
   isAssigned(task) && !isTerminal(task.status.state);
+
+/** Its node has put it into service, and has not reported it unhealthy since. */
+export const passesChecks = (task: Task): boolean => task.isServing === true && !isUnhealthy(task);
 
 export const isWaiting = (task: Task): boolean =>
   task.status.state === 'pending' && isWanted(task.desired);

@@ -57,3 +57,10 @@ export function shownExitCode(
   // an unhealthy container was stopped, and may really have exited with 0
   return isBad && code === 0 && reason !== 'unhealthy' ? undefined : code;
 }
+
+/** Whether the task keeps running although its health check fails. Only members of replicated databases do. */
+export const isUnhealthy = ({ status }: { readonly status: TaskStatus }): boolean =>
+  status.state === 'running' && status.reason === 'unhealthy';
+
+export const runsHealthy = (task: { readonly status: TaskStatus } | undefined): boolean =>
+  task?.status.state === 'running' && !isUnhealthy(task);

@@ -15,8 +15,8 @@ export function taskTally(
   let wanted = 0;
   for (const task of tasks) {
     if (isOfJob && task.run !== jobRunOf(service)) continue;
-    const { state } = plainFields(task.status) ?? {};
-    if (state === 'running' && !task.isStranded) running += 1;
+    const { state, reason } = plainFields(task.status) ?? {};
+    if (state === 'running' && reason !== 'unhealthy' && !task.isStranded) running += 1;
     // a slot may have two finished tasks if the node of the first was lost for a while
     if (state === 'complete') complete.add(Mode.GlobalJob === undefined ? task.slot : task.nodeId);
     if (Mode.Global && task.isStranded) continue;

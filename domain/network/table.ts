@@ -9,7 +9,7 @@ import {
 } from '../model/objects.ts';
 import { isMeshPort } from '../model/ports.ts';
 import { proxyId } from '../model/proxy.ts';
-import { isHere } from '../model/task-phase.ts';
+import { isHere, passesChecks } from '../model/task-phase.ts';
 import { quorumOfTask } from '../replicas/quorum.ts';
 import { resolvesToSelf } from '../spec/own-name-label.ts';
 import { publishingOf, splitByBinding } from '../spec/publish-labels.ts';
@@ -29,8 +29,7 @@ import {
 } from '../model/network-rows.ts';
 
 /** Whether clients may be sent to the task, as long as its node is up. */
-export const mayServe = ({ isServing, desired }: Task): boolean =>
-  isServing === true && isWanted(desired);
+export const mayServe = (task: Task): boolean => passesChecks(task) && isWanted(task.desired);
 
 export const isServingHere = (task: Task | undefined): boolean => isHere(task) && mayServe(task);
 
@@ -52,8 +51,9 @@ function getsClients(view: View, task: Task): boolean {
   return isLastResort(view, task);
 }
 
+/** It has yet to become healthy, or to recover. Its peers must reach it for that. */
 const isStartingMember = (view: View, task: Task): boolean =>
-  !task.isServing &&
+  !passesChecks(task) &&
   isWanted(task.desired) &&
   quorumOfTask(view, task) !== undefined &&
   takesClients(view.node(task.nodeId));

@@ -1,8 +1,10 @@
 import { takesClients } from '../model/node-state.ts';
 import type { Service, Task } from '../model/objects.ts';
+import { isUnhealthy } from '../model/task-status.ts';
 import type { Template } from '../model/template.ts';
 import { canaryOf } from '../spec/canary-labels.ts';
 import { updateCheckOf } from '../spec/gate-labels.ts';
+import { isMemberSpec } from '../spec/quorum-label.ts';
 import { isWanted } from '../task-state.ts';
 import { isUnprepared } from './job-before.ts';
 import { isGated, stableTemplateOf, stableVersionOf } from './gates.ts';
@@ -13,9 +15,11 @@ import { isActive, isPaused, rolloutOf, updateVersionOf } from './update-state.t
 import { hasFailedForGood, ranAt } from './update-steps.ts';
 
 /** How many slots may run the new spec before the gates have passed. */
-function canaryCountOf({ spec: { Labels }, updateProgress }: Service): number {
-  const canary = canaryOf(Labels);
-  if ((canary ?? updateCheckOf(Labels)) === undefined) return 0;
+function canaryCountOf({ spec, updateProgress }: Service): number {
+  const canary = canaryOf(spec.Labels);
+  if ((canary ?? updateCheckOf(spec.Labels)) === undefined) return 0;
+  // a second canary would wait for the gates of the cluster's other services, and theirs for these
+  if (isMemberSpec(spec)) return 1;
   return Math.max(1, canary?.countOf(updateProgress?.total ?? 0) ?? 0);
 }
 
@@ -100,7 +104,7 @@ function haveRun(builder: ServicePlanBuilder, canaries: readonly Slot[], waiting
   for (const slot of canaries) {
     const task = canaryIn(builder, slot);
     const isTested = task && builder.mayStillRun(task) && takesClients(builder.nodeOf(task));
-    const since = isTested ? ranAt(task) : undefined;
+    const since = isTested && !isUnhealthy(task) ? (task.recoveredAt ?? ranAt(task)) : undefined;
     until = Math.max(until, (since ?? Number.POSITIVE_INFINITY) + waitMs);
   }
   if (until <= now) return true;

@@ -30,7 +30,10 @@ export function plansAroundMembers(view: View, applied: readonly Applied[]): rea
 function quorumsAffectedBy(view: View, { kind, id, before, after }: Applied): readonly string[] {
   if (kind === 'service') return [before, after].flatMap((one) => quorumOf(one?.spec) ?? []);
   if (kind === 'node') {
-    const isSame = before?.spec === after?.spec && before?.status.state === after?.status.state;
+    const isSame =
+      before?.spec === after?.spec &&
+      before?.status.state === after?.status.state &&
+      before?.isUnheard === after?.isUnheard;
     return isSame ? [] : [...view.tasksOfNode(id)].flatMap((task) => quorumsAround(view, task));
   }
   const task = kind === 'task' ? (after ?? before) : undefined;

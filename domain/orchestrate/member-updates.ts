@@ -1,24 +1,33 @@
 /** How the members of a replicated database take turns in an update (`replicas/quorum.ts`). */
+import { limits } from '../limits.ts';
 import type { Service, Task } from '../model/objects.ts';
-import { currentIn } from '../replicas/exits.ts';
+import { currentIn, exitsIn } from '../replicas/exits.ts';
 import {
   absenceText,
-  membersIn,
+  doubtText,
+  isHeldByBackup,
+  isUp,
   nextLookAt,
   type QuorumMember,
-  servicesOfQuorum,
 } from '../replicas/quorum.ts';
 import type { Slot } from '../replicas/slot.ts';
 import { hasAffinity } from '../schedule/affinity.ts';
-import { quorumOf } from '../spec/quorum-label.ts';
 import { isRebooting } from '../spec/reboot-labels.ts';
-import { hostOfNode } from '../store/lookups.ts';
+import { hostOfNode, isNodeUp } from '../store/lookups.ts';
 import { isGated, stableVersionOf } from './gates.ts';
+import { failsWithNewest, membersOfPlan, needsRepair } from './member-versions.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { isActive, rolloutOf } from './update-state.ts';
 
+/** A member that an update waits for. */
+interface Awaited extends QuorumMember {
+  /** The wait is part of a healthy rollout, and ends by itself. */
+  readonly isRoutine: boolean;
+}
+
 /**
- * Returns those of the `waiting` slots that may be updated now: all that do not run, or else one whose peers are all up.
+ * Returns those of the `waiting` slots that may be updated now: all that do not run, or else one whose peers are all up. An unhealthy
+ * member does not wait for other unhealthy ones, because the update may be their repair.
  * Plans are committed one after the other, so no lock is needed: a member ceases to be up with the change that replaces it.
  * @param slots all slots of the service
  */
@@ -28,38 +37,73 @@ export function membersInTurn(
   waiting: readonly Slot[],
 ): readonly Slot[] {
   if (waiting.length === 0) return [];
-  const { view, service, now } = builder;
-  const members = servicesOfQuorum(view, quorumOf(service.spec)).flatMap((one) =>
-    one.id === service.id ? membersIn(view, service, now, slots) : membersIn(view, one, now),
-  );
+  const members = membersOfPlan(builder, slots);
+  const isFailing = members.some((member) => failsWithNewest(builder, member));
   const running = new Set(members.flatMap(({ slot, isRunning }) => (isRunning ? slot : [])));
-  const stopped = waiting.filter((slot) => !running.has(slot));
+  const stopped = waiting.filter(
+    (slot) => !running.has(slot) && (!isFailing || needsRepair(builder, slot)),
+  );
   if (stopped.length > 0) return stopped;
-  const missing = members
-    .map((member) => ({ ...member, absence: member.absence ?? probationOf(builder, member) }))
-    .filter(({ absence }) => absence !== undefined);
-  const next = waiting.find((slot) => missing.every((member) => member.slot === slot));
+  const missing = members.flatMap((member) => awaited(builder, member) ?? []);
+  const areAllUnhealthy = !isFailing && missing.every((member) => isUnhealthy(builder, member));
+  const next =
+    waiting.find((slot) => missing.every((member) => member.slot === slot)) ??
+    waiting.find((slot) => areAllUnhealthy && missing.some((member) => member.slot === slot));
   if (next !== undefined) return [next];
-  builder.wake(nextLookAt(missing, now));
-  builder.note({ kind: 'update-member', missing: absenceText(missing) }, waiting.length);
+  builder.wake(nextLookAt(missing, builder.now));
+  const isRoutine = missing.every((member) => member.isRoutine);
+  builder.note({ kind: 'update-member', missing: absenceText(missing), isRoutine }, waiting.length);
   return [];
 }
 
-/** Explains why a member that is up cannot be relied on yet. */
-function probationOf(builder: ServicePlanBuilder, member: QuorumMember): string | undefined {
-  const { view, service: own, now } = builder;
-  const { service, slot, health, nodeId } = member;
+/** A member that its backup has frozen must not lose its container. */
+const isUnhealthy = ({ view }: ServicePlanBuilder, member: QuorumMember): boolean =>
+  member.health.state === 'unhealthy' && member.isRunning && !isHeldByBackup(view, member);
+
+/** Explains why an update waits for the member; undefined if it does not. */
+function awaited(builder: ServicePlanBuilder, member: QuorumMember): Awaited | undefined {
+  const { view, service: own } = builder;
+  const { slot, nodeId } = member;
+  if (!isUp(member)) return { ...member, isRoutine: isComingUp(builder, member) };
   const task = currentIn(slot) as Task;
-  const { byUpdate = false, specVersion, restarts = 0 } = task;
   // A member with data is about to stop with its node. The reboot waits for moves, so they must not wait for it.
-  if (isRebooting(view.node(nodeId)) && hasAffinity(view, task) && own.moving === undefined)
-    return `awaits the reboot of node ${hostOfNode(view, nodeId)}`;
+  if (isRebooting(view.node(nodeId)) && hasAffinity(view, task) && own.moving === undefined) {
+    const absence = `awaits the reboot of node ${hostOfNode(view, nodeId)}`;
+    return { ...member, absence, isRoutine: false };
+  }
+  const absence = probationOf(builder, member, task);
+  return absence === undefined ? undefined : { ...member, absence, isRoutine: true };
+}
+
+/** Whether the member is held by its backup, or is in a start that has neither failed nor taken minutes. */
+function isComingUp({ view, now }: ServicePlanBuilder, member: QuorumMember): boolean {
+  const { slot, health, nodeId } = member;
+  const isNodeInUse = isNodeUp(view, nodeId) && view.node(nodeId)?.spec.Availability !== 'drain';
+  if (nodeId !== '' && !isNodeInUse) return false;
+  if (health.state === 'up') return isHeldByBackup(view, member);
+  const startedAt = currentIn(slot)?.meta.createdAt ?? now;
+  const hasFailed = exitsIn(slot).length > 0;
+  return health.state === 'down' && !hasFailed && now - startedAt < limits.memberWaitMs;
+}
+
+/** Explains why a member that is up cannot be relied on yet. */
+function probationOf(
+  builder: ServicePlanBuilder,
+  member: QuorumMember,
+  { byUpdate = false, specVersion, restarts = 0 }: Task,
+): string | undefined {
+  const { view, service: own, now } = builder;
+  const { service, health, reportDueAt } = member;
+  if (now < reportDueAt) {
+    builder.wake(reportDueAt);
+    return doubtText(view, member);
+  }
   const { monitorMs } = rolloutOf(service);
   if ((byUpdate || restarts > 0) && health.forMs < monitorMs) {
     builder.wake(now + monitorMs - health.forMs);
     return `is monitored for ${monitorMs / 1_000} s`;
   }
-  // a service's own gates are in its plan, and may need several canaries
+  // a service's own gates are in its plan
   const isCanary = service.id !== own.id && isTesting(service, specVersion);
   return isCanary ? 'has yet to pass its gates' : undefined;
 }

@@ -3,7 +3,7 @@ import { homesLevel, levelOf } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import type { Task } from '../model/objects.ts';
 import { endedItself } from '../model/task-phase.ts';
-import { templateOf } from '../model/template.ts';
+import { type Template, templateOf } from '../model/template.ts';
 import { hasFailedForGood } from '../spec/backup-labels.ts';
 import { compact } from '../spec/compact.ts';
 import { hasFinished } from '../spec/compose-labels.ts';
@@ -16,10 +16,11 @@ import { exitsPassedOn } from '../replicas/exits.ts';
 import { restartDelayMs } from '../replicas/health.ts';
 import { holdOf, strands } from './hold.ts';
 import { hasBackupTurn } from './member-backups.ts';
+import { restartsUnchanged } from './member-versions.ts';
 import { wantedAs } from './new-task.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { newestOf, type Slot, wantedOf } from '../replicas/slot.ts';
-import { isActive, isPaused, keepsOldVersions, updateVersionOf } from './update-state.ts';
+import { isActive, isPaused, updateVersionOf } from './update-state.ts';
 
 const nsPerMs = 1e6;
 
@@ -175,8 +176,7 @@ function mayRestart(builder: ServicePlanBuilder, task: Task, slot: Slot): boolea
 /** Creates the successor of `last` in its slot. */
 function respawn(builder: ServicePlanBuilder, slot: Slot, last: Task): void {
   const { service, now } = builder;
-  const isKept = keepsOldVersions(service) && builder.isDirty(last);
-  const held = isKept ? templateOf(last) : heldTemplate(builder, slot);
+  const held = oldTemplateAfter(builder, slot, last);
   const sameVersion = held !== undefined || builder.isCurrent(last);
   const updated = isOvertaken(builder, slot, last);
   const unfinished =
@@ -201,12 +201,24 @@ function respawn(builder: ServicePlanBuilder, slot: Slot, last: Task): void {
   builder.create(slot, extras, held);
 }
 
+/** The template for the successor of `last` if it must not have the present spec; otherwise undefined. */
+const oldTemplateAfter = (
+  builder: ServicePlanBuilder,
+  slot: Slot,
+  last: Task,
+): Template | undefined =>
+  builder.isDirty(last) && restartsUnchanged(builder, slot)
+    ? templateOf(last)
+    : heldTemplate(builder, slot);
+
 /**
  * Whether a running update would replace the task anyway. Its successor is then a step of that update, and starts without a
  * restart delay.
  */
 const isOvertaken = (builder: ServicePlanBuilder, slot: Slot, task: Task): boolean =>
-  isActive(builder.service) && builder.isDirty(task) && heldTemplate(builder, slot) === undefined;
+  isActive(builder.service) &&
+  builder.isDirty(task) &&
+  oldTemplateAfter(builder, slot, task) === undefined;
 
 /**
  * When the successor of a task that ended may start: after the restart delay, and no sooner than a minimum interval after the

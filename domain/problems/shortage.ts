@@ -3,6 +3,7 @@ import { isRebooting } from '../spec/reboot-labels.ts';
 import { groupBy } from '../maps.ts';
 import { isGlobal } from '../model/mode.ts';
 import type { Node, Service } from '../model/objects.ts';
+import { isUnhealthy } from '../model/task-status.ts';
 import { currentIn, lackingSince } from '../replicas/exits.ts';
 import { isIdle, type Slot } from '../replicas/slot.ts';
 import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
@@ -130,6 +131,7 @@ function causeOf(view: View, slot: Slot, places: PlaceSearch): Cause {
   if (state === 'new' && err !== undefined) return waitsFor(`an address: ${err}`);
   if (task.nodeId !== '' && !isNodeUp(view, task.nodeId))
     return { ...isHow(`on node ${hostOfNode(view, task.nodeId)}, which is down`), ...safe };
+  if (isUnhealthy(task)) return { one: 'fails its health check', many: 'fail their health checks' };
   const last = lastExitText(slot);
   if (task.desired === 'ready' || isTerminal(state))
     return waitsFor(`the restart delay${last ? `: ${last}` : ''}`);

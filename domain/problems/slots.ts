@@ -2,6 +2,7 @@ import { expectedUntil, isDown, isLostWith } from '../model/node-state.ts';
 import { isGlobal } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { endedItself } from '../model/task-phase.ts';
+import { isUnhealthy } from '../model/task-status.ts';
 import { healthIn, lackingSince, presentSlots } from '../replicas/exits.ts';
 import { completionOf, isIdle, newestOf, type Slot } from '../replicas/slot.ts';
 import { isActive } from '../orchestrate/update-state.ts';
@@ -24,7 +25,7 @@ export const isWorking = (view: View, { tasks }: Slot, now: number): boolean =>
 export function runsIn(view: View, task: Task, now: number): boolean {
   const node = view.node(task.nodeId);
   if (task.status.state !== 'running' || node === undefined || isLostWith(node, task)) return false;
-  return !isDown(node) || now < expectedUntil(node);
+  return !isUnhealthy(task) && (!isDown(node) || now < expectedUntil(node));
 }
 
 /** Its task has ended as it was meant to: for good, or until its next run. */

@@ -3,7 +3,7 @@ import { takesClients } from '../model/node-state.ts';
 import type { NetworkAddress } from '../model/network.ts';
 import type { Service, Task } from '../model/objects.ts';
 import type { SiteRoute } from '../model/proxy.ts';
-import { isHere } from '../model/task-phase.ts';
+import { isHere, passesChecks } from '../model/task-phase.ts';
 import { healthIn } from '../replicas/exits.ts';
 import { compact } from '../spec/compact.ts';
 import { drainLimitOf } from '../spec/drain-label.ts';
@@ -41,7 +41,7 @@ function mayBePlaced(view: View, { status, byUpdate, replaces }: Task): boolean 
 
 /** By its node's last report. */
 const wasReady = (route: ServiceRoute, task: Task): boolean =>
-  isHere(task) && task.isServing === true && isListening(route, task);
+  isHere(task) && passesChecks(task) && isListening(route, task);
 
 export function tasksOf(view: View, route: ServiceRoute): RouteTasks {
   const [ready, leaving, unready]: [Task[], Task[], Task[]] = [[], [], []];
@@ -76,7 +76,7 @@ export const isAwaited = (view: View, service: Service): boolean =>
 
 /** Whether the task would accept connections on one of these ports, although its own route names another. Nothing probes it there. */
 const isUnchecked = (route: ServiceRoute, task: Task, ports: readonly number[]): boolean =>
-  task.isServing === true &&
+  passesChecks(task) &&
   !isListening(route, task) &&
   ports.some((port) => task.sockets?.open.includes(port));
 

@@ -2,6 +2,7 @@ import { isJob, jobRunOf } from '../model/mode.ts';
 import { downSince } from '../model/node-state.ts';
 import type { Service, Task, TaskExit } from '../model/objects.ts';
 import { endedItself } from '../model/task-phase.ts';
+import { isUnhealthy } from '../model/task-status.ts';
 import { compact } from '../spec/compact.ts';
 import type { View } from '../store/view.ts';
 import { failuresMin, type Health, healthOf, outlives, restartDelayMs } from './health.ts';
@@ -64,6 +65,7 @@ export function healthIn(view: View, slot: Slot, now: number): Health {
     status,
     meta,
     runningAt = meta?.updatedAt ?? now,
+    recoveredAt = -Infinity,
     spec,
     nodeId = '',
   } = currentIn(slot) ?? {};
@@ -76,10 +78,13 @@ export function healthIn(view: View, slot: Slot, now: number): Health {
     { isWanted: !isIdle(slot), isRunning, since, exits, downSince: downSince(node), ...policy },
     now,
   );
+  if (status && isUnhealthy({ status }) && ['up', 'recovering'].includes(health.state))
+    return { ...health, state: 'unhealthy', forMs: now - lackingSince(slot) };
+  if (health.state !== 'up') return health;
   // A node is ready again before it reports what has exited meanwhile, so its outage is no uptime for a replica that has crashed before.
-  const backAt =
-    health.state === 'up' && exits.at(-1)?.state === 'failed' ? node?.backAt : undefined;
-  return backAt === undefined ? health : { ...health, forMs: Math.min(health.forMs, now - backAt) };
+  const backAt = exits.at(-1)?.state === 'failed' ? node?.backAt : undefined;
+  const upSince = Math.max(backAt ?? -Infinity, recoveredAt);
+  return { ...health, forMs: Math.min(health.forMs, now - upSince) };
 }
 
 export const loopIn = (view: View, slot: Slot, now: number): readonly TaskExit[] =>

@@ -33,9 +33,18 @@ interface Replica {
 export interface Health {
   /**
    * `resting` is between regular runs. `recovering` runs, but has yet to outlive a crash. `ended` will not restart.
+   * `unhealthy` is a member of a replicated database that keeps running while its health check fails.
    * `unknown` is on a node that is down; the other fields stay as they were when the node went down.
    */
-  readonly state: 'up' | 'resting' | 'recovering' | 'restart-loop' | 'down' | 'ended' | 'unknown';
+  readonly state:
+    | 'up'
+    | 'resting'
+    | 'recovering'
+    | 'unhealthy'
+    | 'restart-loop'
+    | 'down'
+    | 'ended'
+    | 'unknown';
   /** Regular runs and the rests between them count together. */
   readonly forMs: number;
   /** The exits of its restart loop, also if the restart policy has given up. */

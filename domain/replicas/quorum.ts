@@ -4,10 +4,12 @@
  * 1. The members are the replicas of the services whose present specs name the cluster. The labels of a task do not matter.
  * 2. A member is up if it runs on a live node, is healthy, is not recovering from a crash, and no backup holds it.
  * 3. A member that does not run can be replaced at any time, because that stops nothing.
+ * 4. After a leader change or an outage, nobody relies on a member until its node has had the time to report it.
  */
+import { limits } from '../limits.ts';
 import { majorityOf } from '../majority.ts';
 import { isLostWith } from '../model/node-state.ts';
-import type { Service, Task } from '../model/objects.ts';
+import type { Node, Service, Task } from '../model/objects.ts';
 import { quorumOverride } from '../model/reason.ts';
 import { backupPlanOf, volumesSavedBy } from '../spec/backup-labels.ts';
 import { quorumOf } from '../spec/quorum-label.ts';
@@ -30,6 +32,8 @@ export interface QuorumMember {
   readonly health: Health;
   /** Its container may be serving. Until its grace period ends, that also holds on a node that is down. */
   readonly isRunning: boolean;
+  /** Until when its container may have exited without the leader knowing, ms. */
+  readonly reportDueAt: number;
   /** Continues its name with the reason why it is not up; undefined if it is up. */
   readonly absence: string | undefined;
 }
@@ -84,6 +88,11 @@ export const backupsOf = (
 export const holdsUsers = ({ status }: Task): boolean =>
   taskStateRank[status.state] < taskStateRank.running;
 
+export const isHeldByBackup = (
+  view: View,
+  member: Pick<QuorumMember, 'service' | 'slot' | 'nodeId'>,
+): boolean => backupsOf(view, member).some(holdsUsers);
+
 /** @param service the caller's working copy, with its `slots`, or else the stored one */
 export function membersIn(
   view: View,
@@ -102,10 +111,23 @@ export function membersIn(
         !isLostWith(view.node(task.nodeId), task),
     );
     const name = Mode.Replicated?.Replicas === 1 ? Name : `${Name}.${slot.key}`;
-    const member = { service, slot, name, nodeId, isRunning, health: healthIn(view, slot, now) };
+    const health = healthIn(view, slot, now);
+    const reportDueAt = reportDueAtOf(view.node(nodeId), currentIn(slot));
+    const member = { service, slot, name, nodeId, isRunning, health, reportDueAt };
     return { ...member, absence: absenceOf(view, member) };
   });
 }
+
+/** A node is ready with its hello, and only then finds out what a reboot has done to its containers. */
+function reportDueAtOf(node: Node | undefined, task: Task | undefined): number {
+  if (node?.isUnheard) return Infinity;
+  const helloAt = Math.max(node?.heardAt ?? 0, node?.backAt ?? 0);
+  return (task?.runningAt ?? Infinity) < helloAt ? helloAt + limits.findingMs : 0;
+}
+
+/** Continues the name of a member whose report is due. */
+export const doubtText = (view: View, { nodeId }: QuorumMember): string =>
+  `has yet to be reported by node ${hostOfNode(view, nodeId)}`;
 
 /** Includes the replicas that have no task yet, up to a bound that no database reaches. */
 function slotsOfMembers(view: View, service: Service): readonly Slot[] {
@@ -124,9 +146,10 @@ function absenceOf(view: View, member: Omit<QuorumMember, 'absence'>): string | 
   const where = `node ${hostOfNode(view, nodeId)}`;
   if (!isNodeUp(view, nodeId)) return `is down with ${where}`;
   if (node.spec.Availability === 'drain') return `is being drained from ${where}`;
-  if (backupsOf(view, member).some(holdsUsers)) return 'is held by its backup';
+  if (isHeldByBackup(view, member)) return 'is held by its backup';
   if (health.state === 'restart-loop') return 'is in a restart loop';
   if (health.state === 'recovering') return 'is recovering from a crash';
+  if (health.state === 'unhealthy') return 'is unhealthy';
   if (health.state === 'ended') return 'has exited';
   if (health.state === 'up' && isRunning) return undefined;
   return currentIn(slot)?.status.state === 'starting' ? 'is not healthy yet' : 'is not running';
@@ -154,15 +177,21 @@ export const absenceText = (members: readonly QuorumMember[]): string =>
 /**
  * Explains why an operation may not stop some members now; undefined if it may.
  * @param stops whether the operation stops this member. Those that it stops together do not wait for each other.
+ * @param isLastCheck the stop would follow at once, so reports that are due must have arrived. An earlier check would refuse for them.
  */
 export function stopObstacle(
   view: View,
   quorums: Iterable<string>,
   stops: (member: QuorumMember) => boolean,
   now: number,
+  isLastCheck = false,
 ): string | undefined {
+  const doubted = (one: QuorumMember): QuorumMember =>
+    isLastCheck && isUp(one) && now < one.reportDueAt
+      ? { ...one, absence: doubtText(view, one) }
+      : one;
   for (const quorum of quorums) {
-    const members = membersOf(view, quorum, now);
+    const members = membersOf(view, quorum, now).map(doubted);
     const stopped = members.filter((one) => one.isRunning && stops(one)).map(({ name }) => name);
     const missing = absenceText(members.filter((one) => !stops(one)));
     if (stopped.length > 0 && missing !== '')

@@ -1,5 +1,6 @@
 import { isJob } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
+import { runsHealthy } from '../model/task-status.ts';
 import { hasFinished } from '../spec/compose-labels.ts';
 import { startsAfter } from '../spec/labels.ts';
 import { isMemberSpec, quorumOf } from '../spec/quorum-label.ts';
@@ -44,10 +45,7 @@ export const neededBy = (task: Task, view: View): ReadonlySet<string> =>
 function runs({ id, spec }: Service, view: View): boolean {
   if (isAsleep(spec)) return true;
   for (const task of view.tasksOfService(id))
-    if (
-      (task.status.state === 'running' && isWanted(task.desired) && !task.isStranded) ||
-      hasFinished(task)
-    )
+    if ((runsHealthy(task) && isWanted(task.desired) && !task.isStranded) || hasFinished(task))
       return true;
   return false;
 }

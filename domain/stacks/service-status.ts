@@ -174,7 +174,8 @@ export function replicasFrom(
 export const changedAt = ({ UpdatedAt }: ApiTask): number => Date.parse(UpdatedAt ?? '') || 0;
 export const hasExited = (task: ApiTask): boolean =>
   hasFailed(task) || task.Status.State === 'complete';
-const isRunning = (task: ApiTask | undefined): boolean => task?.Status.State === 'running';
+const isRunning = (task: ApiTask | undefined): boolean =>
+  task?.Status.State === 'running' && task.Status.Reason !== 'unhealthy';
 export const isStranded = (task: ApiTask | undefined): boolean =>
   task?.Status.Reason === 'stranded';
 const isWanted = ({ DesiredState }: ApiTask): boolean =>

@@ -78,9 +78,16 @@ export function memberObstacle(
   view: View,
   homes: readonly Home[],
   now: number,
+  isLastCheck = false,
 ): string | undefined {
   const names = homes.map(({ id }) => id);
-  return stopObstacle(view, quorumsUsing(view, names), (one) => usesAnyOf(view, one, names), now);
+  return stopObstacle(
+    view,
+    quorumsUsing(view, names),
+    (one) => usesAnyOf(view, one, names),
+    now,
+    isLastCheck,
+  );
 }
 
 /** Another member may have stopped during the copy. The wait is limited, because the volume's backups wait for the move. */
@@ -126,7 +133,7 @@ export function advanceTransfer(
     .find(Boolean);
   if (obstacle !== undefined) return transferFailed(view, id, obstacle);
   if (step === 'stop') {
-    const missing = source.kind === 'move' ? memberObstacle(view, homes, now) : undefined;
+    const missing = source.kind === 'move' ? memberObstacle(view, homes, now, true) : undefined;
     if (missing !== undefined) return awaitMember(view, homes, missing, now);
     const users = homes.flatMap((home) =>
       formerCopies(home).flatMap(({ nodeId }) => tasksUsing(view, home.id, nodeId)),

@@ -35,7 +35,7 @@ const withController = (
       find: (scope) => controller.find(scope),
       prepare: (scope) => controller.prepare(scope),
       start: (scope) => controller.start(scope),
-      wait: (scope) => controller.wait(scope),
+      wait: (scope, tolerates) => controller.wait(scope, tolerates),
       shutdown: (scope) => controller.shutdown(scope),
       remove: (scope) => controller.remove(scope),
       ...change(controller),

@@ -31,6 +31,10 @@ export interface ContainerExit {
   readonly warning?: string;
 }
 
+/** Takes a running container's health, and returns whether it may keep running. Called after each change, and every few seconds while it is unhealthy. */
+export type HealthVerdict = (isHealthy: boolean) => boolean;
+export const onlyHealthy: HealthVerdict = (isHealthy) => isHealthy;
+
 /**
  * One task's container. Every method is idempotent and finds the container by its task label even if it was renamed, so a
  * restarted agent may repeat it. Errors are `EngineError`s: `retryable` means that the engine could not be reached, and the
@@ -42,8 +46,8 @@ export interface Controller {
   prepare(scope: AbortSignal): Promise<ContainerStatus>;
   /** Starts the container and waits until it is healthy if it has a health check. A running container is left unchanged. */
   start(scope: AbortSignal): Promise<ContainerRun>;
-  /** Waits for the end. An unhealthy container is stopped and reported as such. */
-  wait(scope: AbortSignal): Promise<ContainerExit>;
+  /** Waits for the end. An unhealthy container is stopped and reported as such, unless `tolerates` keeps it. */
+  wait(scope: AbortSignal, tolerates?: HealthVerdict): Promise<ContainerExit>;
   /** Stops the container with the spec's signal and grace period, if it runs. */
   shutdown(scope: AbortSignal): Promise<ContainerExit | undefined>;
   /** Removes the container and its anonymous volumes. */

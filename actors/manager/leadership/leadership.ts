@@ -7,6 +7,7 @@ import {
 } from '../../../bus/bodies.ts';
 import type { Bus } from '../../../bus/ports.ts';
 import { subjects } from '../../../bus/subjects.ts';
+import { memberNodesUnheard } from '../../../domain/assign/unheard-nodes.ts';
 import { Incompatible } from '../../../domain/format/format.ts';
 import { enterGeneration, leavesLead } from '../../../domain/members/form.ts';
 import type { RealUse } from '../../../domain/schedule/real-use.ts';
@@ -254,7 +255,10 @@ export class Leadership {
       onCrash: (error) => this.#crash(error),
     });
     await this.#committer.claim((view) => ({
-      changes: enterGeneration(view, nodeId, { generation, form }),
+      changes: [
+        ...enterGeneration(view, nodeId, { generation, form }),
+        ...memberNodesUnheard(view),
+      ],
       result: undefined,
     }));
     // given up while the record was on its way

@@ -7,6 +7,8 @@ import type { View } from '../../../domain/store/view.ts';
 const serves = ({ status, desired, displaced }: Task): boolean =>
   status.state === 'running' && desired === 'running' && !displaced;
 
+const isUnhealthy = ({ status }: Task): boolean => status.reason === 'unhealthy';
+
 /**
  * Checks a transaction against the rule that natswarm stops a member only while all others run. It judges by the containers, and does
  * not use the module that implements the rule. The view may have only one cluster.
@@ -46,11 +48,16 @@ export function checkQuorum(view: View, applied: readonly Applied[]): void {
       !isLive(after.nodeId) ||
       node?.spec.Availability === 'drain' ||
       [...view.tasksOfNode(after.nodeId)].some(isHoldingBackup);
-    if (isStopped && !isExempt)
-      assert(
-        serving().length >= size - 1,
-        `${after.serviceName}.${after.slot} was stopped, and only ${serving().length} of ${size} members run`,
-      );
+    if (!isStopped || isExempt) continue;
+    const stopped = `${after.serviceName}.${after.slot} was stopped`;
+    assert(
+      serving().length >= size - 1,
+      `${stopped}, and only ${serving().length} of ${size} members run`,
+    );
+    assert(
+      isUnhealthy(before) || !serving().some(isUnhealthy),
+      `${stopped}, although it was healthy and another member is not`,
+    );
   }
   const holding = [...view.list('task')].filter(
     (task) => isHoldingBackup(task) && isLive(task.nodeId),

@@ -1,12 +1,13 @@
 import { strict as assert } from 'node:assert';
+import { memberNodesUnheard } from '../../../domain/assign/unheard-nodes.ts';
 import { planStack } from '../../../domain/commands/stacks/plan-stack.ts';
-import type { Service } from '../../../domain/model/objects.ts';
+import { type Service, type Task, taskName } from '../../../domain/model/objects.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { Random } from '../../../simulation/random.ts';
 import { memberSpecs, type Shape, type Version } from '../../unit/domain/replicas/database.ts';
 import { advanceFetches } from '../../unit/domain/stacks/fetches.ts';
 import { checkQuorum } from '../check/quorum.ts';
-import { containersOf } from './containers.ts';
+import { containersOf, isUp } from './containers.ts';
 import { reboot } from './reboot.ts';
 import { imageOf, type Scenario } from './scenario.ts';
 import { volumeCommands } from './volume-steps.ts';
@@ -19,6 +20,11 @@ export class ReplicatedDatabase {
   readonly #size: number;
   readonly #update: object;
   #hasLabel = false;
+  #lastVersion: Version = {};
+  /** The server that has lost power together with the leader, while the state still shows it as ready. */
+  #darkNodeId: string | undefined;
+  /** When the health check of each unhealthy task began to fail. */
+  readonly #unhealthySince = new Map<string, number>();
 
   constructor(scenario: Scenario, seed: number) {
     const random = new Random(seed, 'replicated database');
@@ -33,6 +39,7 @@ export class ReplicatedDatabase {
     const { world } = scenario;
     world.startMs = ({ serviceName }) => (serviceName.startsWith('db') ? 4_000 : 0);
     scenario.chores.push(() => {
+      this.#endGracePeriods();
       advanceFetches(world);
       world.apply(planStack(world.store, 'db', world.ctx()).changes);
     });
@@ -45,6 +52,7 @@ export class ReplicatedDatabase {
   }
 
   #deploy(version: Version, flags: object = {}): void {
+    this.#lastVersion = { image: version.image ?? '' };
     const task = { Resources: { Reservations: { NanoCPUs: 1e8 } } };
     const services = memberSpecs(this.#shape, this.#size, {
       update: this.#update,
@@ -60,6 +68,83 @@ export class ReplicatedDatabase {
     checkQuorum(this.#scenario.world.store, applied);
     const unlabelled = this.#services.find(({ spec }) => !spec.Labels['natswarm.quorum']);
     assert(!this.#hasLabel || !unlabelled, `${unlabelled?.spec.Name} has lost its label`);
+    for (const { kind, before, after } of this.#hasLabel ? applied : []) {
+      if (kind !== 'task' || !after?.serviceName.startsWith('db_')) continue;
+      if (before === undefined) this.#checkRestart(after);
+      else this.#checkStop(before, after);
+    }
+  }
+
+  get #containers(): readonly Task[] {
+    return this.#services.flatMap((service) => containersOf(this.#scenario.world, service));
+  }
+
+  /** A member that had a good version, and has not failed three times, never gets one that is failing on another member. */
+  #checkRestart(task: Task): void {
+    const { world } = this.#scenario;
+    const last = world.store.task(task.replaces ?? '');
+    if (last?.runningAt === undefined || !imageOf(task).startsWith('broken')) return;
+    if (!imageOf(last).startsWith('good') || (last.exits?.length ?? 0) >= 2) return;
+    const failing = this.#services
+      .filter(({ spec }) => spec.TaskTemplate.ContainerSpec.Image === imageOf(task))
+      .flatMap(({ id }) => world.tasks(id))
+      .find((one) => one.desired !== 'shutdown' && imageOf(one) === imageOf(task) && one.restarts);
+    assert(
+      failing === undefined || failing.id === task.id,
+      `${taskName(task)} takes ${imageOf(task)}, which fails on another member`,
+    );
+  }
+
+  /** No update stops a member while another one is on the server that has failed with the leader. */
+  #checkStop(before: Task, after: Task): void {
+    const { store } = this.#scenario.world;
+    const isStopped = before.desired === 'running' && after.desired === 'shutdown';
+    if (!isStopped || after.status.state !== 'running' || after.nodeId === this.#darkNodeId) return;
+    const node = store.node(after.nodeId);
+    if (node?.status.state !== 'ready' || node.spec.Availability === 'drain') return;
+    assert(
+      !this.#containers.some(
+        ({ nodeId, desired }) => nodeId === this.#darkNodeId && desired === 'running',
+      ),
+      `${taskName(after)} was stopped before ${this.#darkNodeId} had reported to the new leader`,
+    );
+  }
+
+  /** The checks of one member or of all fail. Agents stop those that have not recovered after five minutes. */
+  #failChecks(): void {
+    const { world } = this.#scenario;
+    const count = this.#random.pick([1, this.#size]);
+    for (const task of this.#containers.slice(0, count)) {
+      if (!this.#unhealthySince.has(task.id)) this.#unhealthySince.set(task.id, world.now);
+      world.reportHealth(task, false);
+    }
+  }
+
+  #passChecks(): void {
+    for (const task of this.#containers)
+      if (this.#unhealthySince.delete(task.id)) this.#scenario.world.reportHealth(task, true);
+  }
+
+  #endGracePeriods(): void {
+    const { world } = this.#scenario;
+    for (const task of this.#containers)
+      if (world.now - (this.#unhealthySince.get(task.id) ?? world.now) >= 300_000)
+        world.report(task, 'failed');
+  }
+
+  /** The leader's server loses power just after a deploy. The next leader hears the other nodes, and declares it down after a while. */
+  #loseLeader(): void {
+    const { world, nodeIds } = this.#scenario;
+    const nodeId = this.#containers.at(-1)?.nodeId;
+    if (nodeId === undefined) return;
+    this.#deploy({ image: `good:${world.newId()}` });
+    this.#darkNodeId = nodeId;
+    world.changeLeader();
+    world.apply(memberNodesUnheard(world.store));
+    world.back(...nodeIds.filter((id) => id !== nodeId && isUp(world, id)));
+    world.run(15_000);
+    world.lose(nodeId);
+    this.#darkNodeId = undefined;
   }
 
   async step(history: string[]): Promise<void> {
@@ -77,6 +162,7 @@ export class ReplicatedDatabase {
         const image = `${random.weighted({ good: 4, broken: 1, late: 1 })}:${world.newId()}`;
         this.#deploy({ image }, { rollbackOnFailure: random.chance(0.5) });
       },
+      repeatDeploy: () => this.#deploy(this.#lastVersion),
       rollBack: () => {
         world.send('release.rollback', { id: 'db', timeoutMs: 60_000 });
         advanceFetches(world);
@@ -94,6 +180,9 @@ export class ReplicatedDatabase {
       move: () => volumeCommands.move(scenario, volume, random.pick(nodeIds)),
       reboot: () => reboot(scenario, random.pick(nodeIds)),
       changeLeader: () => world.changeLeader(),
+      loseLeader: () => this.#loseLeader(),
+      failChecks: () => this.#failChecks(),
+      passChecks: () => this.#passChecks(),
       repairNodes: () => scenario.repairNodes(),
     };
     const [name, step] = random.pick(Object.entries(steps));
@@ -103,12 +192,13 @@ export class ReplicatedDatabase {
 
   /** Once the faults are over, a good version reaches every member. */
   async conclude(): Promise<void> {
-    const { world, onCall } = this.#scenario;
+    const { onCall } = this.#scenario;
     // An hour has passed unobserved. Without this look, an outage before it and the update below would count as one.
     await onCall.work();
+    this.#passChecks();
     this.#deploy({ image: 'good:last' });
     await this.#scenario.run(600_000);
-    const images = this.#services.flatMap((service) => containersOf(world, service)).map(imageOf);
+    const images = this.#containers.map(imageOf);
     assert.deepEqual(images, Array(this.#size).fill('good:last'));
   }
 }

@@ -44,7 +44,7 @@ const guardController = (controller: Controller, process: SimProcess): Controlle
   find: (scope) => process.guardWork(scope, (own) => controller.find(own)),
   prepare: (scope) => process.guardWork(scope, (own) => controller.prepare(own)),
   start: (scope) => process.guardWork(scope, (own) => controller.start(own)),
-  wait: (scope) => process.guardWork(scope, (own) => controller.wait(own)),
+  wait: (scope, tolerates) => process.guardWork(scope, (own) => controller.wait(own, tolerates)),
   shutdown: (scope) => process.guardWork(scope, (own) => controller.shutdown(own)),
   remove: (scope) => process.guardWork(scope, (own) => controller.remove(own)),
 });

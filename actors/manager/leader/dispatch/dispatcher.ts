@@ -20,6 +20,10 @@ import { levelBefore } from '../../../../domain/format/levels.ts';
 import { limits } from '../../../../domain/limits.ts';
 import { entryIn } from '../../../../domain/maps.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
+import {
+  tasksWithNewMonitor,
+  withMemberMonitor,
+} from '../../../../domain/orchestrate/member-monitor.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import { inSlices } from '../../../../lib/async.ts';
 import { untilTick } from '../../../../lib/clock.ts';
@@ -214,6 +218,8 @@ export class Dispatcher {
     // one without a session gets all of it with its next full set
     for (const [nodeId, ids] of assignmentChanges(applied))
       this.#nodes.send(nodeId, { type: 'changed', ids });
+    for (const { id, nodeId } of tasksWithNewMonitor(this.#ports.replica.store, applied))
+      this.#nodes.send(nodeId, { type: 'changed', ids: [id] });
   }
 
   #sessionPorts(): SessionPorts {
@@ -264,7 +270,8 @@ export class Dispatcher {
     const ids = assignmentsOf(replica.store, nodeId);
     const task = (id: string): Task | undefined => {
       const found = assignmentOf(replica.store, nodeId, id);
-      return found && knownAt(featureLevel, withNodeFields(replica.store, found));
+      const whole = found && withMemberMonitor(replica.store, withNodeFields(replica.store, found));
+      return whole && knownAt(featureLevel, whole);
     };
     if (wire === undefined) return new WholeTasks({ ids, task, sizeOf: packedBytes });
     const kept = has?.generation === term.generation ? has.templates : [];

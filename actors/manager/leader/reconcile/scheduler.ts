@@ -1,4 +1,5 @@
 import type { Task } from '../../../../domain/model/objects.ts';
+import { runsHealthy } from '../../../../domain/model/task-status.ts';
 import { switchesEncryption } from '../../../../domain/network/encryption.ts';
 import type { RealUse } from '../../../../domain/schedule/real-use.ts';
 import { Scheduler } from '../../../../domain/schedule/schedule.ts';
@@ -68,7 +69,7 @@ function mayEndWait({ kind, before, after }: Applied): boolean {
     return [startLabel, quorumLabel].some(
       (name) => before?.spec.Labels[name] !== after?.spec.Labels[name],
     );
-  return kind === 'task' && after?.status.state === 'running' && before?.status.state !== 'running';
+  return kind === 'task' && runsHealthy(after) && !runsHealthy(before);
 }
 
 function needsPass(before: Task | undefined, after: Task | undefined): boolean {

@@ -25,6 +25,7 @@ function harness(options: TaskOptions & { failure?: string; drain?: TaskEngine['
     const own: TaskEngine = {
       controller: engine.controller(task),
       drain: options.drain ?? (async () => undefined),
+      tolerates: (isHealthy) => isHealthy,
       calls: new EngineCalls(new AbortController().signal, log),
     };
     const logic = taskLogic({

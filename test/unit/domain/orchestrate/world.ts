@@ -1,6 +1,7 @@
 import { nextRun } from '../../../../actors/manager/leader/next-run.ts';
 import { Allocator } from '../../../../domain/allocate/allocator.ts';
 import { nodeReady, nodesSilent } from '../../../../domain/assign/node-status.ts';
+import { taskReports } from '../../../../domain/assign/reports.ts';
 import type { CommandContext } from '../../../../domain/commands/command.ts';
 import { commands } from '../../../../domain/commands/mod.ts';
 import { newestLevel } from '../../../../domain/format/levels.ts';
@@ -249,6 +250,13 @@ export class World {
     const runningAt = task.runningAt ?? (state === 'running' ? this.now : undefined);
     const fields = { status, ...(runningAt !== undefined && { runningAt }) };
     this.apply([{ op: 'patch', kind: 'task', id: task.id, fields }]);
+  }
+
+  /** Reports that a running member's health check has begun or ceased to fail, as its agent does. */
+  reportHealth({ id, nodeId, status }: Task, isHealthy: boolean): void {
+    const { reason: _, ...healthy } = { ...status, at: Math.max(this.now, status.at + 1) };
+    const next: TaskStatus = isHealthy ? healthy : { ...healthy, reason: 'unhealthy' };
+    this.apply(taskReports(this.store, this.ctx(), nodeId, [{ taskId: id, status: next }]).changes);
   }
 
   /** Plans, schedules and lets agents work until nothing more happens at this time. Answers when something will. */

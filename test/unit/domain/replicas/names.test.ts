@@ -73,6 +73,16 @@ describe.each([member, { ...member, 'compose.natswarm.own-name': 'task' }])('wit
     ]);
   });
 
+  test('an unhealthy member is resolved by its peers only, until it recovers', () => {
+    const { world, ask, serve } = start(labels);
+    const answers = () => [ask('db1', 'db2'), ask('db1', 'tasks.db2'), ask('web', 'tasks.db2')];
+    for (const id of ['db1', 'db2']) serve(id);
+    world.reportHealth(world.tasks('db2')[0] as Task, false);
+    expect(answers()).toEqual(['db2.1', 'db2.1', '']);
+    world.reportHealth(world.tasks('db2')[0] as Task, true);
+    expect(answers()).toEqual(['db2', 'db2.1', 'db2.1']);
+  });
+
   test('a member on a lost node is left out', () => {
     const { world, ask } = start(labels);
     world.lose(world.tasks('db2')[0]?.nodeId ?? '');

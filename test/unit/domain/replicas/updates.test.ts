@@ -79,7 +79,8 @@ describe.each<Shape>(['services', 'slots'])('members as %s', (shape) => {
     db.run(3_000);
     db.world.back('n1', 'n2', 'n3');
     db.run(60_000);
-    expect(db.starts.map(([second]) => second)).toEqual([3, 16, 29]);
+    // the nodes have 10 s to report containers that a reboot has ended
+    expect(db.starts.map(([second]) => second)).toEqual([13, 26, 39]);
   });
 
   test('a repair reaches all members at once if none runs', () => {

@@ -1,0 +1,54 @@
+/** Keeps a version that fails on one member of a replicated database from the others, because one more could cost the quorum. */
+import { currentIn, exitsIn, healthIn } from '../replicas/exits.ts';
+import { membersIn, type QuorumMember, servicesOfQuorum } from '../replicas/quorum.ts';
+import type { Slot } from '../replicas/slot.ts';
+import { isMemberSpec, quorumOf } from '../spec/quorum-label.ts';
+import { DirtyCheck } from './dirty.ts';
+import type { ServicePlanBuilder } from './service-plan-builder.ts';
+import { keepsOldVersions } from './update-state.ts';
+
+/** Returns the members of the service's cluster, with the changes of this plan. */
+export function membersOfPlan(
+  builder: ServicePlanBuilder,
+  slots: readonly Slot[],
+): readonly QuorumMember[] {
+  const { view, service, now } = builder;
+  return servicesOfQuorum(view, quorumOf(service.spec)).flatMap((one) =>
+    one.id === service.id ? membersIn(view, service, now, slots) : membersIn(view, one, now),
+  );
+}
+
+/** Whether the member has the present spec of its service, and fails with it. */
+export function failsWithNewest(builder: ServicePlanBuilder, member: QuorumMember): boolean {
+  const { service, slot, health } = member;
+  const task = currentIn(slot);
+  if (task === undefined || new DirtyCheck(service).isDirty(task, builder.nodeOf(task)))
+    return false;
+  if (health.loop.length > 0 || health.state === 'recovering') return true;
+  if (health.state === 'down' || health.state === 'ended') return exitsIn(slot).length > 0;
+  // a member that this deploy has left as it is may merely lack its quorum
+  const isOfUpdate =
+    service.id === builder.service.id ||
+    (task.runningAt ?? 0) >= (builder.service.updateStatus?.startedAt ?? Infinity);
+  return health.state === 'unhealthy' && isOfUpdate;
+}
+
+/** Whether the slot's own version is of no use: it is in a restart loop, has exited for good, or has never run. */
+export function needsRepair({ view, now }: ServicePlanBuilder, slot: Slot): boolean {
+  const { state, loop } = healthIn(view, slot, now);
+  const { runningAt, byUpdate = false, replaces } = currentIn(slot) ?? {};
+  const isFirstStart = runningAt === undefined && (byUpdate || replaces === undefined);
+  return state === 'ended' || loop.length > 0 || isFirstStart;
+}
+
+/** Whether an outdated slot restarts with its own spec. */
+export function restartsUnchanged(builder: ServicePlanBuilder, slot: Slot): boolean {
+  if (!isMemberSpec(builder.service.spec)) return false;
+  if (keepsOldVersions(builder.service)) return true;
+  return (
+    !needsRepair(builder, slot) &&
+    membersOfPlan(builder, [...builder.slots.values()]).some((member) =>
+      failsWithNewest(builder, member),
+    )
+  );
+}
