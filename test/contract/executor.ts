@@ -278,6 +278,13 @@ export function executorContract(name: string, start: () => Promise<ExecutorHarn
       });
     });
 
+    test('an unhealthy container keeps running for as long as the caller tolerates it', async () => {
+      const { controller } = await started({ kind: 'sick later' });
+      let failures = 0;
+      const exit = await controller.wait(scope(), (isHealthy) => isHealthy || ++failures < 2);
+      expect([failures, exit.reason]).toEqual([2, 'unhealthy container']);
+    });
+
     test('who ends in good health is not called unhealthy', async () => {
       const { controller, run } = await started({ kind: 'healthy, exits', code: 3 });
       const exit = { container: { id: run.container.id, pid: 0, exitCode: 3 } };

@@ -14,8 +14,11 @@ import {
 import { serviceReasons } from '../../../../domain/orchestrate/reasons.ts';
 import { serviceProblems } from '../../../../domain/problems/services.ts';
 import { PlaceSearch } from '../../../../domain/problems/place-search.ts';
+import { tasksOf } from '../../../../domain/proxy/backends.ts';
+import { routesOfService, type ServiceRoute } from '../../../../domain/proxy/routes.ts';
 import { patchOf } from '../../../../domain/store/changes.ts';
-import { clusterOf, replicas } from '../orchestrate/world.ts';
+import { clusterOf, replicas, specOf } from '../orchestrate/world.ts';
+import { serve, withProxy } from '../proxy/world.ts';
 import { Database, imageOf, type Shape } from './database.ts';
 
 const override = 'to override this, remove the label natswarm.quorum';
@@ -270,4 +273,26 @@ test('nodes learn that members may outlast a failing check only once every manag
   world.onApplied = (applied) => (resent = tasksWithNewMonitor(world.store, applied));
   world.apply([patchOf('cluster', 'c', { featureLevel: safeDefaultsLevel })]);
   expect([monitorMs(), resent]).toEqual([10_000, db.tasks]);
+});
+
+test('the HTTPS proxy and dependent services wait for an unhealthy member to recover', () => {
+  const world = clusterOf(2);
+  withProxy(world);
+  const Labels = { 'natswarm.quorum': 'db', 'natswarm.http.host': 'db.example' };
+  world.send('service.create', { spec: specOf('db', { Labels }) }, { newId: () => 'db' });
+  world.run(1_000);
+  serve(world, 'db');
+  const [route] = routesOfService(world.service('db')) as [ServiceRoute];
+  const member = (): Task => world.tasks('db')[0] as Task;
+  const state = () => [
+    tasksOf(world.store, route).ready.length,
+    world.tasks('app')[0]?.status.state,
+  ];
+  world.reportHealth(member(), false);
+  world.create('app', { Labels: { 'natswarm.start-after': 'db' } });
+  world.run(1_000);
+  expect(state()).toEqual([0, 'pending']);
+  world.reportHealth(member(), true);
+  world.run(1_000);
+  expect(state()).toEqual([1, 'running']);
 });
