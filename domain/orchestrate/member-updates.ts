@@ -51,14 +51,18 @@ export function membersInTurn(
     waiting.find((slot) => areAllUnhealthy && missing.some((member) => member.slot === slot));
   if (next !== undefined) return [next];
   builder.wake(nextLookAt(missing, builder.now));
+  for (const { reportDueAt } of missing) if (reportDueAt > builder.now) builder.wake(reportDueAt);
   const isRoutine = missing.every((member) => member.isRoutine);
   builder.note({ kind: 'update-member', missing: absenceText(missing), isRoutine }, waiting.length);
   return [];
 }
 
-/** A member that its backup has frozen must not lose its container. */
-const isUnhealthy = ({ view }: ServicePlanBuilder, member: QuorumMember): boolean =>
-  member.health.state === 'unhealthy' && member.isRunning && !isHeldByBackup(view, member);
+/** Whether the member is known to run, and only its health check keeps it from being up. */
+const isUnhealthy = ({ view, now }: ServicePlanBuilder, member: QuorumMember): boolean =>
+  member.health.state === 'unhealthy' &&
+  member.isRunning &&
+  now >= member.reportDueAt &&
+  !isHeldByBackup(view, member);
 
 /** Explains why an update waits for the member; undefined if it does not. */
 function awaited(builder: ServicePlanBuilder, member: QuorumMember): Awaited | undefined {
@@ -94,10 +98,7 @@ function probationOf(
 ): string | undefined {
   const { view, service: own, now } = builder;
   const { service, health, reportDueAt } = member;
-  if (now < reportDueAt) {
-    builder.wake(reportDueAt);
-    return doubtText(view, member);
-  }
+  if (now < reportDueAt) return doubtText(view, member);
   const { monitorMs } = rolloutOf(service);
   if ((byUpdate || restarts > 0) && health.forMs < monitorMs) {
     builder.wake(now + monitorMs - health.forMs);

@@ -98,7 +98,9 @@ export class ReplicatedDatabase {
   /** No update stops a member while another one is on the server that has failed with the leader. */
   #checkStop(before: Task, after: Task): void {
     const { store } = this.#scenario.world;
-    const isStopped = before.desired === 'running' && after.desired === 'shutdown';
+    // a backup displaces its member, and by design never waits for a dead node
+    const isStopped =
+      before.desired === 'running' && after.desired === 'shutdown' && !before.displaced;
     if (!isStopped || after.status.state !== 'running' || after.nodeId === this.#darkNodeId) return;
     const node = store.node(after.nodeId);
     if (node?.status.state !== 'ready' || node.spec.Availability === 'drain') return;

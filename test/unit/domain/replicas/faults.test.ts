@@ -67,6 +67,15 @@ describe.each<Shape>(['services', 'slots'])('members as %s', (shape) => {
       expect(db.starts.map(([second]) => second)).toEqual([0, 13, 26]);
     });
 
+    test('are not replaced before a new leader has heard of them', () => {
+      const db = new Database(shape);
+      setHealth(db, [1, 2, 3], false);
+      db.world.apply(memberNodesUnheard(db.world.store));
+      db.world.back('n1', 'n2', 'n3');
+      db.deploy({ image: 'good:2' });
+      expect(db.starts.map(([second]) => second)).toEqual([10, 23, 36]);
+    });
+
     test('keep running while the first replacement does not come up, until the label is removed', () => {
       const db = new Database(shape);
       setHealth(db, [1, 2, 3], false);
