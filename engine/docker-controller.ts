@@ -290,9 +290,9 @@ export class DockerController implements Controller {
       const answer = decide(facts);
       if (answer !== undefined) return answer;
       const health: Facts['health'] = facts?.isRunning === true ? facts.health : undefined;
-      const isChecked = health === 'healthy' || health === 'unhealthy';
+      const isChecked: boolean = health === 'healthy' || health === 'unhealthy';
       // a stop that has begun is completed, because the task's clients were sent elsewhere for good
-      const mustStop = isChecked && (this.#isSick || !tolerates(health === 'healthy'));
+      const mustStop: boolean = isChecked && (this.#isSick || !tolerates(health === 'healthy'));
       if (mustStop) {
         this.#isSick = true;
         await this.#stop(scope);
