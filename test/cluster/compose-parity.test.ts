@@ -232,7 +232,7 @@ test('an existing volume is adopted; other options and start-first get warnings'
 volumes: { data: { driver_opts: { type: none, o: bind, device: /srv } } }`,
   );
   expect(said(await deploy('old'))).toMatch(
-    /already exists with other options[^]*with start-first/,
+    /already exists with other options[^]*start-first is ignored/,
   );
   expect(await copiesOf(manager, 'old_data')).toEqual(['h3 live']);
 });

@@ -155,10 +155,11 @@ test('a service that cannot move stops the reboot, and a bind mount keeps its ta
   await must('docker service rm kept');
 }, 600_000);
 
-test('retire refuses to abandon a bind mount; it moves PostgreSQL and a local image, although it is killed', async () => {
+test('retire abandons a bind mount only on request; it moves PostgreSQL and a local image, although it is killed', async () => {
   const home = await homeOfDb();
   const server = hosts.host(Number(home.slice(1)));
-  await mustRunLong(server, `mkdir /srv/files && docker commit $(docker create ${SLEEP}) only:1`);
+  for (const host of hosts.all) await mustRunLong(host, 'mkdir /srv/files');
+  await mustRunLong(server, `docker commit $(docker create ${SLEEP}) only:1`);
   await create(
     `--name=files --constraint=node.hostname==${home} --mount=type=bind,src=/srv/files,dst=/f --stop-grace-period=0s`,
     'sleep 9999',
@@ -167,7 +168,7 @@ test('retire refuses to abandon a bind mount; it moves PostgreSQL and a local im
     code: 1,
     stderr: expect.stringMatching(/\/srv\/files: writable bind mount[^]*fit no other node/),
   });
-  await must('docker service rm files');
+  await must(`docker service update --quiet --constraint-rm=node.hostname==${home} files`);
   await must(`docker service create --quiet --no-resolve-image --name=pg --publish=5432:5432 --constraint=node.hostname==${home} \\
     --mount=src=pg,dst=${postgres().dataDir} database:1 && docker service update --quiet --constraint-rm=node.hostname==${home} pg`);
   const via = hosts.all.find((host) => host !== server)?.ip;
@@ -176,7 +177,7 @@ test('retire refuses to abandon a bind mount; it moves PostgreSQL and a local im
   await until(async () => (await sql('create table t (n int)')).code === 0, 30_000, 'PostgreSQL');
   const [acknowledged, lines] = [[] as number[], await journal()];
   let isOver = false;
-  const retire = `natswarm node retire ${home} --force`;
+  const retire = `natswarm node retire ${home} --force --abandon /srv/files`;
   const retired = killAt(retire, '^pg: ')
     .then(() => must(retire))
     .finally(() => (isOver = true));
@@ -191,5 +192,6 @@ test('retire refuses to abandon a bind mount; it moves PostgreSQL and a local im
   );
   expect(await must("docker node ls --format '{{.Hostname}}'")).not.toContain(home);
   expect(await must('natswarm image ls')).toContain('only:1');
+  expect(await must("docker service ls --filter name=files --format '{{.Replicas}}'")).toBe('1/1');
   expect(await journal()).toBe(`${lines}\nstop\nstart`);
 }, 600_000);

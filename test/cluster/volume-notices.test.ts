@@ -65,8 +65,19 @@ async function refusal(host: Host, ...args: string[]): Promise<string> {
 }
 
 test('doctor shows the warnings of a healthy volume, and no failure', async () => {
+  const setPolicy = (policy: string): Promise<string> =>
+    h1.mustDocker(
+      'service',
+      'update',
+      '--detach',
+      `--label-add=natswarm.volumes=${policy}`,
+      'shop_db',
+    );
+  expect((await h1.doctor()).stdout).not.toContain('start-first');
+  await setPolicy('prefer');
   const output = await doctorShows(/warning +volume shop_data +with start-first/);
   expect(output).not.toMatch(/backup job|BAD +volume|unknown +volumes/);
+  await setPolicy('pinned');
 });
 
 test('the refusals of node rm and swarm leave name the volume and its backup job', async () => {

@@ -52,11 +52,12 @@ const containerOf = (name: string, keep: string): Row =>
 
 const all: readonly Row[] = [
   docker(`service create --detach --quiet --name full ${flagged} natswarm-sleep:1`, {
-    differs: 'natswarm warns about start-first updates of a service that writes to a local volume',
+    differs:
+      'natswarm says that it ignores start-first for a service that writes to a local volume',
     natswarm:
-      /^exit 0\n<id>\n--- stderr\nwith start-first, two tasks of full write to volume vol-\{\{\.Task\.Slot\}\} during an update\. Use stop-first for a database\nimage natswarm-sleep:1 could not be accessed (?:.+\n){3}versions of the image\.$/,
+      /^exit 0\n<id>\n--- stderr\nstart-first is ignored: full stops its old task first, because two tasks would write to volume vol-1\. .* a node constraint\nimage natswarm-sleep:1 could not be accessed (?:.+\n){3}versions of the image\.$/,
     withCli29:
-      /^exit 0\n<id>\n--- stderr\nimage natswarm-sleep:1 could not be accessed (?:.+\n){4}\n?with start-first, two tasks of full write to volume .* for a database$/,
+      /^exit 0\n<id>\n--- stderr\nimage natswarm-sleep:1 could not be accessed (?:.+\n){4}\n?start-first is ignored: full stops its old task first, .* a node constraint$/,
   }),
   docker('service inspect full', { settled: true }),
   docker('service inspect --pretty full'),

@@ -1,6 +1,8 @@
 // Two engines, with rsync and tar between their volumes.
 
 import { createReadStream, existsSync } from 'node:fs';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { ByteStream } from '../../actors/byte-stream.ts';
@@ -73,6 +75,34 @@ afterAll(async () => {
 });
 
 volumeStorageContract(() => [source, target]);
+
+test('only files and directories on a local disk count as local, wherever a link leads', async () => {
+  const dir = await mkdtemp('/var/tmp/natswarm-paths-');
+  const socket = createServer().listen(join(dir, 'control'));
+  ends.push(
+    () => socket.close(),
+    () => rm(dir, { recursive: true }),
+  );
+  await shellIn(
+    dir,
+    'mkdir data "my data"; touch file; ln -s data near; ln -s /dev/shm memory; ln -s /etc system; ln -s loop loop',
+  );
+  const expected = {
+    data: 'local',
+    'my data': 'local',
+    file: 'local',
+    near: 'local',
+    memory: 'other',
+    system: 'other',
+    control: 'other',
+    '../../../etc': 'other',
+    loop: 'unknown',
+  };
+  const classify = async (name: string) => [name, await source.storage.classify(`${dir}/${name}`)];
+  expect(Object.fromEntries(await Promise.all(Object.keys(expected).map(classify)))).toEqual(
+    expected,
+  );
+});
 
 async function importInto(volume: string, archive: AsyncIterable<Uint8Array>): Promise<void> {
   const { run } = transferInto(target, volume);

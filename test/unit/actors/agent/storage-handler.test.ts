@@ -50,6 +50,8 @@ function build() {
 test.each([
   { volume: '../../etc' },
   { volume: '-rf' },
+  { ask: 'classify', paths: Array(limits.directoriesMax + 1).fill('/srv') },
+  { ask: 'classify', paths: ['/'.repeat(limits.hostPathLengthMax + 1)] },
   { job: { do: 'shell' } },
   {
     job: {
