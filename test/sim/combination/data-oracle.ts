@@ -61,14 +61,14 @@ export class DataOracle {
   }
 
   /**
-   * No replica starts without its data, or beside another task that writes to it, unless the user has chosen that.
-   * @param writers how many containers run on the volume now
+   * No replica starts without its data, or beside its own predecessor, unless the user has chosen that.
+   * @param writers how many containers of its slot run on the volume now
    */
   started({ nodeId, serviceLabels, desired }: Task, name: string, writers: number): void {
     const expected = this.#expected.get(name);
     const isChosen = ['prefer', 'any'].includes(serviceLabels['natswarm.volumes'] ?? '');
     if (isChosen && !isDirectory(name)) return;
-    if (writers > 1) this.#violation ??= `two tasks write to ${name} on ${nodeId}`;
+    if (writers > 1) this.#violation ??= `two tasks of one slot write to ${name} on ${nodeId}`;
     if (!expected || !isWanted(desired)) return;
     const text = this.#disks.get(nodeId)?.data.get(name) ?? '';
     if (!expected.includes(text))

@@ -151,8 +151,11 @@ export class Disks {
     }
     for (const name of storesOf(task)) {
       if (!disk.data.has(name)) disk.data.set(name, '');
-      if (state === 'running')
-        this.oracle.started(task, name, this.#containers(task.nodeId, name, ['running']).length);
+      if (state !== 'running') continue;
+      const writers = this.#containers(task.nodeId, name, ['running']).filter(
+        ({ serviceId, slot }) => serviceId === task.serviceId && slot === task.slot,
+      );
+      this.oracle.started(task, name, writers.length);
     }
     if (state === 'running') this.#write(task);
     this.#list();
