@@ -56,7 +56,7 @@ export function addVolumeCommands(program: Command): void {
   add(
     'prune',
     '[VOLUME]',
-    'remove a volume’s stale copies; without VOLUME, remove copies left by moves and unused anonymous volumes',
+    'remove a volume’s stale copies, or an unused anonymous volume; without VOLUME, remove only the copies left by moves',
   )
     .option('--node <NODE>', 'only on this node')
     .option(...copy)

@@ -15,7 +15,11 @@ import {
 } from '../../workflows/volume/follow.ts';
 import type { VolumeOptions } from './options.ts';
 
-type Chosen = LocalVolumeCopy & { readonly ID: string };
+type Chosen = LocalVolumeCopy & {
+  readonly ID: string;
+  /** The user has named an anonymous volume of a removed service, so no copy has to remain. */
+  readonly isGivenUp: boolean;
+};
 
 export async function prune(
   client: Client,
@@ -27,10 +31,10 @@ export async function prune(
       ? await client.call('volume.list', {})
       : [await client.call('volume.get', { id: name })];
   const chosen = volumes.flatMap(({ ID, Copies, Orphaned }) =>
-    Copies.filter((one) => Orphaned || (name === '' ? one.State === 'moved' : isLeftover(one)))
+    Copies.filter((one) => (name === '' ? one.State === 'moved' : Orphaned || isLeftover(one)))
       .filter(({ NodeID, Hostname }) => [undefined, NodeID, Hostname].includes(node))
       .filter(({ Volume = ID }) => [undefined, Volume].includes(copy))
-      .map((one) => ({ ID, ...one })),
+      .map((one) => ({ ID, isGivenUp: Orphaned && name !== '', ...one })),
   );
   if (chosen.length === 0) {
     // acknowledges data that a slot has left in a copy which others still use
@@ -41,8 +45,9 @@ export async function prune(
           node: NodeID,
           copy: volumeMeant(name),
         });
-    const others = name === '' && volumes.some(({ Copies }) => Copies.some(isLeftover));
-    return `Nothing to delete.${others ? ' Other leftover copies are deleted only by "natswarm volume prune VOLUME".' : ''}`;
+    const others =
+      name === '' && volumes.some(({ Copies, Orphaned }) => Orphaned || Copies.some(isLeftover));
+    return `Nothing to delete.${others ? ' Other leftover copies, and the anonymous volumes of removed services, are deleted only by "natswarm volume prune VOLUME".' : ''}`;
   }
   const rows = chosen.map((one) => [
     one.Volume ?? volumeWord(one.ID),
@@ -61,7 +66,10 @@ export async function prune(
   return lines.join('\n');
 }
 
-async function pruneCopy(client: Client, { ID, NodeID, Volume, State }: Chosen): Promise<string> {
+async function pruneCopy(
+  client: Client,
+  { ID, NodeID, Volume, State, isGivenUp }: Chosen,
+): Promise<string> {
   const refused = (why: string): string => {
     process.exitCode = 1;
     return `not deleted: ${why}`;
@@ -73,7 +81,7 @@ async function pruneCopy(client: Client, { ID, NodeID, Volume, State }: Chosen):
         id: ID,
         node: NodeID,
         copy: Volume ?? ID,
-        expect: State,
+        ...(!(isGivenUp && State === 'moved') && { expect: State }),
       });
   } catch (error) {
     if (!(error instanceof HttpError) || error.status >= 500) throw error;

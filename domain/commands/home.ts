@@ -130,7 +130,9 @@ export const homePrune = onVolume(
   { ...chosenCopy, expect: field.text },
   (view, { id }, body) => {
     const home = requireHome(view, id);
-    const isGivenUp = isOrphanedVolume(view, home) || home.isReleased === true;
+    // A prune of all moved copies names no volume, so it relies on the newer copy even if the service was removed.
+    const needsNewerCopy = body.expect === 'moved';
+    const isGivenUp = !needsNewerCopy && (isOrphanedVolume(view, home) || home.isReleased === true);
     const absence = isGivenUp ? undefined : homeAbsence(view, home);
     if (absence !== undefined)
       throw refuse(

@@ -303,6 +303,18 @@ test('an anonymous volume is not an orphan while a service without replicas moun
   expect(contentOn('n3', id)).toBeUndefined();
 });
 
+test('the moved copy of an orphan is kept while it is the only one, unless the user gives the volume up', async () => {
+  const id = 'old.1-d.12345678';
+  disks.on('n3').data.set(id, 'rows;');
+  const moved = newCopy(world.store, 'n3', 'moved');
+  world.apply([putHome({ id, anonymousOf: 'old.1', copies: [moved] })]);
+  await expect(send('prune', { id, node: 'n3', expect: 'moved' })).rejects.toThrow('the only one');
+  expect(contentOn('n3', id)).toBe('rows;');
+  disks.oracle.acceptLoss('rows;');
+  await send('prune', { id, node: 'n3' });
+  expect(contentOn('n3', id)).toBeUndefined();
+});
+
 describe.each(['restore', 'import'])('%s', (verb) => {
   const body = { id: 'data', secret: 'restic', overwrite: true };
   const only = (node: string) => ({ task: { Placement: { Constraints: [`node.id==${node}`] } } });
