@@ -36,6 +36,8 @@ export interface VolumeHome extends Stored {
   /** Its label excluded it from recovery. That outlasts the service which had the label. */
   readonly isExcluded?: true | undefined;
   readonly verification?: Verification | undefined;
+  /** Fingerprints of the project files with which a deploy filled the volume. `compose/seed.ts` defines them. */
+  readonly seed?: readonly string[] | undefined;
 }
 
 /** The tests of a volume's backups. */
@@ -143,6 +145,8 @@ export interface PathFacts extends Pick<Observation, 'realPath'> {
   readonly fate?: (typeof directoryFates)[number] | undefined;
   /** Nothing is at the path, whether it had data or not. */
   readonly isAbsent?: true | undefined;
+  /** A directory is at the path, and has no data. Nodes of 0.6.0 and earlier do not report it. */
+  readonly isEmpty?: true | undefined;
 }
 
 export type TransferSource =

@@ -312,7 +312,7 @@ export function arrived(
   const isChosen =
     kind === 'move' ? former[0]?.isChosen : (kind !== 'adopt' && !isBlank) || undefined;
   const next = rehomed(
-    base,
+    kind === 'import' ? { ...base, seed: undefined } : base,
     { ...target, isChosen },
     former,
     kind === 'move' ? 'moved' : 'replaced',
