@@ -135,6 +135,7 @@ export const storageReplies = {
         realPath,
         fate: v.exactOptional(v.picklist(directoryFates)),
         isAbsent: v.exactOptional(v.literal(true)),
+        isEmpty: v.exactOptional(v.literal(true)),
       }),
     ),
   }),

@@ -16,6 +16,8 @@ import { requireStorable, withExecutableConfigs } from './content-files.ts';
 import { refuseDependencyCycle } from './dependency-cycle.ts';
 import { withDeployedFiles } from './deployed-files.ts';
 import { untrackedWarnings, withDirectoriesListed } from './directories.ts';
+import { refuseEmptyDirectories } from './empty-directories.ts';
+import { refuseAbsentVolumes } from './external-volumes.ts';
 import { refuseTemplateDependencies } from './job-templates.ts';
 import { mapped } from './kept-fields.ts';
 import { withFieldsLabelled } from './labelled-fields.ts';
@@ -119,12 +121,14 @@ export async function adaptProject(
     .filter((name) => !allowUnsafe && !deployedAs(target, name))
     .flatMap((name) => risksIn(project, name));
   refuseFields(refused);
+  const resolve = (path: string): string =>
+    here && isAbsolute(path) ? resolvedPath(path, known) : path;
+  const before = { ...target, tracked: tracked ?? [], resolve };
+  if (!allowUnsafe) await refuseEmptyDirectories(api, project, portable.volumes, before);
+  await refuseAbsentVolumes(api, project, before);
   for (const line of names.flatMap((name) => risksIn(project, name))) warn(`Warning: ${line}`);
   for (const [name, service] of Object.entries(mayList ? project.services : {}))
     for (const line of isEverywhere(service) ? [] : untrackedWarnings(name, service)) warn(line);
-  const resolve = (path: string): string =>
-    here && isAbsolute(path) ? resolvedPath(path, known) : path;
-  const before = { stack, services, tracked: tracked ?? [], resolve };
   for (const line of leftBehindWarnings(project, before)) warn(line);
   return { project: await withDeployedFiles(project, api, target), volumes: portable.volumes };
 }

@@ -10,7 +10,8 @@ import { type ComposeMount, pathOfMount } from './project-path.ts';
 import type { ComposeService } from './service.ts';
 import type { ComposeProject } from './stack-file.ts';
 
-interface Before {
+/** The stack and the swarm's volumes before a deploy. */
+export interface Before {
   readonly stack: string;
   readonly services: readonly ApiService[];
   readonly tracked: readonly LocalVolume[];

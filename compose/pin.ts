@@ -1,10 +1,9 @@
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { compareText } from '../domain/ids.ts';
 import type { ApiNode, ApiService, ApiTask } from '../domain/model/docker-api.ts';
 import { nodeMatches, parseConstraints } from '../domain/spec/constraint.ts';
 import { asNode, hostnameOf } from '../domain/model/api-node.ts';
-import { pathOfMount, pathWithin, realPath } from './project-path.ts';
+import { pathWithin, realPath } from './project-path.ts';
 import type { ComposeService } from './service.ts';
 
 /*
@@ -50,8 +49,8 @@ const allows = (service: ComposeService, node: ApiNode | undefined): node is Api
   node !== undefined && nodeMatches(parseConstraints(constraintsOf(service)), asNode(node));
 
 export function withPin(request: PinRequest, target: PinTarget): ComposeService {
-  const { name, service } = request;
-  const { here, nodes, projectDir, warn } = target;
+  const { service } = request;
+  const { here, nodes, projectDir } = target;
   const mounts = (service.volumes ?? []).filter((one) => pathWithin(projectDir, one) !== undefined);
   const { constraints: _, ...spreading } = service.deploy?.placement ?? {};
   const isSpread = Object.keys(spreading).length > 0 && (service.deploy?.replicas ?? 1) > 1;
@@ -70,11 +69,6 @@ export function withPin(request: PinRequest, target: PinTarget): ComposeService 
   }
 
   if (!allows(service, here)) return service;
-  // nothing records the pin of a removed stack, which another manager may have deployed
-  const hasOtherManagers = nodes.some(({ ID, Spec }) => ID !== here.ID && Spec.Role === 'manager');
-  for (const path of mounts.map(pathOfMount))
-    if (hasOtherManagers && !existsSync(path))
-      warn(`Warning: ${name} starts with an empty ${path} on node ${hostnameOf(here)}.`);
   return pinnedTo(here, service, projectDir);
 }
 
@@ -184,7 +178,7 @@ function dirAbove(path: string, source: string): string | undefined {
 }
 
 /** The nodes on which a service runs, or else the one on which it last ran. */
-function lastNodesOf({ ID }: ApiService, { tasks, nodes }: PinTarget): readonly string[] {
+export function lastNodesOf({ ID }: ApiService, { tasks, nodes }: PinTarget): readonly string[] {
   const own = tasks.filter(
     ({ ServiceID, NodeID }) => ServiceID === ID && nodes.some((node) => node.ID === NodeID),
   );

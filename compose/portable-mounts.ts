@@ -37,6 +37,10 @@ export interface DirectoryVolume {
   readonly dir: string;
   /** Services mount these, so they must exist in it. */
   readonly subpaths: readonly string[];
+  /** A service lists the directory as `./dir=none`. */
+  readonly isExcluded?: true;
+  /** The paths in it that reach their services in another way: read-only files, and directories with their own volume. */
+  readonly separate?: readonly string[];
 }
 
 export interface Portable {
@@ -135,13 +139,26 @@ class Conversion {
         this.#names.length > 0
           ? { ...this.#project, ...this.#contents, services, volumes }
           : this.#project,
-      volumes: [...this.#volumes].map(([path, { subpaths }]) => ({
-        name: `${stack}_${volumeKey(path)}`,
-        dir: join(projectDir, path),
-        subpaths: [...subpaths],
-      })),
+      volumes: [...this.#volumes].map(([path, { subpaths, method }]) => {
+        const dir = join(projectDir, path);
+        const separate = this.#separateIn(dir);
+        return {
+          name: `${stack}_${volumeKey(path)}`,
+          dir,
+          subpaths: [...subpaths],
+          ...(method === 'none' && { isExcluded: true }),
+          ...(separate.length > 0 && { separate }),
+        };
+      }),
       obstacles: this.#obstacles,
     };
+  }
+
+  #separateIn(dir: string): readonly string[] {
+    const volumes = [...this.#volumes.keys()].map((path) => join(this.#target.projectDir, path));
+    return [...this.#sent.keys(), ...volumes]
+      .filter((path) => path !== dir && isWithin(path, dir))
+      .map((path) => relative(dir, path));
   }
 
   #mountsOf({ volumes = [] }: ComposeService): readonly { mount: ComposeMount; path: string }[] {

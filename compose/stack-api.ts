@@ -1,9 +1,11 @@
+import { unlessTooOld } from '../client/ask-daemon.ts';
 import { Client } from '../client/client.ts';
 import { filtered } from '../domain/model/docker-api.ts';
 import type { Labels, ServiceSpec } from '../domain/model/spec.ts';
 import type { DaemonHost } from '../client/host.ts';
 import { rawLines } from '../dashboard/server/logs.ts';
 import { compareText } from '../domain/ids.ts';
+import type { ResponseOf } from '../domain/operations/mod.ts';
 import { jobLabels } from '../domain/spec/job-labels.ts';
 import { isJobTemplate } from '../domain/spec/job-template.ts';
 import { stackLabel } from '../domain/spec/stack-label.ts';
@@ -29,6 +31,12 @@ export class StackApi extends Client {
     const path = `${filtered(`/${noun}`, { label })}&status=true`;
     const all = await this.get<readonly (T & { Spec?: Partial<ServiceSpec> })[]>(path);
     return all.filter(({ Spec }) => !isOneOffJob(Spec));
+  }
+
+  /** Asks the nodes about these volumes and directories. The result is empty if the daemon is too old for that. */
+  async survey(names: readonly string[]): Promise<ResponseOf<'volume.survey'>> {
+    if (names.length === 0) return [];
+    return (await this.call('volume.survey', { names }).catch(unlessTooOld)) ?? [];
   }
 
   /** The newest log lines across these tasks of a service. */

@@ -11,6 +11,8 @@ export const volumeLimits = {
   hostPathLengthMax: 1_024,
   /** Tracked for each slot. */
   anonymousVolumesMax: 16,
+  /** Fingerprints that a volume's record keeps of the project files with which it was filled. */
+  seedFilesMax: 1_000,
   /** Copies, restores and deletions that a node runs at a time. */
   volumeJobsMax: 4,
   /** Spares of one volume, and how many of them keep files that a restore or an import has replaced. */

@@ -153,6 +153,7 @@ export async function locate(engine: Engine, path: string): Promise<PathFacts> {
   const facts = compact({
     realPath: linkTargetOf(directory),
     isAbsent: (await isAbsent(directory.Mountpoint)) || undefined,
+    isEmpty: (await holdsNothing(directory.Mountpoint).catch(() => false)) || undefined,
   });
   if ((await hadData(directory)) && !(await findDirectory(engine, directory.Name)))
     return { ...facts, fate: 'missing' };

@@ -12,6 +12,7 @@ import { checkServiceSpec, convertServiceSpec } from '../../domain/spec/service.
 import type { View } from '../../domain/store/view.ts';
 import { problems } from '../../domain/problems/problems.ts';
 import { directoryNamesOf, isDirectory, volumeMeant } from '../../domain/volumes/directories.ts';
+import { isKnownAbsent } from '../../domain/tracking/absence.ts';
 import { homePaths } from '../../domain/tracking/directory-checks.ts';
 import { forecastPlacement } from '../../domain/tracking/forecast.ts';
 import { mountsOf } from '../../domain/volumes/mounts.ts';
@@ -89,6 +90,18 @@ export const volumeHandlers: Handlers = {
     );
     return forecastPlacement(await swarm.read(), specs, inventories, wallNow());
   },
+  async 'volume.survey'({ swarm }, { names }) {
+    const view = await swarm.read();
+    const [inventories, reports] = await Promise.all([
+      names.every(isDirectory) ? new Map() : swarm.inventories([]),
+      swarm.locate(view, homePaths(view, names)),
+    ]);
+    return names.map((ID) => {
+      const Seed = view.get('home', ID)?.seed;
+      return { ID, Absent: isKnownAbsent(view, ID, inventories, reports), ...(Seed && { Seed }) };
+    });
+  },
+  'volume.seed': forward('home.seed'),
 };
 
 function requireKnownVolume(view: View, verb: string, id: string, node: unknown): void {

@@ -43,7 +43,10 @@ export function addDeployCommand(program: Command): void {
     )
     .option('--rollback-on-failure', 'roll back the whole stack if the deploy fails')
     .option('--replace', 'take the place of an unfinished deploy of the stack, instead of waiting')
-    .option('--allow-unsafe', 'deploy even if an unsupported field weakens security')
+    .option(
+      '--allow-unsafe',
+      'deploy even if an unsupported field weakens security, or a project directory lacks its earlier data',
+    )
     .option('--verbose', 'also print notes that need no action')
     .option(...hostFlag)
     .addHelpText(

@@ -9,7 +9,7 @@ import type { ComposeProject } from '../../compose/stack-file.ts';
 import type { Submission } from '../../compose/submission.ts';
 import { ownerWarnings } from '../../compose/volume-owners.ts';
 import { errorText } from '../../domain/errors.ts';
-import type { LocalVolume } from '../../domain/operations/local-volume.ts';
+import { hasHome, type LocalVolume } from '../../domain/operations/local-volume.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { asNode } from '../../domain/model/api-node.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
@@ -43,9 +43,6 @@ function hasOwnAccess(path: string): boolean {
 const hasContent = ({ dir, subpaths }: DirectoryVolume): boolean =>
   subpaths.length > 0 || hasFiles(dir);
 
-const hasHome = (tracked: readonly LocalVolume[], name: string): boolean =>
-  tracked.some(({ ID, Copies }) => ID === name && Copies.some((copy) => !isLeftover(copy)));
-
 /** One task of each service at once, so that each volume gets a node. */
 function startingNow(spec: ServiceSpec): ServiceSpec {
   const labels = Object.entries(spec.Labels ?? {}).filter(
@@ -56,7 +53,8 @@ function startingNow(spec: ServiceSpec): ServiceSpec {
 }
 
 /**
- * Fills the new volumes that stand in for project directories, and warns of external volumes that no node has.
+ * Fills the new volumes that stand in for project directories, and warns of external volumes that may be created empty, because not all
+ * nodes could be asked for them.
  * @param tempDir is removed at the end
  */
 export async function prepareVolumes(
@@ -82,9 +80,7 @@ export async function prepareVolumes(
       (created ?? reason.match(/(?<=\bnew volume )[^,]+/g))?.includes(name),
     )?.node;
   for (const name of external.filter(nodeFor))
-    showWarning(
-      `no node has the external volume ${name}, so it is created empty. Docker Compose would refuse that.`,
-    );
+    showWarning(`no node has reported the external volume ${name}, so it is created empty`);
   for (const volume of unfilled) {
     const { name, dir } = volume;
     const node = nodeFor(name);

@@ -28,6 +28,7 @@ import { destinationOf, isSsh, sshAddress } from '../../client/ssh-address.ts';
 import { withPool } from '../../client/tunnel.ts';
 import { listed } from '../../domain/words.ts';
 import { Interruption } from '../../client/interruption.ts';
+import { checkSeeds, recordSeeds } from '../../compose/stale-volumes.ts';
 import { StackApi } from '../../compose/stack-api.ts';
 import type { ComposeServices } from '../../compose/service.ts';
 import { type StackFile, stackFile } from '../../compose/stack-file.ts';
@@ -91,6 +92,7 @@ export async function deploy(
     allowUnsafe,
     warn,
   });
+  const seeds = await checkSeeds(api, volumes, read.projectDir, tracked ?? []);
   for (const line of await checkVolumeLabels(host, adapted.volumes ?? {})) warn(`Warning: ${line}`);
   const builds = build && (await buildsOf(api, { ...read, compose, envFile }, dryRun));
   const project = builds ? await withBuiltImages(adapted, builds, api, dryRun) : adapted;
@@ -117,6 +119,7 @@ export async function deploy(
   if (dryRun)
     return printOutcome(plan(stack, { ...planned, ...differences, isRelease: true }), unapplied);
 
+  await recordSeeds(api, seeds);
   if (isLocal) createBindSources(project);
   if (isLocal) await followPins(data);
   const removeFiles = (): void => rmSync(dir, { recursive: true, force: true });

@@ -1,6 +1,7 @@
 import { isDown } from '../model/node-state.ts';
 import { type Task, taskName } from '../model/objects.ts';
 import type { VolumeCopy, VolumeTransfer } from '../model/volume-home.ts';
+import { volumeOperations } from '../operations/volume.ts';
 import { quote } from '../spec/go-text.ts';
 import { type Home, homesOf } from '../store/homes.ts';
 import { hostOfNode } from '../store/lookups.ts';
@@ -14,6 +15,7 @@ import { waysToReplace } from '../volumes/outage.ts';
 import { pinsFollowing } from '../transfers/pins.ts';
 import { fateOf, pathReports } from '../tracking/directory-checks.ts';
 import { field } from './command.ts';
+import { requireFeature } from './feature.ts';
 import {
   onVolume,
   refuse,
@@ -153,5 +155,15 @@ export const homePrune = onVolume(
       );
     const next = chosen.reduce<Home>((all, copy) => pruned(all, copy, isGivenUp), home);
     return { changes: [putHome(next)], result: {} };
+  },
+);
+
+/** Records the project files with which a deploy has filled the volume. A volume that starts empty has no copy yet. */
+export const homeSeed = onVolume(
+  'home.seed',
+  { files: volumeOperations['volume.seed'].request.files },
+  (view, home, { files }) => {
+    requireFeature(view, ...volumeOperations['volume.seed'].feature);
+    return { changes: [putHome({ ...home, seed: files })], result: { id: home.id } };
   },
 );

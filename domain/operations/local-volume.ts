@@ -6,6 +6,13 @@ export type LocalVolumeCopy = LocalVolume['Copies'][number];
 /** A complete backup of a volume. */
 export type VolumeSnapshot = ResponseOf<'volume.snapshots'>[number];
 
+/** Whether the volume has a recorded home, even if its data is missing there. */
+export const hasHome = (tracked: readonly LocalVolume[], name: string): boolean =>
+  tracked.some(
+    ({ ID, Copies }) =>
+      ID === name && Copies.some(({ State }) => State === 'live' || State === 'missing'),
+  );
+
 /** Whether a transfer has succeeded; false while it runs. Throws if it has failed, or if a later one has replaced its result. */
 export function hasTransferEnded(
   { ID, Transfer, LastTransfer }: LocalVolume,

@@ -1,5 +1,6 @@
 import * as v from 'valibot';
-import { copiesLevel } from '../format/levels.ts';
+import { copiesLevel, safeDefaultsLevel } from '../format/levels.ts';
+import { limits } from '../limits.ts';
 import { backupTest } from '../model/api-recovery.ts';
 import { placementSchema } from '../model/api-service.ts';
 import {
@@ -250,5 +251,44 @@ export const volumeOperations = {
       ),
     },
     response: placementSchema,
+  },
+  'volume.survey': {
+    summary: 'ask the nodes whether these volumes and tracked directories exist',
+    permission: 'socket',
+    effect: 'read',
+    http: { route: 'POST /natswarm/survey' },
+    request: {
+      names: needs(
+        v.pipe(v.array(text, 'array'), v.maxLength(limits.volumeHomesMax, 'array')),
+        'the `ID` of each volume or directory',
+      ),
+    },
+    response: v.array(
+      v.object({
+        ID: v.string(),
+        /** All nodes that could have it have responded, and none has it. An empty directory counts as absent. */
+        Absent: v.boolean(),
+        /** What `volume.seed` has recorded. */
+        Seed: v.exactOptional(v.array(v.string())),
+      }),
+    ),
+  },
+  'volume.seed': {
+    summary: 'record the project files with which a deploy has filled a volume',
+    permission: 'socket',
+    effect: 'change',
+    feature: [safeDefaultsLevel, 'records of project files'],
+    http: { route: 'POST /natswarm/volumes/{id}/seed' },
+    request: {
+      id,
+      files: needs(
+        v.pipe(
+          v.array(v.pipe(text, v.maxLength(16, 'array of short strings')), 'array'),
+          v.maxLength(limits.seedFilesMax, 'array'),
+        ),
+        `at most ${limits.seedFilesMax} fingerprints, of up to 16 characters`,
+      ),
+    },
+    response: changed,
   },
 } satisfies Definitions;

@@ -45,6 +45,7 @@ export const pathReports = v.nullish(
         realPath: v.optional(v.string()),
         fate: v.optional(v.picklist(directoryFates)),
         isAbsent: v.optional(v.literal(true)),
+        isEmpty: v.optional(v.literal(true)),
       }),
       'a list of reports',
     ),
@@ -54,7 +55,7 @@ export const pathReports = v.nullish(
 );
 export type PathReports = Readonly<v.InferOutput<typeof pathReports>>;
 
-const reportOn = (reports: PathReports, nodeId: string, path: string) =>
+export const reportOn = (reports: PathReports, nodeId: string, path: string) =>
   reports.find((one) => one.nodeId === nodeId && one.path === path);
 
 export function fateOf(reports: PathReports, { id }: Home, { nodeId, state }: VolumeCopy) {

@@ -75,3 +75,39 @@ test('it also warns right after the deletion', async () => {
   await onServer('docker volume rm shop_named');
   expect(await deploy()).toContain('volume shop_named was removed from its node');
 });
+
+test('a deploy is refused if files that Git tracks have changed since they filled a volume', async () => {
+  await removeStack();
+  const tryDeploy = async (mount: string, labels = {}, flags = ''): Promise<string> => {
+    const app = { image: SLEEP, stop_grace_period: '0s', volumes: [mount], deploy: { labels } };
+    await hosts.laptop.write('site.yaml', JSON.stringify({ services: { app } }));
+    return onLaptop(
+      `cp site.yaml site/compose.yaml; cd site; natswarm deploy --resolve-image=never ${flags} 2>&1; echo "exit $?"`,
+    );
+  };
+  const commit = 'git add . && git -c user.name=a -c user.email=a@example.org commit -qm page';
+  await onLaptop('mkdir -p site/html; cd site; git init -q; echo one >html/index.html');
+  expect(await tryDeploy('./html:/html')).toMatch(/exit 0$/);
+  await onLaptop(`cd site; ${commit}; cd ..; mv site first; git clone -q first site`);
+  await onLaptop('echo rows >site/html/local.db');
+  expect(await tryDeploy('./html:/html')).toMatch(/exit 0$/);
+
+  await onLaptop('rm site/html/local.db; echo two >site/html/index.html');
+  const container = await onServer('docker ps -q');
+  for (const flags of ['--dry-run', ''])
+    expect(await tryDeploy('./html:/html', {}, flags)).toMatch(
+      /site_dir-html \(index.html\).*":ro".*"\.\/html=none".*exit 1$/s,
+    );
+  const kept = await tryDeploy('./html:/html', { 'natswarm.directories': './html=none' });
+  expect(kept).toMatch(/exit 0$/);
+  expect([await onServer('docker ps -q'), await inApp('cat /html/*')]).toEqual([container, 'one']);
+
+  await onLaptop('tar -C site/html -c . | natswarm volume import site_dir-html --overwrite');
+  expect(await tryDeploy('./html:/html')).toMatch(/exit 0$/);
+  expect(await inApp('cat /html/*')).toBe('two');
+
+  await onLaptop('echo three >site/html/index.html');
+  expect(await tryDeploy('./html:/html')).toMatch(/exit 1$/);
+  expect(await tryDeploy('./html:/html:ro')).toMatch(/exit 0$/);
+  expect(await inApp('cat /html/*')).toBe('three');
+});

@@ -29,7 +29,7 @@ afterAll(() => node?.stop());
 const natswarm = (...args: string[]): Promise<CommandResult> =>
   node.daemon.natswarm({ timeoutMs: 180_000 }, ...args);
 
-async function deploy(labels: object = {}, dir = project): Promise<string> {
+async function deploy(labels: object = {}, dir = project, ...flags: string[]): Promise<string> {
   const volumes = [
     './data:/data',
     './settings.ini:/settings.ini',
@@ -48,7 +48,7 @@ async function deploy(labels: object = {}, dir = project): Promise<string> {
     file,
     JSON.stringify({ services: { app }, volumes: { shared: { external: true } } }),
   );
-  const result = await natswarm('deploy', 'shop', '-c', file, '--resolve-image=never');
+  const result = await natswarm('deploy', 'shop', '-c', file, '--resolve-image=never', ...flags);
   if (result.code !== 0) throw new Error(said(result));
   return said(result);
 }
@@ -58,10 +58,11 @@ const inApp = async (script: string): Promise<string> => {
   return node.engine.mustDocker('exec', await node.container('shop_app'), 'sh', '-c', script);
 };
 
-test('the deploy warns of a path outside of the project, and of a missing external volume', async () => {
+test('the deploy refuses a missing external volume, and warns of a path outside of the project', async () => {
+  await expect(deploy()).rejects.toThrow('"docker volume create shared"');
+  await node.daemon.mustDocker('volume', 'create', 'shared');
   const output = await deploy();
   expect(output).toContain(`Add "natswarm.directories: ${outside}" to its deploy.labels`);
-  expect(output).toContain('no node has the external volume shared');
   expect(output).not.toContain(`writes to ${project}`);
 });
 
@@ -160,12 +161,13 @@ test('a backup fails while the service writes to a directory that was replaced',
   await shellIn(project, 'rm -r data; mv old data');
 });
 
-test('a deploy says so if it starts a service without its data', async () => {
+test('a deploy that may start a service without its data says so', async () => {
   const checkout = join(node.engine.dir, 'checkout');
   mkdirSync(checkout);
   await shellIn(checkout, 'echo v1 >settings.ini');
   const left = (dir: string): string => `app starts without ${dir}/data on node one`;
-  expect(await deploy({}, checkout)).toContain(left(project));
+  await expect(deploy({}, checkout)).rejects.toThrow(`the data is in ${project}/data`);
+  expect(await deploy({}, checkout, '--allow-unsafe')).toContain(left(project));
   expect(await deploy({}, checkout)).not.toContain('starts without');
 
   await node.daemon.mustDocker('service', 'rm', 'shop_app');

@@ -285,6 +285,12 @@ test('the other responses match their schemas', async () => {
     version: Version.Index,
   });
   expect(await http('volume.placement', { services: [Spec as object] })).toHaveLength(1);
+  await http('volume.seed', { id: 'data', files: ['t1'] });
+  expect(await http('volume.survey', { names: ['data', 'dtaa', '../..'] })).toEqual([
+    { ID: 'data', Absent: false, Seed: ['t1'] },
+    { ID: 'dtaa', Absent: true },
+    { ID: '../..', Absent: false },
+  ]);
   for (const name of [
     'client.self',
     'client.renew',

@@ -28,6 +28,7 @@ export async function deploy(given: ComposeServices, swarm: Swarm = {}): Promise
     stack: 'app',
     get: async (path: string) => (path === '/natswarm/level' ? { CommonLevel: level } : {}),
     list: async (noun: string) => (noun === 'services' ? present : []),
+    survey: async () => [],
   } as unknown as StackApi;
   const services = Object.fromEntries(
     Object.entries(given).map(([name, one]) => [name, { image: 'app:1', ...one }]),

@@ -127,37 +127,3 @@ test('after its node was removed, the file has to name another one', () => {
   expect(() => placed(target)).toThrow(/node a, which was removed.*node.hostname==NODE/);
   expect(placed(target, constrained('node.hostname==host-b'))).toContain('node.id==b');
 });
-
-test('with several managers, a new empty directory gets a warning', () => {
-  const lines: string[] = [];
-  for (const nodes of [[b], [a, b]]) adapt({ nodes, warn: (line) => lines.push(line) });
-  expect(lines).toEqual([expect.stringContaining(`empty ${app}/data on node host-b`)]);
-});
-
-test.each([
-  ['data/sub', 'data'],
-  ['data', 'data/sub'],
-])('./%s stays on the node from which ./%s is mounted', (path, before) => {
-  const old = JSON.stringify(deployed(remote, ['node.id==a'])).replace('/data"', `/${before}"`);
-  const volumes = [{ type: 'bind', source: `${app}/${path}`, target: '/e', bind: {} }];
-  expect(
-    adapt({ services: [JSON.parse(old) as ApiService] }, { volumes }).services?.['db'],
-  ).toMatchObject({
-    volumes: [{ source: `${remote}/${path}` }],
-    deploy: { placement: { constraints: ['node.id==a'] } },
-  });
-});
-
-test('a deploy from elsewhere keeps mounts that are in different checkouts', () => {
-  const sources = [`${remote}/1/data`, `${remote}/2/conf`];
-  const Mounts = sources.map((Source, i) => ({ Type: 'bind', Source, Target: `/${i}` }));
-  const TaskTemplate = { Placement: { Constraints: ['node.id==a'] }, ContainerSpec: { Mounts } };
-  const services = [{ Spec: { Name: 'app_db', TaskTemplate } } as unknown as ApiService];
-  const volumes = ['data', 'conf'].map((name, i) => ({
-    type: 'bind',
-    source: `${app}/${name}`,
-    target: `/${i}`,
-  }));
-  const db = adapt({ services }, { volumes }).services?.['db'];
-  expect(db?.volumes?.map(({ source }) => source)).toEqual(sources);
-});

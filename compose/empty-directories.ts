@@ -1,0 +1,201 @@
+import { statSync } from 'node:fs';
+import { relative, resolve } from 'node:path';
+import { hostnameOf } from '../domain/model/api-node.ts';
+import type { ApiService } from '../domain/model/docker-api.ts';
+import { hasHome, type LocalVolume } from '../domain/operations/local-volume.ts';
+import { changedMounts } from '../domain/tracking/directory-checks.ts';
+import { directoriesLabel } from '../domain/spec/volume-labels.ts';
+import { directoriesIn, isWithin } from '../domain/volumes/directories.ts';
+import { holdsNothing } from '../engine/holds-nothing.ts';
+import type { Before } from './left-behind.ts';
+import { lastNodesOf, type PinTarget } from './pin.ts';
+import type { DirectoryVolume } from './portable-mounts.ts';
+import { type ComposeMount, pathOfMount } from './project-path.ts';
+import type { StackApi } from './stack-api.ts';
+import type { ComposeProject } from './stack-file.ts';
+import { deployedAs } from './stateful.ts';
+
+/*
+ * `./data` is another directory in each checkout and on each manager. A deploy is refused if a service would write to one without
+ * data, while the directory that it replaces has some. That earlier directory is:
+ *
+ * 1. the one that the deployed service mounts at the same target; or else
+ * 2. a recorded one that the stack's services have used as the same project path; or else
+ * 3. the same path on its recorded home, if that is another node.
+ */
+
+type Swarm = Before & PinTarget;
+
+/** A writable mount of a project directory on this machine. */
+interface ProjectMount {
+  readonly service: string;
+  readonly target: string;
+  readonly path: string;
+  /** The path relative to the project. */
+  readonly inProject: string;
+}
+
+/** A directory that may have a mount's earlier data. */
+interface Origin {
+  readonly path: string;
+  readonly hostname: string;
+  readonly isHere: boolean;
+  readonly record?: LocalVolume;
+  /** A deployed service mounts it, so it cannot be released. */
+  readonly isInUse: boolean;
+}
+
+/** Throws if a service would start on an empty project directory instead of its data. */
+export async function refuseEmptyDirectories(
+  api: Pick<StackApi, 'survey'>,
+  project: ComposeProject,
+  volumes: readonly DirectoryVolume[],
+  swarm: Swarm,
+): Promise<void> {
+  const mounts = projectMounts(project, volumes, swarm);
+  const suspects: (readonly [ProjectMount, Origin])[] = [];
+  for (const mount of mounts)
+    for (const origin of originsOf(mount, mounts, project, swarm)) {
+      const isOriginEmpty = origin.isHere && (await lacksData(swarm.resolve(origin.path)));
+      if (!isOriginEmpty && (await lacksData(mount.path))) suspects.push([mount, origin]);
+    }
+  // The nodes can tell about directories that this user cannot read.
+  const surveyed = await api.survey(suspects.flatMap(([, { record }]) => record?.ID ?? []));
+  const lines = suspects
+    .filter(([, { record }]) => !surveyed.some(({ ID, Absent }) => Absent && ID === record?.ID))
+    .map(([mount, origin]) => refusalText(mount, origin));
+  if (lines.length > 0)
+    throw new Error(
+      `nothing was deployed, because services would start without their data:\n  ${lines.join('\n  ')}`,
+    );
+}
+
+function refusalText({ service, path, inProject }: ProjectMount, origin: Origin): string {
+  const { hostname, record, isInUse } = origin;
+  const startEmpty =
+    record && !isInUse
+      ? `run "natswarm volume release ${record.Path}"`
+      : `deploy with --allow-unsafe. If it never needs its data or a backup, add "./${inProject}=none" to the label ${directoriesLabel} in deploy.labels`;
+  return `${service}: ${path} is missing or empty, and the data is in ${origin.path} on node ${hostname}. Deploy from that checkout, or copy the data here while the service is stopped. To start empty, ${startEmpty}.`;
+}
+
+/** Whether the path is absent, an empty file, or a directory without data. What cannot be read may have data. */
+async function lacksData(path: string): Promise<boolean> {
+  try {
+    const stats = statSync(path, { throwIfNoEntry: false });
+    return stats === undefined || (stats.isFile() ? stats.size === 0 : await holdsNothing(path));
+  } catch {
+    return false;
+  }
+}
+
+/** The mounts whose data comes from this machine: those pinned here, and those whose volume this deploy would fill. */
+function projectMounts(
+  { services = {} }: ComposeProject,
+  volumes: readonly DirectoryVolume[],
+  { stack, projectDir, tracked }: Swarm,
+): readonly ProjectMount[] {
+  const excluded = Object.values(services)
+    .flatMap(({ deploy }) => directoriesIn(deploy?.labels))
+    .filter(({ method }) => method === 'none')
+    .map(({ path }) => resolve(projectDir, path.replaceAll('$$', '$')));
+  const placeOf = (mount: ComposeMount): Pick<ProjectMount, 'path' | 'inProject'> | undefined => {
+    const inProject = mount['x-project-path'];
+    if (inProject !== undefined)
+      return mount['x-on-pinned-node'] ? undefined : { path: pathOfMount(mount), inProject };
+    const volume = volumes.find(({ name }) => name === `${stack}_${mount.source}`);
+    if (volume === undefined || volume.isExcluded || hasHome(tracked, volume.name))
+      return undefined;
+    return { path: volume.dir, inProject: relative(projectDir, volume.dir) };
+  };
+  return Object.entries(services).flatMap(([service, { volumes: mounts = [] }]) =>
+    mounts.flatMap((mount) => {
+      const place = mount.read_only ? undefined : placeOf(mount);
+      if (place === undefined || excluded.some((dir) => isWithin(place.path, dir))) return [];
+      return { ...place, service, target: mount.target ?? '' };
+    }),
+  );
+}
+
+const deployedMounts = (service: ApiService | undefined) =>
+  service?.Spec.TaskTemplate.ContainerSpec?.Mounts ?? [];
+
+function originsOf(
+  mount: ProjectMount,
+  mounts: readonly ProjectMount[],
+  project: ComposeProject,
+  swarm: Swarm,
+): readonly Origin[] {
+  const deployed = deployedAs(swarm, mount.service);
+  const [change] = changedMounts(deployedMounts(deployed), [
+    { Source: mount.path, Target: mount.target },
+  ]);
+  if (deployed && change?.from.startsWith('/')) return mountedOrigins(change.from, deployed, swarm);
+
+  const { stack, services, tracked, here } = swarm;
+  const own = new Set([
+    ...Object.keys(project.services ?? {}).map((name) => `${stack}_${name}`),
+    ...services.map(({ Spec }) => Spec.Name),
+  ]);
+  const isMounted = services.flatMap(deployedMounts).some(({ Source }) => Source === mount.path);
+  return tracked.flatMap((record) => {
+    const homes = record.Copies.filter(({ State }) => State === 'live');
+    const isSamePath = record.Path === mount.path;
+    if (isSamePath && homes.some(({ NodeID }) => NodeID === here?.ID)) return [];
+    if (!isSamePath && (isMounted || !isEarlierPathOf(mount, record, mounts, project))) return [];
+    const fitting = homes.filter(({ Users, FormerUsers = [], Available }) => {
+      if (!isSamePath) return [...Users, ...FormerUsers].some((user) => own.has(user));
+      const isOfOtherStack = Users.some((user) => !own.has(user));
+      // A deployed service waits for the restore of a lost home.
+      const awaitsRestore = !Available && Users.length > 0;
+      return !isOfOtherStack && !awaitsRestore;
+    });
+    return fitting.map((home) => originAt(record.Path ?? '', record, home, swarm));
+  });
+}
+
+const originAt = (
+  path: string,
+  record: LocalVolume,
+  { NodeID, Hostname, Users }: LocalVolume['Copies'][number],
+  { here }: Swarm,
+): Origin => ({
+  path,
+  record,
+  hostname: Hostname,
+  isHere: NodeID === here?.ID,
+  isInUse: Users.length > 0,
+});
+
+/** Where the deployed service has this source. Without a record, only this machine can be examined. */
+function mountedOrigins(path: string, deployed: ApiService, swarm: Swarm): readonly Origin[] {
+  const { tracked, here } = swarm;
+  const recorded = tracked
+    .filter(({ Path }) => Path !== undefined && isWithin(path, Path))
+    .flatMap((record) =>
+      record.Copies.filter(({ Users }) => Users.includes(deployed.Spec.Name)).map((home) =>
+        originAt(path, record, home, swarm),
+      ),
+    );
+  if (recorded.length > 0 || here === undefined) return recorded;
+  const hasRunElsewhere = lastNodesOf(deployed, swarm).some((id) => id !== here.ID);
+  return hasRunElsewhere ? [] : [{ path, hostname: hostnameOf(here), isHere: true, isInUse: true }];
+}
+
+/** Whether the record is this mount's project path in another checkout, which the project no longer mounts. */
+function isEarlierPathOf(
+  mount: ProjectMount,
+  { Path = '' }: LocalVolume,
+  mounts: readonly ProjectMount[],
+  { services = {} }: ComposeProject,
+): boolean {
+  const matches = ({ inProject }: ProjectMount): boolean => Path.endsWith(`/${inProject}`);
+  // `/old/redis/data` belongs to `./redis/data` rather than to `./data`.
+  const hasBetterMatch = mounts.some(
+    (other) => matches(other) && other.inProject.length > mount.inProject.length,
+  );
+  const isStillMounted = Object.values(services)
+    .flatMap(({ volumes = [] }) => volumes)
+    .some((one) => isWithin(pathOfMount(one), Path));
+  return matches(mount) && !hasBetterMatch && !isStillMounted;
+}

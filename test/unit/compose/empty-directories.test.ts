@@ -1,0 +1,138 @@
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterAll, expect, test } from '@jest/globals';
+import { refuseEmptyDirectories } from '../../../compose/empty-directories.ts';
+import { type ComposeMount, realPath } from '../../../compose/project-path.ts';
+import type { ApiNode, ApiService } from '../../../domain/model/docker-api.ts';
+import type { LocalVolume, LocalVolumeCopy } from '../../../domain/operations/local-volume.ts';
+import { directoryName } from '../../../domain/volumes/directories.ts';
+
+const root = mkdtempSync(join(tmpdir(), 'natswarm-empty-'));
+afterAll(() => rmSync(root, { recursive: true }));
+
+const files = {
+  'old/data/table': 'rows',
+  'copied/data/table': 'rows',
+  'cloned/data/.gitkeep': '',
+  'file/data': 'rows',
+  'touched/data': '',
+  'linked/compose.yaml': '',
+};
+for (const [path, content] of Object.entries(files)) {
+  mkdirSync(dirname(join(root, path)), { recursive: true });
+  writeFileSync(join(root, path), content);
+}
+symlinkSync('../old/data', join(root, 'linked/data'));
+
+const dataOf = (checkout: string): string => join(root, checkout, 'data');
+const here = { ID: 'a', Description: { Hostname: 'host-a' } } as ApiNode;
+
+const record = (checkout: string, NodeID: string, copy: Partial<LocalVolumeCopy>): LocalVolume => ({
+  ID: directoryName(dataOf(checkout)),
+  Path: dataOf(checkout),
+  Copies: [
+    { NodeID, Hostname: `host-${NodeID}`, State: 'live', Available: true, Users: [], ...copy },
+  ],
+  Orphaned: false,
+  Warnings: [],
+});
+const inUse = { Users: ['shop_db'] };
+const removed = { FormerUsers: ['shop_db'] };
+
+interface Case {
+  /** The checkout that is deployed now. */
+  readonly checkout?: string;
+  /** The checkout that the deployed service mounts. */
+  readonly deployed?: string;
+  readonly tracked?: readonly LocalVolume[];
+  readonly mount?: Partial<ComposeMount>;
+  readonly label?: string;
+  readonly isRemote?: boolean;
+  /** The nodes report that the earlier directory is empty. */
+  readonly isAbsent?: boolean;
+}
+
+function check(given: Case): Promise<void> {
+  const { checkout = 'new', deployed, tracked = [], label = '', isAbsent = false } = given;
+  const source = dataOf(checkout);
+  const mount = given.isRemote
+    ? { type: 'volume', source: 'dir-data', target: '/d' }
+    : { type: 'bind', source, target: '/d', 'x-project-path': 'data', ...given.mount };
+  const db = { volumes: [mount], deploy: { labels: { 'natswarm.directories': label } } };
+  const Mounts = [{ Type: 'bind', Source: dataOf(deployed ?? ''), Target: '/d' }];
+  const service = { Spec: { Name: 'shop_db', TaskTemplate: { ContainerSpec: { Mounts } } } };
+  return refuseEmptyDirectories(
+    { survey: async (names) => names.map((ID) => ({ ID, Absent: isAbsent })) },
+    { name: 'shop', services: { db } },
+    given.isRemote ? [{ name: 'shop_dir-data', dir: source, subpaths: [] }] : [],
+    {
+      stack: 'shop',
+      projectDir: dirname(source),
+      here: given.isRemote ? undefined : here,
+      nodes: [here],
+      services: deployed ? [service as unknown as ApiService] : [],
+      tasks: [],
+      tracked,
+      resolve: realPath,
+      warn: () => {},
+    },
+  );
+}
+
+test.each<[string, Case]>([
+  ['a second checkout', { deployed: 'old', tracked: [record('old', 'a', inUse)] }],
+  ['a second checkout of an untracked directory', { deployed: 'old' }],
+  ['a clone with only .gitkeep', { deployed: 'old', checkout: 'cloned' }],
+  ['an empty file in place of a database file', { deployed: 'file', checkout: 'touched' }],
+  [
+    'a move to this node without the data',
+    { deployed: 'new', tracked: [record('new', 'b', inUse)] },
+  ],
+])('%s is refused, with the ways out of a deployed service', async (_, given) => {
+  await expect(check(given)).rejects.toThrow(/--allow-unsafe.*"\.\/data=none"/);
+});
+
+test.each<[string, LocalVolume, Case]>([
+  ['another manager', record('far', 'b', removed), {}],
+  ['the same path on another manager', record('new', 'b', removed), {}],
+  [
+    'another manager while the home is down',
+    record('new', 'b', { ...removed, Available: false }),
+    {},
+  ],
+  ['another checkout', record('old', 'a', removed), {}],
+  ['a workstation', record('far', 'b', removed), { isRemote: true }],
+])('after the stack’s removal, a deploy from %s is refused', async (_, home, given) => {
+  await expect(check({ ...given, tracked: [home] })).rejects.toThrow(
+    new RegExp(`on node ${home.Copies[0]?.Hostname}.*"natswarm volume release ${home.Path}"`),
+  );
+});
+
+test.each<[string, Case]>([
+  ['a first deploy', {}],
+  ['an unchanged mount', { deployed: 'new', tracked: [record('old', 'a', removed)] }],
+  ['a checkout with a copy of the data', { deployed: 'old', checkout: 'copied' }],
+  ['a checkout that links to the data', { deployed: 'old', checkout: 'linked' }],
+  [
+    'a checkout after one without data',
+    { deployed: 'cloned', tracked: [record('old', 'a', removed)] },
+  ],
+  ['a checkout after one that was deleted', { deployed: 'gone' }],
+  ['a directory that is listed with none', { deployed: 'old', label: './data=none' }],
+  ['a read-only mount', { deployed: 'old', mount: { read_only: true } }],
+  ['a service that stays on its node', { deployed: 'old', mount: { 'x-on-pinned-node': true } }],
+  [
+    'a home that its node reports as empty',
+    { tracked: [record('far', 'b', removed)], isAbsent: true },
+  ],
+  ['a released directory', { tracked: [record('far', 'b', { State: 'replaced' })] }],
+  ['a stack with a longer name', { tracked: [record('old', 'a', { Users: ['shop_test_db'] })] }],
+  ['another stack’s path on another node', { tracked: [record('new', 'b', { Users: ['x_db'] })] }],
+  [
+    'a service that waits for the restore of a lost node',
+    { deployed: 'new', tracked: [record('new', 'b', { ...inUse, Available: false })] },
+  ],
+])('%s causes no refusal', async (_, given) => {
+  await expect(check(given)).resolves.toBeUndefined();
+});
