@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { builtEntry } from '../support/daemon.ts';
 import { type CommandResult, SLEEP, until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { join, said, untilManagers } from '../support/swarm-hosts.ts';
@@ -178,4 +179,26 @@ test.concurrent('after the stack’s removal, another manager or checkout is ref
   await shop.deploy(one, 'removed');
   expect(await shop.inDb(one, 'ls /d')).toBe('');
   expect(await shellIn(home, 'cat table')).toBe('rows');
+});
+
+test.concurrent('a manager with the project at the same path does not take over the removed stack’s directory', async () => {
+  const shop = stack('same');
+  await shop.deploy(one, 'same');
+  await shop.inDb(one, 'echo rows >/d/table');
+  await shop.remove();
+  // On the second host, this path is another directory.
+  const dir = `${one.dir}/same`;
+  const file = await shellIn(dir, 'cat compose.yaml');
+  const deploy = `${process.execPath} ${builtEntry} deploy --resolve-image=never --host=unix://${two.daemon.socket}`;
+  const onTwo = (): Promise<CommandResult> =>
+    two.exec(['sh', '-ec', `mkdir -p ${dir}; cd ${dir}; echo '${file}' >compose.yaml; ${deploy}`], {
+      timeoutMs: 180_000,
+    });
+  await expect(succeeds(onTwo())).rejects.toThrow(`the data is in ${dir}/data on node h1`);
+  await succeeds(natswarm(two, 'volume', 'release', `${dir}/data`, '--force'));
+  await succeeds(onTwo());
+  expect([await shop.inDb(two, 'ls /d'), await shellIn(dir, 'cat data/table')]).toEqual([
+    '',
+    'rows',
+  ]);
 });

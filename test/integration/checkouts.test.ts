@@ -264,7 +264,7 @@ test.concurrent('a directory stays tracked after a rollback to a release of 0.1'
   await shop.shell('mkdir -p 1/data 2; echo rows >1/data/table');
   await shop.deploy('1', { entry: version01 });
   for (const checkout of ['1', '2']) {
-    await shop.deploy(checkout, { version: 2 });
+    await shop.deploy(checkout, { version: 2, flags: ['--allow-unsafe'] });
     await node.volume('backup', `${shop.root}/1/data`);
     await shop.rollback(1);
     await shop.inApp('echo damaged >/data/table');
