@@ -21,7 +21,7 @@ import { refuseAbsentVolumes } from './external-volumes.ts';
 import { refuseTemplateDependencies } from './job-templates.ts';
 import { mapped } from './kept-fields.ts';
 import { withFieldsLabelled } from './labelled-fields.ts';
-import { leftBehindWarnings } from './left-behind.ts';
+import { type Before, leftBehindWarnings } from './left-behind.ts';
 import { knownDirectories, resolvedPath, withKnownSources } from './linked-sources.ts';
 import {
   withEntrypointCleared,
@@ -33,6 +33,7 @@ import { correctedModeWarnings, withDeployedDevices } from './old-compose.ts';
 import { exitedServices } from '../domain/stacks/progress.ts';
 import { type Portable, withPortableMounts } from './portable-mounts.ts';
 import type { StackApi } from './stack-api.ts';
+import type { ComposeProject } from './stack-file.ts';
 import { deployedAs, isEverywhere, withDataPlaced } from './stateful.ts';
 import { withSwarmNames } from './swarm-names.ts';
 import { risksIn } from './unsafe.ts';
@@ -56,6 +57,8 @@ export interface Adapting {
   /** Undefined while a manager is too old for them. */
   readonly tracked: readonly LocalVolume[] | undefined;
   readonly allowUnsafe: boolean;
+  /** Whether a directory on this machine has no data. */
+  readonly holdsNothing: (path: string) => Promise<boolean>;
   readonly warn: (line: string) => void;
 }
 
@@ -65,7 +68,7 @@ export async function adaptProject(
   { project: read, projectDir }: ReadProject,
   options: Adapting,
 ): Promise<Pick<Portable, 'project' | 'volumes'>> {
-  const { nodes, isLocal, tracked, allowUnsafe, warn } = options;
+  const { nodes, isLocal, tracked, allowUnsafe, holdsNothing, warn } = options;
   const { stack } = api;
   refuseTemplateDependencies(read.services ?? {});
   refuseDependencyCycle(read.services ?? {});
@@ -117,20 +120,27 @@ export async function adaptProject(
     services: mayList ? withDirectoriesListed(completed, projectDir) : completed,
   };
   if (!allowUnsafe) refuseMounts(clientMounts(project, options.clientDirs, portable.obstacles));
-  const refused = names
-    .filter((name) => !allowUnsafe && !deployedAs(target, name))
-    .flatMap((name) => risksIn(project, name));
-  refuseFields(refused);
+  const added = names.filter((name) => !deployedAs(target, name));
+  if (!allowUnsafe) refuseFields(added.flatMap((name) => risksIn(project, name)));
   const resolve = (path: string): string =>
     here && isAbsolute(path) ? resolvedPath(path, known) : path;
-  const before = { ...target, tracked: tracked ?? [], resolve };
+  const before = { ...target, tracked: tracked ?? [], resolve, holdsNothing };
   if (!allowUnsafe) await refuseEmptyDirectories(api, project, portable.volumes, before);
   await refuseAbsentVolumes(api, project, before);
-  for (const line of names.flatMap((name) => risksIn(project, name))) warn(`Warning: ${line}`);
-  for (const [name, service] of Object.entries(mayList ? project.services : {}))
-    for (const line of isEverywhere(service) ? [] : untrackedWarnings(name, service)) warn(line);
-  for (const line of leftBehindWarnings(project, before)) warn(line);
+  for (const line of warningsOf(project, before, mayList)) warn(line);
   return { project: await withDeployedFiles(project, api, target), volumes: portable.volumes };
+}
+
+/** @param mayList whether the swarm can track directories */
+function warningsOf(project: ComposeProject, before: Before, mayList: boolean): readonly string[] {
+  const services = Object.entries(project.services ?? {});
+  return [
+    ...services.flatMap(([name]) => risksIn(project, name)).map((line) => `Warning: ${line}`),
+    ...services.flatMap(([name, service]) =>
+      mayList && !isEverywhere(service) ? untrackedWarnings(name, service) : [],
+    ),
+    ...leftBehindWarnings(project, before),
+  ];
 }
 
 function refuseFields(refused: readonly string[]): void {

@@ -6,7 +6,6 @@ import { hasHome, type LocalVolume } from '../domain/operations/local-volume.ts'
 import { changedMounts } from '../domain/tracking/directory-checks.ts';
 import { directoriesLabel } from '../domain/spec/volume-labels.ts';
 import { directoriesIn, isWithin } from '../domain/volumes/directories.ts';
-import { holdsNothing } from '../engine/holds-nothing.ts';
 import type { Before } from './left-behind.ts';
 import { lastNodesOf, type PinTarget } from './pin.ts';
 import type { DirectoryVolume } from './portable-mounts.ts';
@@ -24,7 +23,10 @@ import { deployedAs } from './stateful.ts';
  * 3. the same path on its recorded home, if that is another node.
  */
 
-type Swarm = Before & PinTarget;
+interface Swarm extends Before, PinTarget {
+  /** Whether a directory on this machine has no data, by the same rule as on the nodes. */
+  readonly holdsNothing: (path: string) => Promise<boolean>;
+}
 
 /** A writable mount of a project directory on this machine. */
 interface ProjectMount {
@@ -56,8 +58,8 @@ export async function refuseEmptyDirectories(
   const suspects: (readonly [ProjectMount, Origin])[] = [];
   for (const mount of mounts)
     for (const origin of originsOf(mount, mounts, project, swarm)) {
-      const isOriginEmpty = origin.isHere && (await lacksData(swarm.resolve(origin.path)));
-      if (!isOriginEmpty && (await lacksData(mount.path))) suspects.push([mount, origin]);
+      const isOriginEmpty = origin.isHere && (await lacksData(swarm.resolve(origin.path), swarm));
+      if (!isOriginEmpty && (await lacksData(mount.path, swarm))) suspects.push([mount, origin]);
     }
   // The nodes can tell about directories that this user cannot read.
   const surveyed = await api.survey(suspects.flatMap(([, { record }]) => record?.ID ?? []));
@@ -80,7 +82,7 @@ function refusalText({ service, path, inProject }: ProjectMount, origin: Origin)
 }
 
 /** Whether the path is absent, an empty file, or a directory without data. What cannot be read may have data. */
-async function lacksData(path: string): Promise<boolean> {
+async function lacksData(path: string, { holdsNothing }: Swarm): Promise<boolean> {
   try {
     const stats = statSync(path, { throwIfNoEntry: false });
     return stats === undefined || (stats.isFile() ? stats.size === 0 : await holdsNothing(path));

@@ -1,9 +1,8 @@
 import { createHash } from 'node:crypto';
 import { basename } from 'node:path';
 import { limits } from '../domain/limits.ts';
-import { isWithin } from '../domain/volumes/directories.ts';
+import { isWithin, keepers } from '../domain/volumes/directories.ts';
 import { counted } from '../domain/words.ts';
-import { keepers } from '../engine/holds-nothing.ts';
 import { type FileIds, presentIds, trackedFiles, untrackedPaths } from './git-files.ts';
 import type { DirectoryVolume } from './portable-mounts.ts';
 import { isMetadataFile } from './project-files.ts';

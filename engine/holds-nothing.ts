@@ -1,8 +1,7 @@
 import { lstat, opendir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { keepers } from '../domain/volumes/directories.ts';
 
-/** They exist only because Git tracks no empty directory. */
-export const keepers: ReadonlySet<string> = new Set(['.gitkeep', '.keep', '.gitignore']);
 const entriesMax = 64;
 
 /** Whether a directory is empty, or is like one of a fresh clone or a new disk: with only empty directories, and files that keep them. */

@@ -18,6 +18,7 @@ import { utcTime } from '../../domain/words.ts';
 import { directoriesIn } from '../../domain/volumes/directories.ts';
 import { holdsNothing } from '../../engine/holds-nothing.ts';
 import { failureOf, startProcess } from '../../lib/process.ts';
+import { checkRelease, type Verdict } from '../plan/check.ts';
 import { importArchive } from '../volume/archive.ts';
 import { changeVolume, isLeftover } from '../../workflows/volume/follow.ts';
 
@@ -144,14 +145,15 @@ async function* archiveOf(
   yield held;
 }
 
-/** A directory's home follows the pin of its services, which their file moves, or a deploy from another node after `docker stack rm`. */
-export async function followPins({
-  client,
-  stack,
-  project,
-  tracked,
-  nodes,
-}: DataSteps): Promise<void> {
+/**
+ * A directory's home follows the pin of its services, which their file moves, or a deploy from another node after `docker stack rm`.
+ * Throws if the swarm would refuse the release, because a new home cannot be taken back.
+ */
+export async function followPins(
+  { client, stack, project, tracked, nodes }: DataSteps,
+  submission: () => Promise<Submission>,
+): Promise<void> {
+  let verdict: Verdict | undefined;
   const hereId = (await client.get<ApiInfo>('/info')).Swarm.NodeID;
   const services = Object.entries(project.services ?? {});
   const own = new Set(services.map(([name]) => `${stack}_${name}`));
@@ -181,6 +183,8 @@ export async function followPins({
     // the services wait for a restore, unless the user has brought the data
     const isAwaited = !home.Available && isEmpty;
     if (isAwaited || homes.some(({ Users }) => Users.some((user) => !own.has(user)))) continue;
+    verdict ??= await checkRelease(client.host, await submission());
+    if (verdict.refusal) throw new Error(verdict.refusal.text);
     showWarning(
       `the data in ${Path} on node ${home.Hostname} is left behind, and that on ${node.Description.Hostname} is used from now on.`,
     );

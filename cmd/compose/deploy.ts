@@ -7,6 +7,7 @@ import { generalRemarks } from '../../compose/pitfalls.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
 import type { LocalVolume } from '../../domain/operations/local-volume.ts';
 import { traefikLabelWarnings } from '../../domain/proxy/traefik-labels.ts';
+import { holdsNothing } from '../../engine/holds-nothing.ts';
 import { findHost } from '../../client/ask-daemon.ts';
 import { plan } from '../plan/run.ts';
 import type { StackDeployOptions } from '../../compose/stack-deploy.ts';
@@ -90,6 +91,7 @@ export async function deploy(
     clientDirs,
     tracked,
     allowUnsafe,
+    holdsNothing,
     warn,
   });
   const seeds = await checkSeeds(api, volumes, read.projectDir, tracked ?? []);
@@ -121,7 +123,8 @@ export async function deploy(
 
   await recordSeeds(api, seeds);
   if (isLocal) createBindSources(project);
-  if (isLocal) await followPins(data);
+  if (isLocal)
+    await followPins(data, async () => ({ ...(await submission()), prune: options.prune }));
   const removeFiles = (): void => rmSync(dir, { recursive: true, force: true });
   const ports = { write, removeFiles, interruption, projectDir: read.projectDir };
   const sent = sendStack(host, api, made.stack, { ...planned, ...ports, asRelease });

@@ -63,6 +63,9 @@ const isPlainPath = (path: string): boolean =>
 
 export const isWithin = (path: string, dir: string): boolean => `${path}/`.startsWith(`${dir}/`);
 
+/** Names of files that exist only because Git tracks no empty directory. */
+export const keepers: ReadonlySet<string> = new Set(['.gitkeep', '.keep', '.gitignore']);
+
 /** Sockets, devices and the kernel's files. */
 export const holdsNoData = (path: string): boolean =>
   /^\/(?:(?:var\/)?run|dev|proc|sys)(?:\/|$)|\.sock$|^\/etc\/(?:localtime|timezone)$/.test(path);

@@ -157,8 +157,9 @@ test('a service stays with its project directory, wherever it is deployed from',
   await deploy(two.daemon, second);
   expect(await inside('app_', 'cat /d/file')).toEqual(['app_db.1 h1 rows']);
 
+  await write(second, 'deploy: { replicas: 1, placement: { constraints: [node.hostname==h2] } }');
+  await expect(deploy(two.daemon, second)).rejects.toThrow('start without their data');
   await shellIn(second, 'mkdir data; echo copied >data/file');
-  await write(second, 'deploy: { placement: { constraints: [node.hostname==h2] } }');
   await deploy(two.daemon, second);
   expect(await inside('app_', 'cat /d/file')).toEqual(['app_db.1 h2 copied']);
 });

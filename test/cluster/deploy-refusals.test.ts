@@ -181,24 +181,41 @@ test.concurrent('after the stack’s removal, another manager or checkout is ref
   expect(await shellIn(home, 'cat table')).toBe('rows');
 });
 
+/** Deploys from the second host, on which the path of the first host's checkout is another directory. */
+async function deployOnTwo(checkout: string, script = ''): Promise<string> {
+  const dir = `${one.dir}/${checkout}`;
+  const file = await shellIn(dir, 'cat compose.yaml');
+  const deploy = `${process.execPath} ${builtEntry} deploy --resolve-image=never --host=unix://${two.daemon.socket}`;
+  const steps = `mkdir -p ${dir}; cd ${dir}; echo '${file}' >compose.yaml\n${script}\n${deploy}`;
+  return succeeds(two.exec(['sh', '-ec', steps], { timeoutMs: 180_000 }));
+}
+
 test.concurrent('a manager with the project at the same path does not take over the removed stack’s directory', async () => {
   const shop = stack('same');
   await shop.deploy(one, 'same');
   await shop.inDb(one, 'echo rows >/d/table');
   await shop.remove();
-  // On the second host, this path is another directory.
-  const dir = `${one.dir}/same`;
-  const file = await shellIn(dir, 'cat compose.yaml');
-  const deploy = `${process.execPath} ${builtEntry} deploy --resolve-image=never --host=unix://${two.daemon.socket}`;
-  const onTwo = (): Promise<CommandResult> =>
-    two.exec(['sh', '-ec', `mkdir -p ${dir}; cd ${dir}; echo '${file}' >compose.yaml; ${deploy}`], {
-      timeoutMs: 180_000,
-    });
-  await expect(succeeds(onTwo())).rejects.toThrow(`the data is in ${dir}/data on node h1`);
-  await succeeds(natswarm(two, 'volume', 'release', `${dir}/data`, '--force'));
-  await succeeds(onTwo());
-  expect([await shop.inDb(two, 'ls /d'), await shellIn(dir, 'cat data/table')]).toEqual([
-    '',
-    'rows',
-  ]);
+  const data = `${one.dir}/same/data`;
+  await expect(deployOnTwo('same')).rejects.toThrow(`the data is in ${data} on node h1`);
+  await succeeds(natswarm(two, 'volume', 'release', data, '--force'));
+  await deployOnTwo('same');
+  expect([await shop.inDb(two, 'ls /d'), await shellIn(data, 'cat table')]).toEqual(['', 'rows']);
+});
+
+test.concurrent('a move to the same path on another node needs the data, and a stopped service', async () => {
+  const shop = stack('moving');
+  const on = (host: string): Project => ({
+    deploy: { replicas: 1, placement: { constraints: [`node.hostname==${host}`] } },
+  });
+  await shop.deploy(one, 'moving', on('h1'));
+  await shop.inDb(one, 'echo rows >/d/table');
+  const container = await shop.inDb(one, 'hostname');
+  const move = 'sed -i s/==h1/==h2/ compose.yaml';
+  await expect(deployOnTwo('moving', move)).rejects.toThrow('start without their data');
+  const copy = `${move}; mkdir -p data; echo rows >data/table`;
+  await expect(deployOnTwo('moving', copy)).rejects.toThrow('"docker service scale moving_db=0"');
+  expect(await shop.inDb(one, 'hostname')).toBe(container);
+  await one.mustDocker('service', 'scale', 'moving_db=0');
+  await deployOnTwo('moving', copy);
+  expect(await shop.inDb(two, 'cat /d/table')).toBe('rows');
 });

@@ -5,6 +5,7 @@ import type { ComposeService, ComposeServices } from '../../compose/service.ts';
 import type { StackApi } from '../../compose/stack-api.ts';
 import { type ComposeProject, stackFile } from '../../compose/stack-file.ts';
 import { newestLevel } from '../../domain/format/levels.ts';
+import { holdsNothing } from '../../engine/holds-nothing.ts';
 
 export interface Swarm {
   readonly level?: number;
@@ -48,6 +49,7 @@ export async function deploy(given: ComposeServices, swarm: Swarm = {}): Promise
       clientDirs: [],
       tracked: [],
       allowUnsafe: false,
+      holdsNothing,
       warn: (line) => warnings.push(line),
     },
   );

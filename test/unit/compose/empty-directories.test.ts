@@ -7,6 +7,7 @@ import { type ComposeMount, realPath } from '../../../compose/project-path.ts';
 import type { ApiNode, ApiService } from '../../../domain/model/docker-api.ts';
 import type { LocalVolume, LocalVolumeCopy } from '../../../domain/operations/local-volume.ts';
 import { directoryName } from '../../../domain/volumes/directories.ts';
+import { holdsNothing } from '../../../engine/holds-nothing.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'natswarm-empty-'));
 afterAll(() => rmSync(root, { recursive: true }));
@@ -75,6 +76,7 @@ function check(given: Case): Promise<void> {
       tasks: [],
       tracked,
       resolve: realPath,
+      holdsNothing,
       warn: () => {},
     },
   );
