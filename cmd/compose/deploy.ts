@@ -59,15 +59,8 @@ export async function deploy(
   given: string | undefined,
   options: DeployOptions,
 ): Promise<undefined> {
-  const {
-    build,
-    detach,
-    dryRun = false,
-    envFile = [],
-    allowUnsafe = false,
-    rollbackOnFailure,
-  } = options;
-  if (detach === true && rollbackOnFailure === true)
+  const { build, dryRun = false, envFile = [], allowUnsafe = false } = options;
+  if (options.detach === true && options.rollbackOnFailure === true)
     throw new Error('--rollback-on-failure cannot be combined with --detach');
   const interruption = new Interruption('Interrupted; nothing was deployed.');
   const dir = mkdtempSync(join(tmpdir(), 'natswarm-deploy-'));
