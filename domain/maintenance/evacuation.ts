@@ -2,7 +2,7 @@ import type { Service } from '../model/objects.ts';
 import { DirtyCheck } from '../orchestrate/dirty.ts';
 import { loopIn } from '../replicas/exits.ts';
 import { isGated } from '../orchestrate/gates.ts';
-import { slotsOf } from '../replicas/slot.ts';
+import { type Slot, slotsOf } from '../replicas/slot.ts';
 import { isActive, isPaused, keepsOldVersions } from '../orchestrate/update-state.ts';
 import { isJob } from '../model/mode.ts';
 import { failureText, lastFailure } from '../orchestrate/failure.ts';
@@ -45,9 +45,13 @@ function failedMove(view: View, service: Service, now: number): string | undefin
   const moved = [...view.tasksOfService(service.id)].filter(
     ({ specVersion }) => specVersion === service.specVersion,
   );
+  // another replica may have been in a restart loop before. A slot that has forgotten its moved task may be any
+  const movedSlots = new Set(service.moving?.map((id) => view.task(id)?.slot));
+  const isMoved = ({ key }: Slot): boolean =>
+    movedSlots.has(Number(key)) || movedSlots.has(undefined);
   // with the failure action `continue`, it is never paused
   const isLooping = [...slotsOf(service, moved).values()].some(
-    (slot) => loopIn(view, slot, now).length > 0,
+    (slot) => isMoved(slot) && loopIn(view, slot, now).length > 0,
   );
   if (!isPaused(service) && !isLooping) return undefined;
   const failed = lastFailure(moved);

@@ -6,7 +6,7 @@ export const rebootLabels = {
   boot: 'reboot.boot',
   /** Its turn has come; this availability is restored afterwards. */
   availability: 'reboot.availability',
-  /** The services that are awaited afterwards, separated by commas. */
+  /** The services that are awaited afterwards (`awaitedText`). */
   services: 'reboot.services',
 } as const;
 

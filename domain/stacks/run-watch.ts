@@ -35,8 +35,13 @@ export const provenMs = 15_000;
 export class RunWatch {
   #offsetMs = -Infinity;
 
-  hasLasted(service: ApiService, tasks: readonly ApiTask[], now: number): boolean {
+  /** Returns the leader's time, as far as these tasks and those seen earlier prove it. */
+  leaderTime(tasks: readonly ApiTask[], now: number): number {
     for (const task of tasks) this.#offsetMs = Math.max(this.#offsetMs, changedAt(task) - now);
-    return wellForMs(replicasFrom(service, tasks, now + this.#offsetMs)) >= provenMs;
+    return now + this.#offsetMs;
+  }
+
+  hasLasted(service: ApiService, tasks: readonly ApiTask[], now: number): boolean {
+    return wellForMs(replicasFrom(service, tasks, this.leaderTime(tasks, now))) >= provenMs;
   }
 }

@@ -178,11 +178,11 @@ const isRunning = (task: ApiTask | undefined): boolean =>
   task?.Status.State === 'running' && task.Status.Reason !== 'unhealthy';
 export const isStranded = (task: ApiTask | undefined): boolean =>
   task?.Status.Reason === 'stranded';
-const isWanted = ({ DesiredState }: ApiTask): boolean =>
+export const isWanted = ({ DesiredState }: ApiTask): boolean =>
   DesiredState !== 'shutdown' && DesiredState !== 'remove';
 export const isServing = (task: ApiTask): boolean => isRunning(task) && isWanted(task);
 export const isLive = (task: ApiTask): boolean => isServing(task) && !isStranded(task);
-const isUnscheduled = ({ Status }: ApiTask): boolean =>
+export const isUnscheduled = ({ Status }: ApiTask): boolean =>
   Status.State === 'pending' && Status.Err !== undefined;
 const wasStopped = (task: ApiTask): boolean => !isWanted(task) && task.Status.State !== 'complete';
 export const hasFailed = ({ Status }: ApiTask): boolean =>

@@ -1,6 +1,13 @@
 import type { ApiInfo } from '../../api/view/info.ts';
 import { progress } from '../../client/progress.ts';
 import { waitFor, WaitTimeout } from '../../client/wait.ts';
+import {
+  type Awaited,
+  awaitedOf,
+  haveReturned,
+  type ReplicaState,
+  replicaStatesOf,
+} from '../../domain/maintenance/awaited.ts';
 import { groupBy } from '../../domain/maps.ts';
 import { type ApiService, type ApiTask, filtered } from '../../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
@@ -31,7 +38,7 @@ export const servicesText = ({ Services }: Dependents, ...kinds: readonly string
     .join(', ');
 
 /** How far each service has to run. */
-export type Health = ReadonlyMap<string, Extent>;
+export type Health = ReadonlyMap<string, Awaited>;
 
 interface Look {
   readonly name: string;
@@ -39,6 +46,7 @@ interface Look {
   readonly runs: Extent | undefined;
   readonly hasLasted: boolean;
   readonly status: ServiceStatus;
+  readonly replicas: readonly ReplicaState[];
 }
 
 /** The swarm and the clock, as the steps see them. */
@@ -106,8 +114,28 @@ export class Maintenance<Access extends SwarmAccess = ManagerAccess> {
         const status = serviceStatusOf(service, own, { now });
         const runs = extentOf(service, own, status, now);
         const isMember = isMemberSpec(service.Spec);
-        return { name: service.Spec.Name, isMember, runs, hasLasted, status };
+        const replicas = replicaStatesOf(service, own, this.#watch.leaderTime(own, now));
+        return { name: service.Spec.Name, isMember, runs, hasLasted, status, replicas };
       });
+  }
+
+  /** Watches the replicas that run after a crash for long enough to tell those that last from those between two crashes. */
+  #lookPastCrashes(): Promise<readonly Look[]> {
+    let end: number | undefined;
+    const look = async (): Promise<readonly Look[] | undefined> => {
+      const isLast = this.access.now() >= (end ?? Infinity);
+      const all = await this.#look();
+      end ??= this.access.now() + provenMs;
+      const isOpen = all.some(
+        ({ runs, replicas }) => runs !== 'wholly' && replicas.some(({ isInDoubt }) => isInDoubt),
+      );
+      return isOpen && !isLast ? undefined : all;
+    };
+    return this.access.waitFor(
+      'restarted tasks to last',
+      look,
+      this.#limitS + (2 * provenMs) / 1_000,
+    );
   }
 
   /** The services that lack tasks, or are in a restart loop. */
@@ -116,13 +144,13 @@ export class Maintenance<Access extends SwarmAccess = ManagerAccess> {
   }
 
   /** The services of other nodes may depend on this one's, so they are awaited too. But they may also end meanwhile. */
-  async healthAround({ Services }: Dependents): Promise<Health> {
-    const extentFor = (name: string, runs: Extent): Extent =>
-      Services.some(({ Name }) => Name === name) ? runs : 'partly';
+  async healthAround(node: Member, { Services }: Dependents): Promise<Health> {
     return new Map(
-      (await this.#look()).flatMap(({ name, runs }) =>
-        runs ? [[name, extentFor(name, runs)]] : [],
-      ),
+      (await this.#lookPastCrashes()).flatMap(({ name, runs, replicas }) => {
+        const isOwn = Services.some(({ Name }) => Name === name);
+        const awaited = awaitedOf(runs, replicas, isOwn ? node.ID : undefined);
+        return awaited ? [[name, awaited]] : [];
+      }),
     );
   }
 
@@ -130,10 +158,12 @@ export class Maintenance<Access extends SwarmAccess = ManagerAccess> {
    * Waits until the services run as well as before, and keep running.
    * @param check may end the wait for a service with an error
    */
-  untilHealthy(before: Health, check?: (open: Look) => void): Promise<void> {
-    const isOpen = ({ name, runs, hasLasted, status }: Look): boolean => {
-      const isEnough = before.get(name) === 'partly' && (runs ?? status.TaskReason === 'exited');
-      return before.has(name) && !(hasLasted && (runs === 'wholly' || isEnough));
+  untilHealthy(node: Member, before: Health, check?: (open: Look) => void): Promise<void> {
+    const isOpen = ({ name, runs, hasLasted, status, replicas }: Look): boolean => {
+      const extent = before.get(name);
+      if (typeof extent === 'object') return !haveReturned(extent, replicas, node.ID);
+      const isEnough = extent === 'partly' && (runs ?? status.TaskReason === 'exited');
+      return extent !== undefined && !(hasLasted && (runs === 'wholly' || isEnough));
     };
     const awaited = async (): Promise<string> => {
       const all = await this.#look();
@@ -171,8 +201,9 @@ export class Maintenance<Access extends SwarmAccess = ManagerAccess> {
     try {
       await this.#until(what, remaining);
       const moved = new Map([...before].filter(([name]) => leaving.has(name)));
-      await this.untilHealthy(moved, ({ name, status: { TaskReason, Error: cause } }) => {
-        if (TaskReason === 'restart-loop')
+      await this.untilHealthy(node, moved, ({ name, status: { TaskReason, Error: cause } }) => {
+        // any other service may have been in a restart loop before
+        if (TaskReason === 'restart-loop' && moved.get(name) === 'wholly')
           throw new Error(`${name} cannot start on another node (${cause ?? 'restart loop'})`);
       });
       // a member on another node may have failed meanwhile, and the drain follows at once

@@ -1,5 +1,6 @@
 import { userMessage } from '../../client/user-message.ts';
 import { errorText } from '../../domain/errors.ts';
+import { awaitedIn, awaitedText } from '../../domain/maintenance/awaited.ts';
 import { rebootLabels } from '../../domain/spec/reboot-labels.ts';
 import type { Health, Maintenance, SwarmAccess } from './maintenance.ts';
 import { type Member, nameOfMember } from './members.ts';
@@ -21,11 +22,10 @@ export class RebootTurn {
   static async of(swarm: Maintenance<SwarmAccess>, node: Member): Promise<RebootTurn> {
     if (!labelOf(node, 'availability')) {
       const dependents = await swarm.call('node.dependents', { id: node.ID });
-      return new RebootTurn(swarm, node, await swarm.healthAround(dependents));
+      return new RebootTurn(swarm, node, await swarm.healthAround(node, dependents));
     }
     // the node's own services may be stopped already
-    const names = labelOf(node, 'services')?.split(',') ?? [];
-    return new RebootTurn(swarm, node, new Map(names.map((name) => [name, 'wholly'])));
+    return new RebootTurn(swarm, node, awaitedIn(labelOf(node, 'services')));
   }
 
   get #availability(): Member['Spec']['Availability'] {
@@ -36,10 +36,9 @@ export class RebootTurn {
   async vacate(jobWait: JobWait): Promise<void> {
     const [swarm, node] = [this.#swarm, this.#node];
     const held = node.Spec.Availability === 'drain' ? 'drain' : 'pause';
-    const own = [...this.#before].flatMap(([name, runs]) => (runs === 'wholly' ? name : []));
     const labels = {
       [rebootLabels.availability]: this.#availability,
-      [rebootLabels.services]: own.join(),
+      [rebootLabels.services]: awaitedText(this.#before),
     };
     await pauseForJobs(swarm.access, node, jobWait, {
       begin: () => swarm.update(node, { Availability: held }, labels),
@@ -67,7 +66,7 @@ export class RebootTurn {
     if (Availability !== 'drain') {
       await swarm.update(node, { Availability: 'active' });
       await swarm.revive(this.#before);
-      await swarm.untilHealthy(this.#before).catch((error: Error) => {
+      await swarm.untilHealthy(node, this.#before).catch((error: Error) => {
         throw new Error(
           `${error.message}; to skip that wait, run "docker node update --label-rm ${rebootLabels.services} ${nameOfMember(node)}"`,
         );

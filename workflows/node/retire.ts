@@ -202,7 +202,7 @@ async function empty(
   const [heir] = await targetsBeside(client, node.ID);
   if (heir === undefined) throw new Error('no other node is active');
   const dependents = await swarm.call('node.dependents', { id: node.ID });
-  const awaited = new Map(await swarm.healthAround(dependents));
+  const awaited = new Map(await swarm.healthAround(node, dependents));
   // a global service may have no other node
   for (const { Name, Kind } of dependents.Services) if (Kind === 'global') awaited.delete(Name);
   await pause(swarm, node, options);
@@ -222,7 +222,7 @@ async function empty(
   if (left.Volumes.length > 0)
     throw new Error(`it is still the home of ${left.Volumes.join(', ')}`);
   await swarm.drain(node);
-  await swarm.untilHealthy(awaited);
+  await swarm.untilHealthy(node, awaited);
 }
 
 const canLeave = ({ facts }: Server): boolean => facts.readOnlyState === undefined;

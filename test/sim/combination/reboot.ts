@@ -15,7 +15,7 @@ import { apiService, apiTask } from '../../../domain/stacks/stored-status.ts';
 import { slotsMounting } from '../../../domain/volumes/claims.ts';
 import { isHere } from '../../../domain/model/task-phase.ts';
 import { isWanted } from '../../../domain/task-state.ts';
-import { containersOf, isInRestartLoop, isUp, lacksContainers } from './containers.ts';
+import { containersOf, isUp, lacksContainers } from './containers.ts';
 import { imageOf, type Scenario } from './scenario.ts';
 
 const jobLimitMs = 30_000;
@@ -90,7 +90,6 @@ export async function reboot(scenario: Scenario, id: string): Promise<Error | un
     // an update that was just requested has no status yet
     (service.updateStatus?.state.endsWith('completed') ?? service.updateProgress === undefined);
   const ran = all.filter(isSteady).map((one) => one.id);
-  const awaited = present(ran).flatMap((one) => (isInRestartLoop(world, one) ? [] : one.id));
   const [home] = shop && ran.includes(shop.database.id) ? containersOf(world, shop.database) : [];
   const elsewhere = all
     .filter((one) => containersOf(world, one).every(({ nodeId }) => nodeId !== id))
@@ -153,9 +152,7 @@ export async function reboot(scenario: Scenario, id: string): Promise<Error | un
   if (shop && home)
     for (const { nodeId } of containersOf(world, shop.database))
       assert.equal(nodeId, home.nodeId, 'the reboot has separated the database from its data');
-  const down = present(awaited).filter(
-    (one) => lacksContainers(world, one) && !yieldsElsewhere(one),
-  );
+  const down = present(ran).filter((one) => lacksContainers(world, one) && !yieldsElsewhere(one));
   if (!error)
     assert.equal(namesOf(down), '', `the reboot has succeeded, but ${namesOf(down)} is down`);
   // as the manual says to give up
