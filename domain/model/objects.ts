@@ -1,3 +1,4 @@
+import type { OldReservation } from './needs.ts';
 import type { FailedStart, JobDispatch, MissingBuild } from './job-dispatch.ts';
 import type { HostPath } from './host-path.ts';
 import type { FoundPort, TaskSockets } from './sockets.ts';
@@ -370,6 +371,8 @@ export interface Task extends Stored {
   readonly exits?: readonly TaskExit[];
   /** Its data is in a bind mount on this node, so it waits while the node is rebooted. */
   readonly awaitedNodeId?: string;
+  /** For the replacement of a pinned replica or a member: what is kept for it on its node. */
+  readonly oldReservation?: OldReservation;
   readonly generic?: readonly DiscreteOrNamedResource[];
   /** Volumes of the cluster for its mounts. */
   readonly volumes?: readonly VolumeAttachment[];

@@ -10,7 +10,14 @@ import type { SlotKey } from '../replicas/slot.ts';
 export type TaskExtras = Partial<
   Pick<
     Task,
-    'desired' | 'startAfter' | 'replaces' | 'byUpdate' | 'restarts' | 'exits' | 'awaitedNodeId'
+    | 'desired'
+    | 'startAfter'
+    | 'replaces'
+    | 'byUpdate'
+    | 'restarts'
+    | 'exits'
+    | 'awaitedNodeId'
+    | 'oldReservation'
   >
 >;
 

@@ -8,6 +8,7 @@ import { isJob, jobRunOf } from '../model/mode.ts';
 import type { Node, Service, Task } from '../model/objects.ts';
 import { type Reason, ReasonCounts } from '../model/reason.ts';
 import { ownPartOf, type Template } from '../model/template.ts';
+import { reservationAfter } from '../schedule/reservation.ts';
 import { compact } from '../spec/compact.ts';
 import type { Change, Draft } from '../store/changes.ts';
 import { assertAdvances } from '../store/succession.ts';
@@ -16,7 +17,7 @@ import { isTerminal, isWanted, type TaskState, taskStateRank } from '../task-sta
 import { DirtyCheck } from './dirty.ts';
 import { newTask, type TaskExtras } from './new-task.ts';
 import type { Plan } from './plan.ts';
-import { type Slot, type SlotKey, slotsOf } from '../replicas/slot.ts';
+import { newestOf, type Slot, type SlotKey, slotsOf } from '../replicas/slot.ts';
 
 type TaskPatch = Partial<
   Pick<
@@ -136,7 +137,12 @@ export class ServicePlanBuilder {
   /** Adds a `newTask` to the slot. */
   create(slot: Slot, extras: TaskExtras, template?: Template): Task {
     const awaitedNodeId = nodeToAwait(this.view, this.#service, slot.tasks.at(-1));
-    const all = awaitedNodeId ? { ...extras, awaitedNodeId } : extras;
+    const oldReservation = reservationAfter(this.view, this.#service, newestOf(slot), this.now);
+    const all = {
+      ...extras,
+      ...(awaitedNodeId && { awaitedNodeId }),
+      ...(oldReservation && { oldReservation }),
+    };
     const draft = newTask(this.#service, slot.key, this.now, all, template);
     const object: Draft<'task'> = { id: this.#newId(), ...draft };
     this.#taskChanges.set(object.id, { op: 'put', kind: 'task', object });

@@ -60,6 +60,10 @@ export class Capacity {
     );
   }
 
+  hasRoomFor(needs: Needs): boolean {
+    return this.fits(needs) && this.hasPorts(needs);
+  }
+
   take(needs: Needs): void {
     this.#add(needs, 1);
   }

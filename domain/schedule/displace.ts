@@ -2,13 +2,13 @@ import { limits } from '../limits.ts';
 import type { Task } from '../model/objects.ts';
 import { quorumOfTask } from '../replicas/quorum.ts';
 import { priorityOf } from '../spec/labels.ts';
-import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { holdsPlace } from './claims.ts';
 import type { Filter } from './filter.ts';
 import { loadOf } from './load.ts';
 import { type Needs, needsOf, noNeeds } from '../spec/needs.ts';
 import type { LoadedNode } from './node-set.ts';
+import type { PassDraft } from './pass.ts';
 import { neededBy } from './start-order.ts';
 
 /** The tasks that must leave a host to make room for one more. */
@@ -33,7 +33,7 @@ export function makeRoom(
   count: number,
   filters: readonly Filter[],
   hosts: Iterable<LoadedNode>,
-  view: View,
+  { view, vacancies }: PassDraft,
 ): readonly Offer[] {
   const needs = needsOf(waiting);
   const others = filters.filter(({ isAboutRoom }) => isAboutRoom !== true);
@@ -50,7 +50,10 @@ export function makeRoom(
     const below = host.below(priority);
     if (below === undefined || !host.capacity.couldFit(needs, below)) continue;
     if (!others.every((filter) => filter.accepts(host))) continue;
-    const offer = offerOf(host, needs, mayGo, view);
+    const offer = vacancies.without(host, waiting, (occupants) => {
+      const tasks = [...view.tasksOfNode(host.node.id)].filter((one) => !occupants.includes(one));
+      return offerOf(host, needs, mayGo, tasks);
+    });
     if (offer !== undefined) offers.push(offer);
     if (offers.length === limits.roomOffersMax) break;
   }
@@ -63,15 +66,15 @@ function offerOf(
   host: LoadedNode,
   needs: Needs,
   mayGo: (task: Task) => boolean,
-  view: View,
+  tasks: readonly Task[],
 ): Offer | undefined {
   const { capacity } = host;
   const take = (task: Task): void => capacity.take(loadOf(task).needs);
   const give = (task: Task): void => capacity.give(loadOf(task).needs);
-  const fits = (): boolean => capacity.fits(needs) && capacity.hasPorts(needs);
+  const fits = (): boolean => capacity.hasRoomFor(needs);
   const leaving: Task[] = [];
   const lesser: Task[] = [];
-  for (const task of view.tasksOfNode(host.node.id)) {
+  for (const task of tasks) {
     if (!holdsPlace(task)) continue;
     if (!isWanted(task.desired) || task.displaced === true) leaving.push(task);
     else if (mayGo(task)) lesser.push(task);

@@ -3,7 +3,9 @@ import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { HomeDrafts } from '../volumes/drafts.ts';
 import { Claims } from './claims.ts';
+import { type Filter, filtersOf } from './filter.ts';
 import type { Load, LoadedNode } from './node-set.ts';
+import { type Keepers, Vacancies } from './vacancies.ts';
 import { clusterMounts, Volumes } from './volumes.ts';
 
 /** A pass of the scheduler under way. */
@@ -15,10 +17,16 @@ export interface PassDraft {
   readonly claims: Claims;
   readonly volumes: Volumes;
   readonly homes: HomeDrafts;
+  readonly vacancies: Vacancies;
   wakeAt: number;
 }
 
-export const newPass = (view: View, now: number, changesMax: number): PassDraft => ({
+export const newPass = (
+  view: View,
+  now: number,
+  changesMax: number,
+  keepers: Keepers,
+): PassDraft => ({
   view,
   now,
   changes: [],
@@ -26,11 +34,18 @@ export const newPass = (view: View, now: number, changesMax: number): PassDraft 
   claims: new Claims(view),
   volumes: new Volumes(view),
   homes: new HomeDrafts(view),
+  vacancies: new Vacancies(view, now, keepers),
   wakeAt: Number.POSITIVE_INFINITY,
 });
 
 export const roomIn = ({ changes, homes, changesMax }: PassDraft): number =>
   changesMax - changes.length - homes.size;
+
+/** The task's filters, with what this pass has assigned and what it keeps for other replicas. */
+export const filtersIn = (
+  { view, volumes, vacancies }: PassDraft,
+  task: Task,
+): readonly Filter[] => [...filtersOf(task, view, volumes), ...vacancies.filtersFor(task)];
 
 /** Most tasks reserve neither generic resources nor volumes. */
 export const claimed = (

@@ -76,6 +76,19 @@ export type Picker = Generator<LoadedNode, void>;
 
 export const isFlapping = ({ node }: LoadedNode): boolean => node.restUntil !== undefined;
 
+/** A higher priority may take what is kept for a pinned replica, but only if no other node has room. */
+export function* pickSparing(
+  set: NodeSet,
+  ranking: Ranking,
+  preferences: Placement['Preferences'],
+  sparing: readonly Filter[],
+): Picker {
+  const accepts = (host: LoadedNode): boolean =>
+    ranking.accepts(host) && sparing.every((filter) => filter.accepts(host));
+  if (sparing.length > 0) yield* pickHosts(set, { ...ranking, accepts }, preferences);
+  yield* pickHosts(set, ranking, preferences);
+}
+
 /** For a member, few other members on a node come before every other preference, because its data stays where it first runs. */
 export function* pickHosts(
   set: NodeSet,

@@ -14,10 +14,11 @@ import { type Filter, filtersOf } from './filter.ts';
 import { loadedNodeOf, loadOf } from './load.ts';
 import { type Needs, needsOf } from '../spec/needs.ts';
 import { type Load, type LoadedNode, NodeSet } from './node-set.ts';
-import { claimed, explainWait, newPass, type PassDraft, roomIn } from './pass.ts';
-import { pickHosts, preparedNodes, rankingFor } from './rank.ts';
+import { claimed, explainWait, filtersIn, newPass, type PassDraft, roomIn } from './pass.ts';
+import { pickSparing, preparedNodes, rankingFor } from './rank.ts';
 import { type RealUse, unknownUse } from './real-use.ts';
 import { awaitedBy } from './start-order.ts';
+import { Keepers } from './vacancies.ts';
 import { groupKey, type WaitingGroup, waitingIds, WaitingTasks } from './waiting.ts';
 import { switchesEncryption } from '../network/encryption.ts';
 
@@ -52,6 +53,7 @@ interface Proposal {
 export class Scheduler {
   readonly #nodes = new NodeSet();
   readonly #waiting = new WaitingTasks();
+  readonly #keepers = new Keepers();
   readonly #failedStarts: FailedStarts;
   #proposals: Proposal[] = [];
   /** Capacity that displaced tasks will free, reserved for the tasks that need it. */
@@ -62,6 +64,7 @@ export class Scheduler {
   #room = 0;
   readonly #failures: Failure[] = [];
   #isAwaiting = false;
+  #isKeeping = false;
   /** The index of the state from which the waiting tasks are known. */
   #index: number;
   readonly #realUse: RealUse;
@@ -108,11 +111,13 @@ export class Scheduler {
     ctx: Pick<Context, 'now'>,
     changesMax: number = limits.transactionChangesMax,
   ): SchedulerPass {
-    if (this.#takeBack()) this.#room += 1;
+    if (this.#takeBack() || this.#isKeeping) this.#room += 1;
     this.#release();
     this.#isAwaiting = false;
-    const draft = newPass(view, ctx.now, changesMax);
-    const left = [...this.#left.values()].sort((a, b) => a.load.priority - b.load.priority);
+    const draft = newPass(view, ctx.now, changesMax, this.#keepers);
+    const left = [...this.#left]
+      .flatMap(([id, room]) => (draft.vacancies.has(id, room.host) ? [] : room))
+      .sort((a, b) => a.load.priority - b.load.priority);
     let highest = left.pop();
     for (const group of this.#waiting.groups()) {
       if (roomIn(draft) <= 0) break;
@@ -122,7 +127,8 @@ export class Scheduler {
       }
       this.#try(group, draft);
     }
-    const { homes, changes, wakeAt } = draft;
+    const { homes, changes, wakeAt, vacancies } = draft;
+    this.#isKeeping = vacancies.hasRefused;
     // a home is recorded before its first task, also if only a part of the changes is written
     changes.unshift(...homes.changes());
     return { changes, more: roomIn(draft) <= 0, ...(Number.isFinite(wakeAt) && { wakeAt }) };
@@ -131,6 +137,11 @@ export class Scheduler {
   /** Whether tasks waited for other services, for volumes or for the end of an avoidance in the last pass. */
   get isAwaiting(): boolean {
     return this.#isAwaiting;
+  }
+
+  /** Whether the last pass has kept a task from the reservation of a replica that is being replaced. */
+  get isKeeping(): boolean {
+    return this.#isKeeping;
   }
 
   /** Returns newly found unreadable objects, each once. */
@@ -150,7 +161,8 @@ export class Scheduler {
       if (awaited !== undefined) {
         this.#isAwaiting = true;
         for (const id of ids) explainWait(id, awaited, draft);
-      } else if (anyHasAffinity(draft.view, first, ids)) this.#assignEach(group, first, ids, draft);
+      } else if (anyHasAffinity(draft.view, first, ids) || this.#anyKeeps(draft.view, ids))
+        this.#assignEach(group, first, ids, draft);
       else if (first.nodeId === '') this.#assign(group, first, ids, draft);
       else this.#confirm(group, first, ids, draft);
     } catch (error) {
@@ -161,6 +173,11 @@ export class Scheduler {
     }
   }
 
+  /** Whether any of these tasks has a reservation that the others may not take. */
+  #anyKeeps(view: View, ids: readonly string[]): boolean {
+    return !this.#keepers.isEmpty && ids.some((id) => view.task(id)?.oldReservation);
+  }
+
   #put(node: Node): void {
     const recordError = this.#nodes.put(node);
     if (recordError !== undefined) this.#fail('node', node.id, `unreadable record: ${recordError}`);
@@ -169,6 +186,7 @@ export class Scheduler {
   /** Ignores a task that cannot be read. */
   #take(id: string, before: Task | undefined, after: Task | undefined): void {
     try {
+      this.#keepers.observe(before, after);
       this.#see(before, after);
     } catch (error) {
       this.#fail('task', id, errorText(error));
@@ -209,7 +227,7 @@ export class Scheduler {
     let done = 0;
     if (group.stuck?.room !== this.#room || draft.now >= (group.stuck.until ?? Infinity)) {
       delete group.stuck;
-      const own = filtersOf(first, draft.view, draft.volumes);
+      const own = filtersIn(draft, first);
       const { nodeIds, exclusion } = this.#failedStarts.avoidanceFor(first, own, draft.now) ?? {};
       const filters = exclusion ? [...own, exclusion.filter] : own;
       const tried = ids.slice(0, roomIn(draft));
@@ -231,9 +249,10 @@ export class Scheduler {
 
   #assignEach(group: WaitingGroup, first: Task, ids: readonly string[], draft: PassDraft): void {
     const { view, homes, now } = draft;
-    const filters = filtersOf(first, view, draft.volumes);
+    const common = filtersOf(first, view, draft.volumes);
     for (const task of ids.flatMap((id) => view.task(id) ?? [])) {
       if (roomIn(draft) <= 0) return;
+      const filters = [...common, ...draft.vacancies.filtersFor(task)];
       const affinity = affinityOf(view, homes, task, filters, now);
       if ('err' in affinity) {
         this.#isAwaiting = true;
@@ -274,7 +293,8 @@ export class Scheduler {
       prepared: preparedNodes(draft.view, first),
       avoided,
     };
-    const picker = pickHosts(this.#nodes, ranking, spec.Placement?.Preferences);
+    const sparing = draft.vacancies.filtersFor(first, Number.NEGATIVE_INFINITY);
+    const picker = pickSparing(this.#nodes, ranking, spec.Placement?.Preferences, sparing);
     const status: TaskStatus = {
       state: 'assigned',
       at: draft.now,
@@ -285,6 +305,7 @@ export class Scheduler {
       const { value: host } = picker.next();
       if (host === undefined) break;
       this.#nodes.add(host, load);
+      draft.vacancies.fill(first, host.node.id);
       hosts.push(host);
       const fields = { nodeId: host.node.id, status, ...claimed(draft, host, load, first) };
       if (take) Object.assign(fields, take(host.node.id));
@@ -296,7 +317,7 @@ export class Scheduler {
 
   /** Checks tasks of global services, which are created with a node, against that node. */
   #confirm(group: WaitingGroup, first: Task, ids: readonly string[], draft: PassDraft): void {
-    const filters = filtersOf(first, draft.view, draft.volumes);
+    const filters = filtersIn(draft, first);
     const { serviceId } = first;
     const load = { serviceId, needs: needsOf(first), active: true, priority: group.priority };
     const status: TaskStatus = {
@@ -335,7 +356,7 @@ export class Scheduler {
     hosts: Iterable<LoadedNode>,
     draft: PassDraft,
   ): void {
-    for (const { host, tasks, held } of makeRoom(waiting, count, filters, hosts, draft.view)) {
+    for (const { host, tasks, held } of makeRoom(waiting, count, filters, hosts, draft)) {
       if (roomIn(draft) < tasks.length) return;
       for (const { id } of tasks)
         draft.changes.push({ op: 'patch', kind: 'task', id, fields: { displaced: true } });

@@ -1,6 +1,7 @@
 import { isJob } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { runsHealthy } from '../model/task-status.ts';
+import { isWaiting } from '../model/task-phase.ts';
 import { hasFinished } from '../spec/compose-labels.ts';
 import { startsAfter } from '../spec/labels.ts';
 import { isMemberSpec, quorumOf } from '../spec/quorum-label.ts';
@@ -40,6 +41,16 @@ export function awaitedBy(task: Task, view: View): string | undefined {
 /** IDs of the services that the task requires. */
 export const neededBy = (task: Task, view: View): ReadonlySet<string> =>
   new Set([...namedBy(task, view)].flatMap(([, service]) => service?.id ?? []));
+
+/** IDs of the services that the task requires, directly or through their waiting tasks. */
+export function startedBefore(task: Task, view: View): ReadonlySet<string> {
+  const ids = new Set(neededBy(task, view));
+  for (const id of ids) {
+    const waiting = [...view.tasksOfService(id)].find(isWaiting);
+    for (const other of waiting ? neededBy(waiting, view) : []) ids.add(other);
+  }
+  return ids;
+}
 
 /** Whether the service has a running task, which is then also healthy, has done its work, or gets a task when a client connects. */
 function runs({ id, spec }: Service, view: View): boolean {

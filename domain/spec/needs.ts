@@ -1,27 +1,37 @@
 import type { Task } from '../model/objects.ts';
+import type { Needs, PortNeed } from '../model/needs.ts';
 import { portKey } from '../model/ports.ts';
 import type { DiscreteOrNamedResource, Labels, PortConfig } from '../model/spec.ts';
 import { hostAddressesOf } from './engine-labels.ts';
 import { addressText } from '../address.ts';
 
-/** The resources and ports that a task reserves. */
-export interface Needs {
-  readonly nanoCpus: number;
-  readonly memoryBytes: number;
-  readonly generic: readonly { readonly kind: string; readonly count: number }[];
-  readonly ports: readonly PortNeed[];
-}
-
-/** A host-mode port: one task per node may have it on each address. */
-interface PortNeed {
-  /** `tcp/8080` */
-  readonly key: string;
-  /** Empty for all addresses. */
-  readonly address: string;
-}
+export type { Needs };
 
 const none: readonly never[] = [];
 export const noNeeds: Needs = { nanoCpus: 0, memoryBytes: 0, generic: none, ports: none };
+
+export const isEmpty = ({ nanoCpus, memoryBytes, generic, ports }: Needs): boolean =>
+  nanoCpus === 0 && memoryBytes === 0 && generic.length === 0 && ports.length === 0;
+
+/** Combines the amounts of each resource, for example with `Math.min`. A port has the amount 1 or 0. */
+export function combined(a: Needs, b: Needs, combine: (a: number, b: number) => number): Needs {
+  const countIn = ({ generic }: Needs, kind: string): number =>
+    generic.filter((one) => one.kind === kind).reduce((sum, { count }) => sum + count, 0);
+  const [portsOfA, portsOfB] = [portsByName(a), portsByName(b)];
+  return {
+    nanoCpus: combine(a.nanoCpus, b.nanoCpus),
+    memoryBytes: combine(a.memoryBytes, b.memoryBytes),
+    generic: [...new Set([...a.generic, ...b.generic].map(({ kind }) => kind))]
+      .map((kind) => ({ kind, count: combine(countIn(a, kind), countIn(b, kind)) }))
+      .filter(({ count }) => count > 0),
+    ports: [...new Map([...portsOfA, ...portsOfB])]
+      .filter(([name]) => combine(Number(portsOfA.has(name)), Number(portsOfB.has(name))) > 0)
+      .map(([, port]) => port),
+  };
+}
+
+const portsByName = ({ ports }: Needs): ReadonlyMap<string, PortNeed> =>
+  new Map(ports.map((port) => [`${port.key}@${port.address}`, port]));
 
 export function needsOf(task: Pick<Task, 'spec' | 'endpoint'>): Needs {
   const reserved = task.spec.Resources?.Reservations;

@@ -31,6 +31,7 @@ export function schedulerOf(
         if (change.kind === 'task' && change.after?.displaced === true && !change.before?.displaced)
           ports.report('task_displaced', { task: change.id, service: change.after.serviceName });
       if (applied.some(switchesEncryption)) return true;
+      if (scheduler.isKeeping && applied.some(mayEndReservation)) return true;
       return applied.some(concernsScheduler) || (scheduler.isAwaiting && applied.some(mayEndWait));
     },
     async plan() {
@@ -71,6 +72,10 @@ function mayEndWait({ kind, before, after }: Applied): boolean {
     );
   return kind === 'task' && runsHealthy(after) && !runsHealthy(before);
 }
+
+/** An update has ended, a service has changed, or a replacement has been assigned or given up. */
+const mayEndReservation = ({ kind, before }: Applied): boolean =>
+  kind === 'service' || (kind === 'task' && before?.oldReservation !== undefined);
 
 function needsPass(before: Task | undefined, after: Task | undefined): boolean {
   if (after?.status.state === 'pending') return true;

@@ -1,0 +1,73 @@
+/*
+ * A pinned replica can run on one node only, so it would be stranded if another task took its resources between two of its tasks.
+ *
+ * 1. Each replacement records the reservation of its predecessor. The task history may be too short to show it.
+ * 2. A pinned replica keeps it against equal and lower priorities, and a member of a replicated database against all.
+ * 3. It lasts until the replacement is assigned. What a rollback would need again lasts until the update is complete.
+ * 4. It ends if the replica cannot return: it is removed, its data has left the node, or its constraints exclude the node.
+ */
+import { isUpdateActive, isUpdatePaused } from '../model/convergence.ts';
+import type { OldReservation } from '../model/needs.ts';
+import type { Service, Task } from '../model/objects.ts';
+import { templateFrom } from '../model/template.ts';
+import { quorumOfTask } from '../replicas/quorum.ts';
+import { priorityOf } from '../spec/labels.ts';
+import { combined, isEmpty, type Needs, needsOf } from '../spec/needs.ts';
+import { homesOf } from '../store/homes.ts';
+import type { View } from '../store/view.ts';
+import { isTerminal } from '../task-state.ts';
+import { localClaimsOf } from '../volumes/claims.ts';
+import { constraintsAllow } from '../volumes/homes.ts';
+import { pinnedPathsOf } from '../volumes/host-paths.ts';
+import { loadOf } from './load.ts';
+
+/** Returns the highest priority against which a replica keeps its reservation on this node; undefined if it keeps none there. */
+export function keptAgainst(view: View, task: Task, nodeId: string): number | undefined {
+  const pinned = localClaimsOf(view, task).filter(({ isPinned }) => isPinned);
+  const paths = pinnedPathsOf(view, task);
+  const data = [...pinned.flatMap(({ name }) => homesOf(view.get('home', name))), ...paths];
+  const isMember = quorumOfTask(view, task) !== undefined;
+  const belongsHere =
+    pinned.length + paths.length > 0 ? data.some((one) => one.nodeId === nodeId) : isMember;
+  if (!belongsHere || !constraintsAllow(task, view.node(nodeId))) return undefined;
+  return isMember ? Number.POSITIVE_INFINITY : priorityOf(task.serviceLabels);
+}
+
+/** Returns the needs of the spec that a rollback restores or would restore; undefined unless an update is unfinished. */
+export function rollbackNeedsOf(service: Service): Needs | undefined {
+  const state = service.updateStatus?.state;
+  if (!isUpdateActive(state) && !isUpdatePaused(state)) return undefined;
+  const spec = state?.startsWith('rollback') ? service.spec : service.previousSpec;
+  return spec && needsOf(templateFrom({ ...service, spec }));
+}
+
+/** Returns what the task's replica has had on its node, and would need to return to it. */
+export function reservationOf(
+  service: Service,
+  task: Task,
+  now: number,
+): OldReservation | undefined {
+  const { oldReservation: old, nodeId, status, meta } = task;
+  if (nodeId === '') return old;
+  const { needs } = loadOf(task);
+  const restored = old?.nodeId === nodeId && rollbackNeedsOf(service);
+  return {
+    nodeId,
+    needs: restored ? combined(needs, combined(old.needs, restored, Math.min), Math.max) : needs,
+    since: isTerminal(status.state) ? meta.updatedAt : now,
+  };
+}
+
+/** Returns the reservation that the successor of a task records; undefined for replicas that keep none. */
+export function reservationAfter(
+  view: View,
+  service: Service,
+  last: Task | undefined,
+  now: number,
+): OldReservation | undefined {
+  if (last === undefined || service.spec.Mode.Replicated === undefined) return undefined;
+  const old = reservationOf(service, last, now);
+  if (old === undefined || isEmpty(old.needs)) return undefined;
+  // a task that has only waited passes it on in any case, because a rollback may undo what has kept that task from the node
+  return last.nodeId === '' || keptAgainst(view, last, old.nodeId) !== undefined ? old : undefined;
+}

@@ -1,0 +1,204 @@
+import { entryIn } from '../maps.ts';
+import { type Task, taskName } from '../model/objects.ts';
+import { endedItself } from '../model/task-phase.ts';
+import { currentIn } from '../replicas/exits.ts';
+import { type Slot, type SlotKey, slotsOf } from '../replicas/slot.ts';
+import { priorityOf } from '../spec/labels.ts';
+import { combined, isEmpty, type Needs, needsOf, noNeeds } from '../spec/needs.ts';
+import type { View } from '../store/view.ts';
+import { isTerminal, isWanted } from '../task-state.ts';
+import { counted } from '../words.ts';
+import { holdsPlace } from './claims.ts';
+import type { Filter } from './filter.ts';
+import { loadOf } from './load.ts';
+import type { LoadedNode } from './node-set.ts';
+import { keptAgainst, reservationOf, rollbackNeedsOf } from './reservation.ts';
+import { startedBefore } from './start-order.ts';
+
+/** Resources of a node that are kept for a replica (`reservation.ts`). */
+interface Vacancy {
+  /** The replica's present task. */
+  readonly task: Task;
+  /** The highest priority that may not take them. */
+  readonly against: number;
+  readonly since: number;
+  readonly needs: Needs;
+  /** The replica's task that still or already uses a part of them. */
+  readonly occupant: Task | undefined;
+  /** IDs of the services that must run before it. */
+  readonly awaited: ReadonlySet<string>;
+}
+
+/** The tasks that may keep a reservation, by its node. It follows the log, so that a pass need not search for them. */
+export class Keepers {
+  readonly #idsByNode = new Map<string, Set<string>>();
+
+  get isEmpty(): boolean {
+    return this.#idsByNode.size === 0;
+  }
+
+  on(nodeId: string): ReadonlySet<string> | undefined {
+    return this.#idsByNode.get(nodeId);
+  }
+
+  observe(before: Task | undefined, after: Task | undefined): void {
+    const [from, to] = [before && keptNodeOf(before), after && keptNodeOf(after)];
+    if (from === to) return;
+    if (before && from) {
+      const ids = this.#idsByNode.get(from);
+      ids?.delete(before.id);
+      if (ids?.size === 0) this.#idsByNode.delete(from);
+    }
+    if (after && to) entryIn(this.#idsByNode, to, () => new Set()).add(after.id);
+  }
+}
+
+function keptNodeOf(task: Task): string | undefined {
+  const { oldReservation: old, nodeId, desired, status, run, slot } = task;
+  // a replica whose restart policy has given up returns with a rollback
+  if (!isWanted(desired)) return desired === 'shutdown' && old && endedItself(task) ? nodeId : '';
+  // the scheduler may run between the end of a task and the plan that replaces it
+  if (isTerminal(status.state)) return slot > 0 && run === undefined ? nodeId : '';
+  if (old === undefined || nodeId === '') return old?.nodeId;
+  return isEmpty(beyond(old.needs, loadOf(task).needs)) ? '' : nodeId;
+}
+
+const beyond = (needs: Needs, used: Needs): Needs =>
+  combined(needs, used, (a, b) => Math.max(0, a - b));
+
+const isSameReplica = (a: Task, b: Task): boolean =>
+  a.serviceId === b.serviceId && a.slot === b.slot;
+
+const unusedOf = ({ needs, occupant }: Vacancy): Needs =>
+  beyond(needs, occupant ? loadOf(occupant).needs : noNeeds);
+
+/** Only the part of the old reservation that the replica's present task needs too. */
+const reduced = (vacancy: Vacancy): Vacancy => ({
+  ...vacancy,
+  needs: combined(vacancy.needs, loadOf(vacancy.task).needs, Math.min),
+});
+
+/** The reservations that one pass of the scheduler keeps. Those of a node are looked up when a task first considers it. */
+export class Vacancies {
+  /** One of them has kept a task from a node, so the end of that reservation calls for another pass. */
+  hasRefused = false;
+  readonly #view: View;
+  readonly #now: number;
+  readonly #keepers: Keepers;
+  readonly #byNode = new Map<string, readonly Vacancy[]>();
+  readonly #slotsByService = new Map<string, ReadonlyMap<SlotKey, Slot>>();
+
+  constructor(view: View, now: number, keepers: Keepers) {
+    [this.#view, this.#now, this.#keepers] = [view, now, keepers];
+  }
+
+  /** Whether the task's replica keeps a reservation on this host. */
+  has(id: string, host: LoadedNode): boolean {
+    return this.#on(host).some(({ task }) => task.id === id);
+  }
+
+  /** The task has been assigned in this pass. What it does not need of its reservation stays kept until the next one. */
+  fill(task: Task, nodeId: string): void {
+    const all = this.#byNode.get(nodeId);
+    const filled = (one: Vacancy): Vacancy =>
+      isSameReplica(one.task, task) ? { ...one, occupant: task } : one;
+    if (all !== undefined) this.#byNode.set(nodeId, all.map(filled));
+  }
+
+  /** Refuses the nodes on which the task would take what is kept against its priority, or against the given one. */
+  filtersFor(task: Task, priority = priorityOf(task.serviceLabels)): readonly Filter[] {
+    if (this.#keepers.isEmpty) return [];
+    const needs = needsOf(task);
+    if (isEmpty(needs)) return [];
+    const accepts = (host: LoadedNode): boolean => {
+      if (this.#on(host).length === 0) return true;
+      const hasRoom = this.without(host, task, () => host.capacity.hasRoomFor(needs), priority);
+      this.hasRefused ||= !hasRoom;
+      return hasRoom;
+    };
+    const explain = (count: number, first: LoadedNode): string => {
+      const kept = this.#against(first, task, priority).find((one) => !isEmpty(unusedOf(one)));
+      return `resources kept for the replacement of ${taskName(kept?.task ?? task)} on ${counted(count, 'node')}`;
+    };
+    return [{ isAboutRoom: true, accepts, explain }];
+  }
+
+  /**
+   * Runs a calculation while the host's capacity lacks what is kept against the waiting task.
+   * @param calculate receives the tasks whose resources stay kept after they have stopped
+   */
+  without<T>(
+    host: LoadedNode,
+    waiting: Task,
+    calculate: (occupants: readonly Task[]) => T,
+    priority = priorityOf(waiting.serviceLabels),
+  ): T {
+    const kept = this.#against(host, waiting, priority);
+    const unused = kept.map(unusedOf);
+    for (const needs of unused) host.capacity.take(needs);
+    const result = calculate(kept.flatMap(({ occupant }) => occupant ?? []));
+    for (const needs of unused) host.capacity.give(needs);
+    return result;
+  }
+
+  /**
+   * A replica yields what its new spec does not need to others that are being replaced, and to the services after which it starts.
+   * Otherwise, those that exchange resources in one deploy would wait for each other forever.
+   */
+  #against(host: LoadedNode, waiting: Task, priority: number): readonly Vacancy[] {
+    const all = this.#on(host);
+    const isKeeper = all.some(({ task }) => isSameReplica(task, waiting));
+    return all
+      .filter(({ task, against }) => against >= priority && !isSameReplica(task, waiting))
+      .map((one) => (isKeeper || one.awaited.has(waiting.serviceId) ? reduced(one) : one));
+  }
+
+  #on(host: LoadedNode): readonly Vacancy[] {
+    const ids = host.isReady ? this.#keepers.on(host.node.id) : undefined;
+    return ids ? entryIn(this.#byNode, host.node.id, () => this.#granted(host, ids)) : [];
+  }
+
+  /**
+   * After a preemption, the node may be too full for some reservations. Keeping those would block tasks and help nobody, so they
+   * are left out until they fit again. Among equals, the replica that has run there last comes first.
+   */
+  #granted({ node, capacity }: LoadedNode, ids: ReadonlySet<string>): readonly Vacancy[] {
+    const wanted = [...ids].flatMap((id) => this.#vacancyOf(id, node.id) ?? []);
+    wanted.sort((a, b) => (a.against === b.against ? b.since - a.since : b.against - a.against));
+    const granted: Vacancy[] = [];
+    for (const whole of wanted) {
+      const one = [whole, reduced(whole)].find((part) => capacity.hasRoomFor(unusedOf(part)));
+      if (one === undefined) continue;
+      capacity.take(unusedOf(one));
+      granted.push(one);
+    }
+    for (const one of granted) capacity.give(unusedOf(one));
+    return granted;
+  }
+
+  #vacancyOf(id: string, nodeId: string): Vacancy | undefined {
+    const view = this.#view;
+    const task = view.task(id);
+    const service = task && view.service(task.serviceId);
+    if (task === undefined || service === undefined) return undefined;
+    try {
+      const isBetweenTasks = isWanted(task.desired) && !holdsPlace(task);
+      if (!isBetweenTasks && rollbackNeedsOf(service) === undefined) return undefined;
+      const old = reservationOf(service, task, this.#now);
+      if (old === undefined || isEmpty(old.needs)) return undefined;
+      const against = keptAgainst(view, task, nodeId);
+      if (against === undefined) return undefined;
+      const slots = entryIn(this.#slotsByService, service.id, () =>
+        slotsOf(service, view.tasksOfService(service.id)),
+      );
+      const slot = slots.get(task.slot) as Slot;
+      if (currentIn(slot) !== task) return undefined;
+      const occupant = slot.tasks.findLast((one) => one.nodeId === nodeId && holdsPlace(one));
+      const awaited = startedBefore(task, view);
+      return { task, against, since: old.since, needs: old.needs, occupant, awaited };
+    } catch {
+      // an unreadable record must not affect the tasks of other services
+      return undefined;
+    }
+  }
+}
