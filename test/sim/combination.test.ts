@@ -6,6 +6,7 @@ import { replicas, show } from '../unit/domain/orchestrate/world.ts';
 import { checkReleases } from './check/releases.ts';
 import { BuiltJobs } from './combination/built-jobs.ts';
 import { ClosedPort } from './combination/closed-port.ts';
+import { FullNodes } from './combination/full-nodes.ts';
 import { Guarantees } from './combination/guarantees.ts';
 import { OneOffJobs } from './combination/one-off-jobs.ts';
 import { ReplicatedDatabase } from './combination/replicated-database.ts';
@@ -33,13 +34,14 @@ interface Extras {
   readonly built: BuiltJobs | undefined;
   readonly closedPort: ClosedPort | undefined;
   readonly database: ReplicatedDatabase | undefined;
+  readonly fullNodes: FullNodes | undefined;
 }
 
 async function disturb(
   scenario: Scenario,
   seed: number,
   history: string[],
-  { jobs, wiretap, built, closedPort, database }: Extras,
+  { jobs, wiretap, built, closedPort, database, fullNodes }: Extras,
 ): Promise<void> {
   const { random, world, features } = scenario;
   // a subset for each seed, so that no operation hides what another would show
@@ -57,6 +59,7 @@ async function disturb(
     await built?.step();
     closedPort?.step();
     await attempt(() => database?.step(history));
+    await attempt(() => fullNodes?.step(history));
     await attempt(() => wiretap?.step());
     if (jobs) history.push(...shutdowns.step());
     if (jobs && (seed + turn) % 10 === 0)
@@ -134,9 +137,11 @@ const regressions = [
 /** Clusters of two, three and five members. */
 const withDatabase = [43, 59, 75, ...(hasWholeSweeps ? range(91, 250, 16) : [])];
 
+const hasFullNodes = (seed: number): boolean => [4, 21].includes(seed % 32);
+
 /** The features that a seed does not draw. Those in `regressions` keep the labels with which they have found bugs. */
 function givenFor(seed: number, hasDatabase: boolean): Partial<Scenario['features']> {
-  if (hasDatabase) return { isGlobal: false, policy: 'pinned' };
+  if (hasDatabase || hasFullNodes(seed)) return { isGlobal: false, policy: 'pinned' };
   const isUnlabelled = [1, 2].includes(seed % 7) && !regressions.includes(seed);
   return isUnlabelled ? { isGlobal: false, policy: 'default' } : {};
 }
@@ -144,6 +149,7 @@ function givenFor(seed: number, hasDatabase: boolean): Partial<Scenario['feature
 test.each(
   seedsToRun([
     ...regressions,
+    4,
     8,
     9,
     13,
@@ -166,7 +172,9 @@ test.each(
   const built = seed % 8 === 7 ? new BuiltJobs(world, seed) : undefined;
   const closedPort = seed % 4 === 1 ? new ClosedPort(scenario, seed) : undefined;
   const database = hasDatabase ? new ReplicatedDatabase(scenario, seed) : undefined;
+  const fullNodes = hasFullNodes(seed) ? new FullNodes(scenario, seed) : undefined;
   world.onApplied = (applied) => {
+    fullNodes?.observe(applied);
     database?.observe(applied);
     closedPort?.observe(applied);
     built?.observe(applied);
@@ -178,10 +186,18 @@ test.each(
   };
   const history: string[] = [];
   try {
-    await disturb(scenario, seed, history, { jobs, wiretap, built, closedPort, database });
+    await disturb(scenario, seed, history, {
+      jobs,
+      wiretap,
+      built,
+      closedPort,
+      database,
+      fullNodes,
+    });
     // the replacements of destroyed nodes have no WireGuard
     wiretap?.turn(false);
     await recover(scenario);
+    fullNodes?.conclude();
     jobs?.conclude();
     await built?.conclude();
     await database?.conclude();
