@@ -10,12 +10,13 @@ import { isUpdateActive, isUpdatePaused } from '../model/convergence.ts';
 import type { OldReservation } from '../model/needs.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { templateFrom } from '../model/template.ts';
+import { earlyCrashMs } from '../replicas/health.ts';
 import { quorumOfTask } from '../replicas/quorum.ts';
 import { priorityOf } from '../spec/labels.ts';
-import { combined, isEmpty, type Needs, needsOf } from '../spec/needs.ts';
+import { combined, isEmpty, type Needs, needsOf, noNeeds } from '../spec/needs.ts';
 import { homesOf } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
-import { isTerminal } from '../task-state.ts';
+import { isTerminal, isWanted } from '../task-state.ts';
 import { localClaimsOf } from '../volumes/claims.ts';
 import { constraintsAllow } from '../volumes/homes.ts';
 import { pinnedPathsOf } from '../volumes/host-paths.ts';
@@ -33,12 +34,25 @@ export function keptAgainst(view: View, task: Task, nodeId: string): number | un
   return isMember ? Number.POSITIVE_INFINITY : priorityOf(task.serviceLabels);
 }
 
-/** Returns the needs of the spec that a rollback restores or would restore; undefined unless an update is unfinished. */
-export function rollbackNeedsOf(service: Service): Needs | undefined {
-  const state = service.updateStatus?.state;
-  if (!isUpdateActive(state) && !isUpdatePaused(state)) return undefined;
-  const spec = state?.startsWith('rollback') ? service.spec : service.previousSpec;
-  return spec && needsOf(templateFrom({ ...service, spec }));
+/**
+ * Returns until when a rollback is to be expected, ms. A repeated deploy clears the status of a failed update and replaces no task,
+ * so without a status the task has to prove itself.
+ */
+export function rollbackExpectedUntil({ updateStatus }: Service, task: Task): number {
+  const { state } = updateStatus ?? {};
+  if (isUpdateActive(state) || isUpdatePaused(state)) return Number.POSITIVE_INFINITY;
+  if (state !== undefined || !isWanted(task.desired)) return 0;
+  return provenAt(task);
+}
+
+const provenAt = ({ runningAt = Number.POSITIVE_INFINITY }: Task): number =>
+  runningAt + earlyCrashMs;
+
+/** Returns the needs of the spec that a rollback restores or would restore. */
+function rollbackNeedsOf(service: Service): Needs {
+  const isRollback = service.updateStatus?.state.startsWith('rollback');
+  const spec = isRollback ? service.spec : service.previousSpec;
+  return spec ? needsOf(templateFrom({ ...service, spec })) : noNeeds;
 }
 
 /** Returns what the task's replica has had on its node, and would need to return to it. */
@@ -50,12 +64,13 @@ export function reservationOf(
   const { oldReservation: old, nodeId, status, meta } = task;
   if (nodeId === '') return old;
   const { needs } = loadOf(task);
-  const restored = old?.nodeId === nodeId && rollbackNeedsOf(service);
-  return {
-    nodeId,
-    needs: restored ? combined(needs, combined(old.needs, restored, Math.min), Math.max) : needs,
-    since: isTerminal(status.state) ? meta.updatedAt : now,
-  };
+  const since = isTerminal(status.state) ? meta.updatedAt : now;
+  if (old?.nodeId !== nodeId || rollbackExpectedUntil(service, task) <= since)
+    return { nodeId, needs, since };
+  // a task that has proven itself may stem from an earlier update, whose old reservation no rollback needs
+  const forRollback =
+    provenAt(task) > since ? old.needs : combined(old.needs, rollbackNeedsOf(service), Math.min);
+  return { nodeId, needs: combined(needs, forRollback, Math.max), since };
 }
 
 /** Returns the reservation that the successor of a task records; undefined for replicas that keep none. */

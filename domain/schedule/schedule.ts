@@ -127,8 +127,9 @@ export class Scheduler {
       }
       this.#try(group, draft);
     }
-    const { homes, changes, wakeAt, vacancies } = draft;
+    const { homes, changes, vacancies } = draft;
     this.#isKeeping = vacancies.hasRefused;
+    const wakeAt = this.#isKeeping ? Math.min(draft.wakeAt, vacancies.endsAt) : draft.wakeAt;
     // a home is recorded before its first task, also if only a part of the changes is written
     changes.unshift(...homes.changes());
     return { changes, more: roomIn(draft) <= 0, ...(Number.isFinite(wakeAt) && { wakeAt }) };

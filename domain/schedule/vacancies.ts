@@ -12,7 +12,7 @@ import { holdsPlace } from './claims.ts';
 import type { Filter } from './filter.ts';
 import { loadOf } from './load.ts';
 import type { LoadedNode } from './node-set.ts';
-import { keptAgainst, reservationOf, rollbackNeedsOf } from './reservation.ts';
+import { keptAgainst, reservationOf, rollbackExpectedUntil } from './reservation.ts';
 import { startedBefore } from './start-order.ts';
 
 /** Resources of a node that are kept for a replica (`reservation.ts`). */
@@ -82,6 +82,8 @@ const reduced = (vacancy: Vacancy): Vacancy => ({
 export class Vacancies {
   /** One of them has kept a task from a node, so the end of that reservation calls for another pass. */
   hasRefused = false;
+  /** When the first of them ends without any change of the state, ms. */
+  endsAt = Number.POSITIVE_INFINITY;
   readonly #view: View;
   readonly #now: number;
   readonly #keepers: Keepers;
@@ -183,7 +185,11 @@ export class Vacancies {
     if (task === undefined || service === undefined) return undefined;
     try {
       const isBetweenTasks = isWanted(task.desired) && !holdsPlace(task);
-      if (!isBetweenTasks && rollbackNeedsOf(service) === undefined) return undefined;
+      const until = isBetweenTasks
+        ? Number.POSITIVE_INFINITY
+        : rollbackExpectedUntil(service, task);
+      if (until <= this.#now) return undefined;
+      this.endsAt = Math.min(this.endsAt, until);
       const old = reservationOf(service, task, this.#now);
       if (old === undefined || isEmpty(old.needs)) return undefined;
       const against = keptAgainst(view, task, nodeId);

@@ -113,6 +113,11 @@ const replacements: Readonly<Record<string, (world: World) => void>> = {
     update(world, 'db', { image: 'broken', task: memory(4) });
     rollBack(world);
   },
+  'a return to the old spec after such a version was deployed twice'(world) {
+    update(world, 'db', { image: 'broken', task: memory(4) });
+    update(world, 'db', {});
+    update(world, 'db', { image: 'app:1', task: memory(10) });
+  },
   'the rollback of a version whose restart policy has given up'(world) {
     update(world, 'db', { image: 'broken', task: { RestartPolicy: { MaxAttempts: 1 } } });
     rollBack(world);
@@ -215,6 +220,28 @@ test.each<[string, (world: World) => void]>([
   end(world);
   world.run(60_000);
   expect(running(world)).toContain('other');
+});
+
+test('after a repeated deploy, the difference to the old reservation is free once the task has lasted', () => {
+  const world = crowded();
+  update(world, 'db', { image: 'broken', task: memory(4) });
+  world.fate = () => forever;
+  world.request('db', {});
+  world.run(30_000);
+  expect(running(world)).toEqual(['db']);
+  const { wakeAt } = world.scheduler.pass(world.store, world.ctx());
+  expect(wakeAt).toBe((taskOf(world, 'db').runningAt ?? 0) + 60_000);
+  world.run(60_000);
+  expect(running(world)).toEqual(['db', 'other']);
+});
+
+test('a later update keeps only the present reservation', () => {
+  const world = crowded(undefined, { task: onNode('n9') });
+  update(world, 'db', { task: memory(4) });
+  world.run(60_000);
+  update(world, 'db', { task: memory(20) });
+  add(world, 'large', { task: memory(12) });
+  expect(running(world)).toEqual(['large']);
 });
 
 test('a replica that is not pinned keeps nothing', () => {
