@@ -155,7 +155,7 @@ export interface ReleaseFailure {
   }[];
   /** All these services are excused (`domain/stacks/excuses.ts`), so the release has kept its changes. */
   readonly isExcused?: true;
-  /** An excused service has a version that the last good release lacks, so this release is not good either. */
+  /** An earlier failed release may have broken an excused service, so this release is not good either. */
   readonly isUnproven?: true;
 }
 

@@ -36,7 +36,7 @@ const release = {
       Services: v.array(v.object({ Name: v.string(), Text: v.string() })),
       /** The release did not change these services, and they were short before it, so it has kept its changes. */
       Excused: v.exactOptional(v.boolean()),
-      /** An excused service has a version that the last good release lacks, so the default rollback skips this release. */
+      /** An earlier failed release may have broken an excused service, so the default rollback skips this release. */
       Unproven: v.exactOptional(v.boolean()),
     }),
   ),

@@ -30,7 +30,7 @@ export const historyOf = (view: View, stack: string): readonly Release[] =>
 export const fetchingOf = (view: View, stack: string): Release | undefined =>
   releasesOf(view, stack).find(({ request }) => request);
 
-/** Whether a rollback may return to it. A release that has failed only for excused services has proven its own changes. */
+/** Whether a rollback may return to it. A release that has failed only for excused services may have proven its own changes. */
 export const isGood = ({ outcome, failure }: Release): boolean =>
   outcome === 'succeeded' ||
   outcome === 'recorded' ||
@@ -38,11 +38,21 @@ export const isGood = ({ outcome, failure }: Release): boolean =>
 
 export const ranWell = (release: Release): boolean => isGood(release) && !release.loop;
 
-/** The release that the stack's services should match. */
-export function currentOf(view: View, stack: string): Release | undefined {
-  const history = historyOf(view, stack);
+function currentAfter(history: readonly Release[]): Release | undefined {
   const newest = history.at(-1);
   return newest?.undone ? history.find(({ number }) => number === newest.returnsTo) : newest;
+}
+
+/** The release that the stack's services should match. */
+export const currentOf = (view: View, stack: string): Release | undefined =>
+  currentAfter(historyOf(view, stack));
+
+/** Returns the release before this unfinished one, ignoring undone releases. A rollback undoes all releases after its target. */
+export function predecessorOf(view: View, { id, stack, restores }: Release): Release | undefined {
+  const earlier = historyOf(view, stack).filter((one) => one.id !== id);
+  return restores === undefined
+    ? currentAfter(earlier)
+    : earlier.find(({ number }) => number === restores);
 }
 
 export const unfinishedOf = (view: View, stack: string): Release | undefined =>

@@ -8,8 +8,9 @@ import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { contentOf, driftedIn, isSameContent, servicesOf } from './content.ts';
 import { isExcused } from './excuses.ts';
-import { currentOf, historyOf, isGood, releasesOf } from './history.ts';
+import { currentOf, historyOf, isGood, predecessorOf, releasesOf } from './history.ts';
 import { servicesToFetch } from './likely-nodes.ts';
+import { lacksOnlyNodes } from './review.ts';
 import { serviceStandings, siteStandings, type Standing } from './standing.ts';
 import { hasOnlyWatchedTasks } from './watched.ts';
 
@@ -194,6 +195,27 @@ const succeed = (view: View, release: Release, now: number): readonly Change[] =
   ended(release, 'succeeded', now),
 ];
 
+/** Whether a release that has failed only for excused services may become the target of a rollback. */
+function isGoodDespite(
+  view: View,
+  release: Release,
+  failure: ReleaseFailure,
+  now: number,
+): boolean {
+  const { stack } = release;
+  const names = failure.services.map(({ name }) => name);
+  // a broken version must not become a target of rollbacks just because it was deployed twice
+  const proven = historyOf(view, stack).findLast(isGood)?.content ?? noContent;
+  if (driftedIn(proven, contentOf(view, stack)).some(({ name }) => names.includes(name)))
+    return false;
+  const predecessor = predecessorOf(view, release);
+  if (predecessor !== undefined && isGood(predecessor)) return true;
+  // The failed predecessor may have broken these services by changing others, and this release may still have that change.
+  return servicesOf(view, stack)
+    .filter(({ spec }) => names.includes(spec.Name))
+    .every((service) => lacksOnlyNodes(view, service, now));
+}
+
 /** Ends a release that has failed only for excused services. */
 function excuse(
   view: View,
@@ -201,16 +223,11 @@ function excuse(
   failure: ReleaseFailure,
   now: number,
 ): readonly Change[] {
-  const { id, stack } = release;
-  // a broken version must not become a target of rollbacks just because it was deployed twice
-  const proven = historyOf(view, stack).findLast(isGood)?.content ?? noContent;
-  const isUnproven = driftedIn(proven, contentOf(view, stack)).some(({ name }) =>
-    failure.services.some((one) => one.name === name),
-  );
+  const isUnproven = !isGoodDespite(view, release, failure, now);
   const excused = { ...failure, isExcused: true, ...(isUnproven && { isUnproven }) } as const;
   return [
     ...keepChanges(view, release),
-    patchOf('release', id, { failure: excused }),
+    patchOf('release', release.id, { failure: excused }),
     ended(release, 'failed', now),
   ];
 }

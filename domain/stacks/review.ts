@@ -109,18 +109,21 @@ export function isFaulty(view: View, release: Release, now: number): boolean {
   return serviceStandings(view, release, now).some(({ state }) => state === 'failed');
 }
 
-/** Whether the service has a replica on a lost node, or is short only because replicas are unscheduled or were given up with their nodes. */
-function lacksNodes(view: View, service: Service, now: number): boolean {
-  if (replicasIn(view, service, now).some(isUnknown)) return true;
-  const hasNoOtherFault = (slot: Slot): boolean => {
+/** Whether each replica that the service lacks is on a lost node, is unscheduled, or was given up with its node. */
+export function lacksOnlyNodes(view: View, service: Service, now: number): boolean {
+  return presentSlots(view, service).every((slot) => {
     const task = currentIn(slot);
     const health = healthIn(view, slot, now);
-    if (task === undefined || isWell(health)) return true;
+    if (task === undefined || isWell(health) || isUnknown(health)) return true;
     if (health.state === 'ended') return task.status.state === 'complete' || !endedItself(task);
     return task.status.state === 'pending';
-  };
-  return !runsItsSpec(view, service, now) && presentSlots(view, service).every(hasNoOtherFault);
+  });
 }
+
+/** Whether the service has a replica on a lost node, or is short only because it lacks nodes. */
+const lacksNodes = (view: View, service: Service, now: number): boolean =>
+  replicasIn(view, service, now).some(isUnknown) ||
+  (!runsItsSpec(view, service, now) && lacksOnlyNodes(view, service, now));
 
 /** Whether a deploy of the same version has failed only for services that lack nodes. */
 export function isStrandedRepeat(view: View, { isRepeat, failure }: Release, now: number): boolean {

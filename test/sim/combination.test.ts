@@ -76,6 +76,10 @@ async function disturb(
       if (await shop.deployBesideOutage(`good:${world.newId()}`, run))
         history.push('deployBesideOutage');
     }
+    if (jobs && scenario.shop && (seed + turn) % 40 === 35) {
+      history.push('breakThroughDatabase');
+      await scenario.shop.breakThroughDatabase(`good:${world.newId()}`, (ms) => scenario.run(ms));
+    }
     const [name, step] = random.pick(chosen);
     history.push(`${world.now / 1_000} ${name}`);
     await attempt(() => step(scenario));

@@ -129,7 +129,7 @@ export class Scenario {
   #misfortuneOf(task: Task): Fate | undefined {
     const { serviceName, nodeId, status } = task;
     if (this.spoiled.has(imageOf(task))) return { runsMs: 2_000, ends: 'failed' };
-    if (serviceName === 'shop_app' && this.shop?.isDatabaseAway)
+    if (serviceName === 'shop_app' && this.shop?.lacksDatabase)
       return { runsMs: 1_000, ends: 'failed' };
     const isElsewhere = this.pickyNodes.size > 0 && !this.pickyNodes.has(nodeId);
     const isNew = status.state !== 'running';

@@ -31,6 +31,7 @@ export class Shop {
   /** In the order in which users have asked for them. */
   readonly #versions: Version[] = [];
   #databaseLabels: Record<string, string> = {};
+  #databaseImage = 'good:db';
 
   constructor(world: World, random: Random, given: object = {}) {
     this.#world = world;
@@ -49,6 +50,12 @@ export class Shop {
 
   get database(): Service {
     return this.#world.store.serviceByName('shop_db') as Service;
+  }
+
+  /** Whether the application crashes for lack of a database that it can use. */
+  get lacksDatabase(): boolean {
+    const isIncompatible = (task: Task): boolean => imageOf(task).startsWith('incompatible');
+    return this.isDatabaseAway || containersOf(this.#world, this.database).some(isIncompatible);
   }
 
   deploy(image: string, flags: object = {}): void {
@@ -141,6 +148,34 @@ export class Shop {
     return true;
   }
 
+  /**
+   * Deploys a database that crashes the unchanged application, and two fixes that do so too. A rollback must return to the database
+   * with which the application ran.
+   * @param wait lets time pass
+   */
+  async breakThroughDatabase(image: string, wait: (ms: number) => Promise<void>): Promise<void> {
+    const world = this.#world;
+    const sound = this.#databaseImage;
+    this.deploy(image);
+    await wait(40_000);
+    if (currentOf(world.store, 'shop')?.outcome !== 'succeeded') return;
+    for (const attempt of [1, 2, 3]) {
+      this.#databaseImage = `incompatible:${attempt}`;
+      this.#submit(image, {});
+      await wait(70_000);
+    }
+    this.#databaseImage = sound;
+    world.send('release.rollback', { id: 'shop', timeoutMs: 60_000 });
+    advanceFetches(world);
+    const restored = [this.#image, this.database.spec.TaskTemplate.ContainerSpec.Image];
+    assert.deepEqual(
+      restored,
+      [image, sound],
+      `the rollback has restored ${restored.join(' and ')}`,
+    );
+    this.#ask(image);
+  }
+
   #submit(Image: string, flags: object, update: object = {}, duringFetch?: () => void): void {
     const Mounts = [{ Type: 'bind', Source: '/srv/db', Target: '/db' }];
     const specs = [
@@ -153,7 +188,7 @@ export class Shop {
       {
         Name: 'shop_db',
         Labels: this.#databaseLabels,
-        TaskTemplate: { ContainerSpec: { Image: 'good:db', Mounts } },
+        TaskTemplate: { ContainerSpec: { Image: this.#databaseImage, Mounts } },
       },
     ];
     const services = specs.map((spec) => ({ spec }));

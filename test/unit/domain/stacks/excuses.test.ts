@@ -5,7 +5,7 @@ import { releaseView } from '../../../../api/view/release.ts';
 import { releaseNote } from '../../../../dashboard/model/words.ts';
 import type { Release } from '../../../../domain/model/release.ts';
 import { releaseProblems } from '../../../../domain/problems/releases.ts';
-import { currentOf } from '../../../../domain/stacks/history.ts';
+import { currentOf, isGood } from '../../../../domain/stacks/history.ts';
 import { isFaulty } from '../../../../domain/stacks/review.ts';
 import { checkReleases } from '../../../sim/check/releases.ts';
 import { range } from '../../../support/tier.ts';
@@ -311,6 +311,81 @@ test('a broken version does not become good by being deployed again beside a fix
   deploy('broken:3');
   rollBack();
   expect(imageOf('api')).toBe('api:1');
+});
+
+describe('after a release whose change of web has crashed the unchanged api', () => {
+  beforeEach(() => {
+    deploy('web:1');
+    const usual = shop.world.fate;
+    shop.world.fate = (task) =>
+      task.serviceName === 'shop_api' && imageOf('web').startsWith('incompatible')
+        ? { runsMs: 1_000, ends: 'failed' }
+        : usual(task);
+    expect(deploy('incompatible:2').outcome).toBe('failed');
+  });
+
+  test('fixes that fail too keep their changes, but a rollback returns to the release before them all', () => {
+    const fixes = range(3, 15).map((n) => deploy(`incompatible:${n}`));
+    expect(fixes.filter((fix) => !isKept(fix) || isGood(fix))).toEqual([]);
+    expect(shop.history()[0]).toBe('1 succeeded');
+    expect([shop.rollBack().outcome, imageOf('web')]).toEqual(['succeeded', 'web:1']);
+  });
+
+  test('a fix that fails is not good either if api also has a replica on a lost node', () => {
+    shop.world.grace('2h');
+    loseNode();
+    const fix = deploy('incompatible:3');
+    expect([isKept(fix), isGood(fix)]).toEqual([true, false]);
+  });
+
+  test('a fix that fails is not good either after an undone release', () => {
+    expect(deploy('broken:3', undoing).undone).toBeDefined();
+    const fix = deploy('incompatible:4');
+    expect([isKept(fix), isGood(fix)]).toEqual([true, false]);
+  });
+
+  test('a fix that works is good', () => {
+    expect(deploy('web:3', { timeoutMs: 120_000 }).outcome).toBe('succeeded');
+  });
+});
+
+describe('beside a service that loops for its own reasons', () => {
+  beforeEach(() => {
+    deploy('web:1');
+    spoil('api:1');
+    pass(40);
+  });
+
+  test.each([
+    ['another sound deploy', () => deploy('web:2')],
+    ['a wrong tag', () => deploy('missing:2')],
+    ['a deploy that was rolled back automatically', () => deploy('broken:2', undoing)],
+    ['a deploy that was rolled back by a command', () => (deploy('broken:2'), rollBack())],
+    [
+      'a deploy that was rolled back together with the one that it replaced',
+      () => (
+        shop.submit([web('web:2'), api], undoing), deploy('broken:3', { ...undoing, replace: true })
+      ),
+    ],
+  ])('a sound deploy is good after %s', (_, before) => {
+    before();
+    expect(isGood(deploy('web:4'))).toBe(true);
+    deploy('broken:5');
+    rollBack();
+    expect(imageOf('web')).toBe('web:4');
+  });
+});
+
+test.each([
+  ['is unscheduled', loseNode],
+  ['is on a node within its grace period', () => (shop.world.grace('2h'), loseNode())],
+])('the fix of a failed release is good if the excused replica %s', (_, fault) => {
+  api = placed('api', 'api:1', onLastNode);
+  deploy('web:1');
+  fault();
+  deploy('broken:2');
+  const fix = deploy('web:3');
+  expect([isKept(fix), isGood(fix)]).toEqual([true, true]);
 });
 
 test.each([
