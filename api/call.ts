@@ -118,6 +118,8 @@ export interface ObjectUpdate extends ObjectRequest {
   readonly version: number;
   readonly rollback?: string;
   readonly registryAuthFrom?: string;
+  /** Its sender scales a service, possibly to its present count. */
+  readonly byScaleCommand?: boolean;
 }
 
 /** What clients do with the objects of one kind: by routes of Docker's API, and by operations of the bus. Objects are found by ID or name. */
@@ -165,3 +167,7 @@ export function okObjects<T extends { readonly id: string }>(
   found.sort((a, b) => compareText(a.id, b.id));
   return okList(limit > 0 ? found.slice(0, limit) : found, show);
 }
+
+/** Whether the docker CLI has sent the request. */
+export const isFromCli = ({ req }: RouteCall): boolean =>
+  req.headers['user-agent']?.startsWith('Docker-Client/') === true;

@@ -10,7 +10,7 @@ import { checkServiceBody, convertServiceSpec } from '../../domain/spec/service.
 import type { View } from '../../domain/store/view.ts';
 import { readJson } from '../http/body.ts';
 import type { Deps, ObjectActions, RouteCall, Routes } from '../call.ts';
-import { listRequest, ok, okObjects } from '../call.ts';
+import { isFromCli, listRequest, ok, okObjects } from '../call.ts';
 import { findService, getService, unknownObject } from '../resolve.ts';
 import { withNetworks } from '../networks/service-networks.ts';
 import { isBefore } from '../http/version.ts';
@@ -51,13 +51,15 @@ export function serviceRoutes(deps: Deps): Routes {
     },
     'POST /services/{id}/update': async (call) => {
       const { req, query, id, version: apiVersion } = call;
+      const spec = await readJson(req);
       const given = {
         id,
-        spec: await readJson(req),
+        spec,
         version: query.version('service'),
         rollback: query.get('rollback'),
         registryAuthFrom: query.get('registryAuthFrom'),
         ...authOf(call),
+        ...(isScaleCommand(call, spec) && { byScaleCommand: true }),
         apiVersion,
       };
       return serviceActions.update(deps, call.caller, given, deps.closing);
@@ -71,6 +73,18 @@ const authOf = ({ req }: RouteCall): { readonly registryAuth?: string } => {
   const auth = req.headers['x-registry-auth'];
   return typeof auth === 'string' && auth !== '' ? { registryAuth: auth } : {};
 };
+
+/**
+ * Whether the dashboard's scale action or `docker service scale` has sent this update. A scale to the present count has the same spec
+ * as a request to resume an update. Of the CLI's other commands, `service update` sends a credential or names its source, and
+ * `stack deploy` builds a spec without the `Runtime` that an inspection shows.
+ */
+function isScaleCommand(call: RouteCall, spec: unknown): boolean {
+  if (call.query.flag('natswarm-scale')) return true;
+  const hasAuth = call.query.get('registryAuthFrom') !== '' || 'registryAuth' in authOf(call);
+  const isInspected = 'Runtime' in fieldsOrNone(fieldsOrNone(spec)['TaskTemplate']);
+  return isFromCli(call) && !hasAuth && isInspected;
+}
 
 /** Finds out what the name of the image means where the spec may mean another one than before. */
 export async function imagesMeant(

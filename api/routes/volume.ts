@@ -1,10 +1,9 @@
-import type { IncomingMessage } from 'node:http';
 import { errorText } from '../../domain/errors.ts';
 import { hasStatus } from '../../engine/docker-errors.ts';
 import type { ClusterVolume } from '../../domain/model/volume.ts';
 import type { View } from '../../domain/store/view.ts';
 import { fieldsOfBody, parseJson, readJson, readRequestBody } from '../http/body.ts';
-import { type Deps, ok, type RouteCall, type RouteReply, type Routes } from '../call.ts';
+import { type Deps, isFromCli, ok, type RouteCall, type RouteReply, type Routes } from '../call.ts';
 import { passThrough } from '../proxy/passthrough.ts';
 import { pick, required } from '../resolve.ts';
 import { listedForCli, volumeView } from '../view/volume.ts';
@@ -26,9 +25,6 @@ function hasClusterVolumes({ swarm }: Deps, { version }: RouteCall): boolean {
   return local.state === 'active' && local.manager && minorOf(version) >= 42;
 }
 
-const isCli = ({ headers }: IncomingMessage): boolean =>
-  headers['user-agent']?.startsWith('Docker-Client/') === true;
-
 const minorOf = (version: string): number => Number(version.split('.')[1] ?? 0);
 
 const find = (view: View, word: string): ClusterVolume =>
@@ -47,7 +43,7 @@ async function list(deps: Deps, call: RouteCall): Promise<RouteReply | undefined
   const found = (await deps.engine.forward(call.raw)) as { readonly Volumes?: readonly unknown[] };
   if (typeof view === 'string')
     return ok({ ...found, Warnings: [`cluster volumes are not listed: ${view}`] });
-  const show = isCli(call.req) ? listedForCli : volumeView;
+  const show = isFromCli(call) ? listedForCli : volumeView;
   const volumes = [...view.list('volume')].map((volume) => show(volume, view));
   return ok({ ...found, Volumes: [...(found.Volumes ?? []), ...volumes] });
 }

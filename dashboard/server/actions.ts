@@ -72,12 +72,20 @@ export function serviceStep(
   const { body, words } = serviceChange(Spec, action);
   const version = Version.Index;
   const rollback = action.do === 'rollback' ? 'previous' : '';
-  const query = `version=${version}&registryAuthFrom=spec${rollback && `&rollback=${rollback}`}`;
+  const byScaleCommand = action.do === 'scale';
+  const options = `${rollback && `&rollback=${rollback}`}${byScaleCommand ? '&natswarm-scale=1' : ''}`;
   return {
-    path: `/services/${ID}/update?${query}`,
+    path: `/services/${ID}/update?version=${version}&registryAuthFrom=spec${options}`,
     body,
     command: 'service.update',
-    commandBody: { id: ID, version, spec: body, registryAuthFrom: 'spec', rollback },
+    commandBody: {
+      id: ID,
+      version,
+      spec: body,
+      registryAuthFrom: 'spec',
+      rollback,
+      byScaleCommand,
+    },
     words,
     version,
   };

@@ -22,7 +22,12 @@ import type { Service } from '../model/objects.ts';
 import { runsPlugin } from '../model/plugin.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { uncheckedPortWarnings } from '../network/host-listeners.ts';
-import { runFields, type ServiceFields, withFields } from '../orchestrate/next-version.ts';
+import {
+  isSameApartFromCount,
+  runFields,
+  type ServiceFields,
+  withFields,
+} from '../orchestrate/next-version.ts';
 import {
   isGated,
   rollbackSpecOf,
@@ -31,6 +36,7 @@ import {
   updatedTo,
 } from '../orchestrate/gates.ts';
 import { isActive, isPaused } from '../orchestrate/update-state.ts';
+import { sameData } from '../same-data.ts';
 import { checkVolumeSettings } from '../recovery/volume-labels.ts';
 import { backupPlanOf, checkBackupLabels } from '../spec/backup-labels.ts';
 import { checkComposeLabels } from '../spec/compose-labels.ts';
@@ -181,6 +187,8 @@ const updateFields = {
   images: field.raw,
   version: field.whole,
   isScale: field.flag,
+  byScaleCommand: field.flag,
+  byRelease: field.flag,
   ...specFields,
   ...textFields('rollback', 'registryAuth', 'registryAuthFrom'),
 } as const;
@@ -203,6 +211,15 @@ function isRollback(body: Body): boolean {
   if (option !== '' && option !== 'none' && option !== 'previous')
     throw daemonFault('Unknown', `unrecognized rollback option ${option}`);
   return option === 'previous';
+}
+
+/** Whether an update only scales the service. An unchanged spec asks to resume a paused update instead, unless a scale command sent it. */
+function isScale(service: Service, spec: ServiceSpec, body: Body): boolean {
+  if (body.isScale) return true;
+  // A release takes a running update over. Otherwise, it would not notice if that update rolled its version back.
+  if (body.byRelease && !isPaused(service)) return false;
+  const setsCount = body.byScaleCommand || !sameData(spec.Mode, service.spec.Mode);
+  return setsCount && isSameApartFromCount(spec, service.spec);
 }
 
 /** Refuses changes of mode and name. */
@@ -310,8 +327,10 @@ export const serviceUpdateWith = (adjust: (spec: ServiceSpec) => ServiceSpec): C
       ? rolledBack(view, service, spec, ctx)
       : { ...updatedTo(service, spec), ...claims };
     checkSpecVersion(service, body.version);
-    const ofBus = body.isScale ? scaledDuringUpdate(view, service, spec) : undefined;
-    const scaled = rollback ? undefined : (ofBus ?? scaledDuringRollout(service, spec));
+    const ofScale = isScale(service, spec, body)
+      ? scaledDuringUpdate(view, service, spec)
+      : undefined;
+    const scaled = rollback ? undefined : (ofScale ?? scaledDuringRollout(service, spec));
     const change: Change = scaled
       ? { op: 'patch', kind: 'service', id, fields: scaled }
       : withFields(service, next, ctx.now);

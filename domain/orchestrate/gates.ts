@@ -82,7 +82,7 @@ export function scaledDuringRollout(service: Service, spec: ServiceSpec) {
   return resized({ ...service, spec }, Mode);
 }
 
-/** The same for the bus operation `service.scale`, which leaves every unfinished update as it is, also one that has yet to begin. */
+/** The fields for a change of only the count, which leaves every unfinished update as it is, also one that has yet to begin. */
 export function scaledDuringUpdate(view: View, service: Service, { Mode }: ServiceSpec) {
   const isUnfinished =
     isActive(service) ||

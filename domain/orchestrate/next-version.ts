@@ -1,10 +1,14 @@
 import { compareText } from '../ids.ts';
+import { isAnonymous } from '../images/credentials.ts';
 import { isJob, jobRunOf } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
+import { withSortedPorts } from '../model/ports.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { templateFrom } from '../model/template.ts';
 import { sameData } from '../same-data.ts';
 import { compact } from '../spec/compact.ts';
+import { insertDefaults } from '../spec/defaults.ts';
+import { shortImageName } from '../spec/image.ts';
 import { jobLabels } from '../spec/job-labels.ts';
 import { isJobTemplate } from '../spec/job-template.ts';
 import { outageGraceLabel } from '../spec/outage-label.ts';
@@ -30,6 +34,24 @@ function withSortedLists(spec: ServiceSpec): ServiceSpec {
   });
   return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec } };
 }
+
+/** Returns a spec without its replica count, and without the differences that clients introduce when they send it back. */
+function withoutCount(spec: ServiceSpec): object {
+  const { TaskTemplate, ...rest } = insertDefaults(withSortedPorts(withSortedLists(spec)));
+  const { Image, PullOptions } = TaskTemplate.ContainerSpec;
+  const ContainerSpec = {
+    ...TaskTemplate.ContainerSpec,
+    // the docker CLI rewrites the image's name in this form, and a new name is looked up again
+    Image: shortImageName(Image),
+    LocalImages: undefined,
+    PullOptions: isAnonymous(PullOptions?.RegistryAuth ?? '') ? undefined : PullOptions,
+  };
+  return { ...rest, Mode: undefined, TaskTemplate: { ...TaskTemplate, ContainerSpec } };
+}
+
+/** Whether two specs of a service differ in their replica counts at most. */
+export const isSameApartFromCount = (spec: ServiceSpec, other: ServiceSpec): boolean =>
+  sameData(withoutCount(spec), withoutCount(other));
 
 /**
  * Whether an update only adjusts the job's present run. Unless it is a one-off job, it still runs again as in Swarm if nothing has

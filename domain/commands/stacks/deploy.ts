@@ -172,7 +172,13 @@ export class Deploy {
     const TaskTemplate = this.#templateOf(given.spec, present);
     const body = { ...given, ...this.#body({ ...given.spec, TaskTemplate }) };
     const update = serviceUpdateWith((spec) => this.#interim.merged(spec));
-    if (present) draft.run(update, { ...body, id: present.id, version: present.meta.version });
+    if (present)
+      draft.run(update, {
+        ...body,
+        id: present.id,
+        version: present.meta.version,
+        byRelease: true,
+      });
     else draft.run(serviceCreate, body);
     // the same spec still runs a job again, and resumes a paused update
     const essence = (one?: Service): unknown =>

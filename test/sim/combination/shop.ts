@@ -54,8 +54,13 @@ export class Shop {
 
   /** Whether the application crashes for lack of a database that it can use. */
   get lacksDatabase(): boolean {
-    const isIncompatible = (task: Task): boolean => imageOf(task).startsWith('incompatible');
-    return this.isDatabaseAway || containersOf(this.#world, this.database).some(isIncompatible);
+    return this.isDatabaseAway || this.#isDatabaseIncompatible;
+  }
+
+  get #isDatabaseIncompatible(): boolean {
+    return containersOf(this.#world, this.database).some((task) =>
+      imageOf(task).startsWith('incompatible'),
+    );
   }
 
   deploy(image: string, flags: object = {}): void {
@@ -234,7 +239,7 @@ export class Shop {
     if (task.serviceId !== this.app.id || version.image !== imageOf(task)) return;
     version.since = undefined;
     // each of the two replicas has been restarted several times
-    const isLooping = ++version.crashes >= 8 && isOwnFault;
+    const isLooping = ++version.crashes >= 8 && isOwnFault && !this.#isDatabaseIncompatible;
     if (version.verdict !== 'bad') version.verdict = isLooping ? 'bad' : 'unknown';
   }
 

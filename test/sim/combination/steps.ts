@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import type { Service } from '../../../domain/model/objects.ts';
 import { planScale } from '../../../domain/orchestrate/autoscale.ts';
-import { planSleep, planWake } from '../../../domain/orchestrate/sleep.ts';
+import { planSleep, planWake, replicasOf } from '../../../domain/orchestrate/sleep.ts';
 import { isActive, isPaused } from '../../../domain/orchestrate/update-state.ts';
 import { Balance } from '../../../domain/schedule/balance.ts';
 import { scaleRuleOf } from '../../../domain/spec/scale-labels.ts';
@@ -12,11 +12,14 @@ import { reboot } from './reboot.ts';
 import { imageOf, replicasMax, type Scenario } from './scenario.ts';
 import { siteHosts } from './visitor.ts';
 
-/** A program's scale must neither resume an update nor change what a rollback restores. */
-function scaleOnBus(world: Scenario['world'], count: number): void {
+/**
+ * A scale must neither resume an update nor change what a rollback restores.
+ * @param sender the fields by which its sender marks it
+ */
+function scaleWeb(world: Scenario['world'], count: number, sender: object): void {
   const before = world.service('web');
   const spec = { ...before.spec, ...replicas(count) };
-  world.send('service.update', { id: 'web', version: before.meta.version, spec, isScale: true });
+  world.send('service.update', { id: 'web', version: before.meta.version, spec, ...sender });
   if (before.moving || !(isActive(before) || isPaused(before))) return;
   const updateOf = ({ updateStatus, previousSpec }: Service) => [
     updateStatus,
@@ -60,8 +63,9 @@ export const steps = {
   scale({ world, random, features }) {
     if (features.isGlobal) return;
     const count = random.int(0, replicasMax);
-    if (count % 2 === 0) world.request('web', replicas(count));
-    else scaleOnBus(world, count);
+    const isSame = count === replicasOf(world.service('web'));
+    const byCli = isSame ? { byScaleCommand: true } : {};
+    scaleWeb(world, count, count % 2 === 0 ? byCli : { isScale: true });
   },
   autoscale({ world, random }) {
     const [target] = scaleRuleOf(world.service('web').spec)?.targets ?? [];

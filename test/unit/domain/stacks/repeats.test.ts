@@ -90,3 +90,28 @@ test('a release says what it waits for during the ten seconds in which it watche
     ...Array(5).fill('verifying that the services stay up for 5 s'),
   ]);
 });
+
+test('a deploy of only another count leaves a paused update paused, and an unchanged deploy resumes it', () => {
+  const UpdateConfig = { Parallelism: 1 };
+  const broken = (count: number) => web({ ...replicas(count), UpdateConfig }, 'broken:2');
+  shop.deploy([web(replicas(3))]);
+  shop.deploy([broken(3)]);
+  const { updateStatus } = shop.service('web');
+  expect(shop.deploy([broken(4)]).outcome).toBe('failed');
+  expect(shop.service('web')).toMatchObject({
+    spec: replicas(4),
+    updateStatus: { ...updateStatus, state: 'paused' },
+  });
+  expect(shop.running()).toEqual(['web:1', 'web:1']);
+  shop.submit([broken(4)]);
+  expect(shop.service('web').updateStatus).toBeUndefined();
+});
+
+test('a deploy of only another count does not succeed through the rollback of a running update', () => {
+  const UpdateConfig = { Parallelism: 1, Monitor: 10e9, FailureAction: 'rollback' };
+  const crashing = (count: number) => web({ ...replicas(count), UpdateConfig }, 'crashing:2');
+  shop.deploy([web(replicas(3))]);
+  shop.submit([crashing(3)]);
+  shop.step();
+  expect(shop.deploy([crashing(4)], { replace: true }).outcome).toBe('failed');
+});
