@@ -22,7 +22,7 @@ has_tool() {
     seaweedfs) [ -x "$TOOLS/seaweedfs/bin/weed" ] ;;
     rest-server) [ -x "$NATSWARM_BIN/restic-rest-server" ] ;;
     postgres) compgen -G '/usr/lib/postgresql/*/bin/postgres' ;;
-    patroni) [ -x /usr/bin/patroni ] && [ -x /usr/bin/etcd ] && have etcdctl && /usr/bin/python3 -c 'import etcd' 2>/dev/null ;;
+    patroni) [ -x /usr/bin/patroni ] && [ -x /usr/bin/etcd ] && have etcdctl && have nano && have less && /usr/bin/python3 -c 'import etcd' 2>/dev/null ;;
     mariadb) [ -x /usr/sbin/mariadbd ] && have mariadb-check ;;
     ntfy) [ -x "$NATSWARM_BIN/ntfy" ] ;;
     smtp) /usr/bin/python3 -c 'import aiosmtpd' 2>/dev/null ;;
@@ -68,7 +68,7 @@ install_tool() (
     seaweedfs) from_conda seaweedfs seaweedfs ;;
     rest-server) unpack_from_suite restic-rest-server ;;
     postgres) with_no_service_start from_apt postgresql ;;
-    patroni) with_no_service_start from_apt patroni python3-etcd etcd-server etcd-client ;;
+    patroni) with_no_service_start from_apt patroni python3-etcd etcd-server etcd-client nano less ;;
     mariadb) from_apt mariadb-server-core mariadb-client-core ;;
     haproxy) with_no_service_start from_apt haproxy ;;
     dnsmasq) from_apt dnsmasq-base ;;

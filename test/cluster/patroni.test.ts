@@ -3,7 +3,7 @@
 
 import { afterAll, beforeAll, test as always, expect } from '@jest/globals';
 import { until } from '../support/engine.ts';
-import { prepareExample, WritingClient } from '../support/patroni.ts';
+import { prepareExample, pythonCommand, WritingClient } from '../support/patroni.ts';
 import { Bucket, enableRecovery, mustRunLong } from '../support/recovery-site.ts';
 import { type SshHost, type SshHosts, startSshHosts } from '../support/ssh-hosts.ts';
 import { canRunSystemd } from '../support/systemd-machine.ts';
@@ -129,6 +129,58 @@ test(
   },
   limitMs,
 );
+
+test('a new database knows the case of all letters', async () => {
+  expect(await sql(await primary(), "select 'Émile' ilike 'é%', upper('é')")).toBe('t|É');
+});
+
+test('its files have the owner that Debian has chosen for images without fixed IDs, so their volumes stay readable', async () => {
+  expect(await exec(await primary(), 'stat', '-c', '%u:%g', '/data/postgres')).toBe('102:104');
+});
+
+test('a parallel join can use more than 64 MB of shared memory', async () => {
+  const member = await primary();
+  const rows = "select n, repeat('x', 1000) || n as text from generate_series(1, 100000) n";
+  await sql(member, `create unlogged table wide as ${rows}; analyze wide`);
+  const plan = await sql(
+    member,
+    `set work_mem = '256MB'; set parallel_setup_cost = 0; set enable_mergejoin = off;
+    explain analyze select count(*) from wide a join wide b using (text)`,
+  );
+  await sql(member, 'drop table wide');
+  expect(Number(/Parallel Hash {2}.*\n.*Memory Usage: (\d+)kB/.exec(plan)?.[1])).toBeGreaterThan(
+    65_536,
+  );
+});
+
+test('a new HAProxy sends its first connections only to the primary', async () => {
+  // this container is on the cluster's network, and has nothing on HAProxy's port
+  const [member] = (await containersOf('etcd')) as [Container];
+  expect(await exec(member, ...pythonCommand('first-connections'))).toBe('primary');
+});
+
+test('edit-config opens an editor, and applies the change', async () => {
+  const member = await primary();
+  await exec(member, ...pythonCommand('edit-config'), 'master_start_timeout: 299');
+  expect(await exec(member, 'patronictl', 'show-config')).toContain('master_start_timeout: 299');
+});
+
+test('commits continue with one copy while both replicas are down', async () => {
+  const member = await primary();
+  const replicas = (await containersOf('db')).filter(({ id }) => id !== member.id);
+  for (const replica of replicas) {
+    // Patroni would start it again
+    await replica.host.must('docker', 'kill', '--signal=STOP', replica.id);
+    await exec(replica, 'pg_ctl', 'stop', '--no-wait', '--pgdata=/data/postgres');
+  }
+  const isAlone = async (): Promise<boolean> =>
+    (await sql(member, 'select count(*) from pg_stat_replication')) === '0';
+  await until(isAlone, 20_000, 'the replicas to stop');
+  await client.untilWritten();
+  expect(await isAlone()).toBe(true);
+  for (const { host, id } of replicas) await host.must('docker', 'kill', '--signal=CONT', id);
+  await untilWhole();
+});
 
 test(
   'an image change reaches all members',

@@ -13,20 +13,28 @@ import type { SshHosts } from './ssh-hosts.ts';
 const example = 'deploy/examples/postgres-ha';
 const fixtures = 'test/fixtures/patroni';
 
-/** Packs the programs of the Dockerfile's packages from this machine. Arguments: the archive, and PostgreSQL's programs. */
+/** Packs the programs of the Dockerfile's packages from this machine. Arguments: the archive, PostgreSQL's programs, and its user's `UID:GID`. */
 const pack = `set -e
 stage=$(mktemp -d) && trap 'rm -r $stage' EXIT
 mkdir -p $stage/{etc,tmp,usr/local/bin} && chmod 1777 $stage/tmp && chmod 755 $stage
 for dir in bin lib lib64; do ln -s usr/$dir $stage/$dir; done
-printf 'root:x:0:0::/:/bin/sh\\npostgres:x:999:999::/tmp:/bin/sh\\n' >$stage/etc/passwd
-programs="$1/* /usr/sbin/haproxy $(echo /usr/bin/{etcd,etcdctl,curl,python3,patroni,patronictl,sh,bash,tar,grep,hostname,getent,locale} \\
+printf 'root:x:0:0::/:/bin/sh\\npostgres:x:%s::/tmp:/bin/sh\\n' $2 >$stage/etc/passwd
+programs="$1/* /usr/sbin/haproxy $(echo /usr/bin/{etcd,etcdctl,curl,python3,patroni,patronictl,sh,bash,tar,grep,hostname,getent,locale,less,nano} \\
   /usr/bin/{cat,chmod,cut,install,ls,paste,sleep,sort,stat,tail,touch,wc})"
 python=$(/usr/bin/python3 -c 'import os; print(os.path.dirname(os.__file__))')
 packages=$(cd /usr/lib/python3/dist-packages && ls -d $PWD/{patroni,etcd,python_etcd,dns,psycopg2,psutil,yaml,_yaml,urllib3,six,click,colorama,prettytable,wcwidth,dateutil,cdiff,ydiff,pkg_resources}* 2>/dev/null) || true
 libraries=$(ldd $programs $(find $python/lib-dynload $packages -name '*.so') 2>/dev/null | grep -o '/lib[^ ]*[.]so[^ :]*\\s' | sort -u | sed 's,^,/usr,')
 tar -chf - --exclude=bitcode --exclude='llvmjit*' --exclude='config-3*' --exclude=test --exclude=sitecustomize.py \\
-  $programs $(ls $libraries 2>/dev/null) $python $packages $(dirname $1)/lib /usr/share/postgresql /usr/share/zoneinfo/UTC 2>/dev/null | tar -xC $stage
+  $programs $(ls $libraries 2>/dev/null) $python $packages $(dirname $1)/lib /usr/share/postgresql /usr/share/zoneinfo/UTC \\
+  /usr/lib/locale/C.utf8 /usr/lib/terminfo/x/xterm 2>/dev/null | tar -xC $stage
 tar -cf "$0" -C $stage .`;
+
+/** Returns the command that runs one of the test's Python programs in a container. */
+export const pythonCommand = (name: string): readonly string[] => [
+  '/usr/bin/python3',
+  '-c',
+  readProjectFile(`${fixtures}/${name}.py`),
+];
 
 /** What only the test needs: a published port for its client, and the watchers. */
 const override = {
@@ -34,7 +42,7 @@ const override = {
     postgres: { ports: ['5432:5432'] },
     watch: {
       image: 'packages',
-      command: ['/usr/bin/python3', '-c', readProjectFile(`${fixtures}/watch.py`)],
+      command: pythonCommand('watch'),
       networks: ['cluster', 'default'],
       ports: [{ target: 8_000, published: 8_000, mode: 'host' }],
       stop_grace_period: '0s',
@@ -49,12 +57,13 @@ const override = {
  */
 export async function prepareExample({ dir, laptop, all }: SshHosts): Promise<void> {
   const archive = join(dir, 'packages.tar');
-  await must([...BASH, pack, archive, postgresBin()]);
+  const dockerfile = readProjectFile(`${example}/Dockerfile`);
+  const ids = [/--uid (\d+)/, /--gid (\d+)/].map((flag) => flag.exec(dockerfile)?.[1]);
+  await must([...BASH, pack, archive, postgresBin(), ids.join(':')]);
   await Promise.all(
     all.slice(0, 4).map((host) => host.feed(archive, 'docker', 'import', '-', 'packages')),
   );
   await must(['cp', '-r', `${join(projectRoot, example)}/.`, join(laptop.home, 'project')]);
-  const dockerfile = readProjectFile(`${example}/Dockerfile`);
   await laptop.write('Dockerfile', dockerfile.slice(dockerfile.indexOf('FROM packages')));
   await laptop.write('compose.override.yaml', JSON.stringify(override));
   await must(['chown', '-R', `--reference=${laptop.home}`, laptop.home]);

@@ -17,6 +17,8 @@ services:
     networks: [cluster]
     volumes: [db:/data]
     secrets: [superuser-password, replication-password]
+    # Parallel queries share their hash tables there, and fail with Docker's default of 64 MB.
+    shm_size: 1gb
     stop_grace_period: 2m
     healthcheck:
       test: [CMD, check-db]

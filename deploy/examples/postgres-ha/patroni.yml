@@ -8,11 +8,12 @@ restapi:
   listen: 0.0.0.0:8008
 
 bootstrap:
-  initdb: [data-checksums, encoding: UTF8]
+  initdb: [data-checksums, encoding: UTF8, locale: C.UTF-8]
   # These settings apply at the first start. Change them later with "patronictl edit-config".
   dcs:
     loop_wait: 5
     # A commit returns only when a second member has it, and only that member can become the primary.
+    # While both replicas are down, commits continue with one copy. With synchronous_mode_strict, they would wait instead.
     synchronous_mode: true
     # The primary stays writable without etcd, as long as it reaches all members.
     failsafe_mode: true
