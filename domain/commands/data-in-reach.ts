@@ -10,7 +10,7 @@ import { type Claimant, localClaimsOf } from '../volumes/claims.ts';
 import { constraintsAllow } from '../volumes/homes.ts';
 import { pinnedPathsOf, waysToUnpin } from '../volumes/host-paths.ts';
 import { wayToMoveCopy } from '../volumes/outage.ts';
-import { dataName } from '../volumes/own-data.ts';
+import { dataName } from '../volumes/exclusive-data.ts';
 
 /**
  * Refuses an update whose constraints would stop a running task, although its successor can run only on that node. A replica that is

@@ -4,7 +4,7 @@ import type { UpdateConfig } from '../model/spec.ts';
 import { isMemberSpec } from '../spec/quorum-label.ts';
 import { updateWindowsOf } from '../spec/window-labels.ts';
 import type { View } from '../store/view.ts';
-import { exclusiveDataOf } from '../volumes/own-data.ts';
+import { exclusiveDataOf } from '../volumes/exclusive-data.ts';
 
 /** The settings of the running update or rollback, with Swarm's defaults. Times in ms. */
 export interface Rollout {

@@ -9,7 +9,7 @@ import { awaitsConsent, consentAdvice } from '../backups/backup.ts';
 import { localMountsOf, presentUsers, volumePolicyOf } from '../volumes/claims.ts';
 import { copiesIn, hostOfCopy, replacedSets } from '../volumes/copies.ts';
 import { volumeWord } from '../volumes/directories.ts';
-import { exclusiveDataOf } from '../volumes/own-data.ts';
+import { exclusiveDataOf } from '../volumes/exclusive-data.ts';
 
 const wantsOverlap = ({ spec }: Draft<'service'>): boolean =>
   [spec.UpdateConfig?.Order, spec.RollbackConfig?.Order].includes('start-first') &&

@@ -1,22 +1,9 @@
 import type { Draft } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
-import {
-  type Claimant,
-  firstSlotOf,
-  localClaimsOf,
-  waitsForData,
-  writtenVolumesOf,
-} from './claims.ts';
+import { firstSlotOf, waitsForData, writtenVolumesOf } from './claims.ts';
 import { directoryNamesOf, isDirectory, volumeWord } from './directories.ts';
-import { pinnedPathsOf, pinnedPathsOfService } from './host-paths.ts';
+import { pinnedPathsOfService } from './host-paths.ts';
 import { mountsOf } from './mounts.ts';
-
-/* Questions about all of a replica's local data: named volumes, tracked directories and host paths. */
-
-/** Whether the slot can run only where its data is. */
-export const isPinnedToData = (view: View, slot: Claimant): boolean =>
-  localClaimsOf(view, slot).some(({ isPinned }) => isPinned) ||
-  pinnedPathsOf(view, slot).length > 0;
 
 /** `volume data`, or the path of a tracked directory. */
 export const dataName = (name: string): string =>
