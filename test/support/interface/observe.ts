@@ -34,6 +34,9 @@ const jsonPaths = [
   '/natswarm/volumes/data',
 ];
 
+/** Of the Compose fixtures. A deploy is refused without them. */
+const externalVolumes = ['certificates', 'sentry-data'];
+
 /** @param routes the `METHOD /path` to ask for */
 export function observe(entry: string, routes: readonly string[]): Promise<Facts> {
   const observeSwarm = async (manager: OneManager): Promise<Facts> => {
@@ -44,6 +47,7 @@ export function observe(entry: string, routes: readonly string[]): Promise<Facts
     const host = `--host=unix://${daemon.socket}`;
     const commands = await commandFacts(entry, dir);
     const nodeId = await daemon.mustDocker('info', '--format={{.Swarm.NodeID}}');
+    for (const name of externalVolumes) await engine.mustDocker('volume', 'create', name);
     const [stacks] = await Promise.all([
       'command natswarm deploy' in commands
         ? composeFacts({ entry, socket: daemon.socket, nodeId, dir })
