@@ -264,6 +264,10 @@ export function restoredTo(
   service: Service,
   previousSpec: ServiceSpec,
 ): Change {
+  // undoing a scale must not resume a paused update either
+  const undoesScale = isPaused(service) && isSameApartFromCount(previousSpec, service.spec);
+  const scaled = undoesScale ? scaledDuringUpdate(view, service, previousSpec) : undefined;
+  if (scaled) return { op: 'patch', kind: 'service', id: service.id, fields: scaled };
   const fields = rolledBack(view, { ...service, previousSpec }, service.spec, ctx);
   const restoredVersion = service.specVersion + 1;
   const change = withFields(service, { ...fields, restoredVersion }, ctx.now);

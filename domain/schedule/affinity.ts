@@ -149,18 +149,7 @@ export function affinityOf(
       ...wishes.filter((wish) => wish.length > 0).map((wish) => [...wish, ...required]),
       required,
     ],
-    explain(nodes) {
-      const refusalOf = ({ nodeId }: { readonly nodeId: string }): string | undefined => {
-        const host = nodes.host(nodeId);
-        return host && explainRefusal(required, host);
-      };
-      const [need] = pinned;
-      const [copy] = need?.copies ?? [];
-      // after a restore or a release of the volume, only the path is in the way
-      const path = paths.find(({ nodeId }) => nodeId !== copy?.nodeId);
-      if (path) return pathProblem(view, path, refusalOf(path));
-      return need && copy && claimProblem(view, need, copy, refusalOf(copy));
-    },
+    explain: (nodes) => explainPins(view, pinned, paths, required, nodes),
     take(nodeId) {
       if (!backupPlanOf(task.spec)) for (const need of needs) homes.bind(need, nodeId);
       return {
@@ -170,6 +159,25 @@ export function affinityOf(
       };
     },
   };
+}
+
+/** Explains why the task cannot run on the node with its data. */
+function explainPins(
+  view: View,
+  [need]: readonly Need[],
+  paths: readonly PinnedPath[],
+  required: readonly Filter[],
+  nodes: NodeSet,
+): string | undefined {
+  const refusalOf = ({ nodeId }: { readonly nodeId: string }): string | undefined => {
+    const host = nodes.host(nodeId);
+    return host && explainRefusal(required, host);
+  };
+  const [copy] = need?.copies ?? [];
+  // after a restore or a release of the volume, only the path is in the way
+  const path = paths.find(({ nodeId }) => nodeId !== copy?.nodeId);
+  if (path) return pathProblem(view, path, refusalOf(path));
+  return need && copy && claimProblem(view, need, copy, refusalOf(copy));
 }
 
 /** Whether an earlier task of the slot is still stopping. It may take longer than an update waits for it. */

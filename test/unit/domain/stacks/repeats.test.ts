@@ -115,3 +115,14 @@ test('a deploy of only another count does not succeed through the rollback of a 
   shop.step();
   expect(shop.deploy([crashing(4)], { replace: true }).outcome).toBe('failed');
 });
+
+test('the automatic rollback of a deploy of only another count leaves a paused update paused too', () => {
+  const UpdateConfig = { Parallelism: 1 };
+  const broken = (count: number) => web({ ...replicas(count), UpdateConfig }, 'broken:2');
+  shop.deploy([web(replicas(3))]);
+  shop.deploy([broken(3)]);
+  const { updateStatus, previousSpec } = shop.service('web');
+  expect(shop.deploy([broken(4)], { rollbackOnFailure: true }).outcome).toBe('failed');
+  expect(shop.service('web')).toMatchObject({ spec: replicas(3), updateStatus, previousSpec });
+  expect(shop.running()).toEqual(['web:1', 'web:1']);
+});
