@@ -77,7 +77,7 @@ function refusalText({ service, path, inProject }: ProjectMount, origin: Origin)
   const startEmpty =
     record && !isInUse
       ? `run "natswarm volume release ${record.Path}"`
-      : `deploy with --allow-unsafe. If it never needs its data or a backup, add "./${inProject}=none" to the label ${directoriesLabel} in deploy.labels`;
+      : `deploy with --allow-unsafe. If it never needs its data or a backup, add "${inProject.startsWith('../') ? '' : './'}${inProject}=none" to the label ${directoriesLabel} in deploy.labels`;
   return `${service}: ${path} is missing or empty, and the data is in ${origin.path} on node ${hostname}. Deploy from that checkout, or copy the data here while the service is stopped. To start empty, ${startEmpty}.`;
 }
 
@@ -95,8 +95,9 @@ async function lacksData(path: string, { holdsNothing }: Swarm): Promise<boolean
 function projectMounts(
   { services = {} }: ComposeProject,
   volumes: readonly DirectoryVolume[],
-  { stack, projectDir, tracked }: Swarm,
+  swarm: Swarm,
 ): readonly ProjectMount[] {
+  const { stack, projectDir, tracked } = swarm;
   const excluded = Object.values(services)
     .flatMap(({ deploy }) => directoriesIn(deploy?.labels))
     .filter(({ method }) => method === 'none')
@@ -112,7 +113,9 @@ function projectMounts(
   };
   return Object.entries(services).flatMap(([service, { volumes: mounts = [] }]) =>
     mounts.flatMap((mount) => {
-      const place = mount.read_only ? undefined : placeOf(mount);
+      const place = mount.read_only
+        ? undefined
+        : (placeOf(mount) ?? besideProject(service, mount, swarm));
       if (place === undefined || excluded.some((dir) => isWithin(place.path, dir))) return [];
       return { ...place, service, target: mount.target ?? '' };
     }),
@@ -121,6 +124,22 @@ function projectMounts(
 
 const deployedMounts = (service: ApiService | undefined) =>
   service?.Spec.TaskTemplate.ContainerSpec?.Mounts ?? [];
+
+/** A path such as `../data` is outside of the project, but differs between checkouts too: the deployed service has it under another parent. */
+function besideProject(
+  service: string,
+  mount: ComposeMount,
+  swarm: Swarm,
+): Pick<ProjectMount, 'path' | 'inProject'> | undefined {
+  if (mount.type !== 'bind' || swarm.here === undefined) return undefined;
+  const path = pathOfMount(mount);
+  const inProject = relative(swarm.projectDir, path);
+  const [change] = changedMounts(deployedMounts(deployedAs(swarm, service)), [
+    { Source: path, Target: mount.target ?? '' },
+  ]);
+  const tail = inProject.replace(/^(?:\.\.\/)+/, '/');
+  return tail !== inProject && change?.from.endsWith(tail) ? { path, inProject } : undefined;
+}
 
 function originsOf(
   mount: ProjectMount,

@@ -9,6 +9,8 @@ export const volumeLimits = {
   /** Bind mounts on local disks that are recorded for one service, and the length of their paths. */
   hostPathsMax: 256,
   hostPathLengthMax: 1_024,
+  /** Removed services whose bind mounts stay recorded. */
+  removedHostPathsMax: 1_000,
   /** Tracked for each slot. */
   anonymousVolumesMax: 16,
   /** Fingerprints that a volume's record keeps of the project files with which it was filled. */

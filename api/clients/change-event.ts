@@ -48,6 +48,7 @@ export function changeEvent(change: Applied, isCommanded = false): BusEvent | un
       return isCommanded ? namedEvent(change.kind, change.id, lifecycle(change)) : undefined;
     case 'actor':
     case 'alerting':
+    case 'hostPaths':
     case 'lease':
     case 'recovery':
     case 'request':

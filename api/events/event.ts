@@ -35,9 +35,9 @@ function serviceEvent(change: AppliedTo<'service'>, now: number): SwarmEvent | u
   return { type: 'service', ...lifecycle(change, now), attributes };
 }
 
-/** Whether only natswarm's own notes have changed. Swarm keeps those of its updater in its leader's memory. */
+/** Whether only the updater's own notes have changed; Swarm keeps those in its leader's memory. */
 const isSilent = (before: Service, after: Service): boolean =>
-  (before.updateProgress !== after.updateProgress || before.hostPaths !== after.hostPaths) &&
+  before.updateProgress !== after.updateProgress &&
   before.spec === after.spec &&
   before.specVersion === after.specVersion &&
   before.updateStatus === after.updateStatus;

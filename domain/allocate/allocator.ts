@@ -138,6 +138,7 @@ export class Allocator {
       case 'domain':
       case 'proxy':
       case 'alerting':
+      case 'hostPaths':
       case 'release':
       case 'recovery':
       case 'registry':

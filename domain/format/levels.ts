@@ -94,7 +94,7 @@ export const featureLevels: readonly { readonly level: number; readonly adds: st
   { level: quorumLevel, adds: 'replicated databases that keep their quorum' },
   {
     level: safeDefaultsLevel,
-    adds: 'replicas that wait for their data by default, and members that outlast a failing health check',
+    adds: 'replicas that stay with their bind mounts, and members that outlast a failing health check',
   },
 ];
 export const newestLevel = Math.max(...featureLevels.map(({ level }) => level));

@@ -7,6 +7,7 @@ import type { Alerting } from '../model/alerting.ts';
 import type { Recovery } from '../model/recovery.ts';
 import type { Release } from '../model/release.ts';
 import type { ClusterVolume } from '../model/volume.ts';
+import type { HostPaths } from '../model/host-path.ts';
 import type { VolumeHome } from '../model/volume-home.ts';
 import { actorKind } from './actor.ts';
 import { type KindRow, kindRow } from './kind.ts';
@@ -45,6 +46,7 @@ export const table = {
       transfer: ({ transfer }) => transfer?.id,
     },
   }),
+  hostPaths: kindRow<HostPaths>()({ hasVersionOfSpec: false, indexes: {} }),
   lease: leaseKind,
   network: kindRow<Network>()({
     hasVersionOfSpec: false,

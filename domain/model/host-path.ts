@@ -1,3 +1,13 @@
+import type { Stored } from './objects.ts';
+
+/** Where a service's replicas have written to local disks through bind mounts. Like the home of a volume, it outlives the service. */
+export interface HostPaths extends Stored {
+  /** The service's name. */
+  readonly id: string;
+  /** The oldest first. */
+  readonly paths: readonly HostPath[];
+}
+
 /** A writable bind mount whose node has reported it on a local disk. The swarm neither tracks nor backs up its files. */
 export interface HostPath {
   /** The replica that has written to it. */

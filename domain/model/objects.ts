@@ -1,6 +1,5 @@
 import type { OldReservation } from './needs.ts';
 import type { FailedStart, JobDispatch, MissingBuild } from './job-dispatch.ts';
-import type { HostPath } from './host-path.ts';
 import type { FoundPort, TaskSockets } from './sockets.ts';
 import type { DesiredState } from '../task-state.ts';
 import type {
@@ -292,8 +291,6 @@ export interface Service extends Stored {
   readonly restoredVersion?: number;
   /** Tasks to move to other nodes. The running update replaces them although their spec is current. */
   readonly moving?: readonly string[];
-  /** Where its replicas have written to local disks through bind mounts, the oldest first. Read it with `pinnedPathsOf`. */
-  readonly hostPaths?: readonly HostPath[];
   /** When the last run of a job began, ms. */
   readonly executedAt?: number;
   /** The `specVersion` with which the last run of a scheduled job began, or 0 before the first run. Without it, each version is a run. */

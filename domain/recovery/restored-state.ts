@@ -43,6 +43,8 @@ export function restoredState(view: View, restored: Restored): Objects {
     service: services.map((service) => restoredService(view, service, restored)),
     task: services.flatMap((service) => keptTasks(view, service)),
     home: lostVolumes(view).map((home) => lostHome(view, home, restore)),
+    // no backup has these files, and the restore reports that
+    hostPaths: [],
     // a rollback in a drill would bring back what the drill leaves out
     release: restore.isDrill ? [] : all.release.map(restoredRelease),
     // their storage belongs to the real swarm, and a drill must not attach or delete it
@@ -102,8 +104,6 @@ function restoredService(view: View, service: Service, { restore, now }: Restore
     spec: { ...spec, TaskTemplate },
     nextRunAt: undefined,
     moving: undefined,
-    // no backup has these files, and the restore reports that
-    hostPaths: undefined,
     ...(dropsRun(view, service) && { runVersion: 0 }),
     ...interruptedJob(service, now),
   });

@@ -3,7 +3,7 @@
  *
  * 1. Each replacement records the reservation of its predecessor. The task history may be too short to show it.
  * 2. A pinned replica keeps it against equal and lower priorities, and a member of a replicated database against all.
- * 3. It lasts until the replacement is assigned. What a rollback would need again lasts until the update is complete.
+ * 3. It lasts until the replacement is assigned. What a rollback would need again lasts until the new version has proven itself.
  * 4. It ends if the replica cannot return: it is removed, its data has left the node, or its constraints exclude the node.
  */
 import { isUpdateActive, isUpdatePaused } from '../model/convergence.ts';
@@ -35,13 +35,13 @@ export function keptAgainst(view: View, task: Task, nodeId: string): number | un
 }
 
 /**
- * Returns until when a rollback is to be expected, ms. A repeated deploy clears the status of a failed update and replaces no task,
- * so without a status the task has to prove itself.
+ * Returns until when a rollback is to be expected, ms. The task has to prove itself even after its update, because a release watches it
+ * for longer, and a repeated deploy clears the status of a failed update.
  */
 export function rollbackExpectedUntil({ updateStatus }: Service, task: Task): number {
   const { state } = updateStatus ?? {};
   if (isUpdateActive(state) || isUpdatePaused(state)) return Number.POSITIVE_INFINITY;
-  if (state !== undefined || !isWanted(task.desired)) return 0;
+  if (state === 'rollback_completed' || !isWanted(task.desired)) return 0;
   return provenAt(task);
 }
 

@@ -1,3 +1,4 @@
+import { levelOf, safeDefaultsLevel } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import type { HostPath, PathStorage } from '../model/host-path.ts';
 import type { Service, Task } from '../model/objects.ts';
@@ -10,21 +11,25 @@ import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { dataPathsOf } from '../volumes/bound-data.ts';
 import { stableName } from '../volumes/claims.ts';
+import { directoryNamesOf } from '../volumes/directories.ts';
 import { overlaps, writtenPathsOf } from '../volumes/host-paths.ts';
 
 /*
- * Keeps `Service.hostPaths` in line with where the replicas run. The rules:
+ * Keeps the records of host paths in line with where the replicas run. The rules:
  *
  * 1. A path is recorded once its task has started, and its node has reported a local disk.
  * 2. It must be that replica's own. Replicas that mount the same path are interchangeable, unless they are members of a database.
  * 3. The record follows the replica under every policy, so that it is never outdated when a label changes.
- * 4. It outlasts the replica and the mount, so that scaling up and rolling back find the files again.
+ * 4. A tracked directory has its home instead, which commands can move.
+ * 5. It outlasts the replica, the mount and the service, so that a scale, a rollback and a new deploy find the files again.
  */
 
 /** A cheap test for whether the service can have records. */
-export const mayHaveHostPaths = ({ spec, hostPaths }: Service): boolean =>
-  hostPaths !== undefined ||
-  (spec.Mode?.Replicated !== undefined && dataPathsOf(spec.TaskTemplate).length > 0);
+export const mayHaveHostPaths = ({ spec }: Service): boolean =>
+  spec.Mode?.Replicated !== undefined && dataPathsOf(spec.TaskTemplate).length > 0;
+
+const recordedFor = (view: View, name: string): readonly HostPath[] =>
+  view.get('hostPaths', name)?.paths ?? [];
 
 /** The paths that a started task writes to, and that no other replica shares. */
 export interface PathUse {
@@ -36,11 +41,11 @@ const isStarted = ({ desired, status }: Task): boolean =>
   isWanted(desired) && (status.state === 'starting' || status.state === 'running');
 
 /** Rule 2. A replica that is recorded stays so after the service is scaled up. */
-function ownPathsOf({ spec, hostPaths = [] }: Service, task: Task): readonly string[] {
+function ownPathsOf(view: View, { spec }: Service, task: Task): readonly string[] {
   const ownsAll =
     spec.Mode.Replicated?.Replicas === 1 ||
     isMemberSpec(spec) ||
-    hostPaths.some(({ slot }) => slot === task.slot);
+    recordedFor(view, spec.Name).some(({ slot }) => slot === task.slot);
   const neighbour = { ...task, slot: task.slot + 1 };
   const isPerSlot = (source: string): boolean =>
     stableName(source, task) !== stableName(source, neighbour);
@@ -52,35 +57,69 @@ function ownPathsOf({ spec, hostPaths = [] }: Service, task: Task): readonly str
 
 /** Returns the use of each slot's newest started task. */
 export function pathUsesOf(view: View, service: Service): readonly PathUse[] {
+  if (levelOf(view.cluster()) < safeDefaultsLevel) return [];
   const started = [...view.tasksOfService(service.id)]
     .filter(isStarted)
     .sort((a, b) => a.meta.createdAt - b.meta.createdAt);
   return [...new Map(started.map((task) => [task.slot, task])).values()]
-    .map((task) => ({ task, paths: ownPathsOf(service, task) }))
+    .map((task) => ({ task, paths: ownPathsOf(view, service, task) }))
     .filter(({ paths }) => paths.length > 0);
 }
 
 /** What the task's node has reported about one of its paths. */
 export type StorageReports = (task: Task, path: string) => PathStorage;
 
+/** @param services those for which `mayHaveHostPaths` holds */
 export function planHostPaths(
   view: View,
-  service: Service,
+  services: readonly Service[],
   storageOf: StorageReports,
 ): readonly Change[] {
-  const before = service.hostPaths ?? [];
-  let records = before.map((one) =>
-    view.node(one.nodeId)?.spec.Availability === 'active'
-      ? compact({ ...one, isAbandoned: undefined })
-      : one,
+  const uses = new Map(services.map((service) => [service.spec.Name, pathUsesOf(view, service)]));
+  const stored = [...view.list('hostPaths')];
+  const expired = stored
+    .filter(({ id }) => view.serviceByName(id) === undefined)
+    .sort((a, b) => b.meta.updatedAt - a.meta.updatedAt)
+    .slice(limits.removedHostPathsMax);
+  return [...new Set([...uses.keys(), ...stored.map(({ id }) => id)])].flatMap(
+    (id): readonly Change[] => {
+      const isExpired = expired.some((one) => one.id === id);
+      const paths = isExpired ? [] : nextPaths(view, id, uses.get(id) ?? [], storageOf);
+      if (sameData(paths, recordedFor(view, id))) return [];
+      return paths.length > 0
+        ? [{ op: 'put', kind: 'hostPaths', object: { id, paths } }]
+        : [{ op: 'delete', kind: 'hostPaths', id }];
+    },
   );
-  const uses = pathUsesOf(view, service);
+}
+
+function nextPaths(
+  view: View,
+  name: string,
+  uses: readonly PathUse[],
+  storageOf: StorageReports,
+): readonly HostPath[] {
+  const service = view.serviceByName(name);
+  let records = recordedFor(view, name)
+    // once the service and the node are both gone, nobody waits for the files
+    .filter(({ nodeId }) => view.node(nodeId) ?? service)
+    .map((one) =>
+      view.node(one.nodeId)?.spec.Availability === 'active'
+        ? compact({ ...one, isAbandoned: undefined })
+        : one,
+    );
+  const isTracked = (Source: string): boolean =>
+    directoryNamesOf(service?.spec.Labels, [{ Type: 'bind', Source }]).length > 0;
   for (const { task, paths } of uses)
-    for (const path of paths) records = withUse(view, records, task, path, storageOf(task, path));
-  records = bounded(records, uses);
-  return sameData(records, before)
-    ? []
-    : [patchOf('service', service.id, { hostPaths: records.length > 0 ? records : undefined })];
+    for (const path of paths)
+      records = withUse(
+        view,
+        records,
+        task,
+        path,
+        isTracked(path) ? 'other' : storageOf(task, path),
+      );
+  return bounded(records, uses);
 }
 
 function withUse(
@@ -111,11 +150,11 @@ function bounded(records: readonly HostPath[], uses: readonly PathUse[]): HostPa
 
 /** Lets the replicas leave the files that they have on this node. */
 export const abandonedOn = (view: View, nodeId: string): readonly Change[] =>
-  [...view.list('service')]
-    .filter(({ hostPaths = [] }) => hostPaths.some((one) => one.nodeId === nodeId))
-    .map(({ id, hostPaths = [] }) =>
-      patchOf('service', id, {
-        hostPaths: hostPaths.map((one) =>
+  [...view.list('hostPaths')]
+    .filter(({ paths }) => paths.some((one) => one.nodeId === nodeId))
+    .map(({ id, paths }) =>
+      patchOf('hostPaths', id, {
+        paths: paths.map((one) =>
           one.nodeId === nodeId ? { ...one, isAbandoned: true as const } : one,
         ),
       }),

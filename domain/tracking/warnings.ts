@@ -1,4 +1,3 @@
-import { isGlobal } from '../model/mode.ts';
 import { isMemberSpec } from '../spec/quorum-label.ts';
 import { volumeLabels } from '../spec/volume-labels.ts';
 import type { Draft } from '../store/changes.ts';
@@ -6,7 +5,7 @@ import type { Home } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
 import { awaitsConsent, consentAdvice } from '../backups/backup.ts';
-import { localMountsOf, presentUsers, volumePolicyOf } from '../volumes/claims.ts';
+import { chosenPolicyOf, localMountsOf, presentUsers } from '../volumes/claims.ts';
 import { copiesIn, hostOfCopy, replacedSets } from '../volumes/copies.ts';
 import { volumeWord } from '../volumes/directories.ts';
 import { exclusiveDataOf } from '../volumes/exclusive-data.ts';
@@ -28,7 +27,7 @@ export function startFirstWarnings(view: View, service: Draft<'service'>): reado
 function overlapWarnings(view: View, service: Draft<'service'>): readonly string[] {
   const { Name, TaskTemplate } = service.spec;
   if (!wantsOverlap(service)) return [];
-  if (!isGlobal(service) && volumePolicyOf(view, service) !== 'prefer') return [];
+  if (chosenPolicyOf(view, service) !== 'prefer') return [];
   return localMountsOf(TaskTemplate)
     .filter(({ ReadOnly }) => !ReadOnly)
     .map(

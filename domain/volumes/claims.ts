@@ -86,14 +86,20 @@ export const sidecarsOf = (view: View, serviceName: string): readonly Service[] 
  */
 export type EffectivePolicy = VolumePolicy | 'default';
 
+/** The policy in the service's label, or else in the swarm's. */
+export const chosenPolicyOf = (
+  view: View,
+  { spec }: Pick<Service, 'spec'>,
+): VolumePolicy | undefined =>
+  volumePolicyIn(spec.Labels) ?? volumePolicyIn(view.cluster()?.spec.Labels);
+
 /** The service's present policy applies to all of its tasks, so a new one takes effect without a restart. */
 export function volumePolicyOf(view: View, service: Pick<Service, 'spec'>): EffectivePolicy {
   if (isGlobal(service) || !tracksVolumes(view)) return 'any';
-  const { Labels: labels, Mode, TaskTemplate } = service.spec;
+  const { Mode, TaskTemplate } = service.spec;
   if (backupPlanOf(TaskTemplate)) return 'pinned';
   const unlabelled = isJob(service) ? 'prefer' : 'default';
-  const policy =
-    volumePolicyIn(labels) ?? volumePolicyIn(view.cluster()?.spec.Labels) ?? unlabelled;
+  const policy = chosenPolicyOf(view, service) ?? unlabelled;
   const slots = Mode.Replicated?.Replicas ?? Mode.ReplicatedJob?.TotalCompletions ?? 1;
   return policy !== 'pinned' && slots > limits.volumeUsersMax ? 'any' : policy;
 }

@@ -1,6 +1,7 @@
+import { isGlobal, isJob } from '../model/mode.ts';
 import type { Draft } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
-import { firstSlotOf, waitsForData, writtenVolumesOf } from './claims.ts';
+import { chosenPolicyOf, firstSlotOf, waitsForData, writtenVolumesOf } from './claims.ts';
 import { directoryNamesOf, isDirectory, volumeWord } from './directories.ts';
 import { pinnedPathsOfService } from './host-paths.ts';
 import { mountsOf } from './mounts.ts';
@@ -11,7 +12,11 @@ export const dataName = (name: string): string =>
 
 /** Names the data that the old and the new task of a slot must not write to at once; undefined if they may overlap. */
 export function exclusiveDataOf(view: View, service: Draft<'service'>): string | undefined {
-  if (service.spec.Mode.Replicated === undefined || !waitsForData(view, service)) return undefined;
+  // the volumes of a global service are not tracked, but its old and new task share them too
+  const isProtected = isGlobal(service)
+    ? (chosenPolicyOf(view, service) ?? 'pinned') === 'pinned'
+    : waitsForData(view, service);
+  if (!isProtected || isJob(service)) return undefined;
   const writable = mountsOf(service).filter(({ ReadOnly }) => !ReadOnly);
   const [name] = [
     ...writtenVolumesOf(firstSlotOf(service)),

@@ -14,8 +14,8 @@ import {
 import { conditionOf } from './notices.ts';
 
 /*
- * A replica stays on the node whose local disk has the files of its writable bind mounts. The service records where that is
- * (`domain/tracking/host-paths.ts`), and its labels decide whether the record counts.
+ * A replica stays on the node whose local disk has the files of its writable bind mounts. The swarm records where that is
+ * (`domain/tracking/host-paths.ts`), and the service's labels decide whether the record counts.
  */
 
 /** A writable bind mount that may hold data. */
@@ -46,9 +46,11 @@ export const pinnedPathsOf = (view: View, task: Claimant): readonly PinnedPath[]
 
 /** A path in the label `natswarm.directories` is either tracked or excluded, so its record does not count. */
 function pinsOf(view: View, service: Draft<'service'>, slot: Claimant): readonly PinnedPath[] {
-  if (service.hostPaths === undefined || !waitsForData(view, service)) return [];
+  const { paths } = view.get('hostPaths', service.spec.Name) ?? {};
+  if (paths === undefined || !service.spec.Mode.Replicated || !waitsForData(view, service))
+    return [];
   const listed = directoriesIn(service.spec.Labels);
-  const recorded = service.hostPaths.filter((one) => one.slot === slot.slot && !one.isAbandoned);
+  const recorded = paths.filter((one) => one.slot === slot.slot && !one.isAbandoned);
   return writtenPathsOf(slot)
     .filter(({ source }) => !directoryOfMount(listed, { Type: 'bind', Source: source }))
     .flatMap((written) => {
@@ -62,7 +64,9 @@ export const pinnedPathsOfService = (
   view: View,
   service: Draft<'service'>,
 ): readonly PinnedPath[] =>
-  service.hostPaths ? claimantsOf(service).flatMap((slot) => pinsOf(view, service, slot)) : [];
+  view.get('hostPaths', service.spec.Name)
+    ? claimantsOf(service).flatMap((slot) => pinsOf(view, service, slot))
+    : [];
 
 export const hostOfPath = (view: View, { nodeId, hostname }: HostPath): string =>
   view.node(nodeId)?.description?.hostname ?? hostname;

@@ -24,6 +24,12 @@ export function awaitedUntil(node: Node | undefined): number {
 
 const isSplit = (view: View, id: string): boolean => homesOf(view.get('home', id)).length > 1;
 
+/** Whether each node has the data of other replicas under this name, so that no move has a target. */
+const hasHomeEverywhere = (view: View, id: string): boolean =>
+  isSplit(view, id) &&
+  homesOf(view.get('home', id)).filter(({ nodeId }) => view.node(nodeId)).length ===
+    view.count('node');
+
 /** Why a task cannot run where its volume is, and the ways out. */
 export function homeProblem(view: View, id: string, copy: VolumeCopy, refusal?: string): string {
   const [node, name] = [view.node(copy.nodeId), volumeWord(id)];
@@ -33,7 +39,7 @@ export function homeProblem(view: View, id: string, copy: VolumeCopy, refusal?: 
     id,
     isSplit(view, id) ? ` --node ${hostOfCopy(view, copy)}` : '',
   );
-  const move = wayToMoveCopy(view, id, copy);
+  const move = hasHomeEverywhere(view, id) ? '' : `, or ${wayToMoveCopy(view, id, copy)}`;
   if (node === undefined) {
     const hasRejoined = [...view.list('node')].some(
       (one) => one.description?.hostname === copy.hostname,
@@ -47,8 +53,8 @@ export function homeProblem(view: View, id: string, copy: VolumeCopy, refusal?: 
     return `${where}, which is down: bring it back, ${canRefill(view, id) ? 'or ' : ''}${replace}`;
   const { Availability } = node.spec;
   if (Availability === 'active')
-    return `${where}, which does not fit (${refusal}): change the service, or ${move}`;
-  return `${where}, which is ${Availability === 'drain' ? 'drained' : 'paused'}: activate it, or ${move}`;
+    return `${where}, which does not fit (${refusal}): change the service${move}`;
+  return `${where}, which is ${Availability === 'drain' ? 'drained' : 'paused'}: activate it${move}`;
 }
 
 /** Returns `homeProblem` for a replica. Users who have chosen no policy also learn how to let it start without its data. */

@@ -247,6 +247,12 @@ describe.each([
     expect(events.split('\n')).toEqual(['die', 'start', 'die', 'start']);
   });
 
+  test('a stack that is removed and deployed again returns to its rows', async () => {
+    await manager.mustDocker('stack', 'rm', '--detach=false', stack);
+    expect(await deploy({ release: 3 })).toMatchObject({ code: 0 });
+    await expectRowsOn(home);
+  });
+
   test('it waits for its drained node', async () => {
     await setAvailability(home, 'drain');
     await untilWaiting(service, new RegExp(`node ${home.name}, which is drained`));

@@ -36,6 +36,7 @@ const packr = new Packr({ useRecords: false, moreTypes: false });
 const withoutNewKinds = ({
   volume,
   home,
+  hostPaths,
   recovery,
   alerting,
   release,
@@ -44,6 +45,7 @@ const withoutNewKinds = ({
   ...objects,
   ...(volume.length > 0 && { volume }),
   ...(home.length > 0 && { home }),
+  ...(hostPaths.length > 0 && { hostPaths }),
   ...(recovery.length > 0 && { recovery }),
   ...(alerting.length > 0 && { alerting }),
   ...(release.length > 0 && { release }),

@@ -322,6 +322,7 @@ function changeText({ kind, id, before, after }: Applied): string {
     case 'domain':
     case 'proxy':
     case 'alerting':
+    case 'hostPaths':
     case 'release':
     case 'recovery':
     case 'registry':

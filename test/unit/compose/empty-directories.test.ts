@@ -50,6 +50,8 @@ interface Case {
   readonly mount?: Partial<ComposeMount>;
   readonly label?: string;
   readonly isRemote?: boolean;
+  /** The Compose file is in a subdirectory, and mounts `../data`. */
+  readonly isBeside?: boolean;
   /** The nodes report that the earlier directory is empty. */
   readonly isAbsent?: boolean;
 }
@@ -59,7 +61,13 @@ function check(given: Case): Promise<void> {
   const source = dataOf(checkout);
   const mount = given.isRemote
     ? { type: 'volume', source: 'dir-data', target: '/d' }
-    : { type: 'bind', source, target: '/d', 'x-project-path': 'data', ...given.mount };
+    : {
+        type: 'bind',
+        source,
+        target: '/d',
+        ...(!given.isBeside && { 'x-project-path': 'data' }),
+        ...given.mount,
+      };
   const db = { volumes: [mount], deploy: { labels: { 'natswarm.directories': label } } };
   const Mounts = [{ Type: 'bind', Source: dataOf(deployed ?? ''), Target: '/d' }];
   const service = { Spec: { Name: 'shop_db', TaskTemplate: { ContainerSpec: { Mounts } } } };
@@ -69,7 +77,7 @@ function check(given: Case): Promise<void> {
     given.isRemote ? [{ name: 'shop_dir-data', dir: source, subpaths: [] }] : [],
     {
       stack: 'shop',
-      projectDir: dirname(source),
+      projectDir: join(dirname(source), given.isBeside ? 'deploy' : ''),
       here: given.isRemote ? undefined : here,
       nodes: [here],
       services: deployed ? [service as unknown as ApiService] : [],
@@ -137,4 +145,16 @@ test.each<[string, Case]>([
   ],
 ])('%s causes no refusal', async (_, given) => {
   await expect(check(given)).resolves.toBeUndefined();
+});
+
+test('a path beside the project, such as ../data, is checked like one inside', async () => {
+  const beside = { isBeside: true, deployed: 'old' };
+  await expect(check(beside)).rejects.toThrow('"../data=none"');
+  for (const given of [
+    { label: '../data=none' },
+    { checkout: 'copied' },
+    { checkout: 'old' },
+    { mount: { source: join(root, 'other') } },
+  ])
+    await expect(check({ ...beside, ...given })).resolves.toBeUndefined();
 });

@@ -40,6 +40,7 @@ export function hostPathsOf(ports: Omit<StoragePorts, 'term'>): ClusterReconcile
     isNodeUp(view, task.nodeId) &&
     levelOf(view.node(task.nodeId)?.description) >= safeDefaultsLevel &&
     paths.some((path) => storageOf(task, path) === 'unknown');
+  const isIdle = (): boolean => ids.size + view.count('hostPaths') === 0;
   const dueAt = ({ task }: PathUse): number => (reports.get(task.id)?.at ?? -Infinity) + retryMs;
 
   async function query({ task, paths }: PathUse): Promise<void> {
@@ -54,10 +55,12 @@ export function hostPathsOf(ports: Omit<StoragePorts, 'term'>): ClusterReconcile
     const { kind, id, before, after } = change;
     if (kind === 'task')
       return ids.has(after?.serviceId ?? '') && before?.status.state !== after?.status.state;
-    if (kind !== 'service') return kind === 'node' && ids.size > 0 && nodeMattersToPlans(change);
+    if (kind === 'node') return !isIdle() && nodeMattersToPlans(change);
+    if (kind === 'cluster') return !isIdle() && levelOf(before) !== levelOf(after);
+    if (kind !== 'service') return false;
+    const wasListed = ids.delete(id);
     if (after && mayHaveHostPaths(after)) ids.add(id);
-    else ids.delete(id);
-    return ids.has(id) && before?.spec !== after?.spec;
+    return (wasListed || ids.has(id)) && before?.spec !== after?.spec;
   }
 
   return {
@@ -65,14 +68,14 @@ export function hostPathsOf(ports: Omit<StoragePorts, 'term'>): ClusterReconcile
     observe: (applied) => applied.filter(isRelevant).length > 0,
     async plan() {
       reports = new Map([...reports].filter(([id]) => view.task(id)));
-      if (ids.size === 0) return { gone: false, idle: true };
+      if (isIdle()) return { gone: false, idle: true };
       const uses = servicesIn(view).flatMap((service) => pathUsesOf(view, service));
       await inTurn(
         uses.filter((use) => isOpen(use) && dueAt(use) <= now()),
         query,
       );
       const outcome = await commitPlan(ports, { part: name }, (state) => ({
-        changes: servicesIn(state).flatMap((service) => planHostPaths(state, service, storageOf)),
+        changes: planHostPaths(state, servicesIn(state), storageOf),
       }));
       const open = uses.filter(isOpen);
       return open.length > 0 ? { ...outcome, wakeAt: Math.min(...open.map(dueAt)) } : outcome;

@@ -56,12 +56,11 @@ export function schedulerOf(
 /** A node, a volume or its policy changed, a task waits for a node, or one freed resources: it ended, or has ended and is no longer wanted. */
 function concernsScheduler({ kind, before, after }: Applied): boolean {
   if (kind === 'task') return needsPass(before, after);
-  if (kind === 'service' && before?.hostPaths !== after?.hostPaths) return true;
   if (kind === 'service' || kind === 'cluster')
     return [volumeLabels.policy, directoriesLabel].some(
       (name) => before?.spec.Labels?.[name] !== after?.spec.Labels?.[name],
     );
-  return kind === 'node' || kind === 'volume' || kind === 'home';
+  return kind === 'node' || kind === 'volume' || kind === 'home' || kind === 'hostPaths';
 }
 
 /** A dependency runs, or a service names other dependencies or joins their cluster. */

@@ -294,8 +294,8 @@ export class World {
   }
 
   #trackPaths(): void {
-    for (const service of [...this.store.list('service')].filter(mayHaveHostPaths))
-      this.apply(planHostPaths(this.store, service, this.storageOf));
+    const services = [...this.store.list('service')].filter(mayHaveHostPaths);
+    this.apply(planHostPaths(this.store, services, this.storageOf));
   }
 
   #allocate(): void {

@@ -113,6 +113,14 @@ const replacements: Readonly<Record<string, (world: World) => void>> = {
     update(world, 'db', { image: 'broken', task: memory(4) });
     rollBack(world);
   },
+  'the rollback of a version that reserves less and crashes after its update is complete'(world) {
+    const { fate } = world;
+    world.fate = (task) =>
+      task.spec.ContainerSpec.Image === 'late' ? { runsMs: 8_000, ends: 'failed' } : fate(task);
+    update(world, 'db', { image: 'late', task: memory(4) });
+    expect(world.service('db').updateStatus?.state).toBe('completed');
+    rollBack(world);
+  },
   'a return to the old spec after such a version was deployed twice'(world) {
     update(world, 'db', { image: 'broken', task: memory(4) });
     update(world, 'db', {});
@@ -210,7 +218,6 @@ test.each<[string, (world: World) => void]>([
       world.apply([{ op: 'patch', kind: 'home', id: 'db-1', fields: { copies } }]);
     },
   ],
-  ['an update that reserves less is complete', (world) => world.request('db', { task: memory(4) })],
 ])('the reservation ends when %s, and the scheduler is woken', (_, end) => {
   const world = crowded();
   update(world, 'db', { task: memory(20) });
@@ -222,11 +229,19 @@ test.each<[string, (world: World) => void]>([
   expect(running(world)).toContain('other');
 });
 
-test('after a repeated deploy, the difference to the old reservation is free once the task has lasted', () => {
+test.each<[string, (world: World) => void]>([
+  ['an update', (world) => world.request('db', { task: memory(4) })],
+  [
+    'a repeated deploy',
+    (world) => {
+      update(world, 'db', { image: 'broken', task: memory(4) });
+      world.fate = () => forever;
+      world.request('db', {});
+    },
+  ],
+])('after %s, the difference to the old reservation is free once the task has lasted', (_, act) => {
   const world = crowded();
-  update(world, 'db', { image: 'broken', task: memory(4) });
-  world.fate = () => forever;
-  world.request('db', {});
+  act(world);
   world.run(30_000);
   expect(running(world)).toEqual(['db']);
   const { wakeAt } = world.scheduler.pass(world.store, world.ctx());

@@ -3,6 +3,7 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
 import { services } from '../../../../actors/manager/leader/reconcile/services.ts';
 import { eventOf } from '../../../../api/events/event.ts';
+import { safeDefaultsLevel } from '../../../../domain/format/levels.ts';
 import { limits } from '../../../../domain/limits.ts';
 import { pinnedPathsOn, tenantsOf } from '../../../../domain/maintenance/dependents.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
@@ -74,13 +75,13 @@ const wanted = (): Task[] =>
 const places = (): string[] => wanted().map(({ nodeId, status }) => status.err ?? nodeId);
 
 /** The most containers of the first slot that have run at once during `event`. */
-function overlapDuring(event: () => void): number {
+function overlapDuring(event: () => void, stopMs = 90_000): number {
   let most = 0;
-  world.stopMs = () => 90_000;
+  world.stopMs = () => stopMs;
   world.onApplied = () => {
     const live = world
       .tasks('db')
-      .filter(({ slot, status }) => slot === 1 && ['starting', 'running'].includes(status.state));
+      .filter(({ slot, status }) => slot <= 1 && ['starting', 'running'].includes(status.state));
     most = Math.max(most, live.length);
   };
   event();
@@ -128,6 +129,16 @@ describe.each([
     world.back('n1');
     world.run(0);
     expect([places(), wanted()[0]?.id]).toEqual([['n1'], id]);
+  });
+
+  test('returns to its node if its service is removed and created again', () => {
+    create([mount]);
+    world.send('service.remove', { id: 'db' });
+    setAvailability('n1', 'drain');
+    create([mount]);
+    expect(places()).toEqual([expect.stringMatching(/node n1, which is drained/)]);
+    setAvailability('n1', 'active');
+    expect(places()).toEqual(['n1']);
   });
 
   test('waits after its node is removed', () => {
@@ -314,13 +325,23 @@ describe('a named volume', () => {
     ]);
   });
 
-  test('keeps the replica of a service that is removed and created again waiting', () => {
-    create([volume]);
-    world.send('service.remove', { id: 'db' });
-    setAvailability('n1', 'drain');
-    create([volume]);
-    expect(places()).toEqual([expect.stringMatching(/data is on node n1, which is drained/)]);
+  test('gets no advice to move it while every other node has a copy of its own', () => {
+    create([volume], replicas(3));
+    setAvailability('n3', 'drain');
+    expect(places()[2]).toMatch(/which is drained: activate it\. .*prefer$/);
   });
+
+  test.each([
+    [{}, 1],
+    [policy('prefer'), 2],
+  ])(
+    'of a global service with start-first and the labels %j has %i writers at most',
+    (labels, most) => {
+      const Mode = { Global: {} };
+      create([volume], { ...startFirst, ...labels, ...on('n1'), Mode });
+      expect(overlapDuring(() => update({ image: 'app:2' }), 10_000)).toBe(most);
+    },
+  );
 
   test('that a user has adopted keeps the first replica of a new service waiting', () => {
     world.send('home.adopt', { id: 'data', node: 'n2' });
@@ -452,10 +473,46 @@ describe('a bind mount', () => {
     expect(kind()).toBe('pinned');
   });
 
+  test('that is tracked leaves no record, which a move of the directory would outdate', () => {
+    create([bind('/srv/pg')]);
+    update({ Labels: { 'natswarm.directories': '/srv/pg' } });
+    expect(world.store.count('hostPaths')).toBe(0);
+  });
+
+  test('is forgotten once its service and its node are both removed', () => {
+    create([bind('/srv/pg')]);
+    world.send('service.remove', { id: 'db' });
+    loseForAnHour('n1');
+    expect(world.store.count('hostPaths')).toBe(1);
+    world.send('node.remove', { id: 'n1' });
+    world.run(0);
+    expect(world.store.count('hostPaths')).toBe(0);
+  });
+
+  test('is recorded for a bounded number of removed services, the latest ones', () => {
+    const paths = [{ slot: 1, path: '/srv/pg', nodeId: 'n1', hostname: 'n1' }];
+    for (const n of range(0, limits.removedHostPathsMax + 1)) {
+      world.now += 1;
+      world.apply([{ op: 'put', kind: 'hostPaths', object: { id: `s${n}`, paths } }]);
+    }
+    world.run(0);
+    expect([world.store.count('hostPaths'), world.store.get('hostPaths', 's0')]).toEqual([
+      limits.removedHostPathsMax,
+      undefined,
+    ]);
+  });
+
+  test('is not recorded while a manager runs an earlier release', () => {
+    const fields = { featureLevel: safeDefaultsLevel - 1 };
+    world.apply([{ op: 'patch', kind: 'cluster', id: 'c', fields }]);
+    create([bind('/srv/pg')]);
+    expect(world.store.count('hostPaths')).toBe(0);
+  });
+
   test('is recorded for a bounded number of paths, of which the present one stays', () => {
     create([bind('/srv/0')]);
     for (const n of range(1, limits.hostPathsMax + 2)) update(mounting(bind(`/srv/${n}`)));
-    const paths = world.service('db').hostPaths?.map(({ path }) => path) ?? [];
+    const paths = world.store.get('hostPaths', 'db')?.paths.map(({ path }) => path) ?? [];
     expect([paths.length, paths.at(-1)]).toEqual([
       limits.hostPathsMax,
       `/srv/${limits.hostPathsMax + 1}`,
