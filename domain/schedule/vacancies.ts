@@ -29,27 +29,29 @@ interface Vacancy {
   readonly awaited: ReadonlySet<string>;
 }
 
-/** The tasks that may keep a reservation, by its node. It follows the log, so that a pass need not search for them. */
+/**
+ * The tasks that may keep a reservation, by its node. It follows the log, so that a pass need not search for them. A pass also sees the
+ * decisions that are committed together with it, so the replica of such a task may have another one by then.
+ */
 export class Keepers {
-  readonly #idsByNode = new Map<string, Set<string>>();
+  readonly #byNode = new Map<string, Map<string, Task>>();
 
   get isEmpty(): boolean {
-    return this.#idsByNode.size === 0;
+    return this.#byNode.size === 0;
   }
 
-  on(nodeId: string): ReadonlySet<string> | undefined {
-    return this.#idsByNode.get(nodeId);
+  on(nodeId: string): ReadonlyMap<string, Task> | undefined {
+    return this.#byNode.get(nodeId);
   }
 
   observe(before: Task | undefined, after: Task | undefined): void {
     const [from, to] = [before && keptNodeOf(before), after && keptNodeOf(after)];
-    if (from === to) return;
     if (before && from) {
-      const ids = this.#idsByNode.get(from);
-      ids?.delete(before.id);
-      if (ids?.size === 0) this.#idsByNode.delete(from);
+      const tasks = this.#byNode.get(from);
+      tasks?.delete(before.id);
+      if (tasks?.size === 0) this.#byNode.delete(from);
     }
-    if (after && to) entryIn(this.#idsByNode, to, () => new Set()).add(after.id);
+    if (after && to) entryIn(this.#byNode, to, () => new Map()).set(after.id, after);
   }
 }
 
@@ -156,16 +158,19 @@ export class Vacancies {
   }
 
   #on(host: LoadedNode): readonly Vacancy[] {
-    const ids = host.isReady ? this.#keepers.on(host.node.id) : undefined;
-    return ids ? entryIn(this.#byNode, host.node.id, () => this.#granted(host, ids)) : [];
+    const keepers = host.isReady ? this.#keepers.on(host.node.id) : undefined;
+    return keepers ? entryIn(this.#byNode, host.node.id, () => this.#granted(host, keepers)) : [];
   }
 
   /**
    * After a preemption, the node may be too full for some reservations. Keeping those would block tasks and help nobody, so they
    * are left out until they fit again. Among equals, the replica that has run there last comes first.
    */
-  #granted({ node, capacity }: LoadedNode, ids: ReadonlySet<string>): readonly Vacancy[] {
-    const wanted = [...ids].flatMap((id) => this.#vacancyOf(id, node.id) ?? []);
+  #granted({ node, capacity }: LoadedNode, keepers: ReadonlyMap<string, Task>): readonly Vacancy[] {
+    const replicas = new Map(
+      [...keepers.values()].map((one) => [`${one.serviceId}.${one.slot}`, one]),
+    );
+    const wanted = [...replicas.values()].flatMap((one) => this.#vacancyOf(one, node.id) ?? []);
     wanted.sort((a, b) => (a.against === b.against ? b.since - a.since : b.against - a.against));
     const granted: Vacancy[] = [];
     for (const whole of wanted) {
@@ -178,12 +183,17 @@ export class Vacancies {
     return granted;
   }
 
-  #vacancyOf(id: string, nodeId: string): Vacancy | undefined {
+  #vacancyOf(keeper: Task, nodeId: string): Vacancy | undefined {
     const view = this.#view;
-    const task = view.task(id);
-    const service = task && view.service(task.serviceId);
-    if (task === undefined || service === undefined) return undefined;
+    const service = view.service(keeper.serviceId);
+    if (service === undefined) return undefined;
     try {
+      const slots = entryIn(this.#slotsByService, service.id, () =>
+        slotsOf(service, view.tasksOfService(service.id)),
+      );
+      const slot = slots.get(keeper.slot);
+      const task = slot && currentIn(slot);
+      if (slot === undefined || task === undefined || keptNodeOf(task) !== nodeId) return undefined;
       const isBetweenTasks = isWanted(task.desired) && !holdsPlace(task);
       const until = isBetweenTasks
         ? Number.POSITIVE_INFINITY
@@ -194,12 +204,10 @@ export class Vacancies {
       if (old === undefined || isEmpty(old.needs)) return undefined;
       const against = keptAgainst(view, task, nodeId);
       if (against === undefined) return undefined;
-      const slots = entryIn(this.#slotsByService, service.id, () =>
-        slotsOf(service, view.tasksOfService(service.id)),
-      );
-      const slot = slots.get(task.slot) as Slot;
-      if (currentIn(slot) !== task) return undefined;
-      const occupant = slot.tasks.findLast((one) => one.nodeId === nodeId && holdsPlace(one));
+      // the node's capacity follows the log too, and still counts a task whose end is being committed
+      const occupant = slot.tasks
+        .map((one) => this.#keepers.on(nodeId)?.get(one.id) ?? one)
+        .findLast((one) => one.nodeId === nodeId && holdsPlace(one));
       const awaited = startedBefore(task, view);
       return { task, against, since: old.since, needs: old.needs, occupant, awaited };
     } catch {

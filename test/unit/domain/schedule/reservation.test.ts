@@ -2,8 +2,10 @@ import { describe, expect, test } from '@jest/globals';
 import type { Decide } from '../../../../actors/manager/leader/committer.ts';
 import { schedulerOf } from '../../../../actors/manager/leader/reconcile/scheduler.ts';
 import type { Cluster, Task } from '../../../../domain/model/objects.ts';
+import { planService } from '../../../../domain/orchestrate/plan-service.ts';
 import { unknownUse } from '../../../../domain/schedule/real-use.ts';
 import type { Applied, Change } from '../../../../domain/store/changes.ts';
+import { Store } from '../../../../domain/store/store.ts';
 import { isWanted } from '../../../../domain/task-state.ts';
 import { clusterOf, forever, replicas, type SpecPatch, type World } from '../orchestrate/world.ts';
 
@@ -172,6 +174,21 @@ describe.each(Object.entries(replacements))('a replica keeps its reservation in 
     act(world);
     expect(running(world)).toEqual(['db']);
   });
+});
+
+test('a pass keeps the reservation of a task that is replaced in the same transaction', () => {
+  const world = crowded();
+  world.request('db', { image: 'broken', task: memory(4) });
+  world.run(5_000);
+  expect(taskOf(world, 'db')).toMatchObject({ desired: 'ready', nodeId: 'n1' });
+  world.request('db', {}, 'previous');
+  const view = Store.copyOf(world.store);
+  const { changes } = planService(view, 'db', world.ctx());
+  view.apply({ index: view.index + 1, at: world.now, changes });
+  const assigned = world.scheduler
+    .pass(view, world.ctx())
+    .changes.filter((change) => change.op === 'patch' && 'nodeId' in change.fields);
+  expect(assigned).toEqual([]);
 });
 
 test('a host port is kept too', () => {
