@@ -8,7 +8,7 @@ import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { type Claimant, localClaimsOf } from '../volumes/claims.ts';
 import { constraintsAllow } from '../volumes/homes.ts';
-import { pinnedPathsOf, waysToUnpin } from '../volumes/host-paths.ts';
+import { pinnedPathsOf, waysToUnpin, wayToMovePath } from '../volumes/host-paths.ts';
 import { wayToMoveCopy } from '../volumes/outage.ts';
 import { dataName } from '../volumes/exclusive-data.ts';
 
@@ -60,7 +60,7 @@ function tieOf(view: View, slot: Claimant, nodeId: string): readonly [string, st
   return (
     path && [
       `${path.path} on a local disk`,
-      `${scaleDown}, copy the files, change the constraints, ${waysToUnpin(path)}, and scale it up again`,
+      `${scaleDown}, change the constraints, ${wayToMovePath(path)}. Then scale it up again. If every node has the files, ${waysToUnpin(path)} instead`,
     ]
   );
 }

@@ -18,7 +18,13 @@ import {
 } from '../volumes/claims.ts';
 import { copyOn, hostOfCopy } from '../volumes/copies.ts';
 import { isDirectory, volumeWord } from '../volumes/directories.ts';
-import { hostOfPath, type PinnedPath, pinnedPathsOf, waysToUnpin } from '../volumes/host-paths.ts';
+import {
+  hostOfPath,
+  type PinnedPath,
+  pinnedPathsOf,
+  waysToUnpin,
+  wayToMovePath,
+} from '../volumes/host-paths.ts';
 import { bindObstacle, pinningPaths, repinned } from '../transfers/pins.ts';
 import { refuse } from './home-checks.ts';
 
@@ -75,12 +81,12 @@ export function requireFit(
 }
 
 /** Refuses a move whose users would stay behind with their bind mounts. */
-export function requireNoHostPath(view: View, users: readonly Claimant[]): void {
+export function requireNoHostPath(view: View, users: readonly Claimant[], to: string): void {
   for (const user of users) {
-    const [pin] = pinnedPathsOf(view, user);
+    const pin = pinnedPathsOf(view, user).find(({ nodeId }) => nodeId !== to);
     if (pin)
       throw refuse(
-        `${pathNeed(view, pin)}, and a move takes only volumes along. Copy the files if it needs them, and ${waysToUnpin(pin)}`,
+        `${pathNeed(view, pin)}, and a move takes only volumes along. First scale it to 0, ${wayToMovePath(pin, hostOfNode(view, to))}. If it does not need them, ${waysToUnpin(pin)}`,
       );
   }
 }
@@ -124,7 +130,10 @@ export function requireRehoming(
 const pathsApart = (view: View, user: Claimant, to: string): readonly string[] =>
   pinnedPathsOf(view, user)
     .filter(({ nodeId }) => nodeId !== to)
-    .map((pin) => `${pathNeed(view, pin)}: it waits until you ${waysToUnpin(pin)}`);
+    .map(
+      (pin) =>
+        `${pathNeed(view, pin)}: it waits until you ${wayToMovePath(pin, hostOfNode(view, to))}, or ${waysToUnpin(pin)}`,
+    );
 
 function volumesApart(view: View, user: Claimant, name: string, to: string): readonly string[] {
   return localClaimsOf(view, user).flatMap((claim) => {

@@ -105,7 +105,6 @@ export const homeMove = onVolume(
     requireStorageNode(view, from);
     const { homes, users } = groupOf(view, name, from);
     requireVolumes(view, homes);
-    requireNoHostPath(view, users);
     const transfer = {
       id: ctx.newId(),
       to: targetIn(body),
@@ -113,6 +112,7 @@ export const homeMove = onVolume(
       mayOverwrite: body.overwrite,
     } as const;
     const changes = homes.map((home) => beginTransfer(view, home, transfer));
+    requireNoHostPath(view, users, transfer.to);
     requireFit(view, users, transfer.to, ctx.now);
     const obstacle = memberObstacle(view, homes, ctx.now);
     if (obstacle !== undefined) throw refuse(obstacle);

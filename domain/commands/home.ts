@@ -7,8 +7,9 @@ import { type Home, homesOf } from '../store/homes.ts';
 import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
-import { evictions, isOrphanedVolume, tasksUsing } from '../volumes/claims.ts';
+import { evictions, isOrphanedVolume, slotsMounting, tasksUsing } from '../volumes/claims.ts';
 import { hostOfCopy, isAdoptable, newCopy, putHome, volumeOfCopy } from '../volumes/copies.ts';
+import { pathOfDirectory } from '../volumes/directories.ts';
 import { homeAbsence } from '../transfers/erasure.ts';
 import { adopted, contendersOf, pruned, givenUp, staging, vanished } from '../volumes/lifecycle.ts';
 import { waysToReplace } from '../volumes/outage.ts';
@@ -24,6 +25,7 @@ import {
   requireStorageNode,
 } from './home-checks.ts';
 import { requireUnpruned } from './home-transfer.ts';
+import { pathAdoption } from './host-path.ts';
 
 /** Commands that choose among the copies of a local volume. `copy` is the engine's name for one of them. */
 
@@ -77,11 +79,15 @@ function adoptionWarnings(
 
 /**
  * Makes a copy on that node the only home. The caller checks that it exists. A spare is
- * exchanged with the node's volume in a transfer, whose ID is the result.
+ * exchanged with the node's volume in a transfer, whose ID is the result. A local path stays untracked.
  */
 export const homeAdopt = onVolume('home.adopt', chosenCopy, (view, home, body, ctx) => {
   const to = body.node;
   requireStorageNode(view, to);
+  const path = pathOfDirectory(home.id);
+  const isUntracked = path !== undefined && slotsMounting(view, home.id).length === 0;
+  const ofPath = isUntracked ? pathAdoption(view, path, to) : undefined;
+  if (ofPath) return { changes: ofPath, result: { warnings: [] } };
   const copy = copyToAdopt(view, home, to, body.copy);
   if (copy?.state === 'partial' || copy?.erasingAt !== undefined)
     throw refuse(`the copy on node ${hostOfNode(view, to)} is incomplete`);

@@ -71,6 +71,10 @@ export const pinnedPathsOfService = (
 export const hostOfPath = (view: View, { nodeId, hostname }: HostPath): string =>
   view.node(nodeId)?.description?.hostname ?? hostname;
 
+/** How a stopped replica follows its files to another node. */
+export const wayToMovePath = ({ path }: PinnedPath, host = 'NODE'): string =>
+  `copy the files, and run "natswarm volume adopt ${path} --node ${host}"`;
+
 /** The labels with which a replica may leave the path. */
 export const waysToUnpin = ({ source, serviceName }: PinnedPath): string =>
   `give ${serviceName} the label ${volumeLabels.policy}=prefer or ${directoriesLabel}=${cleanPath(source)}=none`;
@@ -85,5 +89,5 @@ export function pathProblem(view: View, pin: PinnedPath, refusal?: string): stri
     paused: 'is paused: activate it',
     active: `does not fit (${refusal}): change the service`,
   }[conditionOf(node) ?? (node?.status.state === 'ready' ? 'active' : 'down')];
-  return `${pin.path} is on a local disk of node ${hostOfPath(view, pin)}, which ${state}. To let it start elsewhere, copy the files if it needs them, and ${waysToUnpin(pin)}`;
+  return `${pin.path} is on a local disk of node ${hostOfPath(view, pin)}, which ${state}. To move it, ${wayToMovePath(pin)}. To let it start without them, ${waysToUnpin(pin)}`;
 }

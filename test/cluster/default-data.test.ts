@@ -301,13 +301,7 @@ describe.each([
     else {
       const [from, to] = [home, target].map(({ dir }) => join(dir, 'srv', via));
       expect(await run(['cp', '-a', `${from}/.`, `${to}`])).toMatchObject({ code: 0 });
-      await manager.mustDocker(
-        'service',
-        'update',
-        '--detach',
-        '--label-add=natswarm.volumes=prefer',
-        service,
-      );
+      await mustRun(manager, 'volume', 'adopt', `${srv}/${via}`, '--node', target.name);
     }
     await manager.mustDocker('service', 'scale', '--detach', `${service}=1`);
     await expectRowsOn(target);

@@ -77,11 +77,11 @@ test('a scale just after an update keeps its previous spec', async () => {
   expect(await stateOf('web')).toEqual(['paused', 'web:bad', 'web:1', 4]);
 });
 
-test('a patch of the replicas resumes a paused update, as in Swarm', async () => {
+test('a patch of only the replicas leaves an update paused, like a scale', async () => {
   await updateToBad();
   await untilState('paused');
   await swarm.service('web').patch({ Mode: { Replicated: { Replicas: 4 } } });
-  expect((await stateOf('web'))[2]).toBe('web:bad');
+  expect(await stateOf('web')).toEqual(['paused', 'web:bad', 'web:1', 4]);
 });
 
 test('without an update, a rollback undoes a scale', async () => {

@@ -11,6 +11,7 @@ import type { Mount } from '../../../../domain/model/spec.ts';
 import { problems } from '../../../../domain/problems/problems.ts';
 import { sidecarLabel } from '../../../../domain/spec/compose-labels.ts';
 import { isWanted } from '../../../../domain/task-state.ts';
+import { directoryName } from '../../../../domain/volumes/directories.ts';
 import { range } from '../../../support/tier.ts';
 import {
   clusterOf,
@@ -60,6 +61,9 @@ function setAvailability(id: string, Availability: 'active' | 'pause' | 'drain')
   world.node(id, { spec: { Availability } });
   world.run(60_000);
 }
+
+const adopt = (path: string, node: string): unknown =>
+  world.send('home.adopt', { id: directoryName(path), node });
 
 function loseForAnHour(id: string): void {
   world.lose(id);
@@ -458,6 +462,49 @@ describe('a bind mount', () => {
     expect(move).toThrow(/db also writes to \/srv\/pg on node n1.*\/srv\/pg=none/);
     update({ Labels: { 'natswarm.directories': '/srv/pg=none' } });
     expect(move().id).toBeDefined();
+  });
+
+  test.each<[string, () => void, () => void]>([
+    ['scaled to 0', () => update(replicas(0)), () => update(replicas(1))],
+    ['on a lost node', () => loseForAnHour('n1'), () => world.back('n1')],
+    [
+      'on a drained node',
+      () => setAvailability('n1', 'drain'),
+      () => setAvailability('n1', 'active'),
+    ],
+  ])(
+    'can be adopted on another node while its replica is %s, and stays untracked',
+    (_, stop, resume) => {
+      create([bind('/srv/pg')]);
+      expect(() => adopt('/srv/pg', 'n3')).toThrow(/db\.1.* is writing to \/srv\/pg on node n1/);
+      stop();
+      adopt('/srv/pg', 'n3');
+      resume();
+      world.run(60_000);
+      expect([places(), pinnedPathsOn(world.store, 'n3'), world.store.count('home')]).toEqual([
+        ['n3'],
+        ['/srv/pg'],
+        0,
+      ]);
+    },
+  );
+
+  test('of members is adopted only for the one that is stopped', () => {
+    create([bind('/srv/db')], { ...replicas(2), Labels: { 'natswarm.quorum': 'db' } });
+    for (const id of ['n1', 'n2']) setAvailability(id, 'drain');
+    expect(() => adopt('/srv/db', 'n3')).toThrow(/different files .* n1 and n2/);
+    setAvailability('n1', 'active');
+    expect(() => adopt('/srv/db', 'n1')).toThrow(/has the files of db\.1/);
+    adopt('/srv/db', 'n3');
+    world.run(1_000);
+    expect(places()).toEqual(['n1', 'n3']);
+  });
+
+  test('lets the volumes of its replica follow once it is adopted', () => {
+    create([volume, { ...bind('/srv/pg'), Target: '/pg' }]);
+    update(replicas(0));
+    adopt('/srv/pg', 'n2');
+    expect(world.send('home.move', { id: 'data', node: 'n2' }).id).toBeDefined();
   });
 
   test('can be abandoned on a paused node, until that is active again', () => {

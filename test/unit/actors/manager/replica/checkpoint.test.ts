@@ -45,6 +45,10 @@ test('a checkpoint of before, in which each task has its own, is loaded alike', 
   expect(new Set(loaded.objects.task.map(({ spec }) => spec)).size).toBe(1);
 });
 
+test('a checkpoint omits the kind hostPaths while it is empty, because managers of 0.6 would refuse it', () => {
+  expect(Buffer.from(encodeCheckpoint(buildState())).includes('hostPaths')).toBe(false);
+});
+
 test('a checkpoint without a kind of object, whose writer did not know it, has none of it', () => {
   const { objects, ...state } = buildState();
   const { service: _, task: __, ...known } = objects;

@@ -1,0 +1,56 @@
+import type { HostPath } from '../model/host-path.ts';
+import { taskName } from '../model/objects.ts';
+import { isHere } from '../model/task-phase.ts';
+import { type Change, patchOf } from '../store/changes.ts';
+import { hostOfNode, isNodeUp } from '../store/lookups.ts';
+import type { View } from '../store/view.ts';
+import { isWanted } from '../task-state.ts';
+import { listed } from '../words.ts';
+import { evictions } from '../volumes/claims.ts';
+import { hostOfPath, overlaps, pinnedPathsOfService } from '../volumes/host-paths.ts';
+import { refuse } from './home-checks.ts';
+
+/**
+ * Ties the replicas that an untracked path pins to another node, to which the user has copied the files. Returns undefined if the path
+ * pins no replica. Replicas that run elsewhere stay: the members of a database each have their own files at the same path.
+ */
+export function pathAdoption(view: View, path: string, to: string): readonly Change[] | undefined {
+  const pins = [...view.list('service')]
+    .flatMap((service) => pinnedPathsOfService(view, service))
+    .filter((pin) => pin.path === path)
+    .map((pin) => {
+      const tasks = [...view.tasksOfService(view.serviceByName(pin.serviceName)?.id ?? '')].filter(
+        (task) => task.slot === pin.slot && isHere(task) && isWanted(task.desired),
+      );
+      return { ...pin, tasks, isRunning: tasks.length > 0 && isNodeUp(view, pin.nodeId) };
+    });
+  if (pins.length === 0) return undefined;
+  const away = pins.filter(({ nodeId }) => nodeId !== to);
+  const stopped = away.filter(({ isRunning }) => !isRunning);
+  const [running] = away.flatMap(({ tasks }) => tasks);
+  if (stopped.length === 0 && running)
+    throw refuse(
+      `${taskName(running)} is writing to ${path} on node ${hostOfNode(view, running.nodeId)}: stop it, for example by a drain or a scale to 0, and copy the files again`,
+    );
+  if (new Set(stopped.map(({ nodeId }) => nodeId)).size > 1)
+    throw refuse(
+      `stopped replicas have different files at ${path} on ${listed(stopped.map((pin) => hostOfPath(view, pin)))}: start all but the one to move`,
+    );
+  const owner = pins.find(
+    (pin) => pin.nodeId === to && stopped.some((one) => one.serviceName === pin.serviceName),
+  );
+  if (owner)
+    throw refuse(
+      `${path} on node ${hostOfNode(view, to)} has the files of ${owner.serviceName}.${owner.slot}: choose another node`,
+    );
+  const moved = [...new Set(stopped.map(({ serviceName }) => serviceName))].map((name) => {
+    const isMoved = (one: HostPath): boolean =>
+      overlaps(one.path, path) &&
+      stopped.some((pin) => pin.serviceName === name && pin.slot === one.slot);
+    const paths = (view.get('hostPaths', name)?.paths ?? []).map((one) =>
+      isMoved(one) ? { ...one, nodeId: to, hostname: hostOfNode(view, to) } : one,
+    );
+    return patchOf('hostPaths', name, { paths });
+  });
+  return [...moved, ...evictions(stopped.flatMap(({ tasks }) => tasks))];
+}
