@@ -50,6 +50,8 @@ export interface Portable {
   readonly obstacles: ReadonlyMap<string, string>;
 }
 
+export const directoryVolumePrefix = 'dir-';
+
 /** `data/db` is `dir-data.db`. */
 function volumeKey(inProject: string): string {
   const plain = inProject
@@ -57,7 +59,7 @@ function volumeKey(inProject: string): string {
     .replaceAll('/', '.')
     .slice(0, 100);
   const isExact = plain.replaceAll('.', '/') === inProject;
-  return `dir-${plain}${isExact ? '' : `-${createHash('sha256').update(inProject).digest('hex').slice(0, 6)}`}`;
+  return `${directoryVolumePrefix}${plain}${isExact ? '' : `-${createHash('sha256').update(inProject).digest('hex').slice(0, 6)}`}`;
 }
 
 const isDirectoryOrAbsent = (path: string): boolean =>

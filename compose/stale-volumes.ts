@@ -1,14 +1,46 @@
 import { existsSync } from 'node:fs';
 import { relative } from 'node:path';
 import { unlessTooOld } from '../client/ask-daemon.ts';
+import { waitFor } from '../client/wait.ts';
 import { hasHome, type LocalVolume } from '../domain/operations/local-volume.ts';
 import { directoriesLabel } from '../domain/spec/volume-labels.ts';
 import { listed } from '../domain/words.ts';
-import type { DirectoryVolume } from './portable-mounts.ts';
+import { trackedVolumes } from './adapt.ts';
+import { type DirectoryVolume, directoryVolumePrefix } from './portable-mounts.ts';
 import { changesSince, type Seed, seedOf } from './seed.ts';
 import type { StackApi } from './stack-api.ts';
 
 /* A volume that stands in for a project directory is filled once, so later edits to the directory never reach its services. */
+
+/** The leader measures volumes every 30 s. */
+const deletionNoticedS = 60;
+
+/**
+ * Lists the tracked volumes. If one that stands in for a directory has just been deleted with its stack, it waits until the leader has
+ * noticed. Otherwise the deploy would take the volume for filled, and start on an empty one.
+ */
+export async function settledVolumes(
+  api: StackApi,
+  stack: string,
+): Promise<readonly LocalVolume[] | undefined> {
+  const unusedIn = (volumes: readonly LocalVolume[] = []): readonly string[] =>
+    volumes
+      .filter(({ ID }) => ID.startsWith(`${stack}_${directoryVolumePrefix}`))
+      .filter(({ Copies }) =>
+        Copies.some(({ State, Users }) => State === 'live' && Users.length === 0),
+      )
+      .map(({ ID }) => ID);
+  const tracked = await trackedVolumes(api);
+  const deleted = (await api.survey(unusedIn(tracked))).flatMap(({ ID, Absent }) =>
+    Absent ? ID : [],
+  );
+  if (deleted.length === 0) return tracked;
+  const look = async (): Promise<readonly LocalVolume[] | undefined> => {
+    const volumes = await trackedVolumes(api);
+    return unusedIn(volumes).some((name) => deleted.includes(name)) ? undefined : volumes;
+  };
+  return waitFor(`the swarm to notice the deletion of ${listed(deleted)}`, look, deletionNoticedS);
+}
 
 /** The seeds that a deploy has to record, by the name of their volume. */
 export type NewSeeds = ReadonlyMap<string, Seed>;

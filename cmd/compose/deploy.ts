@@ -11,7 +11,7 @@ import { holdsNothing } from '../../engine/holds-nothing.ts';
 import { findHost } from '../../client/ask-daemon.ts';
 import { plan } from '../plan/run.ts';
 import type { StackDeployOptions } from '../../compose/stack-deploy.ts';
-import { adaptProject, stackWarnings, trackedVolumes } from '../../compose/adapt.ts';
+import { adaptProject, stackWarnings } from '../../compose/adapt.ts';
 import type { ApplyOptions } from '../../compose/apply.ts';
 import { createBindSources } from '../../compose/bind-sources.ts';
 import {
@@ -29,7 +29,7 @@ import { destinationOf, isSsh, sshAddress } from '../../client/ssh-address.ts';
 import { withPool } from '../../client/tunnel.ts';
 import { listed } from '../../domain/words.ts';
 import { Interruption } from '../../client/interruption.ts';
-import { checkSeeds, recordSeeds } from '../../compose/stale-volumes.ts';
+import { checkSeeds, recordSeeds, settledVolumes } from '../../compose/stale-volumes.ts';
 import { StackApi } from '../../compose/stack-api.ts';
 import type { ComposeServices } from '../../compose/service.ts';
 import { type StackFile, stackFile } from '../../compose/stack-file.ts';
@@ -75,7 +75,7 @@ export async function deploy(
   const host = await connect(options);
   const api = new StackApi(host, stack);
   // before anything is built: this daemon may be away, or no manager
-  const [nodes, tracked, asRelease] = await swarmFacts(api);
+  const [nodes, tracked, asRelease] = await swarmFacts(api, stack);
   const isLocal = host.url.startsWith('unix:');
   const clientDirs = host.tunnel === undefined ? [] : [read.projectDir, homedir()].filter(Boolean);
   const { project: adapted, volumes } = await adaptProject(api, read, {
@@ -135,9 +135,10 @@ async function connect({ host, dryRun }: DeployOptions): Promise<DaemonHost> {
 /** Resolves with the nodes, the tracked volumes, and whether the swarm has releases. */
 async function swarmFacts(
   api: StackApi,
+  stack: string,
 ): Promise<readonly [readonly ApiNode[], readonly LocalVolume[] | undefined, boolean]> {
   const nodes = api.get<readonly ApiNode[]>('/nodes');
-  const facts = Promise.all([nodes, trackedVolumes(api), hasReleases(api)]);
+  const facts = Promise.all([nodes, settledVolumes(api, stack), hasReleases(api)]);
   // the error of Docker's own route explains best why a daemon cannot deploy
   return facts.catch(() => nodes.then(() => facts));
 }

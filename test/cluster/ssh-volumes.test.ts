@@ -108,6 +108,17 @@ test('a deploy is refused if files that Git tracks have changed since they fille
 
   await onLaptop('echo three >site/html/index.html');
   expect(await tryDeploy('./html:/html')).toMatch(/exit 1$/);
-  expect(await tryDeploy('./html:/html:ro')).toMatch(/exit 0$/);
+  await onLaptop('docker stack rm --detach=false site');
+  await until(
+    async () => (await onServer('docker ps -aq')) === '',
+    20_000,
+    'the containers to be removed',
+  );
+  await onServer('docker volume rm site_dir-html');
+  expect(await tryDeploy('./html:/html')).toMatch(/exit 0$/);
   expect(await inApp('cat /html/*')).toBe('three');
+
+  await onLaptop('echo four >site/html/index.html');
+  expect(await tryDeploy('./html:/html:ro')).toMatch(/exit 0$/);
+  expect(await inApp('cat /html/*')).toBe('four');
 });
