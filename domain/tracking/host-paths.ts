@@ -37,8 +37,9 @@ export interface PathUse {
   readonly paths: readonly string[];
 }
 
-const isStarted = ({ desired, status }: Task): boolean =>
-  isWanted(desired) && (status.state === 'starting' || status.state === 'running');
+/** A displaced task must not take back a path that was adopted elsewhere. */
+const isStarted = ({ desired, displaced, status }: Task): boolean =>
+  isWanted(desired) && !displaced && (status.state === 'starting' || status.state === 'running');
 
 /** Rule 2. A replica that is recorded stays so after the service is scaled up. */
 function ownPathsOf(view: View, { spec }: Service, task: Task): readonly string[] {

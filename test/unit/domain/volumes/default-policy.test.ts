@@ -11,6 +11,7 @@ import type { Mount } from '../../../../domain/model/spec.ts';
 import { problems } from '../../../../domain/problems/problems.ts';
 import { sidecarLabel } from '../../../../domain/spec/compose-labels.ts';
 import { isWanted } from '../../../../domain/task-state.ts';
+import { planHostPaths } from '../../../../domain/tracking/host-paths.ts';
 import { directoryName } from '../../../../domain/volumes/directories.ts';
 import { range } from '../../../support/tier.ts';
 import {
@@ -488,6 +489,13 @@ describe('a bind mount', () => {
       ]);
     },
   );
+
+  test('stays adopted although the task on the lost node has yet to be replaced', () => {
+    create([bind('/srv/pg')]);
+    loseForAnHour('n1');
+    adopt('/srv/pg', 'n3');
+    expect(planHostPaths(world.store, [world.service('db')], world.storageOf)).toEqual([]);
+  });
 
   test('of members is adopted only for the one that is stopped', () => {
     create([bind('/srv/db')], { ...replicas(2), Labels: { 'natswarm.quorum': 'db' } });
