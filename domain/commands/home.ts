@@ -87,7 +87,7 @@ export const homeAdopt = onVolume('home.adopt', chosenCopy, (view, home, body, c
   const path = pathOfDirectory(home.id);
   const isUntracked = path !== undefined && slotsMounting(view, home.id).length === 0;
   const ofPath = isUntracked ? pathAdoption(view, path, to) : undefined;
-  if (ofPath) return { changes: ofPath, result: { warnings: [] } };
+  if (ofPath && homesOf(home).length === 0) return { changes: ofPath, result: { warnings: [] } };
   const copy = copyToAdopt(view, home, to, body.copy);
   if (copy?.state === 'partial' || copy?.erasingAt !== undefined)
     throw refuse(`the copy on node ${hostOfNode(view, to)} is incomplete`);
@@ -110,6 +110,7 @@ export const homeAdopt = onVolume('home.adopt', chosenCopy, (view, home, body, c
   return {
     changes: [
       putHome(adopted(home, newCopy(view, to, 'live'), ctx.now)),
+      ...(ofPath ?? []),
       ...evictions(others),
       ...pinsFollowing(view, home.id, to, ctx.now),
     ],

@@ -15,8 +15,16 @@ import { refuse } from './home-checks.ts';
  * pins no replica. Replicas that run elsewhere stay: the members of a database each have their own files at the same path.
  */
 export function pathAdoption(view: View, path: string, to: string): readonly Change[] | undefined {
-  const pins = [...view.list('service')]
-    .flatMap((service) => pinnedPathsOfService(view, service))
+  const pins = [...view.list('hostPaths')]
+    .flatMap(
+      ({ id: serviceName, paths }): readonly (HostPath & { readonly serviceName: string })[] => {
+        const service = view.serviceByName(serviceName);
+        // the record of a removed service pins its successor
+        return service
+          ? pinnedPathsOfService(view, service)
+          : paths.map((one) => ({ ...one, serviceName }));
+      },
+    )
     .filter((pin) => pin.path === path)
     .map((pin) => {
       const tasks = [...view.tasksOfService(view.serviceByName(pin.serviceName)?.id ?? '')].filter(

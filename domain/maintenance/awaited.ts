@@ -33,6 +33,8 @@ export interface ReplicaState {
   readonly isUnscheduled: boolean;
   /** It works, and has not crashed lately. */
   readonly isUp: boolean;
+  /** It is a member that keeps running while its health check fails. */
+  readonly isUnhealthy: boolean;
   /** It runs after a crash, and it is too early to tell whether it will last. */
   readonly isInDoubt: boolean;
   /** It has worked for `provenMs`, whatever has happened before. */
@@ -58,6 +60,7 @@ export const replicaStatesOf = (
       hasEnded: !isWanted(task) && (hasExited(task) || !isRestarted),
       isUnscheduled: isUnscheduled(task),
       isUp,
+      isUnhealthy: task.Status.State === 'running' && task.Status.Reason === 'unhealthy',
       isInDoubt: isLive(task) && !isUp && !hasLasted,
       hasLasted,
     };
@@ -75,7 +78,9 @@ export function awaitedOf(
   if (nodeId === undefined && extent !== undefined) return 'partly';
   if (extent === 'wholly') return extent;
   const wanted = replicas.filter((one) => one.isWanted);
-  const running = wanted.filter(({ isUp, hasLasted }) => isUp || hasLasted);
+  const running = wanted.filter(
+    (one) => one.isUp || one.hasLasted || (one.isUnhealthy && one.nodeId === nodeId),
+  );
   if (running.length === 0) return undefined;
   return {
     missingMax: wanted.length - (nodeId === undefined ? 1 : running.length),

@@ -20,6 +20,7 @@ import { stackOf } from '../spec/stack-label.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { localClaimsOf } from '../volumes/claims.ts';
+import { pinnedPathsOf } from '../volumes/host-paths.ts';
 import { servicesOf } from './content.ts';
 import { progressOf, type ServiceProgress } from './progress.ts';
 import { canEnd } from './service-status.ts';
@@ -95,7 +96,7 @@ function standingOf(view: View, service: Service, isRollback: boolean, now: numb
 const waitsForVolume = (view: View, task: Task): boolean =>
   (isWaiting(task) || task.isStranded === true) &&
   task.status.err !== undefined &&
-  localClaimsOf(view, task).length > 0;
+  localClaimsOf(view, task).length + pinnedPathsOf(view, task).length > 0;
 
 /** An update stays paused after its tasks have recovered. Unless a gate has stopped it, the tasks show whether its version runs. */
 function unpaused(service: Service): Service {

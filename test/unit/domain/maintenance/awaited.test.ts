@@ -2,6 +2,7 @@ import { expect, test } from '@jest/globals';
 import {
   type Awaited,
   awaitedIn,
+  awaitedOf,
   awaitedText,
   haveReturned,
   type ReplicaState,
@@ -14,6 +15,7 @@ const replica = (slot: number, nodeId: string, more: Partial<ReplicaState>): Rep
   hasEnded: false,
   isUnscheduled: false,
   isUp: false,
+  isUnhealthy: false,
   isInDoubt: false,
   hasLasted: false,
   ...more,
@@ -38,6 +40,12 @@ test.each<[string, readonly ReplicaState[], boolean]>([
   ['only a replica that waits is left', [waits(3)], false],
 ])('after a reboot of n1, with 2 of 3 replicas before: %s', (_, replicas, isDone) => {
   expect(haveReturned({ missingMax: 1, slots: ['1'] }, replicas, 'n1')).toBe(isDone);
+});
+
+test('an unhealthy member is awaited if the reboot stops it', () => {
+  const replicas = [replica(1, 'n1', { isUnhealthy: true }), runs(2, 'n2')];
+  expect(awaitedOf(undefined, replicas, 'n1')).toEqual({ missingMax: 0, slots: ['1'] });
+  expect(awaitedOf(undefined, replicas, 'n2')).toEqual({ missingMax: 1, slots: ['2'] });
 });
 
 test("the node's label records only its own services and slots", () => {

@@ -490,6 +490,15 @@ describe('a bind mount', () => {
     },
   );
 
+  test('can be adopted after its service is removed, for the next deploy', () => {
+    create([bind('/srv/pg')]);
+    world.send('service.remove', { id: 'db' });
+    world.run(1_000);
+    adopt('/srv/pg', 'n3');
+    create([bind('/srv/pg')]);
+    expect([places(), world.store.count('home')]).toEqual([['n3'], 0]);
+  });
+
   test('stays adopted although the task on the lost node has yet to be replaced', () => {
     create([bind('/srv/pg')]);
     loseForAnHour('n1');
