@@ -26,6 +26,7 @@ const joinAsk = v.object({
   availability: text,
   addr: text,
   labels: v.optional(v.unknown()),
+  featureLevel: lenient(v.number()),
 });
 const rejoinAsk = v.object({ token: text, nodeId: text, request: text, proof: text });
 const renewAsk = v.object({ request: text });

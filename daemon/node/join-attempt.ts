@@ -9,12 +9,12 @@ import { joinThrough, tokenFrom } from './join-cluster.ts';
 export function joinAttempt(
   { joinToken, availability }: JoinRequest,
   addr: string,
-  labels: JoinAsk['labels'],
+  { labels, featureLevel }: Pick<JoinAsk, 'labels' | 'featureLevel'>,
 ): JoinAttempt<Joined> {
   const token = tokenFrom(joinToken);
   const { privateKey } = generateKeys();
   const key = privateKeyToPem(privateKey);
   const request = createRequest(privateKey);
-  const ask = { token: joinToken, request, availability, labels, addr };
+  const ask = { token: joinToken, request, availability, labels, addr, featureLevel };
   return async (manager, scope) => ({ grant: await joinThrough(manager, token, ask, scope), key });
 }

@@ -102,7 +102,7 @@ function entrances({ config, files, executor, engineSubnets }: NodeWiring): Swar
     },
     forcedChanges: (view, identity, { spec }) =>
       forcedChanges(view, identity.nodeId, managerPlace(identity, config), spec),
-    join: (request, advertiseHost) => joinAttempt(request, advertiseHost, config.labels),
+    join: (request, advertiseHost) => joinAttempt(request, advertiseHost, config),
     rejoin: (identity, request, scope) => rejoin(files, identity, request, scope),
   };
 }

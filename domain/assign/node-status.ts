@@ -87,6 +87,7 @@ export function backFields(node: Node, now: number) {
     ...over,
     absence: undefined,
     stoppedAt: undefined,
+    refusedAt: undefined,
     unansweredAt: undefined,
     unreachableAt: undefined,
   };
@@ -183,7 +184,7 @@ export const nodeRested = ({ id, status }: Node): Change =>
   patchNode(id, { restUntil: undefined, status: { ...status, message: '' } });
 
 /** @param message by default Swarm's words, whatever the reason */
-const down = ({ status }: Node, message = 'heartbeat failure') => ({
+export const down = ({ status }: Node, message = 'heartbeat failure') => ({
   status: { ...status, state: 'down' as const, message },
   restUntil: undefined,
   engineAwaySince: undefined,

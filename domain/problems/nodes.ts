@@ -1,3 +1,4 @@
+import { isOutdated } from '../assign/outdated-node.ts';
 import { majorityOf } from '../majority.ts';
 import { isHome } from '../store/homes.ts';
 import { dataPathsOf } from '../volumes/bound-data.ts';
@@ -20,13 +21,15 @@ interface Lost {
   readonly kind: Kind;
   readonly since: number;
   readonly node: Node;
+  readonly needsUpgrade: boolean;
 }
 
 /** Finds nodes that are lost, unknown or resting. A drained node was taken out on purpose, unless it is a manager or is being rebooted. */
 export function nodeProblems(view: View, now: number): readonly Found[] {
   const lost = [...view.list('node')].flatMap((node): Lost[] => {
     const kind = kindOf(node, now);
-    return kind === undefined ? [] : [{ kind, since: sinceOf(node), node }];
+    const needsUpgrade = isOutdated(node, now);
+    return kind === undefined ? [] : [{ kind, since: sinceOf(node), node, needsUpgrade }];
   });
   const groups: (readonly [Lost, ...Lost[]])[] = [];
   for (const one of lost.sort((a, b) => a.since - b.since)) {
@@ -41,11 +44,13 @@ export function nodeProblems(view: View, now: number): readonly Found[] {
 const isTogether = (a: Lost, b: Lost): boolean =>
   a.kind === b.kind &&
   a.node.status.state === b.node.status.state &&
-  b.since - a.since <= togetherMs;
+  a.needsUpgrade === b.needsUpgrade &&
+  (a.needsUpgrade || b.since - a.since <= togetherMs);
 
 function kindOf(node: Node, now: number): Kind | undefined {
   const { spec, status, manager, stoppedAt, restUntil = 0 } = node;
   if (manager?.reachability === 'unreachable') return 'manager-unreachable';
+  if (isOutdated(node, now)) return 'node-down';
   if (spec.Availability === 'drain' && !isRebooting(node)) return undefined;
   if (status.state === 'ready') return restUntil > now ? 'node-resting' : undefined;
   // a daemon that restarts, and a node that joins, need a moment
@@ -60,7 +65,7 @@ const sinceOf = ({ stoppedAt, engineAwaySince, status, outages, meta }: Node): n
   meta.updatedAt;
 
 function problemOf(view: View, group: readonly [Lost, ...Lost[]]): Found {
-  const [{ kind, since, node }] = group;
+  const [{ kind, since, node, needsUpgrade }] = group;
   const nodes = group.map((lost) => lost.node);
   const names = nodes.map((each) => nodeNameOf(each, 'hostname') || each.id).sort();
   const isOne = nodes.length === 1;
@@ -69,17 +74,21 @@ function problemOf(view: View, group: readonly [Lost, ...Lost[]]): Found {
     'node-down': `${isOne ? 'is' : 'are'} ${node.status.state}`,
     'node-resting': isOne ? 'is flapping' : 'are flapping',
   };
+  const why = needsUpgrade ? upgradeAdvice(isOne) : whyOf(view, kind, nodes, node);
   const noun = kind === 'manager-unreachable' ? 'manager' : 'node';
   return {
     kind,
     name: isOne ? listed(names) : counted(nodes.length, noun),
-    what: verbs[kind],
+    what: needsUpgrade ? `${isOne ? 'needs' : 'need'} an upgrade` : verbs[kind],
     since,
-    why: `${isOne ? '' : `${listed(names, namesMax)}. `}${whyOf(view, kind, nodes, node)}`,
+    why: `${isOne ? '' : `${listed(names, namesMax)}. `}${why}`,
     ...(!isOne && { next: 'docker node ls' }),
     ids: nodes.map(({ id }) => id),
   };
 }
+
+const upgradeAdvice = (isOne: boolean): string =>
+  `natswarm there is too old for the managers. Containers keep running, but are not updated or restarted. Run natswarm node upgrade, or upgrade ${isOne ? 'this node' : 'these nodes'} by hand.`;
 
 /** @param first stands for all of `nodes`, which were lost together */
 function whyOf(view: View, kind: Kind, nodes: readonly Node[], first: Node): string {

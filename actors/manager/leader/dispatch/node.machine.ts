@@ -4,6 +4,7 @@ import { wireFault } from '../../../../bus/wire-fault.ts';
 import type { EngineTrouble } from '../../../../domain/assign/engine-status.ts';
 import type { HeartbeatPeriod } from '../../../../domain/assign/heartbeat.ts';
 import { searchMs } from '../../../../domain/assign/leader-search.ts';
+import { newestLevel } from '../../../../domain/format/levels.ts';
 import type { Clock } from '../../../../lib/clock.ts';
 import { provided, providedStep } from '../../../../supervisors/provided.ts';
 import { AssignmentFeed, type Parts, promptFor } from './assignment-feed.ts';
@@ -268,7 +269,7 @@ export function nodeLogic(ports: SessionPorts): typeof nodeMachine {
         return { feed: new AssignmentFeed({ term, session, parts, send }) };
       }),
       welcome: ({ context: { period, feed } }, { reply }) => {
-        reply({ ok: true, ...term, heartbeatMs: period.everyMs });
+        reply({ ok: true, ...term, heartbeatMs: period.everyMs, featureLevel: newestLevel });
         feed?.begin();
       },
       // Counts from the first cut since the last heartbeat, so that repeated cuts do not hide a lost node.

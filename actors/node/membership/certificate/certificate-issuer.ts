@@ -4,6 +4,7 @@ import type { RejoinClaim } from '../../../../domain/ca/ports.ts';
 import { trustedRootsPem } from '../../../../domain/ca/signing.ts';
 import { roleOfToken } from '../../../../domain/commands/join.ts';
 import { Fault } from '../../../../domain/errors.ts';
+import { requireJoinLevel } from '../../../../domain/members/floor.ts';
 import type { Cluster, Node } from '../../../../domain/model/objects.ts';
 import type { NodeRole } from '../../../../domain/model/spec.ts';
 import { joinsPerS } from '../../../../domain/spec/cluster-labels.ts';
@@ -71,6 +72,7 @@ export class CertificateIssuer {
     const manager = this.#options.manager();
     const cluster = await clusterOf(manager);
     const asked = roleOfToken(cluster, ask.token, (a, b) => tools.tokenMatches(a, b));
+    requireJoinLevel(cluster, asked, ask.featureLevel);
     const request = tools.request(ask.request);
     const { nodeId, key, pin } = request;
     if (manager.view().node(nodeId) === undefined) await turn(joinsPerS(cluster.spec.Labels ?? {}));

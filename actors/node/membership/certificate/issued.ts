@@ -11,6 +11,8 @@ export interface JoinAsk {
   readonly labels: Labels;
   /** The joiner's own address; '' for the one of its connection. */
   readonly addr: string;
+  /** The highest level that it supports. */
+  readonly featureLevel?: number | undefined;
 }
 
 /** The request of a member whose certificate is no longer accepted. */
