@@ -2,6 +2,7 @@ import { strict as assert } from 'node:assert';
 import { performance } from 'node:perf_hooks';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { newestLevel } from '../../domain/format/levels.ts';
 import type { Node, Service } from '../../domain/model/objects.ts';
 import type { Placement, ServiceSpec } from '../../domain/model/spec.ts';
 import { Scheduler, type SchedulerPass } from '../../domain/schedule/schedule.ts';
@@ -122,6 +123,7 @@ function node(i: number): Omit<Node, 'meta'> {
     status: { state: 'ready', message: '', addr: `10.0.${i >> 8}.${i & 255}` },
     description: {
       hostname: `host-${i}`,
+      featureLevel: newestLevel,
       platform: { os: 'linux', architecture: 'x86_64' },
       resources: { nanoCpus: 64e9, memoryBytes: 24 * GiB },
       engine: { version: '28.5.2', labels: {}, plugins: [] },

@@ -63,7 +63,13 @@ export const aNode = (more: Partial<Node> = {}): Node => ({
     tls: { trustRoot: 'PEM', issuerSubject: 'c3ViamVjdA==', issuerPublicKey: 'a2V5' },
   },
   status: { state: 'ready', message: '', addr: '10.0.0.1' },
-  manager: { addr: '10.0.0.1:2377', bus: '', route: '', reachability: 'reachable' },
+  manager: {
+    addr: '10.0.0.1:2377',
+    bus: '',
+    route: '',
+    reachability: 'reachable',
+    featureLevel: newestLevel,
+  },
   ...more,
 });
 
@@ -125,6 +131,7 @@ export const aCluster = (): Cluster => ({
   defaultAddrPool: ['10.0.0.0/8'],
   subnetSize: 24,
   dataPathPort: 4789,
+  featureLevel: newestLevel,
 });
 
 export const tlsInfo = (certPem: string) => ({

@@ -1,5 +1,6 @@
 import type { CaTools } from '../../../../domain/ca/ports.ts';
 import { type CaContext, type CaState, caAfter } from '../../../../domain/ca/rotation.ts';
+import { newestLevel } from '../../../../domain/format/levels.ts';
 import type { Cluster, Node } from '../../../../domain/model/objects.ts';
 import { type CaRequest, clusterDefaults } from '../../../../domain/spec/cluster.ts';
 import { caTools, tlsInfo } from '../../../../pki/mod.ts';
@@ -28,6 +29,7 @@ export const clusterWith = (fields: Partial<Cluster> = {}): Cluster => ({
   defaultAddrPool: [],
   subnetSize: 24,
   dataPathPort: 4789,
+  featureLevel: newestLevel,
   ...fields,
 });
 
@@ -70,6 +72,7 @@ export function nodeOf(id: string, rootPem: string, fields: Partial<Node> = {}):
     status: { state: 'ready', message: '', addr: '' },
     description: {
       hostname: id,
+      featureLevel: newestLevel,
       platform: { architecture: 'x86_64', os: 'linux' },
       resources: { nanoCpus: 1, memoryBytes: 1 },
       engine: { version: '28', labels: {}, plugins: [] },

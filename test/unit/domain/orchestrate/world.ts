@@ -27,7 +27,6 @@ import { isNodeUp } from '../../../../domain/store/lookups.ts';
 import { Store } from '../../../../domain/store/store.ts';
 import { assertSuccession } from '../../../../domain/store/succession.ts';
 import { isTerminal, taskStateRank } from '../../../../domain/task-state.ts';
-import { tracksVolumes } from '../../../../domain/volumes/claims.ts';
 import {
   mayHaveHostPaths,
   planHostPaths,
@@ -282,9 +281,7 @@ export class World {
 
   #trackVolumes(): void {
     const { store, now } = this;
-    const tasks = tracksVolumes(store)
-      ? [...store.list('task')].filter((task) => mayUseVolumes(store, task))
-      : [];
+    const tasks = [...store.list('task')].filter((task) => mayUseVolumes(store, task));
     if (tasks.length === 0) return;
     this.apply(planHomes(store, tasks, now));
     const found = [...store.list('node')].map(

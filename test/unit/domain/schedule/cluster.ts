@@ -1,3 +1,4 @@
+import { newestLevel } from '../../../../domain/format/levels.ts';
 import type { Node, Task } from '../../../../domain/model/objects.ts';
 import type { Placement, PortConfig, TaskSpec } from '../../../../domain/model/spec.ts';
 import { Scheduler, type SchedulerPass } from '../../../../domain/schedule/schedule.ts';
@@ -45,6 +46,7 @@ export class Cluster {
       status: { state: options.state ?? 'ready', message: '', addr: options.addr ?? '10.0.0.1' },
       description: {
         hostname: id,
+        featureLevel: newestLevel,
         platform: { os: 'linux', architecture: 'x86_64' },
         resources: { nanoCpus: (options.cpus ?? 8) * 1e9, memoryBytes: options.memory ?? 1_000 },
         engine: { version: '28', labels: {}, plugins: [] },
