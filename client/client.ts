@@ -4,7 +4,7 @@ import { callOver } from '../domain/operations/http-call.ts';
 import type { Call, HttpOperation } from '../domain/operations/mod.ts';
 import { volumeMeant } from '../domain/volumes/directories.ts';
 import { HttpError } from '../lib/http-error.ts';
-import { askJson, findHost, messageIn, openRequest } from './ask-daemon.ts';
+import { askJson, findHost, findHostOfAnyVersion, messageIn, openRequest } from './ask-daemon.ts';
 import type { DaemonHost } from './host.ts';
 
 /** Sends one request to Docker's API and resolves with its JSON. */
@@ -62,3 +62,7 @@ export const operationsAt =
 
 export const getJson = async <T>(flag: string | undefined, path: string): Promise<T> =>
   (await Client.at(flag)).get(path);
+
+/** Like `getJson`, for commands that diagnose a daemon of any version. */
+export const getJsonOfAnyVersion = async <T>(flag: string | undefined, path: string): Promise<T> =>
+  new Client(await findHostOfAnyVersion(flag)).get(path);

@@ -9,6 +9,7 @@ import type { Command } from 'commander';
 import { errorText } from '../domain/errors.ts';
 import { parseJson } from '../lib/parse-json.ts';
 import { isSsh } from './ssh-address.ts';
+import type { VersionCheck } from './version-check.ts';
 
 export interface DaemonHost {
   /** `unix:///PATH`, `tcp://ADDRESS:PORT` or `ssh://[USER@]HOST[:PORT][/PATH]`. */
@@ -24,6 +25,8 @@ export interface DaemonHost {
   readonly tunnel?: string;
   /** Keeps connections to the tunnel open for further requests. */
   readonly pool?: Agent | undefined;
+  /** Without it, requests go to a daemon of any version. */
+  readonly versionCheck?: VersionCheck;
 }
 interface Tls {
   /** Contains `ca.pem`, `cert.pem` and `key.pem`, as far as they are needed. */

@@ -1,10 +1,9 @@
 import type { Command } from 'commander';
-import { getJson } from '../../client/client.ts';
+import { Client } from '../../client/client.ts';
 import { hasReason } from '../../domain/fault-reasons.ts';
 import type { ApiCluster } from '../../domain/model/docker-api.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { meant } from '../../domain/nearest.ts';
-import { askDaemon } from '../../client/ask-daemon.ts';
 import { hostFlag } from '../../client/host.ts';
 import { repeatable } from '../../daemon/option-values.ts';
 import { reporting } from '../reporting.ts';
@@ -34,14 +33,15 @@ async function label(
   { host, format, rm = [] }: LabelOptions,
 ): Promise<string> {
   const render: (labels: Labels) => string = format === 'json' ? JSON.stringify : listed;
+  const client = await Client.at(host);
   for (let tries = 1; ; tries++) {
-    const swarm = await getJson<ApiCluster>(host, '/swarm');
+    const swarm = await client.get<ApiCluster>('/swarm');
     const before = swarm.Spec.Labels ?? {};
     if (set.length === 0 && rm.length === 0) return render(before);
     const Labels = changedLabels(before, set, rm);
     const path = `/swarm/update?version=${swarm.Version.Index}`;
     try {
-      await askDaemon(host, { method: 'POST', path, body: { ...swarm.Spec, Labels } });
+      await client.ask('POST', path, { ...swarm.Spec, Labels });
       return render(Labels);
     } catch (error) {
       if (!hasReason(error, 'out-of-sequence') || tries === triesMax) throw error;

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { TreeOfNode } from '../../api/routes/tree.ts';
-import { getJson } from '../../client/client.ts';
+import { getJsonOfAnyVersion } from '../../client/client.ts';
 import { columns } from '../../lib/columns.ts';
 import { daemonCommand } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';
@@ -33,7 +33,10 @@ started, and MAILBOX is the number of queued messages. Other nodes report up to
 async function tree({ host, cluster, node, json }: TreeOptions): Promise<string> {
   const which = node === undefined ? '' : `/${encodeURIComponent(node)}`;
   const all = cluster === true && node === undefined ? '?cluster=1' : '';
-  const nodes = await getJson<readonly TreeOfNode[]>(host, `/natswarm/tree${which}${all}`);
+  const nodes = await getJsonOfAnyVersion<readonly TreeOfNode[]>(
+    host,
+    `/natswarm/tree${which}${all}`,
+  );
   return json === true ? JSON.stringify(nodes) : nodes.map(renderTree).join('\n\n');
 }
 

@@ -1,6 +1,6 @@
 import { readdir, readFile } from 'node:fs/promises';
 import type { ApiInfo } from '../../api/view/info.ts';
-import { getJson } from '../../client/client.ts';
+import { getJsonOfAnyVersion } from '../../client/client.ts';
 import type { Finding } from '../../domain/model/finding.ts';
 import { ClusterNames } from '../../domain/network/names.ts';
 import { isNotFound } from '../../lib/http-error.ts';
@@ -52,7 +52,10 @@ export async function engineSettingFindings(
 /** Returns the engine's `ip`, or undefined if it has no default bridge. */
 async function engineIp(host: string | undefined): Promise<string | undefined> {
   try {
-    const bridge = await getJson<{ readonly Options?: Texts }>(host, '/networks/bridge');
+    const bridge = await getJsonOfAnyVersion<{ readonly Options?: Texts }>(
+      host,
+      '/networks/bridge',
+    );
     return bridge.Options?.[bindingOption];
   } catch (error) {
     if (isNotFound(error)) return undefined;
@@ -72,7 +75,10 @@ async function exposedByMesh(tablesDir: string): Promise<readonly string[]> {
 
 /** Returns the services whose containers on this node have a host-mode port on all addresses. */
 async function exposedInHostMode(host: string | undefined): Promise<readonly string[]> {
-  const containers = await getJson<readonly ListedContainer[]>(host, '/containers/json');
+  const containers = await getJsonOfAnyVersion<readonly ListedContainer[]>(
+    host,
+    '/containers/json',
+  );
   return containers
     .filter(({ Ports }) => Ports?.some(({ IP }) => IP === '0.0.0.0' || IP === '::'))
     .flatMap(({ Labels }) => Labels?.['com.docker.swarm.service.name'] ?? []);

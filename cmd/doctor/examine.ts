@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { Command } from 'commander';
 import type { TreeOfNode } from '../../api/routes/tree.ts';
 import type { ApiInfo } from '../../api/view/info.ts';
-import { getJson } from '../../client/client.ts';
+import { getJsonOfAnyVersion } from '../../client/client.ts';
 import { errorText } from '../../domain/errors.ts';
 import { reasonByText } from '../../domain/fault-reasons.ts';
 import { findHost } from '../../client/ask-daemon.ts';
@@ -33,7 +33,7 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
   // the PATH of other users than root lacks the network tools
   process.env['PATH'] += ':/usr/local/sbin:/usr/sbin:/sbin';
   const findings: Finding[] = [];
-  const info = await getJson<ApiInfo>(host, '/info').catch((error: unknown) => {
+  const info = await getJsonOfAnyVersion<ApiInfo>(host, '/info').catch((error: unknown) => {
     findings.push(away(errorText(error)));
   });
   const tablesDir = join(runDir, 'network', 'tables');
@@ -47,7 +47,7 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
   if (info?.Swarm.ControlAvailable === true) {
     const swarm = findHost(host).then(swarmFindings).catch(unchecked('swarm', 'swarm'));
     try {
-      const trees = await getJson<TreeOfNode[]>(host, '/natswarm/tree?cluster=1');
+      const trees = await getJsonOfAnyVersion<TreeOfNode[]>(host, '/natswarm/tree?cluster=1');
       peers.push(...skewChecks(trees, info.Swarm.NodeID));
     } catch (error) {
       findings.push(unchecked('clock', 'clocks')(error));

@@ -1,5 +1,5 @@
 import type { TreeOfNode } from '../../api/routes/tree.ts';
-import { getJson } from '../../client/client.ts';
+import { getJsonOfAnyVersion } from '../../client/client.ts';
 import { defaultHost, hostFrom } from '../../client/host.ts';
 import { renewThrough } from '../../daemon/node/join-cluster.ts';
 import { NodeFiles } from '../../daemon/node/node-files.ts';
@@ -11,7 +11,9 @@ import { timeoutSignal } from '../../lib/clock.ts';
 const timeoutMs = 3_000;
 
 async function hasSession(host: string | undefined): Promise<boolean> {
-  const trees = await getJson<readonly TreeOfNode[]>(host, '/natswarm/tree').catch(() => []);
+  const trees = await getJsonOfAnyVersion<readonly TreeOfNode[]>(host, '/natswarm/tree').catch(
+    () => [],
+  );
   return trees
     .flatMap(({ Actors }) => Actors)
     .some(({ Address, State }) => Address.endsWith('/session') && State.startsWith('active'));

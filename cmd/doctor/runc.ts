@@ -1,4 +1,4 @@
-import { getJson } from '../../client/client.ts';
+import { getJsonOfAnyVersion } from '../../client/client.ts';
 import type { Finding } from '../../domain/model/finding.ts';
 import { missingRuncFixes, type RuncBuild } from '../../domain/runc.ts';
 import { run } from '../../netplane/run.ts';
@@ -11,10 +11,9 @@ interface EngineComponent {
 
 /** Returns the runc that the engine uses, which may differ from the one on this user's PATH. */
 export async function engineRunc(host: string | undefined): Promise<RuncBuild | undefined> {
-  const response = await getJson<{ readonly Components?: readonly EngineComponent[] | null }>(
-    host,
-    '/version',
-  ).catch(() => undefined);
+  const response = await getJsonOfAnyVersion<{
+    readonly Components?: readonly EngineComponent[] | null;
+  }>(host, '/version').catch(() => undefined);
   const runc = response?.Components?.find(({ Name }) => Name === 'runc');
   return runc && { version: runc.Version, commit: runc.Details?.GitCommit ?? '' };
 }
