@@ -5,6 +5,7 @@ import {
   type ServicePorts,
 } from '../../domain/network/dormant-rules.ts';
 import { counted } from '../../domain/words.ts';
+import { findHostOfAnyVersion } from '../../client/ask-daemon.ts';
 import { type Ask, Client } from '../../client/client.ts';
 import { isConfirmed } from '../../client/confirm.ts';
 import { progress } from '../../client/progress.ts';
@@ -29,7 +30,7 @@ export async function upgradeNodes(
   names: readonly string[],
   { force = false, host, reinstall, trust = [], verbose = false }: UpgradeOptions,
 ): Promise<string> {
-  const manager = (await Client.at(host)).ask;
+  const manager = new Client(await findHostOfAnyVersion(host)).ask;
   const nodes = await manager<readonly Member[]>('GET', '/nodes');
   const steps = planUpgrade(nodes, names, version, reinstall);
   if (steps.length === 0) return `Nothing to upgrade: already running natswarm ${version}.`;
