@@ -15,8 +15,8 @@ export const outdatedText =
   'natswarm on this node is too old for the managers; its containers keep running. Upgrade this node';
 
 /** Whether the node is down only because its hellos are refused. */
-export const isOutdated = ({ status, refusedAt = -Infinity }: Node, now: number): boolean =>
-  status.state === 'down' && now < refusedAt + validMs;
+export const isOutdated = (node: Node | undefined, now: number): boolean =>
+  node?.status.state === 'down' && now < (node.refusedAt ?? -Infinity) + validMs;
 
 /** Records a refused hello, and renews the node's stop grace. Tasks that were given up before are not held again. */
 export function nodeOutdated(

@@ -85,6 +85,7 @@ async function disturb(
     await attempt(() => step(scenario));
     // whatever the step has begun, such as an update, a drain or a backup, is under way now
     if (random.chance(0.15)) history.push(await scenario.outages.interrupt());
+    if (hasOldNodes(seed) && turn % 8 === 0) history.push(await scenario.outages.outdate());
     if (random.chance(0.9)) await scenario.run(random.pick([0, 3_000, 12_000, 30_000, 90_000]));
   }
 }
@@ -142,6 +143,8 @@ const regressions = [
 const withDatabase = [43, 59, 75, ...(hasWholeSweeps ? range(91, 250, 16) : [])];
 
 const hasFullNodes = (seed: number): boolean => [4, 21].includes(seed % 32);
+
+const hasOldNodes = (seed: number): boolean => seed % 8 === 6 && !regressions.includes(seed);
 
 /** The features that a seed does not draw. Those in `regressions` keep the labels with which they have found bugs. */
 function givenFor(seed: number, hasDatabase: boolean): Partial<Scenario['features']> {

@@ -1,3 +1,4 @@
+import { isOutdated } from '../../../domain/assign/outdated-node.ts';
 import type { Node, Service, Task } from '../../../domain/model/objects.ts';
 import { replicasOf } from '../../../domain/orchestrate/sleep.ts';
 import { nodeMatches, parseConstraints } from '../../../domain/spec/constraint.ts';
@@ -8,8 +9,13 @@ import type { World } from '../../unit/domain/orchestrate/world.ts';
 export const isUp = ({ store }: World, nodeId: string): boolean =>
   store.node(nodeId)?.status.state === 'ready';
 
+const hasPower = (world: World, nodeId: string): boolean =>
+  isUp(world, nodeId) || isOutdated(world.store.node(nodeId), world.now);
+
 export const containersOf = (world: World, { id }: Service): readonly Task[] =>
-  world.tasks(id).filter(({ status, nodeId }) => status.state === 'running' && isUp(world, nodeId));
+  world
+    .tasks(id)
+    .filter(({ status, nodeId }) => status.state === 'running' && hasPower(world, nodeId));
 
 /** A global service needs at least one container, if any node may run it. */
 export function lacksContainers(world: World, service: Service): boolean {

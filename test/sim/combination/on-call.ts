@@ -9,7 +9,7 @@ import type { World } from '../../unit/domain/orchestrate/world.ts';
 import { containersOf, isUp, lacksContainers } from './containers.ts';
 
 const minute = 60_000;
-const saysDown = String.raw`(has \d+/\d+ replicas running|is in a restart loop|is down|keeps failing)`;
+const saysDown = String.raw`(has \d+/\d+ replicas running|is in a restart loop|is down|needs an upgrade|keeps failing)`;
 
 /** Someone who knows only the messages, and compares them with the containers and servers. */
 export class OnCall {
@@ -112,7 +112,7 @@ export class OnCall {
     if (this.#world.now - since < 5 * minute) return;
     const [alone, grouped] = [
       new RegExp(`\\b${name} ${saysDown}`),
-      new RegExp(`^\\d+ \\w+ (are down|have \\d+/\\d+ replicas running)\\n.*\\b${name}\\b`),
+      new RegExp(`^\\d+ \\w+ (are down|need an upgrade|have \\d+/\\d+ replicas running)\\n.*\\b${name}\\b`),
     ];
     const texts = [...this.#open.values()];
     assert(

@@ -1,6 +1,8 @@
 import { strict as assert } from 'node:assert';
 import { isDeepStrictEqual } from 'node:util';
 import { lostTaskEvents } from '../../../api/clients/change-event.ts';
+import { nodeOutdated } from '../../../domain/assign/outdated-node.ts';
+import { floorLevel } from '../../../domain/format/levels.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import { type Applied, patchNode } from '../../../domain/store/changes.ts';
 import { isWanted } from '../../../domain/task-state.ts';
@@ -32,6 +34,28 @@ export class Outages {
     scenario.bringBack(id);
     // a leader of 0.2 that sees the node return leaves this field behind
     if (random.chance(0.3)) world.apply([patchNode(id, { absence })]);
+    await scenario.run(0);
+    this.#victim = undefined;
+    return line;
+  }
+
+  /** A node runs a natswarm below the floor for longer than the stop grace, and is then upgraded. Resolves with a line for the history. */
+  async outdate(): Promise<string> {
+    const scenario = this.#scenario;
+    const { world, random, nodeIds } = scenario;
+    const id = random.pick(nodeIds);
+    const { description, spec } = world.store.node(id) ?? {};
+    if (!isUp(world, id) || !description || spec?.Availability === 'drain') return 'no old node';
+    const line = `${world.now / 1_000} old natswarm on ${id}`;
+    const old = { ...description, featureLevel: floorLevel - 1 };
+    this.#victim = id;
+    for (let hellos = 0; hellos < 10; hellos++) {
+      world.apply(nodeOutdated(world.store, id, old, world.now));
+      if (random.chance(0.1)) world.changeLeader();
+      await scenario.run(50_000);
+    }
+    world.apply([patchNode(id, { description })]);
+    scenario.bringBack(id);
     await scenario.run(0);
     this.#victim = undefined;
     return line;

@@ -7,6 +7,7 @@ import type { PlacedEvent } from '../../../api/clients/event-feed.ts';
 import { isNewer, type LeaderTerm, membershipFrom } from '../../../bus/protocol.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import type { Room } from '../../../domain/disk-room.ts';
+import { newestLevel } from '../../../domain/format/levels.ts';
 import type { View } from '../../../domain/store/view.ts';
 import { MemoryArchive } from '../../../simulation/archive.ts';
 import { serveSimulatedClients } from '../../../simulation/clients.ts';
@@ -133,6 +134,8 @@ export class SimHost {
 
   /** What there is room for on its disk. */
   diskRoom: Room = 'enough';
+  /** The level that its agent reports from its next start on. */
+  featureLevel = newestLevel;
   /** Managers begin when they have joined: the founder at once, the others when the log knows of them. */
   hasJoined = false;
 
@@ -282,6 +285,7 @@ export class SimHost {
       epochStore,
       registry: this.registry,
       engineGraceMs: cluster.options.engineGraceMs,
+      featureLevel: this.featureLevel,
       log: (event, fields) => cluster.report(process, `agent ${this.id}`, event, fields),
       onEscalate: end.fail,
     });

@@ -6,6 +6,7 @@ import {
 } from '../../../../../../actors/node/membership/certificate/certificate-issuer.ts';
 import { certificateTools } from '../../../../../../daemon/manager/certificate-tools.ts';
 import { commands } from '../../../../../../domain/commands/mod.ts';
+import { floorLevel, newestLevel } from '../../../../../../domain/format/levels.ts';
 import type { Cluster } from '../../../../../../domain/model/objects.ts';
 import { Store } from '../../../../../../domain/store/store.ts';
 import {
@@ -48,6 +49,7 @@ function certificateIssuer(
       kind: 'cluster',
       object: {
         id: clusterId,
+        featureLevel: newestLevel,
         rootCa: { certPem: material.rootCertPem, keyPem: material.rootKeyPem, tokens },
         spec: { CAConfig: { NodeCertExpiry: 2 * hour * 1e6 } },
       } as unknown as Cluster,
@@ -91,6 +93,7 @@ const ask = (token: string, keys = generateKeys()) => ({
   availability: '',
   labels: { rack: 'a' },
   addr: '',
+  featureLevel: newestLevel,
 });
 const der = (pem: string): Buffer => readCertificate(pem).x509.raw;
 
@@ -104,6 +107,24 @@ test('a worker’s token makes a worker; asked again with the same key it is the
   expect(store.node(first.nodeId)?.spec.Labels).toEqual({ rack: 'a' });
   expect(again.nodeId).toBe(first.nodeId);
   expect(store.count('node')).toBe(1);
+});
+
+test.each([
+  ['worker', floorLevel - 1, false],
+  ['worker', Number.NaN, false],
+  ['worker', floorLevel, true],
+  ['worker', undefined, true],
+  ['manager', undefined, false],
+  ['manager', floorLevel, false],
+  ['manager', newestLevel, true],
+] as const)('a %s that states level %s joins: %s', async (role, featureLevel, joins) => {
+  const { certificateIssuer: d, store, tokens } = certificateIssuer();
+  const outcome = await d.admit({ ...ask(tokens[role]), featureLevel }, peer).then(
+    (granted) => granted.role,
+    (error: unknown) => String(error),
+  );
+  expect(outcome).toContain(joins ? role : 'Upgrade this node');
+  expect(store.count('node')).toBe(joins ? 1 : 0);
 });
 
 test('joins that come together are committed together', async () => {
