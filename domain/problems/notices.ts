@@ -21,17 +21,19 @@ export function volumeNotices(view: View, others: readonly Found[], now: number)
       .some(({ subjects = [], causes = [] }) =>
         [...subjects, ...causes].includes(volumeSubject(volumeWord(volume))),
       );
-  const notices = reviewVolumes(view, isReported).filter(({ lostNodeId = '' }) => !isOutdated(view.node(lostNodeId), now)).map(
-    ({ name, what, remedy, lostNodeId }): Found => ({
-      kind: 'volume-notice',
-      name,
-      what,
-      why: remedy,
-      ...(lostNodeId === undefined
-        ? { severity: 'notice' }
-        : { causes: [`node/${lostNodeId}`], alertText: 'Bring that node back.' }),
-    }),
-  );
+  const notices = reviewVolumes(view, isReported)
+    .filter(({ lostNodeId = '' }) => !isOutdated(view.node(lostNodeId), now))
+    .map(
+      ({ name, what, remedy, lostNodeId }): Found => ({
+        kind: 'volume-notice',
+        name,
+        what,
+        why: remedy,
+        ...(lostNodeId === undefined
+          ? { severity: 'notice' }
+          : { causes: [`node/${lostNodeId}`], alertText: 'Bring that node back.' }),
+      }),
+    );
   const warnings = [...view.list('home')].flatMap((home) =>
     (home.isShared ? [] : volumeWarnings(view, home)).map(
       (what): Found => ({

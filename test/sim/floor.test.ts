@@ -46,7 +46,9 @@ describe('a worker below the floor', () => {
     }
     await cluster.run(minute);
     expect(nodeOf(calm, worker).status.state).toBe('down');
-    expect(problemsOf(calm)).toEqual([expect.stringMatching(/needs an upgrade.*upgrade this node/)]);
+    expect(problemsOf(calm)).toEqual([
+      expect.stringMatching(/needs an upgrade.*upgrade this node/),
+    ]);
     install(worker, newestLevel);
     await calm.isWell();
     expect(problemsOf(calm)).toEqual([]);

@@ -112,7 +112,9 @@ export class OnCall {
     if (this.#world.now - since < 5 * minute) return;
     const [alone, grouped] = [
       new RegExp(`\\b${name} ${saysDown}`),
-      new RegExp(`^\\d+ \\w+ (are down|need an upgrade|have \\d+/\\d+ replicas running)\\n.*\\b${name}\\b`),
+      new RegExp(
+        `^\\d+ \\w+ (are down|need an upgrade|have \\d+/\\d+ replicas running)\\n.*\\b${name}\\b`,
+      ),
     ];
     const texts = [...this.#open.values()];
     assert(

@@ -10,7 +10,7 @@ import type { Applied } from '../../../domain/store/changes.ts';
 import { isWanted } from '../../../domain/task-state.ts';
 import type { World } from '../../unit/domain/orchestrate/world.ts';
 import { listen, serve } from '../../unit/domain/proxy/world.ts';
-import { isUp } from './containers.ts';
+import { containersOf, isUp } from './containers.ts';
 
 export const siteHosts = ['web.example', 'other.example'] as const;
 
@@ -103,7 +103,8 @@ export class Visitor {
   }
 
   #answering(backend: string): readonly Task[] {
-    return this.#live('web').filter((task) => this.#isAt(backend, task));
+    const containers = containersOf(this.#world, this.#world.service('web'));
+    return containers.filter((task) => this.#isAt(backend, task));
   }
 
   /**
