@@ -19,7 +19,6 @@ import {
 import { copyOn, hostOfCopy } from '../volumes/copies.ts';
 import { isDirectory, volumeWord } from '../volumes/directories.ts';
 import {
-  hostOfPath,
   type PinnedPath,
   pinnedPathsOf,
   waysToUnpin,
@@ -92,7 +91,7 @@ export function requireNoHostPath(view: View, users: readonly Claimant[], to: st
 }
 
 const pathNeed = (view: View, pin: PinnedPath): string =>
-  `${pin.serviceName} also writes to ${pin.path} on node ${hostOfPath(view, pin)}`;
+  `${pin.serviceName} also writes to ${pin.path} on node ${hostOfCopy(view, pin)}`;
 
 /**
  * The checks of a move, for a restore or an import that gives the volume a new home. Returns warnings about the users' other

@@ -5,8 +5,8 @@ import type { View } from '../store/view.ts';
 import { claimsOf } from '../volumes/claims.ts';
 import { hostOfCopy } from '../volumes/copies.ts';
 import { volumeWord } from '../volumes/directories.ts';
-import { hostOfPath, pinnedPathsOf } from '../volumes/host-paths.ts';
-import { conditionOf, type NodeCondition } from '../volumes/notices.ts';
+import { pinnedPathsOf } from '../volumes/host-paths.ts';
+import { conditionOf, onNode } from '../volumes/notices.ts';
 import { volumeSubject } from './problem.ts';
 
 export interface AwaitedVolume {
@@ -24,9 +24,6 @@ const isBackFor = (view: View, home: Home, { meta }: Task): boolean =>
       Math.max(confirmedAt, view.node(nodeId)?.backAt ?? 0) > meta.updatedAt,
   );
 
-const onNode = (host: string, condition: NodeCondition): string =>
-  ` on node ${host}, which ${condition === 'removed' ? 'was' : 'is'} ${condition}`;
-
 /** The volume or host path that keeps a task from running, if it has any. */
 export function awaitedVolume(view: View, task: Task): AwaitedVolume | undefined {
   const { volume } = backupPlanOf(task.spec) ?? {};
@@ -38,13 +35,15 @@ export function awaitedVolume(view: View, task: Task): AwaitedVolume | undefined
       const [word, host] = [volumeWord(home.id), hostOfCopy(view, copy)];
       const condition = conditionOf(view.node(copy.nodeId));
       if (copy.state !== 'missing' && condition === undefined) continue;
-      const where = condition ? onNode(host, condition) : `, which is missing on node ${host}`;
+      const where = condition
+        ? ` ${onNode(host, condition)}`
+        : `, which is missing on node ${host}`;
       return { text: `volume ${word}${where}`, subject: volumeSubject(word), nodeId: copy.nodeId };
     }
   for (const pin of pinnedPathsOf(view, task)) {
     const condition = conditionOf(view.node(pin.nodeId));
     if (condition === undefined) continue;
-    return { text: pin.path + onNode(hostOfPath(view, pin), condition), nodeId: pin.nodeId };
+    return { text: `${pin.path} ${onNode(hostOfCopy(view, pin), condition)}`, nodeId: pin.nodeId };
   }
   // the task's error says why no node does, but may also advise to delete a copy
   const unclear = homes.find(

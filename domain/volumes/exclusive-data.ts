@@ -3,7 +3,7 @@ import type { Draft } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { chosenPolicyOf, firstSlotOf, waitsForData, writtenVolumesOf } from './claims.ts';
 import { directoryNamesOf, isDirectory, volumeWord } from './directories.ts';
-import { pinnedPathsOfService } from './host-paths.ts';
+import { pinnedPathsOfService, unlistedPathsOf } from './host-paths.ts';
 import { mountsOf } from './mounts.ts';
 
 /** `volume data`, or the path of a tracked directory. */
@@ -12,7 +12,7 @@ export const dataName = (name: string): string =>
 
 /** Names the data that the old and the new task of a slot must not write to at once; undefined if they may overlap. */
 export function exclusiveDataOf(view: View, service: Draft<'service'>): string | undefined {
-  // the volumes of a global service are not tracked, but its old and new task share them too
+  // the data of a global service is not tracked, but its old and new task share it too
   const isProtected = isGlobal(service)
     ? (chosenPolicyOf(view, service) ?? 'pinned') === 'pinned'
     : waitsForData(view, service);
@@ -22,5 +22,9 @@ export function exclusiveDataOf(view: View, service: Draft<'service'>): string |
     ...writtenVolumesOf(firstSlotOf(service)),
     ...directoryNamesOf(service.spec.Labels, writable),
   ].filter((one) => !view.get('home', one)?.isShared);
-  return name === undefined ? pinnedPathsOfService(view, service)[0]?.path : dataName(name);
+  if (name !== undefined) return dataName(name);
+  const paths = isGlobal(service)
+    ? unlistedPathsOf(service, firstSlotOf(service))
+    : pinnedPathsOfService(view, service);
+  return paths[0]?.path;
 }

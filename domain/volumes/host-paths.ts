@@ -4,6 +4,7 @@ import type { Draft } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { dataPathsOf } from './bound-data.ts';
 import { type Claimant, claimantsOf, stableName, waitsForData, withSidecars } from './claims.ts';
+import { hostOfCopy } from './copies.ts';
 import {
   cleanPath,
   directoriesIn,
@@ -44,19 +45,23 @@ export const pinnedPathsOf = (view: View, task: Claimant): readonly PinnedPath[]
     return service ? pinsOf(view, service, slot) : [];
   });
 
-/** A path in the label `natswarm.directories` is either tracked or excluded, so its record does not count. */
+/** Omits the paths in the label `natswarm.directories`, which are either tracked or excluded. */
+export function unlistedPathsOf(service: Draft<'service'>, slot: Claimant): readonly WrittenPath[] {
+  const listed = directoriesIn(service.spec.Labels);
+  return writtenPathsOf(slot).filter(
+    ({ source }) => !directoryOfMount(listed, { Type: 'bind', Source: source }),
+  );
+}
+
 function pinsOf(view: View, service: Draft<'service'>, slot: Claimant): readonly PinnedPath[] {
   const { paths } = view.get('hostPaths', service.spec.Name) ?? {};
   if (paths === undefined || !service.spec.Mode.Replicated || !waitsForData(view, service))
     return [];
-  const listed = directoriesIn(service.spec.Labels);
   const recorded = paths.filter((one) => one.slot === slot.slot && !one.isAbandoned);
-  return writtenPathsOf(slot)
-    .filter(({ source }) => !directoryOfMount(listed, { Type: 'bind', Source: source }))
-    .flatMap((written) => {
-      const record = recorded.findLast(({ path }) => overlaps(path, written.path));
-      return record ? { ...record, ...written, serviceName: slot.serviceName } : [];
-    });
+  return unlistedPathsOf(service, slot).flatMap((written) => {
+    const record = recorded.findLast(({ path }) => overlaps(path, written.path));
+    return record ? { ...record, ...written, serviceName: slot.serviceName } : [];
+  });
 }
 
 /** Returns the paths that keep any replica of the service on their node. */
@@ -67,9 +72,6 @@ export const pinnedPathsOfService = (
   view.get('hostPaths', service.spec.Name)
     ? claimantsOf(service).flatMap((slot) => pinsOf(view, service, slot))
     : [];
-
-export const hostOfPath = (view: View, { nodeId, hostname }: HostPath): string =>
-  view.node(nodeId)?.description?.hostname ?? hostname;
 
 /** How a stopped replica follows its files to another node. */
 export const wayToMovePath = ({ path }: PinnedPath, host = 'NODE'): string =>
@@ -89,5 +91,5 @@ export function pathProblem(view: View, pin: PinnedPath, refusal?: string): stri
     paused: 'is paused: activate it',
     active: `does not fit (${refusal}): change the service`,
   }[conditionOf(node) ?? (node?.status.state === 'ready' ? 'active' : 'down')];
-  return `${pin.path} is on a local disk of node ${hostOfPath(view, pin)}, which ${state}. To move it, ${wayToMovePath(pin)}. To let it start without them, ${waysToUnpin(pin)}`;
+  return `${pin.path} is on a local disk of node ${hostOfCopy(view, pin)}, which ${state}. To move it, ${wayToMovePath(pin)}. To let it start without them, ${waysToUnpin(pin)}`;
 }

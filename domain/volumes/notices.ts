@@ -52,8 +52,8 @@ export function protectionOf(view: View, home: Home, nodeId: string): string {
   return `${others.length > 0 ? `a different version is on ${listed([...new Set(others)])}` : 'only copy'}, ${backup}`;
 }
 
-const onNode = (view: View, copy: VolumeCopy, condition: NodeCondition): string =>
-  `is on node ${hostOfCopy(view, copy)}, which ${condition === 'removed' ? 'was' : 'is'} ${condition}`;
+export const onNode = (host: string, condition: NodeCondition): string =>
+  `on node ${host}, which ${condition === 'removed' ? 'was' : 'is'} ${condition}`;
 
 export function strandedVolume(
   view: View,
@@ -76,7 +76,7 @@ export function strandedVolume(
   };
   return {
     name: `volume ${id}`,
-    what: `${onNode(view, copy, condition)} (${protectionOf(view, home, copy.nodeId)})`,
+    what: `is ${onNode(host, condition)} (${protectionOf(view, home, copy.nodeId)})`,
     remedy: remedies[condition],
     ...(condition === 'down' && { lostNodeId: copy.nodeId }),
   };
@@ -99,7 +99,7 @@ export const strandedJob = (
 ): Notice =>
   jobNotice(
     job,
-    `cannot run: volume ${id} ${onNode(view, copy, condition)}`,
+    `cannot run: volume ${id} is ${onNode(hostOfCopy(view, copy), condition)}`,
     'move or restore the volume to an active node',
   );
 

@@ -276,6 +276,21 @@ describe('a named volume', () => {
     },
   );
 
+  test.each([
+    ['/srv/pg', {}, 1],
+    ['/srv/pg', policy('prefer'), 2],
+    ['/srv/pg', { Labels: { 'natswarm.directories': '/srv/pg=none' } }, 2],
+    ['/var/run/docker.sock', {}, 2],
+    ['/var/log', {}, 2],
+  ])(
+    'a global service with start-first, the bind mount %s and the labels %j has %i tasks on a node at most',
+    (Source, labels, most) => {
+      const bind = { Type: 'bind', Source, Target: '/data' } as const;
+      create([bind], { ...startFirst, ...labels, ...on('n1'), Mode: { Global: {} } });
+      expect(overlapDuring(() => update({ image: 'app:2' }), 10_000)).toBe(most);
+    },
+  );
+
   test('that a user has adopted keeps the first replica of a new service waiting', () => {
     world.send('home.adopt', { id: 'data', node: 'n2' });
     setAvailability('n2', 'drain');
