@@ -10,7 +10,12 @@ import { HttpError, isNotFound } from '../lib/http-error.ts';
 /** How long a completed read waits for the check, which itself may wait for a leader, ms. */
 const readDelayMsMax = 1_000;
 
-export class UnsupportedDaemon extends Error {}
+/** It counts as a refusal, so that no command retries it. */
+class UnsupportedDaemon extends HttpError {
+  constructor(message: string) {
+    super(412, message);
+  }
+}
 
 export class VersionCheck {
   readonly #readLevel: () => Promise<number>;

@@ -30,7 +30,7 @@ interface Applying extends ApplyOptions {
   readonly warn: (line: string) => void;
 }
 
-/** Deploys a stack from the client, for swarms and stacks that cannot have releases. Waits until it runs. Resolves with the result of `verify`. */
+/** Deploys a stack from the client, if it is too large for a release. Waits until it runs. Resolves with the result of `verify`. */
 export async function applyStack(
   api: StackApi,
   content: Fields,

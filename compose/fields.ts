@@ -42,7 +42,7 @@ const places: Readonly<Record<string, Place>> = {
       'stop_signal sysctls tty ulimits user volumes working_dir',
     merged: 'env_file extends label_file profiles',
     translated:
-      'build container_name cpus depends_on devices links mem_limit mem_reservation network_mode pids_limit privileged restart scale security_opt shm_size tmpfs volumes_from',
+      'build container_name cpus depends_on devices group_add links mem_limit mem_reservation network_mode pids_limit privileged restart scale security_opt shm_size tmpfs volumes_from',
     // containers reach all ports of each other in networks, and names of services without links
     idle: 'attach develop expose',
     instead: {
@@ -63,7 +63,6 @@ const places: Readonly<Record<string, Place>> = {
       domainname: 'ignored; set hostname to the fully qualified name instead',
       external_links: 'ignored; connect stacks through a shared external network',
       gpus: noGpu,
-      group_add: 'ignored until all managers are upgraded',
       ipc: noSetting,
       mac_address: 'ignored; MAC addresses are assigned automatically',
       mem_swappiness: noLimit,

@@ -10,7 +10,6 @@ const defaultRetries = 3;
 const checkSchema = v.object({ ExitCode: v.number(), Output: v.string() });
 /** The response comes from the task's node, which is not trusted. */
 const containerSchema = v.object({
-  Id: v.string(),
   Config: v.object({ Healthcheck: v.object({ Retries: v.optional(v.number()) }) }),
   State: v.object({ Health: v.object({ FailingStreak: v.number(), Log: v.array(checkSchema) }) }),
 });
@@ -22,14 +21,12 @@ const containerSchema = v.object({
 export async function failedCheckOf(
   host: DaemonHost,
   serviceName: string,
-  { ID, Slot, NodeID, Status }: ApiTask,
+  { ID, Slot, NodeID }: ApiTask,
 ): Promise<v.InferOutput<typeof checkSchema> | undefined> {
   const container = await new Client(host, timeoutSignal(timeoutMs))
     .get(`/containers/${serviceName}.${Slot ?? NodeID}/json?natswarm-task=${ID}`)
     .catch(() => undefined);
   if (!v.is(containerSchema, container)) return undefined;
-  // earlier managers ignore the parameter, and may return another task of the slot
-  if (container.Id !== Status.ContainerStatus?.ContainerID) return undefined;
   const { FailingStreak, Log } = container.State.Health;
   // checks continue while an unhealthy container is stopped, and then fail for that reason
   const retries = container.Config.Healthcheck.Retries || defaultRetries;

@@ -28,7 +28,7 @@ export function knownDirectories(
       if (path === undefined || copy === undefined) return [];
       const { RealPath: real = path, Users, FormerUsers = [] } = copy;
       const isOwn = [...Users, ...FormerUsers].some((user) => user.startsWith(`${stack}_`));
-      // the link has changed since the node's report, or the node is too old to remember it
+      // the link has changed since the node's report
       const isOutdated = existsSync(path) && realPath(path) !== real;
       return isOwn && !isOutdated ? { path, real, users: Users.length } : [];
     })

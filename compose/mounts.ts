@@ -93,7 +93,7 @@ function noteLostOptions(service: ServiceMounts, note: Note): void {
     );
     if (lost.length === 0 || tmpfsIn(service.labels).has(target)) continue;
     const remedy = isTmpfsEntry(entry)
-      ? `; once all nodes are upgraded, add "${tmpfsLabel}: ${entry}" to the service’s labels, which replaces its tasks`
+      ? `; add "${tmpfsLabel}: ${entry}" to the service’s labels, which replaces its tasks`
       : '';
     note(`tmpfs ${target}`, `mounted without ${lost.join(', ')}${remedy}`);
   }

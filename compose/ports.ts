@@ -52,13 +52,12 @@ export function portsOf(
 }
 
 /** Why a port cannot be published on its address beside the service's other ports, and what helps. */
-function obstacleOf({ mode, host_ip: ip = '', published = '' }: ComposePort): string {
-  if (mode === 'host') return 'its address is not supported until all nodes are upgraded';
+function obstacleOf({ host_ip: ip = '', published = '' }: ComposePort): string {
   if (isIPv6(ip))
     return 'the routing mesh cannot bind to an IPv6 address; use the long syntax with "mode: host"';
   if (!/^[1-9]\d*$/.test(published))
     return 'a port with its own address needs a fixed published port; give it a single port number';
-  return 'the service also publishes on another address; use a unique published port (once all managers are upgraded), or "mode: host"';
+  return 'the service also publishes on another address; use a unique published port, or "mode: host"';
 }
 
 function stackPort({ mode, target, published = '', protocol }: ComposePort, note: Note): Fields {

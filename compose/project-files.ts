@@ -47,7 +47,7 @@ export function isBound(
 export const escaped = (text: string): string => text.replaceAll('$', () => '$$');
 
 /** Returns the mode in octal, without the write bits of group and others, which depend on the umask of the checkout. */
-export const portableMode = (mode: number): string => (mode & 0o755).toString(8);
+const portableMode = (mode: number): string => (mode & 0o755).toString(8);
 
 const metadataName = /^(?:\.DS_Store|Thumbs\.db|desktop\.ini)$|:Zone\.Identifier$/i;
 
@@ -75,7 +75,7 @@ export function withFiles(
     // the swarm refuses empty content, but not a template that yields nothing
     const content =
       stats.size > 0 ? { file: escaped(path) } : { content: '{{""}}', template_driver: 'golang' };
-    contents[kind][name] = { name, ...content, 'x-project-file': true };
+    contents[kind][name] = { name, ...content };
     const owner = kind === 'secrets' && { uid: `${stats.uid}`, gid: `${stats.gid}` };
     uses[kind].push({ source: name, target, mode: portableMode(stats.mode), ...owner });
   }

@@ -1,6 +1,5 @@
 import { devicesOf } from '../domain/spec/access-labels.ts';
 import { isExpandable } from '../domain/spec/container.ts';
-import { isSecurityOption } from '../domain/spec/engine-labels.ts';
 import { type Fields, filledOnly, keptFields, mapped, type Note } from './kept-fields.ts';
 import { mountsOf, type ServiceMounts } from './mounts.ts';
 import { type ComposePort, portsOf } from './ports.ts';
@@ -106,11 +105,11 @@ export function stackService(
     );
   const kept = keptFields(service, 'services.*', note) as Fields;
   for (const option of service.security_opt ?? [])
-    note(`security_opt ${option}`, whyIgnored(option));
+    note(`security_opt ${option}`, 'not supported and ignored; the Docker Engine default applies');
   if (service.entrypoint?.length === 0)
     note(
       'entrypoint',
-      'empty, so that of the image runs; to clear it, set a command. A service that 0.1 deployed also needs entrypoint: [""]',
+      'empty, so that of the image runs; to clear it, set a command. A service that is deployed already also needs entrypoint: [""]',
     );
   if (service.restart && restartPolicyOf(service.restart) === undefined)
     note(
@@ -150,15 +149,6 @@ export function stackService(
     secrets: service.secrets?.map((use) => fileUse(use, `/run/secrets/${use.source}`)),
     configs: service.configs?.map((use) => fileUse(use, `/${use.source}`)),
   });
-}
-
-/** For a security option that has not become a label. */
-function whyIgnored(option: string): string {
-  if (/^no-new-privileges([:=](true|false))?$/.test(option))
-    return 'ignored until all managers are upgraded';
-  return isSecurityOption(option.replace(/^(apparmor|label):/, '$1='))
-    ? 'ignored until all nodes are upgraded'
-    : 'not supported and ignored; the Docker Engine default applies';
 }
 
 /** Swarm refuses values with `{{` that are not its templates, such as those of the container's own program. */

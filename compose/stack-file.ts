@@ -27,8 +27,6 @@ interface ComposeContent extends Named {
   readonly content?: string;
   readonly environment?: string;
   readonly external?: boolean;
-  /** It stands in for a mounted project file. */
-  readonly 'x-project-file'?: boolean;
 }
 
 /** A project as `docker compose config` prints it. `$` is written as `$$`, as stack files have it. */

@@ -5,7 +5,6 @@ import { waitFor } from '../client/wait.ts';
 import { hasHome, type LocalVolume } from '../domain/operations/local-volume.ts';
 import { directoriesLabel } from '../domain/spec/volume-labels.ts';
 import { listed } from '../domain/words.ts';
-import { trackedVolumes } from './adapt.ts';
 import { type DirectoryVolume, directoryVolumePrefix } from './portable-mounts.ts';
 import { changesSince, type Seed, seedOf } from './seed.ts';
 import type { StackApi } from './stack-api.ts';
@@ -22,21 +21,21 @@ const deletionNoticedS = 60;
 export async function settledVolumes(
   api: StackApi,
   stack: string,
-): Promise<readonly LocalVolume[] | undefined> {
-  const unusedIn = (volumes: readonly LocalVolume[] = []): readonly string[] =>
+): Promise<readonly LocalVolume[]> {
+  const unusedIn = (volumes: readonly LocalVolume[]): readonly string[] =>
     volumes
       .filter(({ ID }) => ID.startsWith(`${stack}_${directoryVolumePrefix}`))
       .filter(({ Copies }) =>
         Copies.some(({ State, Users }) => State === 'live' && Users.length === 0),
       )
       .map(({ ID }) => ID);
-  const tracked = await trackedVolumes(api);
+  const tracked = await api.call('volume.list', {});
   const deleted = (await api.survey(unusedIn(tracked))).flatMap(({ ID, Absent }) =>
     Absent ? ID : [],
   );
   if (deleted.length === 0) return tracked;
   const look = async (): Promise<readonly LocalVolume[] | undefined> => {
-    const volumes = await trackedVolumes(api);
+    const volumes = await api.call('volume.list', {});
     return unusedIn(volumes).some((name) => deleted.includes(name)) ? undefined : volumes;
   };
   return waitFor(`the swarm to notice the deletion of ${listed(deleted)}`, look, deletionNoticedS);

@@ -1,5 +1,4 @@
 import { bridgeOption } from './bridge-options.ts';
-import { isBound } from './ports.ts';
 import type { ComposeService } from './service.ts';
 import type { ComposeProject } from './stack-file.ts';
 
@@ -19,13 +18,6 @@ const risks: Readonly<Record<string, Risk>> = {
   'security_opt: it would run without this confinement': ({ security_opt: options = [] }) =>
     options.some((option) => confinement.test(option) && !noStricter.test(option)),
   'runtime: it would run without this sandbox': ({ runtime = '' }) => !plainRuntime.test(runtime),
-  'ports: a port in host mode would be open on all addresses until all nodes are upgraded': ({
-    ports = [],
-    network_mode: mode,
-  }) =>
-    mode !== 'host' &&
-    mode !== 'none' &&
-    ports.some((port) => port.mode === 'host' && isBound(port)),
   'networks: containers could reach each other despite enable_icc': (service, project) =>
     bridgeOption(service, project, 'enable_icc').some((value) => /^(?:0|f|false)$/i.test(value)),
 };

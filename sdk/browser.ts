@@ -7,6 +7,7 @@ import { warnOfEvictions } from './evictions.ts';
 import { secretIn } from './key.ts';
 import { ClientLink, type ConnectOptions, connectionOptions } from './link.ts';
 import { AnySwarm } from './swarm.ts';
+import { requireSupportedVersion } from './version-check.ts';
 
 export * from './common.ts';
 
@@ -44,13 +45,9 @@ export class Swarm extends AnySwarm {
         ...options,
       });
     const connection = await dial().catch(async (error: unknown) => {
-      const found = await diagnose(dial, id);
-      if (found === undefined || !(error instanceof errors.AuthorizationError))
-        throw found ?? error;
-      // pages written for 0.1 tell refused credentials by this class
-      const { message, code, reason } = found;
-      throw Object.assign(new errors.AuthorizationError(message), { code, reason });
+      throw (await diagnose(dial, id)) ?? error;
     });
+    await requireSupportedVersion(connection);
     const link = new ClientLink(id, connection, { onWarning, diagnose: () => diagnose(dial, id) });
     warnOfEvictions(link);
     let known: string | undefined;

@@ -10,6 +10,7 @@ import { SwarmError } from './errors.ts';
 import { warnOfEvictions } from './evictions.ts';
 import { ClientLink, type ConnectOptions, connectionOptions } from './link.ts';
 import { openConnection } from './nats-client.ts';
+import { requireSupportedVersion } from './version-check.ts';
 
 /** A connection that takes longer is diagnosed, so that refused credentials are reported without waiting for a silent manager. */
 const slowMs = 1_000;
@@ -22,6 +23,7 @@ export async function connectWith(
   const connection = await untilDone(new AbortController().signal, (scope) =>
     connectOrDiagnose(credentials, scope),
   );
+  await requireSupportedVersion(connection);
   const link = new ClientLink(credentials.id, connection, {
     ...options,
     newHolder: () =>

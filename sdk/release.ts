@@ -50,7 +50,7 @@ export async function* followRelease(
   const read = async (): Promise<ReleaseView> => {
     const isDue = performance.now() >= dueAt;
     if (isDue) dueAt = performance.now() + attendanceMs.noted;
-    // earlier managers lack the operation, and keep the turn without it
+    // a failure costs at most the turn, so it must not end the wait
     const attended = isDue ? call('release.attend', { id }).catch(() => undefined) : undefined;
     const [release] = await Promise.all([call('release.get', { id }), attended]);
     return release;

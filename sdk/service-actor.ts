@@ -47,7 +47,7 @@ function outcomeOf(
 
 async function patch({ swarm, name }: ServiceInput, changes: object): Promise<void> {
   const response = await swarm.call('service.patch', { id: name, patch: changes });
-  // older managers, and the response to a repeated request, do not list them
+  // the response to a repeated request does not list them
   const { Ignored = ignoredFields(serviceType, changes) } = response;
   if (Ignored.length === 0) return;
   const text = `the patch has unknown fields: ${Ignored.join(', ')}. Its other fields were applied`;

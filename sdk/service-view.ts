@@ -37,9 +37,8 @@ export async function readService(
 ): Promise<Reading<ServiceView> | undefined> {
   const answer = await ifFound(
     swarm.askUntil('service.status', { id }, signal).catch((error: unknown) => {
-      // older managers lack the operation, and a client may have only the permission `service.get`
-      if (hasCode(error, 'Unimplemented', 'PermissionDenied'))
-        return derivedStatus(swarm, id, signal);
+      // a client may have only the permission `service.get`
+      if (hasCode(error, 'PermissionDenied')) return derivedStatus(swarm, id, signal);
       throw error;
     }),
   );

@@ -36,8 +36,8 @@ export interface Whole {
   readonly networks: readonly PageNetwork[];
   readonly cells: CellColumns;
   readonly troubles: readonly TroubleRow[];
-  /** The problems that are often intended. Earlier managers send none. */
-  readonly notices?: readonly TroubleRow[] | undefined;
+  /** The problems that are often intended. */
+  readonly notices: readonly TroubleRow[];
   readonly load: readonly LoadRow[];
 }
 
@@ -117,7 +117,7 @@ export interface PageService {
   readonly lastRunAt?: number;
   readonly nextRunAt?: number;
   /**
-   * Present for a job template, whose row also stands for its dispatched jobs. Earlier clients show it as an ordinary job: `wanted`
+   * Present for a job template, whose row also stands for its dispatched jobs. `wanted`
    * counts the tasks of its running jobs, and `done` the jobs that have succeeded.
    */
   readonly jobs?: JobCounts;
@@ -180,8 +180,8 @@ export interface TroubleRow {
   readonly since?: number;
   /** The reason, and what to do. */
   readonly why: string;
-  /** `critical`, `warning` or `notice`, and the command to run next. Earlier managers send neither. */
-  readonly severity?: string;
+  /** `critical`, `warning` or `notice`, and the command to run next. */
+  readonly severity: string;
   readonly next?: string;
 }
 

@@ -178,7 +178,7 @@ function nodeRowsOf(tables: TableStore): readonly NodeRow[] {
   return [...new Map(rows.map((row) => [row.id, row])).values()];
 }
 
-/** A node need not give images to others, and earlier versions do not. */
+/** A node need not serve images to others. */
 function images(addr: string, port: number, outcome: Outcome): Finding {
   const check = { id: 'image-port', of: `${addr}:${port}/tcp` };
   if (outcome === 'open') return { ...check, verdict: 'ok', said: 'answers' };

@@ -20,7 +20,6 @@ export interface PlanOptions extends StackDeployOptions {
   readonly keepsJobs?: boolean;
   /** It previews `natswarm deploy`, which has its own rules for failed registry lookups. */
   readonly isRelease?: boolean;
-  readonly showsPlacement?: boolean;
 }
 
 /** Resolves with what `docker stack deploy` would change, and sets the exit code. Rejects with its error. */
@@ -43,7 +42,7 @@ export async function plan(stack: string, options: PlanOptions): Promise<string>
       'Note: the contents of secrets cannot be read, so they were not compared.\n',
     );
   const isRefused = rows.some(({ mark }) => mark === '!');
-  const placement = options.showsPlacement && !isRefused ? await placementLines(daemon, steps) : [];
+  const placement = options.isRelease && !isRefused ? await placementLines(daemon, steps) : [];
   if (rows.length === 0) return ['Nothing would change.', ...placement].join('\n');
   process.exitCode = isRefused ? 1 : 2;
   return rows

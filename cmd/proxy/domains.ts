@@ -49,9 +49,8 @@ export function settledDomains(
   });
 }
 
-/** Managers of earlier versions wait only for certificates. */
-export const reasonOf = (domain: ApiDomain | undefined): string =>
-  domain?.Error ?? domain?.Reason ?? 'the certificate has not arrived';
+export const reasonOf = (domain: ApiDomain | undefined): string | undefined =>
+  domain?.Error ?? domain?.Reason;
 
 async function domainsOfStack(api: StackApi): Promise<readonly ApiDomain[]> {
   const services = await api.list<ApiService>('services');
@@ -83,12 +82,11 @@ export async function siteReport(api: StackApi, limitMs: number): Promise<readon
 }
 
 function linesOf(domain: ApiDomain): readonly string[] {
-  const { ID, Routes, Error: error, Pending, Reason } = domain;
-  const lines = Routes.map(
-    ({ Service, Path, RedirectTo, Status = error || Pending ? 'error' : 'ok' }) =>
-      ['ok', 'sleeping'].includes(Status) || (Status === 'unchecked' && !error)
-        ? `${Service}: https://${ID}${Path}${RedirectTo ? ` redirects to ${RedirectTo}` : ''}`
-        : `Warning: ${ID}: ${reasonOf(domain)}`,
+  const { ID, Routes, Error: error, Reason } = domain;
+  const lines = Routes.map(({ Service, Path, RedirectTo, Status }) =>
+    ['ok', 'sleeping'].includes(Status) || (Status === 'unchecked' && !error)
+      ? `${Service}: https://${ID}${Path}${RedirectTo ? ` redirects to ${RedirectTo}` : ''}`
+      : `Warning: ${ID}: ${reasonOf(domain)}`,
   );
   // its URL alone would claim that it responds
   const isDoubtful = domain.Status === 'unchecked' && Reason !== undefined;

@@ -24,7 +24,7 @@ export interface PlanRow {
  * @param found the present object
  * @param networks IDs of the cluster's networks, by name
  * @param renewsContents secrets and configs get new content under their names
- * @param images the image that the manager would give each service; unknown if it is older than 0.5, or refuses the stack
+ * @param images the image that the manager would give each service; unknown if it refuses the stack
  */
 export function planRow(
   step: RehearsedCall,

@@ -54,7 +54,7 @@ export function Overview() {
       <Domains />
       <Volumes />
       {!isPast.value && <Encryption state={state} />}
-      {state.notices && state.notices.length > 0 && (
+      {state.notices.length > 0 && (
         <ol class="list" aria-label="Notices">
           {state.notices.map((notice) => (
             <Trouble key={notice.key + notice.what} trouble={notice} state={state} />

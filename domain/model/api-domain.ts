@@ -1,10 +1,7 @@
 import * as v from 'valibot';
 import type { Frozen } from './frozen.ts';
 
-/** Absent in the responses of earlier versions. */
-const status = v.exactOptional(
-  v.picklist(['ok', 'sleeping', 'unchecked', 'stopped', 'pending', 'error']),
-);
+const status = v.picklist(['ok', 'sleeping', 'unchecked', 'stopped', 'pending', 'error']);
 
 const route = v.object({
   Path: v.string(),

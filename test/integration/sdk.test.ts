@@ -209,7 +209,7 @@ withDeno('neither a certificate with another key gets in, nor that of a node', a
     Deno.exit(0);`,
   );
   expect(tried).toMatchObject({
-    stdout: 'in\nAuthorizationError\nAuthorizationError\n',
+    stdout: 'in\nSwarmError\nSwarmError\n',
     stderr: '',
   });
   expect(daemon.log()).toContain('no valid signature for the certificate');

@@ -4,11 +4,9 @@ import { adaptProject } from '../../compose/adapt.ts';
 import type { ComposeService, ComposeServices } from '../../compose/service.ts';
 import type { StackApi } from '../../compose/stack-api.ts';
 import { type ComposeProject, stackFile } from '../../compose/stack-file.ts';
-import { newestLevel } from '../../domain/format/levels.ts';
 import { holdsNothing } from '../../engine/holds-nothing.ts';
 
 export interface Swarm {
-  readonly level?: number;
   /** The spec of the deployed service `web`. */
   readonly deployed?: object | undefined;
   readonly networks?: ComposeProject['networks'];
@@ -23,11 +21,11 @@ interface Result {
 
 /** The services as `docker stack deploy` receives them. */
 export async function deploy(given: ComposeServices, swarm: Swarm = {}): Promise<Result> {
-  const { level = newestLevel, deployed, networks = {}, configs = {} } = swarm;
+  const { deployed, networks = {}, configs = {} } = swarm;
   const present = deployed ? [{ Spec: { Name: 'app_web', TaskTemplate: {}, ...deployed } }] : [];
   const api = {
     stack: 'app',
-    get: async (path: string) => (path === '/natswarm/level' ? { CommonLevel: level } : {}),
+    get: async () => ({}),
     list: async (noun: string) => (noun === 'services' ? present : []),
     survey: async () => [],
   } as unknown as StackApi;

@@ -159,6 +159,7 @@ function troublesThen({ nodes, services, cells, at }: State): readonly TroubleRo
     return {
       key: `past ${node.id}`,
       kind: 'node-down',
+      severity: 'warning',
       nodes: [number],
       title: node.name,
       what: `was ${node.state}`,

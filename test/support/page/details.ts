@@ -291,15 +291,15 @@ export const domains: readonly ApiDomain[] = [
   {
     ID: 'shop.example.org',
     Routes: [
-      { Path: '/', Service: 'shop_web', Port: 80 },
-      { Path: '/api', Service: 'shop_api', Port: 80 },
+      { Path: '/', Service: 'shop_web', Port: 80, Status: 'ok' },
+      { Path: '/api', Service: 'shop_api', Port: 80, Status: 'ok' },
     ],
     ExpiresAt: '2027-03-01T00:00:00Z',
     Status: 'ok',
   },
   {
     ID: 'documentation.staging.example.org',
-    Routes: [{ Path: '/', Service: 'docs', Port: 80 }],
+    Routes: [{ Path: '/', Service: 'docs', Port: 80, Status: 'error' }],
     Status: 'error',
     Error:
       'another server responds at documentation.staging.example.org; point all of its DNS records to the swarm’s nodes (404: <h1>Not Found</h1>)',

@@ -129,7 +129,7 @@ export function healthy(): Draft {
   changed(swarm, 'shop_web', 40, images('web', '2.3.1', '2.4.0'));
   const site = (ID: string, Service: string, Port: number): ApiDomain => ({
     ID,
-    Routes: [{ Path: '/', Service, Port }],
+    Routes: [{ Path: '/', Service, Port, Status: 'ok' }],
     Status: 'ok',
     ExpiresAt: new Date(noon + 64 * DAY).toISOString(),
   });
@@ -288,6 +288,7 @@ export function medium(): Draft {
     {
       key: 'a',
       kind: 'service-short',
+      severity: 'warning',
       services: [search],
       title: 'search',
       what: 'has 9/12 replicas running',
@@ -297,6 +298,7 @@ export function medium(): Draft {
     {
       key: 'b',
       kind: 'update-stopped',
+      severity: 'warning',
       services: [api],
       title: 'api',
       what: 'update stopped at 5 of 12',
@@ -306,6 +308,7 @@ export function medium(): Draft {
     {
       key: 'c',
       kind: 'node-down',
+      severity: 'warning',
       nodes: [down],
       title: 'node-17',
       what: 'is down',
@@ -402,6 +405,7 @@ export function large(): Draft {
     {
       key: 'a',
       kind: 'tasks-failing',
+      severity: 'warning',
       services: [rank],
       title: 'rank_index',
       what: `is in a restart loop (${failing}/${wanted} tasks failing)`,
@@ -411,6 +415,7 @@ export function large(): Draft {
     {
       key: 'b',
       kind: 'node-down',
+      severity: 'warning',
       nodes: down.slice(0, 6),
       title: '6 nodes',
       what: 'are down',
@@ -420,6 +425,7 @@ export function large(): Draft {
     {
       key: 'c',
       kind: 'node-down',
+      severity: 'warning',
       nodes: [88],
       title: 'fra-a-089',
       what: 'is down',
@@ -461,6 +467,7 @@ export function hostile(): Draft {
     {
       key: evil,
       kind: 'service-short',
+      severity: 'warning',
       services: [0],
       title: evil,
       what: '<b>bold</b>',

@@ -179,6 +179,7 @@ export function wholeOf(swarm: Draft): Whole {
     nodes: swarm.nodes,
     services: swarm.services,
     networks: swarm.networks,
+    notices: [],
     cells: {
       service: column(1),
       slot: column(2),

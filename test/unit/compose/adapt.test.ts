@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { describe, expect, test } from '@jest/globals';
 import type { ComposePort } from '../../../compose/ports.ts';
 import type { ComposeService, ComposeServices } from '../../../compose/service.ts';
-import { copiesLevel, newestLevel, proxyLevel } from '../../../domain/format/levels.ts';
 import type { Labels } from '../../../domain/model/spec.ts';
 import { deploy, type Swarm } from '../../support/adapted-project.ts';
 
@@ -76,12 +75,10 @@ describe('volumes_from', () => {
     expect(warnings).toContain('container:other: ignored');
   });
 
-  test.each<[string, Labels, number]>([
-    ['with older nodes', {}, proxyLevel],
-    ['if the source discards them', { 'natswarm.volumes.anonymous': 'discard' }, newestLevel],
-  ])('anonymous volumes are left out with a warning %s', async (_, labels, level) => {
+  test('anonymous volumes are left out with a warning if the source discards them', async () => {
+    const labels: Labels = { 'natswarm.volumes.anonymous': 'discard' };
     const project = { db: { ...db, deploy: { labels } }, web: { volumes_from: ['db'] } };
-    const { services, warnings } = await deploy(project, { level });
+    const { services, warnings } = await deploy(project);
     expect(services['web']?.volumes).toEqual([volume('data', '/data'), bind]);
     expect(services['web']?.labels).toBeUndefined();
     expect(warnings).toContain('anonymous volumes are not shared');
@@ -146,13 +143,6 @@ test.each<[readonly ComposePort[], string, Partial<ComposePort>]>([
   expect([services['web']?.ports?.length, warnings]).toEqual([ports.length, '']);
 });
 
-test('a stack keeps its bound ports when an older node joins', async () => {
-  const labels = { 'natswarm.publish.bind-host-ports': '8080:80/tcp=127.0.0.1' };
-  const deployed = { TaskTemplate: { ContainerSpec: { Labels: labels } } };
-  const web = await webOf({ ports: [hostPort('127.0.0.1')] }, { level: proxyLevel, deployed });
-  expect(web.labels).toEqual(labels);
-});
-
 const bridge = (option: string, value: string): Swarm => ({
   networks: { net: { driver_opts: { [`com.docker.network.bridge.${option}`]: value } } },
 });
@@ -176,13 +166,10 @@ test('AppArmor and SELinux options are applied in both spellings', async () => {
   expect(warnings).toBe('');
 });
 
-test('the security_opt warning names the ignored options, and an upgrade only if it helps', async () => {
+test('the security_opt warning names the ignored options', async () => {
   const web = { security_opt: ['seccomp=unconfined', 'label:disable', 'no-new-privileges'] };
   expect((await deploy({ web })).warnings).toMatch(
     /^web: security_opt seccomp=unconfined: not supported[^\n]*$/,
-  );
-  expect((await deploy({ web }, { level: proxyLevel })).warnings).toContain(
-    'security_opt label:disable: ignored until all nodes are upgraded',
   );
 });
 
@@ -201,8 +188,6 @@ test.each<[ComposeService, Swarm]>([
   [{ security_opt: ['seccomp=strict.json'] }, {}],
   [{ runtime: 'runsc' }, {}],
   [onBridge, bridge('enable_icc', 'false')],
-  [{ ports: [hostPort('127.0.0.1')] }, { level: proxyLevel }],
-  [{ security_opt: ['apparmor=strict'] }, { level: proxyLevel }],
 ])('%j would lose a protection: it is refused unless it is deployed', async (web, swarm) => {
   await expect(deploy({ web }, swarm)).rejects.toThrow('--allow-unsafe');
   expect((await deploy({ web }, { ...swarm, deployed: {} })).warnings).toContain('Warning: web');
@@ -213,8 +198,8 @@ test.each<ComposeService>([
   { security_opt: ['seccomp=builtin', 'seccomp:unconfined', 'writable-cgroups=true'] },
   { runtime: 'io.containerd.runc.v2' },
   { network_mode: 'host', ports: [hostPort('127.0.0.1')] },
-])('%j loses no protection, and deploys with older nodes too', async (web) => {
-  expect(await webOf(web, { level: proxyLevel })).toMatchObject({ image: 'app:1' });
+])('%j loses no protection, and deploys', async (web) => {
+  expect(await webOf(web)).toMatchObject({ image: 'app:1' });
 });
 
 const container = (ContainerSpec: object): object => ({ TaskTemplate: { ContainerSpec } });
@@ -244,8 +229,8 @@ describe('tmpfs options', () => {
     ['a new service', {}],
     ['a service that gains a mount', { deployed: container({ Mounts: Mounts.slice(1) }) }],
     [
-      'a service that gains options, also beside an older node',
-      { level: copiesLevel, deployed: container({ Mounts, Labels: { 'natswarm.tmpfs': '/run' } }) },
+      'a service that gains options',
+      { deployed: container({ Mounts, Labels: { 'natswarm.tmpfs': '/run' } }) },
     ],
   ])('are applied to %s', async (_, swarm) => {
     const { services, warnings } = await deploy({ web: { tmpfs } }, swarm);
@@ -253,10 +238,8 @@ describe('tmpfs options', () => {
     expect(warnings).toBe('');
   });
 
-  test.each<[string, Swarm]>([
-    ['a service of an earlier version', { deployed: container({ Mounts }) }],
-    ['older nodes', { level: copiesLevel }],
-  ])('are left out with a warning for %s', async (_, swarm) => {
+  test('are left out with a warning for a service that is deployed without them', async () => {
+    const swarm = { deployed: container({ Mounts }) };
     const { services, warnings } = await deploy({ web: { tmpfs } }, swarm);
     expect(services['web']?.labels).toBeUndefined();
     expect(warnings).toMatch(/without exec, uid=7.*"natswarm.tmpfs: \/run:exec,uid=7"/);

@@ -4,13 +4,10 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } fr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from '@jest/globals';
-import { withDeployedFiles } from '../../../compose/deployed-files.ts';
 import { withPortableMounts } from '../../../compose/portable-mounts.ts';
 import type { ComposeService, ComposeServices } from '../../../compose/service.ts';
-import type { StackApi } from '../../../compose/stack-api.ts';
 import type { ComposeProject } from '../../../compose/stack-file.ts';
 import { ownerWarnings } from '../../../compose/volume-owners.ts';
-import type { ApiService } from '../../../domain/model/docker-api.ts';
 
 /** Modes by file name. */
 type Files = Readonly<Record<string, number>>;
@@ -70,40 +67,6 @@ test.each(['._own', '.htaccess', 'my-thumbs.db'])('%s is sent with its directory
 test('a metadata file that is mounted by name is sent', () => {
   const web = { volumes: [{ ...mount, source: join(dir, 'desktop.ini') }] };
   expect(configsOf(checkOut({ 'desktop.ini': 0o644 }, { web }))).toBe('/dir:644');
-});
-
-/** Returns the configs of `web` in a swarm that has deployed it with these files, all with this content. */
-async function redeployed(project: ComposeProject, files: Files, content = 'x'): Promise<string> {
-  const uses = project.services?.['web']?.configs ?? [];
-  const Configs = Object.entries(files).map(([name, Mode]) => ({
-    ConfigName: uses.find((use) => use.target === `/dir/${name}`)?.source ?? name,
-    File: { Name: `/dir/${name}`, UID: '0', GID: '0', Mode },
-  }));
-  const stored = Configs.map(({ ConfigName }) => ({
-    Spec: { Name: ConfigName, Data: btoa(content) },
-  }));
-  const web = { Spec: { Name: 'shop_web', TaskTemplate: { ContainerSpec: { Configs } } } };
-  const api = { list: async () => stored } as unknown as StackApi;
-  return configsOf(
-    await withDeployedFiles(project, api, { ...target, services: [web as unknown as ApiService] }),
-  );
-}
-
-test('deployed write bits and metadata files stay until a file is edited or added', async () => {
-  const deployed = { a: 0o664, '._a': 0o664 };
-  expect(await redeployed(checkOut({ a: 0o644 }), deployed)).toBe('/dir/a:664 /dir/._a:664');
-  expect(await redeployed(checkOut({ a: 0o644 }), deployed, 'old')).toBe('/dir/a:644');
-  expect(await redeployed(checkOut({ a: 0o644, b: 0o644 }), deployed)).toBe(
-    '/dir/a:644 /dir/b:644',
-  );
-});
-
-test('a new execute bit, a deleted file, a removed mount and a declared mode all apply', async () => {
-  expect(await redeployed(checkOut({ a: 0o775 }), { a: 0o664 })).toBe('/dir/a:755');
-  expect(await redeployed(checkOut({}), { a: 0o664, '._own': 0o644 })).toBe('');
-  expect(await redeployed(checkOut({}, { web: {} }), { '.DS_Store': 0o644 })).toBe('');
-  const web = { configs: [{ source: 'a', target: '/dir/a', mode: '644' }] };
-  expect(await redeployed(checkOut({}, { web }), { a: 0o664 })).toBe('/dir/a:644');
 });
 
 const writer = (user: string): ComposeService => ({ user, volumes: [mount] });

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from '@jest/globals';
 import type { ComposeService, ComposeServices } from '../../../compose/service.ts';
-import { deploy, type Swarm } from '../../support/adapted-project.ts';
+import { deploy } from '../../support/adapted-project.ts';
 
 test.each<[string, ComposeService]>([
   ['hostname and container_name', { hostname: 'site', container_name: 'site' }],
@@ -19,39 +19,11 @@ test.each<[string, ComposeService]>([
   expect(services['web']?.networks).toEqual({ default: { aliases: ['site'] } });
 });
 
-describe('a project that an older Compose has read', () => {
-  const having = (ContainerSpec: object): Swarm => ({
-    deployed: { TaskTemplate: { ContainerSpec } },
-  });
-
-  test.each([0o400, '0400'])(
-    'the mode %p warns only if it corrects a misread one',
-    async (mode) => {
-      const web = {
-        secrets: [{ source: 'key', target: '/run/secrets/key', mode }],
-        configs: [{ source: 'key', mode }],
-      };
-      const warningsWith = async (Mode: number): Promise<string> => {
-        const files = [{ File: { Name: 'key', Mode } }];
-        return (await deploy({ web }, having({ Secrets: files, Configs: files }))).warnings;
-      };
-      expect(await warningsWith(0o256)).toMatch(
-        /secret key: .*0256 to the declared 0400.*\n.*config key: /,
-      );
-      expect(await warningsWith(0o400)).toBe('');
-      expect(await warningsWith(0o444)).toBe('');
-    },
-  );
-
-  test('devices are applied, unless the service is deployed without them', async () => {
-    const web = { devices: ['/dev/a', '/dev/b:r', '/dev/c:/dev/d:rw'] };
-    const Labels = { 'natswarm.devices': '/dev/a,/dev/b:/dev/b:r,/dev/c:/dev/d:rw' };
-    for (const swarm of [{}, having({ Labels })])
-      expect((await deploy({ web }, swarm)).services['web']?.labels).toEqual(Labels);
-    const { services, warnings } = await deploy({ web }, having({}));
-    expect(services['web']?.labels).toBeUndefined();
-    expect(warnings).toContain('web: devices: ignored');
-  });
+test('devices that an older Compose prints are applied, also to a service that is deployed without them', async () => {
+  const web = { devices: ['/dev/a', '/dev/b:r', '/dev/c:/dev/d:rw'] };
+  const labels = { 'natswarm.devices': '/dev/a,/dev/b:/dev/b:r,/dev/c:/dev/d:rw' };
+  for (const swarm of [{}, { deployed: { TaskTemplate: { ContainerSpec: {} } } }])
+    expect((await deploy({ web }, swarm)).services['web']?.labels).toEqual(labels);
 });
 
 test('ulimits of 0, which Compose omits, are restored', async () => {

@@ -1,12 +1,14 @@
 import { expect, test } from '@jest/globals';
 import type { ReadProject } from '../../../compose/compose.ts';
 import { below, fieldsOf, hasNames } from '../../../compose/fields.ts';
+import { withFieldsLabelled } from '../../../compose/labelled-fields.ts';
 import { type ComposeProject, stackFile } from '../../../compose/stack-file.ts';
 import { composeProjects, expectRecorded, recorded } from '../../support/compose-files.ts';
 
 test.each(composeProjects)('%s: its stack, and a line for each field that is left out', (name) => {
   const { project, values, projectDir } = recorded(name, 'project.json') as ReadProject;
-  const made = stackFile(project, { projectDir, values, filesDir: '/contents' });
+  const labelled = withFieldsLabelled(project, { stack: project.name, services: [] });
+  const made = stackFile(labelled, { projectDir, values, filesDir: '/contents' });
   expectRecorded(name, 'stack.json', { ...made, files: Object.fromEntries(made.files) });
 });
 

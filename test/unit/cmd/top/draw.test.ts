@@ -28,6 +28,7 @@ const linesOf = (swarm: Draft, size: Size, look?: Partial<Look>): readonly strin
 const trouble = (n: number): TroubleRow => ({
   key: `t${n}`,
   kind: 'service-short',
+  severity: 'warning',
   services: [0],
   title: `web${n}`,
   what: 'has 1/2 replicas running',
