@@ -1,4 +1,6 @@
 import { readFileSync } from 'node:fs';
-import { decodedText } from '../domain/decoded-text.ts';
+import { checkedText, decodedText } from '../domain/decoded-text.ts';
 
-export const readText = (path: string | 0): string => decodedText(readFileSync(path));
+/** Reads a user's text file, or standard input. Throws if it is not text in a supported encoding. */
+export const readText = (path: string | 0): string =>
+  checkedText(decodedText(readFileSync(path)), path === 0 ? 'standard input' : path);

@@ -1,8 +1,23 @@
-/** Decodes a user's text file. PowerShell and Notepad save UTF-16; without a byte order mark, the zeros in its ASCII characters show that. */
+import { Fault } from './errors.ts';
+
+/** Decodes a user's text file. It is UTF-8, unless it has the byte order mark of UTF-16, with which PowerShell and Notepad save it. */
 export function decodedText(bytes: Uint8Array): string {
-  const zero = bytes.subarray(0, 64).indexOf(0);
-  const isWide = zero >= 0 && bytes[zero + 1] !== 0 && bytes[zero + 2] === 0;
-  const guess = isWide ? (zero % 2 ? '16le' : '16be') : '8';
   const marked = { '255,254': '16le', '254,255': '16be' }[bytes.subarray(0, 2).join()];
-  return new TextDecoder(`utf-${marked ?? guess}`).decode(bytes);
+  return new TextDecoder(`utf-${marked ?? '8'}`).decode(bytes);
+}
+
+/**
+ * Says what is wrong with a decoded file that has NUL characters, as UTF-16 without a byte order mark does.
+ * @param name begins the message
+ */
+export const encodingError = (text: string, name: string): string | undefined =>
+  text.includes('\0')
+    ? `${name} contains NUL bytes, so it may be UTF-16 without a byte order mark; save it as UTF-8`
+    : undefined;
+
+/** Returns the text, or throws its `encodingError`. */
+export function checkedText(text: string, name: string): string {
+  const error = encodingError(text, name);
+  if (error !== undefined) throw new Fault('InvalidArgument', error);
+  return text;
 }

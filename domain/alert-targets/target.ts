@@ -1,3 +1,4 @@
+import { checkedText } from '../decoded-text.ts';
 import { dataText } from '../model/dependency.ts';
 import { alertingOf, type AlertTarget, type TargetType } from '../model/alerting.ts';
 import { daemonFault } from '../errors.ts';
@@ -87,7 +88,7 @@ function destinationFrom(variables: Variables, given?: TargetType): Destination 
 
 /** @param given by default, the URL decides */
 export function destinationIn(text: string, given?: TargetType): Destination {
-  const variables = variablesIn(envLines(text), envValue);
+  const variables = variablesIn(envLines(checkedText(text, 'the secret')), envValue);
   const url = variables.get('URL') ?? '';
   const hasAddressInQuery = URL.canParse(url) && /^\?\w+=.*@/.test(new URL(url).search);
   if (hasCutLogin(url) && !hasAddressInQuery) throw invalid(encodeLogin);

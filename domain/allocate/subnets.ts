@@ -3,7 +3,6 @@ import {
   type AddressRange,
   addressRanges,
   type IpamConfig,
-  isOverlay,
   type NetworkSpec,
   type OverlayConfig,
   type SubnetConfig,
@@ -46,13 +45,6 @@ const large = {
 const largeShare = 1 / 16;
 type Use = keyof typeof large | 'user';
 
-/** Set only by code that a test preloads into its daemons (test/support/daemon.ts). */
-const { natswarmTestIpv6 } = globalThis as { natswarmTestIpv6?: string };
-const isIpv6ForcedInTests = (spec: NetworkSpec, use: Use): boolean =>
-  natswarmTestIpv6 !== undefined &&
-  isOverlay(spec) &&
-  (use !== 'ingress' || natswarmTestIpv6 === 'ingress');
-
 /** With the requested subnets, and free ones for those that are missing. Throws a Fault if one overlaps another, or none is free. */
 export function overlayFor(
   view: View,
@@ -68,7 +60,7 @@ export function overlayFor(
     const block = requestedSubnet(config.Subnet, taken) ?? chosenSubnet(view, use, taken);
     taken.push({ ...block, by: 'the same network' });
     const subnet = subnetWith(block, config, vni);
-    return spec.EnableIPv6 === true || isIpv6ForcedInTests(spec, use)
+    return spec.EnableIPv6 === true
       ? { ...subnet, ipv6: ipv6For(view, subnet.subnet, ofIpv6[i], own) }
       : subnet;
   });

@@ -1,4 +1,5 @@
 /** The users of a route with basic authentication, from a secret in the format of htpasswd. */
+import { encodingError } from '../decoded-text.ts';
 import { entryIn } from '../maps.ts';
 import { dataText, type Dependency } from '../model/dependency.ts';
 import type { ServiceSpec } from '../model/spec.ts';
@@ -14,9 +15,10 @@ const userForm =
 type Users = readonly string[] | string;
 
 function usersIn({ spec: { Name, Data } }: Dependency): Users {
-  const lines = dataText(Data ?? '')
-    .split('\n')
-    .map((line) => line.trim());
+  const text = dataText(Data ?? '');
+  const unreadable = encodingError(text, `secret ${Name}`);
+  if (unreadable !== undefined) return unreadable;
+  const lines = text.split('\n').map((line) => line.trim());
   const isUser = (line: string): boolean => line !== '' && !line.startsWith('#');
   const wrong = lines.findIndex((line) => isUser(line) && !userForm.test(line));
   if (wrong >= 0)

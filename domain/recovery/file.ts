@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import { decodedText } from '../decoded-text.ts';
+import { checkedText, decodedText } from '../decoded-text.ts';
 import type { RecoveryAccess } from './repository.ts';
 
 /** `recovery.json`: all that a restore needs. */
@@ -51,7 +51,7 @@ const bare = (text: string): string =>
 export function recoveryFileIn(content: string | Uint8Array): RecoveryFile {
   const json = v.safeParse(
     v.pipe(v.string(), v.parseJson(), v.looseObject({ natswarmRecovery: v.number() })),
-    bare(typeof content === 'string' ? content : decodedText(content)),
+    bare(typeof content === 'string' ? content : checkedText(decodedText(content), 'it')),
   );
   if (!json.success) throw new Error('it is not a recovery file, or is damaged');
   if (json.output.natswarmRecovery > format)

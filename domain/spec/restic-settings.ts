@@ -1,3 +1,4 @@
+import { checkedText } from '../decoded-text.ts';
 import type { Labels } from '../model/spec.ts';
 import { sameData } from '../same-data.ts';
 import { envLines, envValue, unquoted } from './env-file.ts';
@@ -80,7 +81,7 @@ export const passwordsIn = (text: string): readonly string[] =>
     .slice(0, passwordsMax);
 
 export function resticSettings(text: string, volume: string): ResticSettings {
-  const variables = variablesIn(text, valueIn);
+  const variables = variablesIn(checkedText(text, 'the secret'), valueIn);
   const literal = variablesIn(text, literalIn);
   const { RESTIC_REPOSITORY: base = '', RESTIC_PASSWORD, RESTIC_CACERT, AWS_CA_BUNDLE } = variables;
   if (!RESTIC_PASSWORD || !/^(\/|(s3|rest|b2|azure):|sftp:[\w/])/.test(base))

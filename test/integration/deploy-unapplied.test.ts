@@ -11,6 +11,7 @@ import { letIn } from '../support/bus-clients.ts';
 import { builtEntry, type Daemon, startDaemon } from '../support/daemon.ts';
 import { type Engine, loadImages, run, SLEEP, startEngine } from '../support/engine.ts';
 import { releasedProgram } from '../support/released-program.ts';
+import { latestRelease } from '../support/releases.ts';
 
 let dir: string;
 let engine: Engine;
@@ -150,7 +151,7 @@ test('a network with a fixed subnet is changed by way of a temporary one', async
   expect(await inside('fixed_db', 'ip address')).toContain('10.78.0.');
 });
 
-test.each(['docker', 'dd4c27b6', '2ba1786b'])(
+test.each(['docker', latestRelease])(
   'an unchanged file that %s has deployed causes no warning',
   async (deployer) => {
     const stack = `by-${deployer}`;

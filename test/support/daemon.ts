@@ -39,6 +39,10 @@ export const builtEntry =
   process.env['NATSWARM_TEST_ENTRY'] ??
   (existsSync(entry) ? entry : resolve(import.meta.dirname, '../../../dist/cmd/cli.js'));
 
+/** Returns the flag for Node.js that gives a daemon's overlay networks IPv6, for a value of NATSWARM_TEST_IPV6. */
+export const forcingIpv6 = (value: string): string =>
+  `--import=file://${resolve(builtEntry, '../../../test/support/force-ipv6.mjs')}?${value}`;
+
 const withParent = ['setpriv', '--pdeathsig', 'KILL'] as const;
 
 export interface DaemonOptions {
@@ -141,9 +145,7 @@ export class Daemon {
       ...withParent,
       process.execPath,
       ...(this.#options.nodeArgs ?? []),
-      ...(forcedIpv6
-        ? [`--import=data:text/javascript,globalThis.natswarmTestIpv6='${forcedIpv6}'`]
-        : []),
+      ...(forcedIpv6 ? [forcingIpv6(forcedIpv6)] : []),
       this.#options.entry ?? builtEntry,
       'daemon',
       ...flags,

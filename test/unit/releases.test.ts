@@ -2,11 +2,12 @@
 
 import { expect, test } from '@jest/globals';
 import { version } from '../../daemon/version.ts';
-import { newestLevel } from '../../domain/format/levels.ts';
+import { floorLevel, newestLevel } from '../../domain/format/levels.ts';
 import { isOlder } from '../../domain/requirements.ts';
+import { floorVersion } from '../../domain/version.ts';
 import { documents } from '../support/documents.ts';
 import { projectFiles, readProjectFile } from '../support/project-files.ts';
-import { recordedReleases, releases } from '../support/releases.ts';
+import { latestRelease, recordedReleases, releases } from '../support/releases.ts';
 
 test('the feature level does not rise under the version of a recorded release', () => {
   const namesakes = recordedReleases.filter((release) => release.version === version);
@@ -29,13 +30,23 @@ test('the installer, the lock file and the release notes name this version', () 
   expect(/^## (.*)/m.exec(readProjectFile('CHANGELOG.md'))?.[1]).toBe(version);
 });
 
-test.each(releases)('%s has a program, an interface and a state', (commit) => {
+test.each(releases)('%s has a program and a state', (commit) => {
   const wanted = [
     `programs/${commit}.mjs.gz`,
-    `interfaces/${commit}.json`,
     `state/${commit}/state.tar.gz`,
   ];
   expect(wanted.filter((path) => !projectFiles.includes(`test/fixtures/${path}`))).toEqual([]);
+});
+
+test('only the last release has a recorded interface', () => {
+  expect(projectFiles.filter((file) => /^test\/fixtures\/interfaces\/.*json$/.test(file))).toEqual([
+    `test/fixtures/interfaces/${latestRelease}.json`,
+  ]);
+});
+
+test('the version that the clients require is that of the floor', () => {
+  const release = recordedReleases.find(({ level }) => level === floorLevel);
+  expect(release?.version).toBe(`${floorVersion}.0`);
 });
 
 test('user pages name a commit only as the output of natswarm version', () => {

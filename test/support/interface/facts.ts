@@ -3,17 +3,17 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fixtures } from '../released-program.ts';
+import { latestRelease } from '../releases.ts';
 
 /** By subject, such as `command natswarm deploy` or `operation service.scale`. */
 export type Facts = Readonly<Record<string, readonly string[]>>;
 
 export const preload = join(fixtures, '../support/interface/preload.mjs');
 
-export const recordFile = (release: string): string => join(fixtures, `interfaces/${release}.json`);
+/** The whole interface of the last release. */
+export const recordFile = join(fixtures, `interfaces/${latestRelease}.json`);
 
-/** The subjects that the release has added or changed. */
-export const recordOf = (release: string): Facts =>
-  JSON.parse(readFileSync(recordFile(release), 'utf8')) as Facts;
+export const readRecord = (): Facts => JSON.parse(readFileSync(recordFile, 'utf8')) as Facts;
 
 /** Most additions are harmless. These are not: a new requirement, and another setting in a deployed stack. */
 const isBreakingAddition = (subject: string, fact: string): boolean =>

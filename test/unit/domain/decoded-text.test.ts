@@ -7,8 +7,6 @@ test.each<[string, (text: string) => Buffer]>([
   ['UTF-8 with a mark', (text) => Buffer.from(`\ufeff${text}`)],
   ['UTF-16LE', (text) => Buffer.from(`\ufeff${text}`, 'utf16le')],
   ['UTF-16BE', (text) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16()],
-  ['UTF-16LE without a mark', (text) => Buffer.from(text, 'utf16le')],
-  ['UTF-16BE without a mark', (text) => Buffer.from(text, 'utf16le').swap16()],
 ])('alert targets and users are read from secrets in %s', (_, encode) => {
   const shop = new Shop();
   const user = `ann:{SHA}${'a'.repeat(27)}=`;

@@ -48,7 +48,6 @@ test.each<[string, Uint8Array | string]>([
   ['UTF-8 with a mark', Buffer.from(`\ufeff${text}`)],
   ['UTF-16LE', Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le')],
   ['UTF-16BE', Buffer.from(`\ufeff${text}`, 'utf16le').swap16()],
-  ['UTF-16 without a mark', Buffer.from(text, 'utf16le')],
   ['no-break spaces', text.replaceAll(/^ +|(?<=":) /gm, '\u00a0')],
   ['a Markdown fence', `My swarm {prod}:\n\n\`\`\`json\n${text}\`\`\`\nsaved by {me}`],
 ])('a recovery file in %s is read', (_, content) => {
