@@ -1,4 +1,5 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { encodingError } from '../domain/decoded-text.ts';
 import type { OrderResult } from '../domain/proxy/certificates.ts';
 import { privateKeyToPem } from './keys.ts';
 
@@ -10,6 +11,8 @@ const skewMs = 300_000;
 export function readSiteCertificate(host: string, pem: string, now: number): OrderResult {
   if (pem.length > pemLengthMax)
     return { error: `the certificate chain is larger than ${pemLengthMax} bytes` };
+  const error = encodingError(pem, 'the secret');
+  if (error !== undefined) return { error };
   const blocks = (type: string): readonly string[] =>
     // oxlint-disable-next-line regex/linear-time -- the types are constants, and each scan stops at the next dash
     pem.match(new RegExp(`-----BEGIN ${type}-----[^-]+-----END ${type}-----`, 'g')) ?? [];

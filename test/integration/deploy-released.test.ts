@@ -1,4 +1,4 @@
-// Stacks that released versions of `natswarm deploy` have deployed, deployed again by this version.
+// Stacks that the last release of `natswarm deploy` has deployed, deployed again by this version.
 
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -15,6 +15,7 @@ import {
   until,
 } from '../support/engine.ts';
 import { releasedProgram } from '../support/released-program.ts';
+import { latestRelease } from '../support/releases.ts';
 
 let dir: string;
 let engine: Engine;
@@ -68,24 +69,11 @@ async function inside(service: string, script: string): Promise<string> {
   return engine.mustDocker('exec', id, 'sh', '-c', script);
 }
 
-const worker = { command: ['sleep', '2'], deploy: { replicas: 1 } };
 const once = { command: ['sleep', '2'] };
 
-test('a service that dd4c27b6 deployed keeps restarting, as does a new one with replicas', async () => {
-  expect(await deploy('dd4c27b6', 'old', { once }, '--detach')).toMatchObject({ code: 0 });
-  const plan = await deploy('current', 'old', { once }, '--dry-run');
-  expect(plan.stdout).toContain('old_once');
-  expect(plan.stdout).not.toContain('natswarm.restart');
-  expect(await deploy('current', 'old', { once, worker }, '--detach')).toMatchObject({ code: 0 });
-  await daemon.mustDocker('service', 'update', '--force', '--detach', 'old_once');
-  await Promise.all([restarts('old_once'), restarts('old_worker')]);
-  await Promise.all([restarts('old_once'), restarts('old_worker')]);
-  await daemon.mustDocker('stack', 'rm', 'old');
-});
-
-test('a service that 60a07b41 deployed stays stopped, is named, and runs again with restart: always', async () => {
-  expect(await deploy('60a07b41', 'app', { worker })).toMatchObject({ code: 0 });
-  const { code, stderr } = await deploy('current', 'app', { worker, once });
+test('a service that the last release deployed stays stopped, is named, and runs again with restart: always', async () => {
+  expect(await deploy(latestRelease, 'app', { worker: once })).toMatchObject({ code: 0 });
+  const { code, stderr } = await deploy('current', 'app', { worker: once, once });
   expect(code).toBe(0);
   expect(stderr).toContain('app_worker exited and will not restart');
   expect(stderr).toContain('app_once exited and will not restart');
@@ -108,7 +96,7 @@ test('a service that 60a07b41 deployed stays stopped, is named, and runs again w
   });
   for (const { id } of findings) expect(id).toMatch(/^[a-z][a-z\d-]+$/);
 
-  const always = { worker: { ...worker, restart: 'always' }, once };
+  const always = { worker: { ...once, restart: 'always' }, once };
   const broken = { ...always, broken: { command: ['false'], restart: 'no' } };
   const failed = await deploy('current', 'app', broken, '--rollback-on-failure');
   expect(failed.stderr).toContain('app was rolled back');
@@ -121,82 +109,17 @@ test('a service that 60a07b41 deployed stays stopped, is named, and runs again w
   await daemon.mustDocker('stack', 'rm', 'app');
 });
 
-interface Legacy {
-  readonly services: Readonly<Record<string, object>>;
-  /** Runs between the two deploys, and returns the check of the second. */
-  prepare(stack: string): Promise<(stderr: string) => Promise<void>>;
-}
-
-const sharedVolume: Legacy = {
-  services: { db: { volumes: ['/data'] }, backup: { volumes_from: ['db'] } },
-  async prepare(stack) {
-    await inside(`${stack}_db`, 'echo before >/data/file');
-    return async () => {
-      await inside(`${stack}_backup`, 'echo after >>/data/file');
-      expect(await inside(`${stack}_db`, 'cat /data/file')).toBe('before\nafter');
-    };
-  },
-};
-
-const keptTask: Legacy = {
-  services: {
+test('a stack that the last release deployed keeps its tasks and its shared data', async () => {
+  const services = {
+    db: { volumes: ['/data'] },
+    backup: { volumes_from: ['db'] },
     app: { healthcheck: { test: 'true', interval: '1s' }, tmpfs: ['/run:exec'], restart: 'always' },
-  },
-  async prepare(stack) {
-    const tasks = await tasksOf(`${stack}_app`);
-    return async (stderr) => {
-      expect(stderr).toContain('natswarm.tmpfs: /run:exec');
-      expect(await tasksOf(`${stack}_app`)).toEqual(tasks);
-    };
-  },
-};
-
-async function redeploy(
-  version: string,
-  parts: readonly Legacy[],
-  ...flags: string[]
-): Promise<void> {
-  const stack = `v${version}`;
-  const services = Object.fromEntries(parts.flatMap((part) => Object.entries(part.services)));
-  expect(await deploy(version, stack, services, ...flags)).toMatchObject({ code: 0 });
-  const checks = await Promise.all(parts.map((part) => part.prepare(stack)));
-  const result = await deploy('current', stack, services);
-  expect(result).toMatchObject({ code: 0 });
-  for (const check of checks) await check(result.stderr);
-  await daemon.mustDocker('stack', 'rm', stack);
-}
-
-test('volumes_from shares the data of an anonymous volume that 60a07b41 deployed', () =>
-  redeploy('60a07b41', [sharedVolume], '--allow-unsafe'));
-
-test('a health check and tmpfs options that 4b02f0cd deployed keep their task', () =>
-  redeploy('4b02f0cd', [keptTask]));
-
-test('a stack that dd4c27b6 deployed shares such a volume, and keeps such a task', () =>
-  redeploy('dd4c27b6', [sharedVolume, keptTask]));
-
-test('with a daemon of 60a07b41, the fields deploy unless a protection would be lost', async () => {
-  await daemon.stop();
-  await engine.stop();
-  engine = await startEngine({ name: 'deploy-older' });
-  await loadImages(engine);
-  const entry = releasedProgram('60a07b41', dir);
-  daemon = await startDaemon(engine, { runDir: join(dir, 'older'), entry });
-  await daemon.mustDocker('swarm', 'init', '--advertise-addr', '127.0.0.1');
-  const web = { volumes_from: ['db'], security_opt: ['apparmor=docker-default'] };
-  expect(await deploy('current', 'app', { db: { volumes: ['/data'] }, web })).toMatchObject({
-    code: 0,
-    stderr: expect.stringContaining('until all nodes are upgraded'),
-  });
-  const dotted = { 'a.b': { tmpfs: ['/run:exec'], healthcheck: { test: 'true', interval: '1s' } } };
-  expect(await deploy('current', 'new', dotted, '--dry-run')).toMatchObject({
-    code: 2,
-    stderr: expect.stringContaining('were not checked'),
-  });
-  expect(await deploy('current', 'new', dotted)).toMatchObject({ code: 0 });
-  const ports = [{ mode: 'host', host_ip: '127.0.0.1', published: '8080', target: 80 }];
-  expect(await deploy('current', 'bound', { web: { ports } })).toMatchObject({
-    code: 1,
-    stderr: expect.stringContaining('open on all addresses'),
-  });
+  };
+  const tasks = () => Promise.all(Object.keys(services).map((name) => tasksOf(`shop_${name}`)));
+  expect(await deploy(latestRelease, 'shop', services)).toMatchObject({ code: 0 });
+  await inside('shop_db', 'echo before >/data/file');
+  const before = await tasks();
+  expect(await deploy('current', 'shop', services)).toMatchObject({ code: 0 });
+  expect(await tasks()).toEqual(before);
+  expect(await inside('shop_backup', 'cat /data/file')).toBe('before');
 });

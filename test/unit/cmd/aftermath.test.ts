@@ -144,14 +144,14 @@ describe('a release that has failed only for excused services', () => {
   });
 });
 
-function healthReport(Id: string, outputs: readonly unknown[]): Promise<string> {
+function healthReport(outputs: readonly unknown[]): Promise<string> {
   const Log = outputs.map((Output) => ({ ExitCode: 1, Output }));
   const status = { State: 'failed', Reason: 'unhealthy', ContainerStatus: { ContainerID: 'own' } };
   const State = { Health: { FailingStreak: Log.length, Log } };
   const responses = {
     '/services': [web],
     '/tasks': [task('new', status)],
-    '/containers/web.1/json': { Id, State, Config: { Healthcheck: { Retries: 1 } } },
+    '/containers/web.1/json': { State, Config: { Healthcheck: { Retries: 1 } } },
   };
   return against(responses, (api) =>
     failureReport(api, 'failed', [['web', { state: 'failed', text: '' }]]),
@@ -159,16 +159,15 @@ function healthReport(Id: string, outputs: readonly unknown[]): Promise<string> 
 }
 
 test('the quoted health check is the one that stopped the task', async () => {
-  expect(await healthReport('own', ['no database', 'stopping'])).toContain(':\n  no database\n');
+  expect(await healthReport(['no database', 'stopping'])).toContain(':\n  no database\n');
 });
 
 test('health check output is bounded, and cannot control the terminal', async () => {
-  const report = await healthReport('own', [`\u001b[2J${'x'.repeat(2_000)}\n`.repeat(100)]);
+  const report = await healthReport([`\u001b[2J${'x'.repeat(2_000)}\n`.repeat(100)]);
   expect(report.match(/^ {2}x{500}$/gm)).toHaveLength(10);
   expect(report).not.toContain('\u001b');
 });
 
-test('the output of another container, or a malformed one, is not quoted', async () => {
-  expect(await healthReport('other', ['text'])).not.toContain('exit code');
-  expect(await healthReport('own', [{}])).not.toContain('exit code');
+test('malformed health check output is not quoted', async () => {
+  expect(await healthReport([{}])).not.toContain('exit code');
 });

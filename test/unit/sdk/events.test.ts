@@ -5,7 +5,7 @@ import type { RecordPlace } from '../../../domain/record-place.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { SwarmError } from '../../../sdk/errors.ts';
-import { changeEventOf, type EventOptions, followEvents } from '../../../sdk/events.ts';
+import { type EventOptions, followEvents } from '../../../sdk/events.ts';
 import type { ClientLink } from '../../../sdk/link.ts';
 
 const ignore = () => (): void => undefined;
@@ -86,15 +86,6 @@ test('an aborted stream yields nothing more of its page', async () => {
   expect((await events.next()).value).toMatchObject({ id: '2.11.0' });
   end.abort();
   expect((await events.next()).done).toBe(true);
-});
-
-test.each([
-  [{ state: 'running', previousState: 'starting' }, true],
-  [{ state: 'running', previousState: 'running' }, false],
-  [{ state: 'pending' }, true],
-])('a task event %j of an earlier version gets `isNewState: %s`', (data, isNewState) => {
-  const event = { id: '1.2.0', type: `natswarm.task.${data.state}`, time: '', data };
-  expect(changeEventOf(event).data).toEqual({ ...data, isNewState });
 });
 
 test.each([

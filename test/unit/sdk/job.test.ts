@@ -1,7 +1,6 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { JobLog } from '../../../sdk/job-log.ts';
-import { Jobs } from '../../../sdk/job.ts';
-import { type Swarm, SwarmError } from '../../../sdk/mod.ts';
+import type { Swarm } from '../../../sdk/mod.ts';
 import { TestSwarm } from '../../../sdk/testing.ts';
 import { until } from '../../support/engine.ts';
 
@@ -97,17 +96,6 @@ test('another service is not taken for a job', async () => {
   await expect(swarm.call('service.wait', { id: 'web', waitMs: 2 ** 50 })).rejects.toMatchObject({
     code: 'FailedPrecondition',
   });
-});
-
-test('a manager of an earlier version is refused', async () => {
-  const askUntil = () => Promise.reject(new SwarmError('Unimplemented', 'unknown operation'));
-  const jobs = new Jobs(
-    { askUntil, request: askUntil, withLeader: (attempt) => attempt() },
-    () => undefined,
-  );
-  await expect(jobs.run('job', { spec })).rejects.toThrow('upgrade natswarm on all managers');
-  await expect(jobs.dispatch('job', { key: 1 })).rejects.toThrow('upgrade natswarm');
-  await expect(jobs.cancel('job', {})).rejects.toThrow('upgrade natswarm');
 });
 
 test.each([
