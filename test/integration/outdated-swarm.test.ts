@@ -57,7 +57,7 @@ const natswarm = (line: string, entry = builtEntry): Promise<CommandResult> =>
 async function deploy(fields: object = {}, entry = builtEntry): Promise<CommandResult> {
   const volumes = ['./app.ini:/app.ini:ro', 'named:/named', '/anonymous', './data:/data'];
   const app = { image: SLEEP, stop_grace_period: '0s', restart: 'always', volumes, ...fields };
-  const file = join(dir, 'shop/compose.yaml');
+  const file = join(engine.dir, 'shop/compose.yaml');
   await writeFile(file, JSON.stringify({ services: { app }, volumes: { named: {} } }));
   return natswarm(`deploy --resolve-image=never --timeout=60s --file ${file}`, entry);
 }
@@ -106,9 +106,9 @@ beforeAll(async () => {
   version04 = releasedProgram('2ba1786b', dir);
   await startDaemonOf(version04);
   await daemon.mustDocker('swarm', 'init', '--advertise-addr', '127.0.0.1');
-  await mkdir(join(dir, 'shop/data'), { recursive: true });
-  await writeFile(join(dir, 'shop/app.ini'), 'a=1');
-  await chmod(join(dir, 'shop/app.ini'), 0o666);
+  await mkdir(join(engine.dir, 'shop/data'), { recursive: true });
+  await writeFile(join(engine.dir, 'shop/app.ini'), 'a=1');
+  await chmod(join(engine.dir, 'shop/app.ini'), 0o666);
   expect(await deploy({}, version04)).toMatchObject({ code: 0 });
   expect(
     await natswarm(`client create reader ${dir}/reader --allow read`, version04),
@@ -140,7 +140,7 @@ test('the commands that diagnose a swarm work with 0.4', async () => {
   expect(await natswarm('tree')).toMatchObject({ code: 0 });
   const { stdout } = await natswarm('doctor');
   expect(stdout).toContain(outdatedManagersText);
-  expect(stdout).toMatch(/daemon .*manager/);
+  expect(stdout).toMatch(/^ok +daemon /m);
 });
 
 test('with the last release, the SDK works, and a deploy fails before any change if it could not place a corrected service', async () => {

@@ -20,10 +20,12 @@ interface Deploying {
 }
 
 function deploy(world: World, { before = {}, after, state = 'running', Mode }: Deploying) {
-  const base = specOf('shop_web', {
-    TaskTemplate: { ContainerSpec: { Labels: after.labels ?? {} } },
-  });
-  const spec = { ...base, ...(Mode && { Mode }) };
+  const ContainerSpec = { Image: 'app:1', Labels: after.labels ?? {} };
+  const spec = {
+    ...specOf('shop_web', {}),
+    TaskTemplate: { ContainerSpec },
+    ...(Mode && { Mode }),
+  };
   const call = (_: string, { services }: { services: ServiceSpec[] }) =>
     Promise.resolve(forecastPlacement(world.store, services, new Map(), world.now));
   const deployed = {
