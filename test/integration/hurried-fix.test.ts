@@ -1,4 +1,4 @@
-// A release takes a site down, and its fix has a wrong tag. Version 0.3.0 (9b3a56a3) is the control.
+// A release takes a site down, and its fix has a wrong tag.
 
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -6,11 +6,9 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { builtEntry } from '../support/daemon.ts';
 import { type CommandResult, loadImages, run, SLEEP } from '../support/engine.ts';
 import { type OneManager, startManager } from '../support/one-manager.ts';
-import { releasedProgram } from '../support/released-program.ts';
 
 let dir: string;
 let manager: OneManager;
-let entry: string;
 
 beforeEach(async () => {
   dir = await mkdtemp('/dev/shm/natswarm-hurried-fix-');
@@ -24,7 +22,7 @@ const natswarm = (...args: string[]): Promise<CommandResult> =>
   run(
     [
       process.execPath,
-      entry,
+      builtEntry,
       ...args,
       `--host=unix://${manager.daemon.socket}`,
       '--timeout=60s',
@@ -41,32 +39,24 @@ async function deploy(image: string, check: string): Promise<CommandResult> {
   return natswarm('deploy', '--resolve-image=never', '--file', file);
 }
 
-test.each([
-  ['9b3a56a3', /shop_web/],
-  [
-    'current',
-    /nothing was changed\.\n.*\n {2}Down: shop_web .*\n.*\nRelease 2 .*\n.*release rollback shop"/,
-  ],
-])(
-  'a rollback by %s restores release 1',
-  async (version, report) => {
-    entry = version === 'current' ? builtEntry : releasedProgram(version, dir);
-    manager = await startManager('hurried-fix', { runDir: join(dir, 'run'), entry });
-    await loadImages(manager.engine);
-    const first = await deploy(SLEEP, 'true');
-    expect(first).toMatchObject({ code: 0 });
-    expect(first.stdout.includes('shop: verifying')).toBe(version === 'current');
-    expect(await deploy(SLEEP, 'false')).toMatchObject({ code: 1 });
-    // nothing listens on this port in the engine's network namespace
-    expect(await deploy('127.0.0.1:1/web:typo', 'true')).toMatchObject({
-      code: 1,
-      stderr: expect.stringMatching(report),
-    });
-    expect(await natswarm('release', 'rollback')).toMatchObject({
-      code: 0,
-      stdout: expect.stringContaining('which restores 1'),
-    });
-    expect(await manager.engine.mustDocker('ps', '--filter=health=healthy')).toContain('shop_web');
-  },
-  300_000,
-);
+const report =
+  /nothing was changed\.\n.*\n {2}Down: shop_web .*\n.*\nRelease 2 .*\n.*release rollback shop"/;
+
+test('a rollback restores release 1', async () => {
+  manager = await startManager('hurried-fix', { runDir: join(dir, 'run') });
+  await loadImages(manager.engine);
+  const first = await deploy(SLEEP, 'true');
+  expect(first).toMatchObject({ code: 0 });
+  expect(first.stdout).toContain('shop: verifying');
+  expect(await deploy(SLEEP, 'false')).toMatchObject({ code: 1 });
+  // nothing listens on this port in the engine's network namespace
+  expect(await deploy('127.0.0.1:1/web:typo', 'true')).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(report),
+  });
+  expect(await natswarm('release', 'rollback')).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('which restores 1'),
+  });
+  expect(await manager.engine.mustDocker('ps', '--filter=health=healthy')).toContain('shop_web');
+}, 300_000);

@@ -132,6 +132,8 @@ test('the CLI and the SDK refuse a swarm of 0.4 with one error, and change nothi
     `image push ${SLEEP}`,
   ])
     expect({ line, ...(await natswarm(line)) }).toEqual({ line, ...refusal });
+  const top = await natswarm('top');
+  expect(top.stdout + top.stderr).toContain('older than');
   expect(await connectSdk()).toBe(`FailedPrecondition ${outdatedManagersText}\n`);
   expect(await state()).toEqual(before);
 });

@@ -31,10 +31,7 @@ test('the installer, the lock file and the release notes name this version', () 
 });
 
 test.each(releases)('%s has a program and a state', (commit) => {
-  const wanted = [
-    `programs/${commit}.mjs.gz`,
-    `state/${commit}/state.tar.gz`,
-  ];
+  const wanted = [`programs/${commit}.mjs.gz`, `state/${commit}/state.tar.gz`];
   expect(wanted.filter((path) => !projectFiles.includes(`test/fixtures/${path}`))).toEqual([]);
 });
 

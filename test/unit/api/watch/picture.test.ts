@@ -25,6 +25,7 @@ async function reader(world: World): Promise<Seen> {
     stream: 's',
     swarm: { id: '', hostname: '', version: '' },
     troubles: [],
+    notices: [],
     load: [],
   };
   let state = fromWhole(structuredClone({ kind: 'whole', ...head, ...rest, ...picture.whole }));
