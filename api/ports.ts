@@ -71,7 +71,7 @@ export interface LocalSwarm {
   lastState(): Promise<View>;
   /** The actors of these nodes, in their order, and those of these clients of the bus, by name. */
   trees(nodeIds: readonly string[], clients?: readonly string[]): Promise<readonly NodeTree[]>;
-  /** Lists the nodes' tags, or those of the references in `only` that they have. Nodes before 0.5 ignore `only`. */
+  /** Lists the nodes' tags, or those of the references in `only` that they have. */
   images(nodeIds: readonly string[], only?: readonly string[]): Promise<readonly ImagesOfNode[]>;
   /** Removes images of these nodes that natswarm has brought there and that nothing uses; with `isDry` it only finds them. */
   pruneImages(nodeIds: readonly string[], isDry: boolean): Promise<readonly ImagesOfNode[]>;

@@ -28,7 +28,7 @@ const offer = v.object({
 
 const pins = cutList(v.object({ id: imageId, key }), limits.imagePlatformsMax);
 
-/** A node's response to a manager. Earlier versions read only the first offer. */
+/** A node's response to a manager. */
 const offerReply = v.object({
   ok: v.literal(true),
   offer: v.exactOptional(offer),
@@ -69,8 +69,8 @@ const imageAsk = v.union([
     only: v.exactOptional(cutList(image, limits.imagesListedMax)),
   }),
   v.object({ names: countWithin(1, limits.imagesNamedMax) }),
-  v.object({ fetched: countWithin(1, limits.imagesListedMax), keep: v.exactOptional(keep) }),
-  v.object({ remove: cutList(image, limits.imagesListedMax), keep: v.exactOptional(keep) }),
+  v.object({ fetched: countWithin(1, limits.imagesListedMax), keep }),
+  v.object({ remove: cutList(image, limits.imagesListedMax), keep }),
   cleanupAsk,
 ]);
 export const imageAskFrom = reader(imageAsk);

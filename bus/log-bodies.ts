@@ -10,7 +10,7 @@ const open = v.object({
   ask: v.literal('open'),
   stream: feedId,
   taskId: feedId,
-  /** If the whole log has fewer bytes, the response has it and ends the stream. Nodes before 0.4 ignore this. */
+  /** If the whole log has fewer bytes, the response has it and ends the stream. */
   wholeUpTo: v.exactOptional(countWithin(1, limits.logAnswerBytesMax)),
   options: v.object({
     stdout: flag,

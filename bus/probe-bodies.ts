@@ -8,7 +8,7 @@ import { refusalBody } from './wire-fault.ts';
 const probeAsk = v.object({
   taskId: name(limits.descriptionNameMax),
   url: shortText(limits.probeUrlLengthMax),
-  /** Asks as the proxy would for this route, and the reply has `isSilent` instead of a status. Nodes of earlier versions are not asked. */
+  /** Asks as the proxy would for this route, and the reply has `isSilent` instead of a status. */
   route: v.exactOptional(
     v.object({
       scheme: v.picklist(['http', 'https', 'h2c']),

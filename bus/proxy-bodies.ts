@@ -18,13 +18,13 @@ const sitesReply = v.object({
   hosts: v.exactOptional(listOf<string>()),
   gateway: v.string(),
   thumbprint: v.string(),
-  /** Leaders of earlier versions do not send it. */
+  /** Optional, so that a proxy keeps serving while `node upgrade` has not reached the leader yet. */
   front: v.exactOptional(v.custom<FrontSettings>(() => true)),
 });
 export type SitesReply = Readonly<v.InferOutput<typeof sitesReply>>;
 export const sitesReplyFrom = reader(v.union([sitesReply, refusalBody]));
 
-/** What a proxy's node has observed. It shares the subject of `SitesAsk`; leaders of earlier versions ignore it. */
+/** What a proxy's node has observed. It shares the subject of `SitesAsk`. */
 const checksReport = v.object({
   taskId: shortText(100),
   checked: listWithin(
@@ -45,7 +45,7 @@ const flag = v.exactOptional(v.boolean());
 const port = countWithin(1, 65_535);
 const ports = listWithin(port, limits.taskSocketsMax);
 
-/** The sockets of a routed task. It shares the subject of `ServeAsk`; leaders of earlier versions refuse it. */
+/** The sockets of a routed task. It shares the subject of `ServeAsk`. */
 const socketsReport = v.object({
   taskId: shortText(100),
   sockets: v.object({
@@ -83,7 +83,7 @@ export const socketsReplyFrom = reader(
   ]),
 );
 
-/** Asks for the `DrainTerms` of a stopping task. It shares the subject of `ServeAsk`; leaders of earlier versions refuse it. */
+/** Asks for the `DrainTerms` of a stopping task. It shares the subject of `ServeAsk`. */
 export const drainAskFrom = reader(v.object({ taskId: shortText(100), drains: v.literal(true) }));
 
 export const drainReplyFrom = reader(
@@ -98,7 +98,7 @@ export const drainReplyFrom = reader(
   ]),
 );
 
-/** Has a proxy send the probe of a task's port. It shares the subject of `ServeAsk`; leaders of earlier versions name no probes. */
+/** Has a proxy send the probe of a task's port. It shares the subject of `ServeAsk`. */
 const relayRequest = v.object({ taskId: shortText(100), port, isMalformed: v.boolean() });
 export type RelayRequest = Readonly<v.InferOutput<typeof relayRequest>>;
 export const relayRequestFrom = reader(relayRequest);

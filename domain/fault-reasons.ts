@@ -1,6 +1,6 @@
 import { errorText, type FaultReason, lostLeadershipText, noLeaderText } from './errors.ts';
 
-/** The reasons of the errors that 0.1 sends with only a text. */
+/** The reasons of errors that arrive with only a text, as those of 0.1 do during `node upgrade` and `natswarm backup`. */
 const earlierTexts: readonly (readonly [FaultReason, string | RegExp])[] = [
   ['no-leader', noLeaderText],
   ['lost-leadership', lostLeadershipText],

@@ -239,7 +239,7 @@ export const limits = {
   /** Images travel between nodes in pieces of this size, bytes, and larger ones if a layer had more pieces than this. */
   imagePieceBytes: 512 * KiB,
   imagePiecesMax: 4_096,
-  /** The size of the largest pieces and requests, and of all pieces in earlier versions, bytes. */
+  /** The size of the largest pieces and requests, bytes. */
   imageChunkBytes: 4 * MiB,
   /** Layers are written to the disk and read in parts of about this size, bytes. */
   imageReadBytes: MiB,

@@ -2,6 +2,7 @@ import { errors, type Msg, type NatsConnection, type Status } from '@nats-io/nat
 import { subjectsOf } from '../api/clients/subjects.ts';
 import { type Bus, BusError, type BusMessage } from '../bus/ports.ts';
 import { subjects } from '../bus/subjects.ts';
+import { mayReachActors } from '../domain/clients/rights.ts';
 import type { Client } from '../domain/model/client.ts';
 import { plainFields } from '../domain/same-data.ts';
 import { matches } from './network.ts';
@@ -20,10 +21,13 @@ export const withHeaders = (body: object, headers: Headers): object => ({
  * the bus to `onClose`.
  */
 export function connectionOn(bus: Bus, client: Client, onClose: () => void): NatsConnection {
-  // no manager relays requests to actors here
-  const { publishes, subscribes } = subjectsOf(client, false);
+  const { publishes, subscribes } = subjectsOf(client);
+  // no server maps the subjects of actors here, and no manager relays requests to them
+  const direct = mayReachActors(client)
+    ? [subjects.actor('*', '*', 'send'), subjects.actor('*', '*', 'get')]
+    : [];
   const allowed = {
-    publish: [subjects.client(client.id, '>'), ...publishes],
+    publish: [subjects.client(client.id, '>'), ...publishes, ...direct],
     subscription: [subjects.leader, ...subscribes],
   };
   const refusal = (operation: keyof typeof allowed, subject: string): Error | undefined =>

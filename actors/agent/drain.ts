@@ -13,7 +13,7 @@ import { shortErrorText } from './task-status.ts';
 const pace = { firstMs: 250, maxMs: 1_000 } as const;
 const answerMs = 2_000;
 
-/** Undefined while there is no leader. A leader of an earlier version refuses the question. */
+/** Undefined while there is no leader. */
 async function termsOf(
   { bus, nodeId }: UplinkPorts,
   taskId: string,

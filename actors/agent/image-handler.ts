@@ -75,7 +75,7 @@ export class ImageHandler {
   }
 
   /** Leaves out those that containers use. */
-  async #remove(images: readonly string[], keep?: CleanupAsk['keep']): Promise<readonly string[]> {
+  async #remove(images: readonly string[], keep: CleanupAsk['keep']): Promise<readonly string[]> {
     const removed: string[] = [];
     for (const image of images)
       await this.#images.remove(image, keep).then(

@@ -81,7 +81,6 @@ export class StorageHandler {
     });
   }
 
-  /** Leaders of earlier versions read only the sizes. */
   async #measure(storage: VolumeStorage, volumes: readonly string[]): Promise<object> {
     // an exchange may outlast its transfer, if this node was frozen
     const changing = new Set(

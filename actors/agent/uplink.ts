@@ -108,7 +108,6 @@ export async function requestAttachment(
     throw daemonFault('Unavailable', 'no manager responded; try again when there is a leader');
   if (!reply.ok) throw faultOf(reply.error);
   const { task } = reply;
-  requireAddresses(task, ask);
   const scope = timeoutOn(clock, attachMs.networks);
   const spec = { ...task.spec, ContainerSpec: { ...task.spec.ContainerSpec, DNSConfig } };
   const [place, names] = await Promise.all([
@@ -127,20 +126,6 @@ export async function requestAttachment(
     endpoints: Object.fromEntries(endpoints),
     ...(place && { engineDns: place.engineDns }),
   };
-}
-
-/** One of IPv6 is chosen by its counterpart, which every leader with such networks knows. */
-function requireAddresses({ spec, addresses = [] }: Task, ask: AttachAsk): void {
-  const isOther = (wanted: string, i: number): boolean => {
-    const id = spec.Networks?.[i]?.Target;
-    const given = addresses.find(({ networkId }) => networkId === id)?.address;
-    return wanted !== '' && !wanted.includes(':') && given !== undefined && wanted !== given;
-  };
-  if (ask.addresses?.some(isOther) === true)
-    throw daemonFault(
-      'Unavailable',
-      'the leader runs an older natswarm, which chooses addresses itself; upgrade it, or omit --ip',
-    );
 }
 
 /** Timeout of one request for an object, and the pause before the next one, ms. */

@@ -93,7 +93,7 @@ export class EventFeed {
       const data = cause ? { ...event.data, ...causeData(change, cause) } : event.data;
       return [{ ...event, data, generation, index, part, at }];
     });
-    // numbered after the changes, whose events have the same IDs on managers of earlier versions
+    // numbered after the changes
     for (const [i, event] of (view ? lostTaskEvents(changes, view) : []).entries())
       events.push({ ...event, generation, index, part: changes.length + i, at });
     this.#upTo = index;

@@ -120,16 +120,14 @@ export function secretText(view: View, secret: string): string {
   return dataText(found.spec.Data);
 }
 
-/** Names the variables that 0.1 reads differently, and how this target reads them. */
-function commentWarnings(text: string, isLiteral: boolean): readonly string[] {
-  return envLines(text)
+/** Names the variables that a target of 0.1 reads differently. */
+const commentWarnings = (text: string): readonly string[] =>
+  envLines(text)
     .filter(({ raw }) => envValue(raw) !== literalValue(raw))
-    .map(({ name = 'URL' }) =>
-      isLiteral
-        ? `a comment or extra space is read as a part of ${name}, because natswarm 0.1 added this target. Delete it from the secret, or quote the whole value to keep it`
-        : `a comment or extra space beside ${name} is ignored, but a manager of 0.1 reads it as a part of the value. Put comments on their own lines`,
+    .map(
+      ({ name = 'URL' }) =>
+        `a comment or extra space is read as a part of ${name}, because natswarm 0.1 added this target. Delete it from the secret, or quote the whole value to keep it`,
     );
-}
 
 const loginWarnings = (url = ''): readonly string[] => (hasCutLogin(url) ? [encodeLogin] : []);
 
@@ -138,14 +136,14 @@ export function targetWarnings(view: View, target: AlertTarget): readonly string
   const [found] = view.where('secret', 'name', target.secret.toLowerCase());
   const text = dataText(found?.spec.Data ?? '');
   const earlier = earlierReading(text, target);
-  return earlier ? [...commentWarnings(text, true), ...loginWarnings(earlier.get('URL'))] : [];
+  return earlier ? [...commentWarnings(text), ...loginWarnings(earlier.get('URL'))] : [];
 }
 
 /** Returns warnings for whoever adds a target or updates its secret. Throws if the target cannot use the text. */
 export function checkSecret(text: string, target: Reader): readonly string[] {
   const { type, url, signingKey } = destinationFor(text, target);
   const isLiteral = earlierReading(text, target) !== undefined;
-  const warnings = [...commentWarnings(text, isLiteral), ...loginWarnings(url)];
+  const warnings = [...(isLiteral ? commentWarnings(text) : []), ...loginWarnings(url)];
   if (type === 'webhook' && !signingKey.startsWith('whsec_'))
     warnings.push(
       'SIGNING_KEY does not begin with whsec_, so Standard Webhooks libraries reject the signature by default. See docs/alerts.md#webhook-signatures',

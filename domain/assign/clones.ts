@@ -2,7 +2,7 @@ import { Fault } from '../errors.ts';
 
 /** A running machine that uses a node's identity. */
 export interface Claim {
-  /** Changes with each boot; absent for earlier versions. */
+  /** Changes with each boot; absent if the node does not know it. */
   readonly boot: string | undefined;
   readonly addr: string | undefined;
 }

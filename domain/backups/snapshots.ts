@@ -123,7 +123,7 @@ export function surplusRemains(
 
 /**
  * The history that the next snapshot continues, and the tags that say so. Throws if the repository holds only other data.
- * @param terms absent from a leader of 60a07b41, which knows no identities and cannot pass on a user's consent
+ * @param terms absent in a task that 60a07b41 has stored, which knew neither identities nor a user's consent
  */
 export function nextHistory(
   snapshots: readonly Snapshot[],

@@ -16,10 +16,10 @@ import type { View } from '../store/view.ts';
 import { ownerOf, sendersOf } from '../assign/client-identity.ts';
 import { checkRights, holdsRight, rootRightsIn } from './rights.ts';
 
-/** Returns whether the service has the label. Actors are addressed by their client's name, so it must be unique. */
-export function checkClientLabel(view: View, { Name, Labels, TaskTemplate }: ServiceSpec): boolean {
+/** Actors are addressed by their client's name, so it must be unique. */
+export function checkClientLabel(view: View, { Name, Labels, TaskTemplate }: ServiceSpec): void {
   const allow = permissionsIn(Labels);
-  if (allow === undefined) return false;
+  if (allow === undefined) return;
   checkRights(allow, `label ${clientLabel}: `);
   if (runsPlugin(TaskTemplate)) throw invalid(`label ${clientLabel} is not supported for plugins`);
   const [same] = view.where('client', 'name', Name.toLowerCase());
@@ -28,7 +28,6 @@ export function checkClientLabel(view: View, { Name, Labels, TaskTemplate }: Ser
       'AlreadyExists',
       `label ${clientLabel}: a bus client named ${same.spec.Name} already exists; rename the service, or run "natswarm client rm ${same.spec.Name}"`,
     );
-  return true;
 }
 
 /** The previous spec counts too, because an automatic rollback cannot be refused. */

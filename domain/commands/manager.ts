@@ -35,11 +35,11 @@ export const managerEnroll: Command = command(
     const had = node.manager;
     const isKnown = had?.addr === addr && had.bus === bus && had.route === route;
     if (isKnown && levelOf(had) === featureLevel) return { changes: [], result: {} };
-    const told = { addr, bus, route, ...(featureLevel > levelBefore && { featureLevel }) };
+    const told = { addr, bus, route, featureLevel };
     const place =
       had === undefined
         ? { ...told, joining: true as const, reachability: 'unknown' as const }
-        : { ...withoutLevel(had), ...told };
+        : { ...had, ...told };
     return { changes: [patchNode(node.id, { manager: place })], result: {} };
   },
 );
@@ -53,11 +53,6 @@ function levelTold(view: View, given: unknown = levelBefore): number {
   if (level < needed)
     throw new Fault('FailedPrecondition', `${levelText(needed, level)}: install a newer one`);
   return level;
-}
-
-function withoutLevel(had: ManagerPlace): ManagerPlace {
-  const { featureLevel: _, ...place } = had;
-  return place;
 }
 
 /** The manager has the state and follows the log, and votes from now on. */

@@ -24,13 +24,8 @@ function serviceOf({ type, data }: Filtered): string | undefined {
   return (data['service'] as { readonly name?: string } | undefined)?.name;
 }
 
-function isOfStack(event: Filtered, stack: string): boolean {
-  const { type, data } = event;
-  if (type.startsWith('natswarm.release.')) return data['name'] === stack;
-  if (data['stack'] !== undefined) return data['stack'] === stack;
-  // Earlier versions do not report the stack. A deploy puts its name before those of its services.
-  return serviceOf(event)?.startsWith(`${stack}_`) ?? false;
-}
+const stackOf = ({ type, data }: Filtered): unknown =>
+  data[type.startsWith('natswarm.release.') ? 'name' : 'stack'];
 
 const isOfType = (type: string, wanted: string): boolean =>
   wanted.endsWith('.*') ? type.startsWith(wanted.slice(0, -1)) : type === wanted;
@@ -41,7 +36,7 @@ export function matchesFilter({ types, services, stacks }: EventFilter, event: F
   if (event.type === gap) return true;
   return (
     (services?.some((name) => name === serviceOf(event)) ?? true) &&
-    (stacks?.some((name) => isOfStack(event, name)) ?? true)
+    (stacks?.some((name) => name === stackOf(event)) ?? true)
   );
 }
 

@@ -21,7 +21,6 @@ const timeLengthMax = 35;
 export class LogPosition {
   readonly #asked: LogQuery;
   /** The container has a terminal, so its output has no frames. */
-  readonly #isTty: boolean;
   readonly #last = new Map<LogChunk['stream'], Last>();
   /** Lines to skip after an interruption; undefined when there are none. */
   #repeated: { readonly lasts: Map<LogChunk['stream'], Last>; readonly until: bigint } | undefined;
@@ -29,9 +28,8 @@ export class LogPosition {
   /** All lines before this time of the node have arrived, ms. */
   #caughtUpAt: number | undefined;
 
-  constructor(asked: LogQuery, isTty: boolean) {
+  constructor(asked: LogQuery) {
     this.#asked = asked;
-    this.#isTty = isTty;
   }
 
   /** Returns the options for the next request to the engine, and expects its response. */
@@ -71,7 +69,7 @@ export class LogPosition {
     const last = this.#last.get(stream);
     if (last?.time === time) last.count += 1;
     else this.#last.set(stream, { time, count: 1 });
-    return { stream, data: this.#asked.timestamps ? data : this.#bare(data, time.length + 1) };
+    return { stream, data: this.#asked.timestamps ? data : data.subarray(time.length + 1) };
   }
 
   #isRepeated(stream: LogChunk['stream'], text: string): boolean {
@@ -90,34 +88,10 @@ export class LogPosition {
     last.count -= 1;
     return true;
   }
-
-  /** Nodes of earlier versions send all pieces of a terminal's line together. */
-  #bare(data: Uint8Array, prefix: number): Uint8Array {
-    const bare = data.subarray(prefix);
-    if (!this.#isTty || bare.length <= pieceBytes) return bare;
-    const pieces: Uint8Array[] = [];
-    for (let rest = bare; ; ) {
-      const next = rest.subarray(pieceBytes);
-      const time = timeOf(next);
-      if (time === undefined) return concat([...pieces, rest]);
-      pieces.push(rest.subarray(0, pieceBytes));
-      rest = next.subarray(time.length + 1);
-    }
-  }
 }
 
 /** The engine splits long lines into pieces of this size, each with a timestamp. */
 export const pieceBytes = 16_384;
-
-function concat(parts: readonly Uint8Array[]): Uint8Array {
-  const out = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0));
-  let at = 0;
-  for (const part of parts) {
-    out.set(part, at);
-    at += part.length;
-  }
-  return out;
-}
 
 /** The timestamp of a line; undefined if there is none. */
 export function timeOf(data: Uint8Array): string | undefined {

@@ -7,7 +7,6 @@ export type TargetType = (typeof targetTypes)[number];
 /** The swarm's alerts. There is no queue of messages: each target is told how the open alerts differ from those that it knows. */
 export interface Alerting extends Stored, AlertState {
   readonly silencedUntil?: number | undefined;
-  /** Leaders before 0.6 neither read nor update it. */
   readonly pending?: readonly PendingSubject[] | undefined;
 }
 
@@ -55,7 +54,7 @@ export interface AlertTarget {
   readonly told: readonly Alert[];
   readonly sentAt?: number;
   readonly failure?: DeliveryFailure | undefined;
-  /** Mail that is in `told`, but that some recipients still lack. A leader of 0.1 keeps it without sending it. */
+  /** Mail that is in `told`, but that some recipients still lack. */
   readonly deferred?: readonly DeferredMessage[] | undefined;
   /** Why a recipient will not get a message. The next message that all recipients accept clears it. */
   readonly undelivered?: string | undefined;

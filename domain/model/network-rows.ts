@@ -38,7 +38,7 @@ export interface NodeRow {
   readonly mesh?: { readonly index: number; readonly address: string };
   /**
    * The swarm encrypts all traffic. This is in the row of every node, because only a changed node row makes an agent derive the
-   * routes to that node's tasks again, in earlier versions too.
+   * routes to that node's tasks again.
    */
   readonly encryptsTraffic?: true;
 }
@@ -56,7 +56,7 @@ export interface ServiceRow {
   readonly quorum?: string;
   /** Ports on the routing mesh, in the table of the ingress network only. Each has its published port. */
   readonly ports: readonly PortConfig[];
-  /** Ports with their own address or interface. They are not in `ports`, which older nodes would open everywhere. */
+  /** Ports with their own address or interface. They are not in `ports`. */
   readonly boundPorts?: readonly (PortConfig & { readonly bind: string })[];
   /** Tasks see the node's address instead of the client's. */
   readonly hidesClients?: boolean;

@@ -118,7 +118,7 @@ export interface NodeDescription {
   /** IDs of the nodes that do not answer its probes at the VXLAN port, and in the tunnel. */
   readonly silentPeers?: readonly string[];
   readonly silentTunnelPeers?: readonly string[];
-  /** A mount of /run/docker.sock reaches the engine there, not natswarm. Earlier versions do not report it. */
+  /** A mount of /run/docker.sock reaches the engine there, not natswarm. */
   readonly engineHasDockerSocket?: boolean;
   /** The highest feature level that its agent supports; absent for versions without levels. */
   readonly featureLevel?: number;
@@ -381,7 +381,7 @@ export interface Task extends Stored {
     readonly isRequired: boolean;
     readonly dataId?: string;
   }[];
-  /** For a backup: what the swarm knows about earlier ones. Leaders of earlier versions do not set it. */
+  /** For a backup: what the swarm knows about earlier ones. Absent in the tasks of earlier versions. */
   readonly backup?: BackupTerms;
   /** The same for its further volumes, by their names. */
   readonly otherBackups?: Readonly<Record<string, BackupTerms>>;
@@ -414,7 +414,7 @@ export interface Task extends Stored {
   readonly pluginAddresses?: readonly DualAddress[];
   /** Its container has become healthy, so names, virtual IPs and published ports lead to it. Read it with `passesChecks`. */
   readonly isServing?: boolean;
-  /** Of a task with routes. Nodes of earlier versions do not report them. */
+  /** Of a task with routes. */
   readonly sockets?: TaskSockets;
   /** Its update waits until it responds to requests, even if the proxy is lost. */
   readonly awaitsResponse?: boolean;

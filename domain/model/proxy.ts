@@ -91,7 +91,7 @@ export interface SiteRoute extends RouteOptions {
   readonly path: string;
   /** `ADDRESS:PORT`. */
   readonly backends: readonly string[];
-  /** Replaces `backends` if the route must not be served without its options. Nodes of earlier versions respond with 503. */
+  /** Replaces `backends` if the route must not be served without its options. */
   readonly guardedBackends?: readonly string[];
   /** The ready tasks, if the backends are not the tasks themselves. */
   readonly tasks?: readonly string[];
@@ -110,7 +110,7 @@ export interface Site {
   readonly routes: readonly SiteRoute[];
   /** Of the swarm's own challenge in progress. */
   readonly token?: string;
-  /** Changes with the site. Leaders of earlier versions do not send it, and take no checks. */
+  /** Changes with the site. A site without one is not checked. */
   readonly digest?: number;
 }
 
@@ -119,7 +119,7 @@ export interface FrontSettings {
   /** CIDRs of the load balancers whose X-Forwarded headers count. */
   readonly trusted: readonly string[];
   readonly healthPath?: string;
-  /** The sites name their tokens. With a leader of an earlier version, every token may be the swarm's. */
+  /** Without it, a proxy of 0.6 takes every challenge for the swarm's own, and not only the tokens of the sites. */
   readonly namesTokens?: true;
 }
 

@@ -8,13 +8,13 @@ export interface TaskSockets {
   readonly exposed: readonly number[];
   /** They have not changed for so long that the application has probably finished starting. */
   readonly isSettled?: boolean;
-  /** Of the ports that the leader has named. Nodes of earlier versions do not report it. */
+  /** Of the ports that the leader has named. */
   readonly responses?: readonly PortResponse[];
 }
 
 /**
- * `awaited`: no response yet. `overdue`: none for minutes. `unknown`: see `isClosed`. Nodes of 0.2 also report `unknown` and
- * `unconfirmed` while no proxy can ask.
+ * `awaited`: no response yet. `overdue`: none for minutes. `unknown`: see `isClosed`. Reports that 0.2 has stored also have
+ * `unknown` and `unconfirmed` if no proxy could ask.
  */
 export const responseStates = ['awaited', 'given', 'overdue', 'unconfirmed', 'unknown'] as const;
 
@@ -23,7 +23,7 @@ export interface PortResponse {
   readonly state: (typeof responseStates)[number];
   /** The application is silent, but its server has refused a malformed request. */
   readonly isServerUp?: boolean;
-  /** It closes the probe's connection. That is no state, because leaders of 0.2 would refuse the report. */
+  /** It closes the probe's connection. */
   readonly isClosed?: boolean;
   /** No probe has failed or waited yet. */
   readonly isNew?: boolean;

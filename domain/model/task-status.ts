@@ -28,7 +28,7 @@ export interface TaskStatus {
   readonly reason?: (typeof statusReasons)[number];
   /** A retry of this backup would only repeat its failure. */
   readonly isFinal?: boolean;
-  /** The container completed before its node shut down, so the outage did not end it. Nodes before 0.4.0 do not report this. */
+  /** The container completed before its node shut down, so the outage did not end it. */
   readonly exitedBeforeShutdown?: boolean;
   readonly container?: ContainerStatus;
   readonly ports?: readonly PortConfig[];

@@ -126,7 +126,7 @@ export interface VolumeCopy {
   readonly error?: string | undefined;
 }
 
-/** A node's report on one volume. Nodes of earlier versions report only the size. */
+/** A node's report on one volume. */
 export interface Observation {
   /** Bytes, or why it has none. */
   readonly size: number | 'missing' | 'shared' | 'unknown';
@@ -169,7 +169,7 @@ export interface VolumeTransfer {
   readonly id: string;
   readonly source: TransferSource;
   readonly to: string;
-  /** The volume that receives the data; absent while the target or a manager runs an earlier version. */
+  /** The volume that receives the data; absent in a transfer that an earlier version has begun. */
   readonly spare?: string;
   readonly mayOverwrite: boolean;
   readonly step: (typeof transferSteps)[number];
@@ -186,7 +186,7 @@ export const latestTime = 253_402_300_799_000;
 /** The size and age of a copy, by which a user tells it from another one. */
 export interface DataSummary {
   readonly bytes: number;
-  /** The latest modification time of its files, ms. Nodes of 0.3.0 and earlier do not report it. */
+  /** The latest modification time of its files, ms. */
   readonly modifiedAt?: number;
 }
 

@@ -17,7 +17,7 @@ const isReporting = (node: Node | undefined): node is Node =>
 
 /**
  * Returns the pairs of nodes that both report each other. A blocked direction loses one node's requests and the other's replies, whereas a
- * node that was away, or that is too old to answer, reports nothing. Nor can a single node accuse another.
+ * node that was away reports nothing. Nor can a single node accuse another.
  */
 function silentPairs(view: View, field: keyof SilentPeers): readonly Pair[] {
   const silentOf = (node?: Node): readonly string[] =>

@@ -80,7 +80,7 @@ export function expectedPorts(
   return service.foundPort?.port === named ? [named] : [named, httpPort];
 }
 
-/** A task on a node of an earlier version is taken to listen once it runs. */
+/** A task whose sockets are unknown is taken to listen once it runs. */
 export const isListening = (route: ServiceRoute, task: Task): boolean =>
   task.sockets?.open.includes(portOf(route, task)) ?? task.status.state === 'running';
 
@@ -105,11 +105,6 @@ export function listeningText(route: ServiceRoute, task: Task): string {
   return `${task.serviceName} listens on ${found}, but the route needs 0.0.0.0:${port}${remedy && `; ${condition}${remedy}`}`;
 }
 
-export const stillStarting = 'waiting for its port: ';
-
-/** Whether a starting task has settled on an address that its route cannot reach. A leader of 0.1 says so only in the error. */
-export const isDeadRoute = ({ State, Reason, Err = '' }: ApiTask['Status']): boolean =>
-  State === 'starting' &&
-  (Reason
-    ? Reason === 'dead-route'
-    : Err.includes(', but the route needs ') && !Err.startsWith(stillStarting));
+/** Whether a starting task has settled on an address that its route cannot reach. */
+export const isDeadRoute = ({ State, Reason }: ApiTask['Status']): boolean =>
+  State === 'starting' && Reason === 'dead-route';

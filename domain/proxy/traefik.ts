@@ -184,10 +184,10 @@ const onBoth = (name: string, router: object): Named => ({
 });
 
 /** The swarm's own challenges, on both ports: a CDN may redirect the CA to HTTPS. */
-function challengeRouters(sites: readonly Site[], { namesTokens }: FrontSettings): Named {
-  const rule = namesTokens
-    ? sites.flatMap(({ token }) => (token ? `Path(\`${challengeDir}${token}\`)` : [])).join(' || ')
-    : `PathRegexp(\`${challengePath}\`)`;
+function challengeRouters(sites: readonly Site[]): Named {
+  const rule = sites
+    .flatMap(({ token }) => (token ? `Path(\`${challengeDir}${token}\`)` : []))
+    .join(' || ');
   return rule === '' ? {} : onBoth('acme', { rule, priority: priorities.own, service: 'acme' });
 }
 
@@ -228,7 +228,7 @@ export function traefikConfig(
 ): string {
   const customResponseHeaders = { [versionRoute.header]: String(version) };
   const http: Http = {
-    routers: { ...ownRouters(front), ...challengeRouters(sites, front) },
+    routers: { ...ownRouters(front), ...challengeRouters(sites) },
     services: { acme: serviceOf('', { path: '', backends: [responder], maySleep: false }, 'kept') },
     serversTransports: { kept, held },
     middlewares: { ...sharedMiddlewares, version: { headers: { customResponseHeaders } } },

@@ -76,10 +76,9 @@ export const hasFailedForGood = ({ spec, status }: Pick<Task, 'spec' | 'status'>
 export const volumesSavedBy = (spec: TaskSpec | undefined): readonly string[] =>
   backupPlanOf(spec)?.volumes.map(({ name }) => name) ?? [];
 
-/** Returns whether the service is a backup. Throws for an invalid one. */
-export function checkBackupLabels({ TaskTemplate, Mode }: ServiceSpec): boolean {
+export function checkBackupLabels({ TaskTemplate, Mode }: ServiceSpec): void {
   const { Labels: labels = {}, Secrets = [] } = TaskTemplate.ContainerSpec;
-  if (!Object.values(backupLabels).some((name) => Object.hasOwn(labels, name))) return false;
+  if (!Object.values(backupLabels).some((name) => Object.hasOwn(labels, name))) return;
   const plan = backupPlanOf(TaskTemplate);
   if (plan === undefined)
     throw invalid(
@@ -103,5 +102,4 @@ export function checkBackupLabels({ TaskTemplate, Mode }: ServiceSpec): boolean 
     throw invalid(
       'the maximum downtime of a backup must be a duration such as 90s or 5m, or 0s for no limit',
     );
-  return true;
 }

@@ -45,20 +45,18 @@ export function withLabelledFields(spec: TaskSpec): TaskSpec {
   return { ...task, ContainerSpec };
 }
 
-/** Returns whether any of the labels is set. Throws for invalid values. */
 export function checkComposeLabels({
   Name,
   Labels: labels,
   TaskTemplate,
   EndpointSpec,
-}: ServiceSpec): boolean {
+}: ServiceSpec): void {
   if (Object.hasOwn(labels, restartLabel) && !mayFinish(labels))
     throw invalid(`label ${restartLabel} must be unless-done`);
   const owner = ownerNameOf(TaskTemplate);
-  if (owner === undefined) return mayFinish(labels);
+  if (owner === undefined) return;
   if (!/^[\w-]{1,63}$/.test(owner) || owner.toLowerCase() === Name.toLowerCase())
     throw invalid(`label ${sidecarLabel} must be the name of another service`);
   if (EndpointSpec?.Ports?.length)
     throw invalid(`a sidecar cannot publish ports: publish them on ${owner}`);
-  return true;
 }

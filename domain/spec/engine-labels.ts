@@ -14,9 +14,6 @@ export const engineLabels = {
   sharesVolumes: 'natswarm.volumes.shared',
 } as const;
 
-export const hasEngineLabels = (labels: Labels = {}): boolean =>
-  Object.values(engineLabels).some((name) => labelOf(labels, name) !== undefined);
-
 export const isSecurityOption = (option: string): boolean =>
   /^(?:apparmor=\S+|label=(?:disable|(?:user|role|type|level|filetype):\S+))$/.test(option);
 
@@ -52,8 +49,7 @@ export const volumeSourcesIn = (labels: Labels = {}): readonly VolumeSource[] =>
 export const sharesVolumes = (labels: Labels = {}): boolean =>
   labelOf(labels, engineLabels.sharesVolumes) === 'true';
 
-/** Returns whether any of the labels is set. Throws for invalid values. */
-export function checkEngineLabels(spec: ServiceSpec): boolean {
+export function checkEngineLabels(spec: ServiceSpec): void {
   const { Labels: labels = {} } = spec.TaskTemplate.ContainerSpec;
   const option = securityOptionsIn(labels).find((one) => !isSecurityOption(one));
   if (option !== undefined)
@@ -75,5 +71,4 @@ export function checkEngineLabels(spec: ServiceSpec): boolean {
     throw invalid(
       `label ${engineLabels.sharesVolumes} must be true, and requires the service label ${volumeLabels.anonymous}=keep`,
     );
-  return hasEngineLabels(labels);
 }

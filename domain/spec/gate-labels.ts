@@ -31,11 +31,10 @@ export function updateCheckOf(labels: Labels): UpdateCheck | undefined {
   return url && { ...url, timeoutMs: timeoutIn(labels) ?? timeoutMs.default };
 }
 
-/** Returns whether an update of the service waits for something else. Throws for invalid labels. */
-export function checkGateLabels(spec: ServiceSpec): boolean {
+export function checkGateLabels(spec: ServiceSpec): void {
   const { Labels, Name } = spec;
   const given = gateLabels.find((name) => labelOf(Labels, name) !== undefined);
-  if (given === undefined) return false;
+  if (given === undefined) return;
   if (isJob({ spec })) throw invalid(`label ${given} is not supported for jobs`);
   const job = jobBefore(Labels);
   if (job !== undefined && !/^[\w.-]{1,128}$/.test(job))
@@ -46,9 +45,8 @@ export function checkGateLabels(spec: ServiceSpec): boolean {
     throw invalid(
       `label ${names.check} must be a URL such as http://:8080/healthz, which checks the new tasks, or http://example.com/`,
     );
-  if (labelOf(Labels, names.timeout) === undefined) return true;
+  if (labelOf(Labels, names.timeout) === undefined) return;
   if (check === undefined) throw invalid(`label ${names.timeout} needs the label ${names.check}`);
   if (timeoutIn(Labels) === undefined)
     throw invalid(`label ${names.timeout} must be a duration from 1s to 24h, such as 2m`);
-  return true;
 }

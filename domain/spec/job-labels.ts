@@ -42,8 +42,7 @@ export function removalObstacle(spec: ServiceSpec, isOneOff: boolean): string | 
   return undefined;
 }
 
-/** Returns whether the spec has one of the labels. */
-export function checkJobLabels(spec: ServiceSpec, isOneOff: boolean): boolean {
+export function checkJobLabels(spec: ServiceSpec, isOneOff: boolean): void {
   const given = settings.filter((one) => labelOf(spec.Labels, jobLabels[one]) !== undefined);
   for (const setting of given) {
     const label = `label ${jobLabels[setting]}`;
@@ -54,5 +53,4 @@ export function checkJobLabels(spec: ServiceSpec, isOneOff: boolean): boolean {
     const obstacle = setting === 'retain' && removalObstacle(spec, isOneOff);
     if (obstacle) throw invalid(`${label} is not supported here: ${obstacle}`);
   }
-  return given.length > 0;
 }

@@ -1,7 +1,7 @@
 import type { ServiceSpec } from '../model/spec.ts';
 import { wordOf } from './labels.ts';
 
-/** It lacks the usual prefix, so that managers of earlier versions ignore it instead of refusing the service. */
+/** Deployed services have it, so it keeps this name without the usual prefix. */
 export const ownNameLabel = 'compose.natswarm.own-name';
 
 /** Whether the service's only replica resolves the service's names to its own address, which it can bind. */

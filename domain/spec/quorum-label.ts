@@ -25,10 +25,9 @@ export function quorumOf(spec: Labelled | undefined): string | undefined {
 
 export const isMemberSpec = (spec: Labelled | undefined): boolean => quorumOf(spec) !== undefined;
 
-/** Returns whether the service has the label. Throws if it is invalid. */
-export function checkQuorumLabel({ Labels: labels, Mode }: ServiceSpec): boolean {
+export function checkQuorumLabel({ Labels: labels, Mode }: ServiceSpec): void {
   const value = labelOf(labels, quorumLabel);
-  if (value === undefined) return false;
+  if (value === undefined) return;
   if (!form.test(value))
     throw invalid(
       `label ${quorumLabel} must be the name of a cluster, such as db: up to 63 letters, digits, dots, dashes or underscores`,
@@ -40,7 +39,6 @@ export function checkQuorumLabel({ Labels: labels, Mode }: ServiceSpec): boolean
     throw invalid(
       `label ${quorumLabel} cannot be combined with ${scaling}, because autoscaling would add and remove members`,
     );
-  return true;
 }
 
 /**

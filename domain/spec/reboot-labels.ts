@@ -1,6 +1,6 @@
 import type { Node } from '../model/objects.ts';
 
-/** Node labels with which `natswarm node reboot` continues after an interruption. Older managers would reject the prefix `natswarm.`. */
+/** Node labels with which `natswarm node reboot` continues after an interruption. They are stored, so they keep these names without the usual prefix. */
 export const rebootLabels = {
   /** The node is to be rebooted, unless its server's present boot is another one than this. */
   boot: 'reboot.boot',

@@ -181,11 +181,10 @@ function checkConnectionLabels(spec: RuledSpec): void {
     );
 }
 
-/** Returns whether the service scales by its load. Throws for invalid labels. */
-export function checkScaleLabels(spec: RuledSpec): boolean {
+export function checkScaleLabels(spec: RuledSpec): void {
   const { Labels, Mode, TaskTemplate } = spec;
   const given = scaleLabels.find((name) => labelOf(Labels, name) !== undefined);
-  if (given === undefined) return false;
+  if (given === undefined) return;
   if (Mode.Replicated === undefined)
     throw invalid(`label ${given} is for services in mode replicated`);
   for (const [name, least] of [
@@ -223,5 +222,4 @@ export function checkScaleLabels(spec: RuledSpec): boolean {
   const { min = 1, max = 1 } = scaleRuleOf(spec) ?? {};
   if (Number(labelOf(Labels, names.min) ?? min) > max)
     throw invalid(`label ${names.min} must not be above ${names.max}`);
-  return true;
 }

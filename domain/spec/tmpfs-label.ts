@@ -27,12 +27,10 @@ const entriesIn = (labels: Labels = {}): readonly string[] => itemsOf(labels, tm
 export const tmpfsIn = (labels: Labels | undefined): ReadonlyMap<string, readonly string[]> =>
   new Map(entriesIn(labels).map(tmpfsParts));
 
-/** Returns whether the label is set. Throws for an invalid value. */
-export function checkTmpfsLabel(labels: Labels | undefined): boolean {
+export function checkTmpfsLabel(labels: Labels | undefined): void {
   const wrong = entriesIn(labels).find((entry) => !isTmpfsEntry(entry));
   if (wrong !== undefined)
     throw invalid(
       `label ${tmpfsLabel}: invalid mount "${wrong}": use PATH or PATH:OPTIONS, such as /run:exec,uid=1000,mode=755`,
     );
-  return entriesIn(labels).length > 0;
 }

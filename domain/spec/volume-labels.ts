@@ -25,8 +25,7 @@ export const volumePeersIn = (labels: Labels): readonly string[] =>
 export const keepsAnonymous = (labels: Labels): boolean =>
   wordOf(labels, volumeLabels.anonymous) === 'keep';
 
-/** Returns whether any of the labels is set. Throws for invalid values. */
-export function checkVolumeLabels(labels: Labels): boolean {
+export function checkVolumeLabels(labels: Labels): void {
   const { policy, peers, anonymous } = volumeLabels;
   if (Object.hasOwn(labels, policy) && volumePolicyIn(labels) === undefined)
     throw invalid(`label ${policy} must be one of ${policies.join(', ')}`);
@@ -34,7 +33,6 @@ export function checkVolumeLabels(labels: Labels): boolean {
     throw invalid(`label ${anonymous} must be keep or discard`);
   if (volumePeersIn(labels).length > limits.volumePeersMax)
     throw invalid(`label ${peers} names more than ${limits.volumePeersMax} services`);
-  return [policy, peers, anonymous].some((name) => Object.hasOwn(labels, name));
 }
 
 /** The names that the engine's local driver accepts. */

@@ -35,7 +35,7 @@ export interface NodePath {
   readonly path: string;
 }
 
-/** What the nodes have just reported. A node that does not respond, or runs 0.2, has no entries. */
+/** What the nodes have just reported. A node that does not respond has no entries. */
 export const pathReports = v.nullish(
   v.pipe(
     v.array(

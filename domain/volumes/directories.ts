@@ -120,12 +120,11 @@ export function directoryNamesOf(
   );
 }
 
-/** Returns whether the label is set. Throws if it is invalid. */
 export function checkDirectories(
   labels: Labels,
   mounts: readonly Mount[] = [],
   before?: Labels,
-): boolean {
+): void {
   const listed = directoriesIn(labels);
   const known = new Set(directoriesIn(before).map(({ path }) => path));
   const refuse = (why: string): Error => invalid(`label ${directoriesLabel}: ${why}`);
@@ -144,5 +143,4 @@ export function checkDirectories(
         `${shown} is a system directory, a socket, or too long, and cannot be backed up`,
       );
   }
-  return Object.hasOwn(labels, directoriesLabel);
 }

@@ -263,7 +263,7 @@ function stagedCopy(home: Home, { to, spare }: VolumeTransfer): VolumeCopy | und
 /** All files have arrived once. */
 export function passed(home: Home, transfer: VolumeTransfer): Home {
   const copy = stagedCopy(home, transfer);
-  // a node of an earlier version keeps the files of a restore out of reach
+  // a restore that an earlier version has begun has no spare, and its files are out of reach
   const isReachable = transfer.spare !== undefined || transfer.source.kind === 'move';
   return copy && isReachable ? withCopy(home, { ...copy, state: 'staged' }) : home;
 }

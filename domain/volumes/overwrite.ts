@@ -3,7 +3,7 @@ import type { DataSummary } from '../model/volume-home.ts';
 import { bytes, utcTime } from '../words.ts';
 import { volumeWord } from './directories.ts';
 
-/** The fields of a copy that are known. A node or leader of an earlier version reports fewer. */
+/** The fields of a copy that are known. */
 interface DescribedCopy extends Partial<DataSummary> {
   readonly hostname?: string | undefined;
 }

@@ -22,7 +22,7 @@ const hasRun = ({ runningAt, status }: Task): boolean =>
 const hasAnonymousMount = ({ spec }: Task): boolean =>
   listIn<Mount>(spec.ContainerSpec.Mounts).some(({ Type, Source }) => Type === 'volume' && !Source);
 
-/** The leader does not know an image's `VOLUME`s, so every task without the label counts. Older nodes ignore the label. */
+/** The leader does not know an image's `VOLUME`s, so every task without the label counts. */
 const mayHaveUnnamedVolumes = (task: Task): boolean =>
   hasRun(task) &&
   task.status.container?.volumes === undefined &&

@@ -50,7 +50,7 @@ export class Blob {
     return this.#pieces.join('');
   }
 
-  /** The same for earlier versions, whose pieces are larger: `1` for those that are here. */
+  /** The same for chunks, the largest size of pieces: `1` for those that are here. */
   get chunks(): string {
     const count = Math.ceil(this.size / limits.imageChunkBytes);
     return Array.from({ length: count }, (_, chunk) => {

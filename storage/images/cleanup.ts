@@ -148,11 +148,8 @@ export class ImageCleanup {
     }
   }
 
-  /**
-   * What may be removed, the oldest first, with the space that its removal frees: only an image's last tag frees any.
-   * @param keep absent from managers of earlier versions, which filter by tag and so get only tags
-   */
-  async removable(keep?: CleanupAsk['keep']): Promise<ImageList['images']> {
+  /** What may be removed, the oldest first, with the space that its removal frees: only an image's last tag frees any. */
+  async removable(keep: CleanupAsk['keep']): Promise<ImageList['images']> {
     const before = this.#records.read();
     if (before.length === 0) return [];
     const remaining = await this.#allImages();
@@ -170,18 +167,14 @@ export class ImageCleanup {
       const freed = hasUserTag ? 0 : await simulateRemoval(records, remaining, image, isUsed);
       for (const name of own) {
         const bytes = name === own.at(-1) ? freed : 0;
-        if (keep !== undefined || name !== id)
-          found.push({ name, id, bytes, createdAt: Created * 1_000 });
+        found.push({ name, id, bytes, createdAt: Created * 1_000 });
       }
     }
     return found;
   }
 
-  /**
-   * Removes a name that `removable` has listed, and with the last tag the image and its build steps. Rejects if the engine refuses.
-   * @param keep absent from managers before 0.5. The steps then stay, because any of them may be pinned
-   */
-  async remove(name: string, keep?: CleanupAsk['keep']): Promise<void> {
+  /** Removes a name that `removable` has listed, and with the last tag the image and its build steps. Rejects if the engine refuses. */
+  async remove(name: string, keep: CleanupAsk['keep']): Promise<void> {
     const image = await inspectImage(this.#engine, name);
     if (image === undefined || !ownReferences(this.#records.read(), image).includes(name))
       throw new EngineError(`${name} was not pulled, fetched or built by natswarm`, false);
@@ -200,12 +193,12 @@ export class ImageCleanup {
   }
 
   /** Removes the unused build steps of a removed image, and updates the records. */
-  async #removeSteps(image: InspectedImage, keep?: CleanupAsk['keep']): Promise<void> {
+  async #removeSteps(image: InspectedImage, keep: CleanupAsk['keep']): Promise<void> {
     const records = this.#records.read();
     const removedIds = [image.Id];
     let parentId = image.Parent ?? '';
     try {
-      if (parentId === '' || keep === undefined) return;
+      if (parentId === '') return;
       const isUsed = await this.#usageTest(keep);
       for (const step of orphanedSteps(records, await this.#allImages(), parentId)) {
         if (await isUsed(step)) return;
@@ -246,12 +239,12 @@ export class ImageCleanup {
   }
 
   /** Resolves with a test of whether a container, a service or a release uses an image. */
-  async #usageTest(keep?: CleanupAsk['keep']): Promise<UsageTest> {
+  async #usageTest(keep: CleanupAsk['keep']): Promise<UsageTest> {
     const containers = await listContainers(this.#engine, { all: true });
     const ofContainers = new Set(containers.map(({ ImageID }) => ImageID));
-    const isReferred = referredToBy(keep?.references ?? []);
+    const isReferred = referredToBy(keep.references);
     return async (image) =>
-      ofContainers.has(image.Id) || isReferred(image) || this.#isPinned(image.Id, keep?.keys ?? []);
+      ofContainers.has(image.Id) || isReferred(image) || this.#isPinned(image.Id, keep.keys);
   }
 
   #replace(before: readonly ImageRecord[], current: readonly ImageRecord[]): void {

@@ -158,11 +158,11 @@ export class EngineImages implements ImageExchange {
     });
   }
 
-  fetched(keep?: CleanupAsk['keep']): Promise<ImageList['images']> {
+  fetched(keep: CleanupAsk['keep']): Promise<ImageList['images']> {
     return this.#options.cleanup.removable(keep);
   }
 
-  remove(image: string, keep?: CleanupAsk['keep']): Promise<void> {
+  remove(image: string, keep: CleanupAsk['keep']): Promise<void> {
     return this.#options.cleanup.remove(image, keep);
   }
 

@@ -43,8 +43,9 @@ export interface ImageListener {
   close(): Promise<void>;
 }
 
-/** Which pieces of a part are here, one character each (`Blob.pieces`), and the same for earlier versions. */
+/** Which pieces of a part are here, one character each (`Blob.pieces`). Absent if the pieces are as large as chunks. */
 export const piecesHeader = 'natswarm-pieces';
+/** The same for chunks (`Blob.chunks`). Always sent, because it is the only one for a layer of many GB. */
 export const chunksHeader = 'natswarm-chunks';
 /** The status for an image that may be a registry's. */
 export const unknownOriginStatus = 409;

@@ -57,7 +57,7 @@ export class ImagePeer {
     if (res.statusCode !== 200) return '';
     const { [piecesHeader]: pieces, [chunksHeader]: chunks = '' } = res.headers;
     if (typeof pieces === 'string') return pieces;
-    // an earlier version
+    // a layer of many GB
     const perChunk = limits.imageChunkBytes / pieceBytes;
     return Array.from(String(chunks), (state) => state.repeat(perChunk)).join('');
   }

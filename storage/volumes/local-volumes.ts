@@ -71,7 +71,7 @@ interface Destination {
 type JobOf<Do> = Extract<VolumeJob, { do: Do }>;
 
 /**
- * While a manager runs an earlier version, the leader names no spare, and has no step for the exchange of a move. The node then uses
+ * A transfer that an earlier version has begun names no spare, and has no step for the exchange of a move. The node then uses
  * a spare of its own, and erases it at the end, as the leader expects.
  */
 const unnamed = 'incoming';

@@ -42,7 +42,6 @@ export class ImagesHook implements TaskHook {
       const { sources, error } = await this.#search(task, []);
       if (sources.length > 0) return this.#fetch(task, sources, scope);
       if (error === undefined) return '';
-      // a leader of an earlier version never responds
       if (tries === searchesMax) return `other nodes could not be searched: ${error}`;
       await wait(error);
     }

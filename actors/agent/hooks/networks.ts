@@ -18,7 +18,7 @@ const startLimitMs = 5_000;
 const retryMs = 500;
 /** Longest delay of a stop, ms: longer than the leader waits for the nodes. */
 const stopLimitMs = 4_000;
-/** Time for HTTPS proxies to drop a task, ms. Those of earlier versions do not confirm it. */
+/** Time for HTTPS proxies to drop a task, ms. */
 export const dropMs = 3_000;
 
 const hasAddresses = ({ addresses = [] }: Task): boolean => addresses.length > 0;

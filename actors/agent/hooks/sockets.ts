@@ -37,7 +37,7 @@ export class SocketsHook implements TaskHook {
     this.#watches.get(task.owner?.id ?? '')?.closeFor(0);
     if (task.proxyRole !== 'backend') return;
     // A task of which nothing is known must not replace one that works. But on a node that has never been able to list sockets,
-    // updates continue as in earlier versions.
+    // updates continue without that check.
     const isGuarded = task.byUpdate === true && this.#hasListed;
     const patienceMs = isGuarded ? unlistedMs.guarded : unlistedMs.others;
     const outcome = await this.#watchOf(task).passed(patienceMs, scope);

@@ -18,9 +18,9 @@ export interface ImageExchange {
   /** The names and IDs of those that other nodes can get from here. */
   names(): Promise<ImageNamesReply['names']>;
   /** The unused images that natswarm has pulled or fetched, with the space that only they take. */
-  fetched(keep?: CleanupAsk['keep']): Promise<ImageList['images']>;
+  fetched(keep: CleanupAsk['keep']): Promise<ImageList['images']>;
   /** Removes the name of such an image, and the image if it has no other. Rejects if a container uses it. */
-  remove(image: string, keep?: CleanupAsk['keep']): Promise<void>;
+  remove(image: string, keep: CleanupAsk['keep']): Promise<void>;
   /** Resolves with the IDs of the removed images. */
   cleanUp?(ask: CleanupAsk): Promise<readonly string[]>;
   /** Whether the engine has this very image under the name. */

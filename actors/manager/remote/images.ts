@@ -74,7 +74,7 @@ export async function pruneImages(
 ): Promise<readonly ImagesOfNode[]> {
   const ask = { fetched: limits.imagesListedMax, keep: imagesToKeep(view) };
   const found = await listsOf(bus, nodeIds, ask, findLimitMs);
-  // nodes of earlier versions ignore `keep`
+  // a service may have been created meanwhile
   const used = imagesInUse(view);
   return Promise.all(
     found.map(async ({ nodeId, images, ...rest }): Promise<ImagesOfNode> => {

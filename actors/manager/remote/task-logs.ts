@@ -117,7 +117,7 @@ class Reader {
     this.#ports = ports;
     this.#reading = reading;
     this.#watch = watch;
-    this.#place = new LogPosition(options, task.spec.ContainerSpec.TTY === true);
+    this.#place = new LogPosition(options);
   }
 
   async *run(): AsyncGenerator<LogItem> {

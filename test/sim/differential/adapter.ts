@@ -1,5 +1,4 @@
 // Implements swarm.ts on this version's simulation. No other file of the differential search imports the product's internals.
-// The search also copies this file into releases before 0.6.0, which have none.
 
 import { EngineError } from '../../../actors/agent/ports/executor.ts';
 import { nodeView } from '../../../api/view/node.ts';

@@ -1,7 +1,7 @@
 // Builds the differential search and the versions that it compares in a temporary folder, and runs it.
 
 import { execFileSync, spawnSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { build } from 'esbuild';
@@ -22,9 +22,7 @@ function checkOut(ref, root) {
   mkdirSync(root);
   execFileSync('git', ['archive', `--output=${root}.tar`, stdout.trim()]);
   execFileSync('tar', ['-xf', `${root}.tar`, '-C', root]);
-  if (!existsSync(join(root, 'domain/commands/job.ts'))) throw new Error(`"${ref}" is too old. The search needs 0.4.0 or later.`);
-  // Releases before 0.6.0 have no adapter of their own.
-  if (!existsSync(join(root, adapter))) cpSync(adapter, join(root, adapter));
+  if (!existsSync(join(root, adapter))) throw new Error(`"${ref}" is too old. The search needs 0.6.0 or later.`);
   // Otherwise, Node.js finds this version's packages in the parent folder.
   if (dependenciesOf(root) !== dependenciesOf('.'))
     execFileSync('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd: root, stdio: ['ignore', 2, 2] });

@@ -68,7 +68,6 @@ export class DrivenSecrets {
       return await within(scope, secretDrivers.fetch(driver, request, scope), late);
     } catch (error) {
       const manager = replica.store.node(nodeId)?.description?.hostname ?? nodeId;
-      // nodes of earlier versions do not know the reason, and fail the task because of the code
       throw new Fault(
         'NotFound',
         `unable to get secret ${request.SecretName} from driver ${driver} on manager ${manager}: ${errorText(error)}`,
