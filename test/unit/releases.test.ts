@@ -6,10 +6,12 @@ import { newestLevel } from '../../domain/format/levels.ts';
 import { isOlder } from '../../domain/requirements.ts';
 import { documents } from '../support/documents.ts';
 import { projectFiles, readProjectFile } from '../support/project-files.ts';
-import { recordedReleases, releases } from '../support/releases.ts';
+import { recordedReleases, type Release, releases } from '../support/releases.ts';
 
 test('the feature level does not rise under the version of a recorded release', () => {
-  const namesakes = recordedReleases.filter((release) => release.version === version);
+  const namesakes: readonly Release[] = recordedReleases.filter(
+    (release) => release.version === version,
+  );
   expect(namesakes.filter(({ level }) => level !== newestLevel)).toEqual([]);
 });
 

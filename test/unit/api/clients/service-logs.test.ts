@@ -42,7 +42,6 @@ class Logs {
   readonly source = {
     cursors: new LogCursors(this.clock, this.closing.signal),
     readers: { logTasks: 0 },
-    older: () => undefined,
     logTurns: { next: () => Promise.resolve() },
     swarm: { taskLogs: (reading: LogReading) => this.#read(reading) },
   } as unknown as Parameters<typeof readLogPage>[0];
@@ -184,18 +183,15 @@ test.each([
   expect(page.omitted).toEqual(expected);
 });
 
-test('a node that is too old to send logs is named as such', async () => {
+test('a node that does not respond is named', async () => {
   const { source, tasks } = new Logs({ a: [[1, 'one']] });
   const taskLogs = (): never => {
     throw new Fault('Unavailable', 'away');
   };
-  const older = (node: string): string => `${node} is old`;
-  const page = await readLogPage(
-    { ...source, older, swarm: { ...source.swarm, taskLogs } },
-    tasks,
-    {},
-  );
-  expect(page.omitted).toEqual([{ reason: 'no-answer', message: 'n-a is old', task: 'a' }]);
+  const page = await readLogPage({ ...source, swarm: { ...source.swarm, taskLogs } }, tasks, {});
+  expect(page.omitted).toEqual([
+    { reason: 'no-answer', message: 'node n-a is not available', task: 'a' },
+  ]);
 });
 
 test('a manager that reads too many logs says so', async () => {

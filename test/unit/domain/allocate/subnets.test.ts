@@ -1,7 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { withIngress } from '../../../../domain/allocate/ingress.ts';
 import { checkIpv6Pool } from '../../../../domain/allocate/ipv6-subnets.ts';
-import { otherNetworksLevel } from '../../../../domain/format/levels.ts';
 import type { Cluster, Network } from '../../../../domain/model/objects.ts';
 import { patchNode } from '../../../../domain/store/changes.ts';
 import { clusterDraft, nodeDraft, taskDraft, World } from '../commands/helpers.ts';
@@ -229,12 +228,10 @@ test.each([
   expect(overlay?.more).toHaveLength(1);
 });
 
-test('an ingress network may have several subnets; nodes with an older natswarm are not on it', () => {
+test('an ingress network may have several subnets', () => {
   const world = new NetworkWorld(2);
   world.command('network.remove', { id: world.ingress()?.id });
   const { vni } = world.store.get('network', world.network('a'))?.overlay ?? {};
-  const older = { featureLevel: otherNetworksLevel - 1 } as never;
-  world.apply([patchNode('n2', { description: older })]);
   const subnets = several('10.7.0.0/30', '10.8.0.0/24');
   world.network('door', { Ingress: true, ...subnets });
   expect(world.ingress()?.overlay).toMatchObject({
@@ -245,9 +242,6 @@ test('an ingress network may have several subnets; nodes with an older natswarm 
   expect(vni).not.toBe(world.ingress()?.overlay?.more?.[0]?.vni);
   world.run(1_000);
   expect(world.store.node('n1')?.mesh?.address).toBe('10.7.0.2');
-  expect(world.store.node('n2')?.mesh).toBeUndefined();
-  world.apply([patchNode('n2', { description: { featureLevel: otherNetworksLevel } as never })]);
-  world.run(1_000);
   expect(world.store.node('n2')?.mesh?.address).toBe('10.8.0.2');
 });
 

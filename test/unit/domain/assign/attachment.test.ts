@@ -1,7 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { Allocator } from '../../../../domain/allocate/allocator.ts';
 import { attachmentFor } from '../../../../domain/assign/attachment.ts';
-import { otherNetworksLevel, subnetsLevel } from '../../../../domain/format/levels.ts';
 import { limits } from '../../../../domain/limits.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import { tableOf } from '../../../../domain/network/table.ts';
@@ -88,44 +87,11 @@ test('networks that are not attachable, unknown ones and too many containers are
   expect(() => attach(open)).toThrow('which is the maximum');
 });
 
-test('a container on a node with an older natswarm gets no place on a network with several subnets', () => {
-  const world = new NetworkWorld();
-  const Config = [{ Subnet: '10.9.0.0/24' }, { Subnet: '10.9.1.0/24' }];
-  const network = world.network('wide', { Attachable: true, IPAM: { Config } });
-  const attach = (): unknown =>
-    attachmentFor(world.store, world.ctx(), 'n1', {
-      networks: [network],
-      names,
-      addresses: ['10.9.1.7'],
-    });
-  const description = (featureLevel: number) =>
-    patchNode('n1', { description: { featureLevel } as never });
-  world.apply([description(subnetsLevel - 1)]);
-  expect(attach).toThrow(
-    'network wide has several subnets or IPv6, which the natswarm of this node does not support: upgrade it',
-  );
-  world.apply([description(subnetsLevel)]);
-  expect(attach).not.toThrow();
-});
-
-test('on a network of the driver macvlan the engine gives the address, if the node’s natswarm knows that', () => {
+test('on a network of the driver macvlan the engine gives the address', () => {
   const world = new NetworkWorld();
   const lan = world.network('lan', { Attachable: true, Driver: 'macvlan', Scope: 'swarm' });
-  const attach = () =>
-    attachmentFor(world.store, world.ctx(), 'n1', {
-      networks: [lan],
-      names,
-      addresses: ['192.168.7.9'],
-    });
-  const { description } = world.store.node('n1') ?? {};
-  const upgrade = (featureLevel: number): void =>
-    world.apply([patchNode('n1', { description: { ...description, featureLevel } as never })]);
-  upgrade(otherNetworksLevel - 1);
-  expect(attach).toThrow(
-    'network lan is one of the driver macvlan for containers outside of services, which the natswarm of this node does not support: upgrade it',
-  );
-  upgrade(otherNetworksLevel);
-  const { changes, result } = attach();
+  const ask = { networks: [lan], names, addresses: ['192.168.7.9'] };
+  const { changes, result } = attachmentFor(world.store, world.ctx(), 'n1', ask);
   world.apply(changes);
   world.apply(new Allocator(world.store).pass(world.store, world.ctx()).changes);
   world.apply(new Scheduler(world.store).pass(world.store, world.ctx()).changes);
@@ -157,8 +123,6 @@ function attachWith(wanted: string) {
   const world = new NetworkWorld();
   const Config = [{ Subnet: '10.9.0.0/24' }, { Subnet: 'fd00:9::/64' }];
   const network = world.network('dual', { Attachable: true, IPAM: { Config } });
-  const featureLevel = subnetsLevel;
-  world.apply([patchNode('n1', { description: { featureLevel } as never })]);
   const ask = { networks: [network], names, addresses: [wanted] };
   const [change] = attachmentFor(world.store, world.ctx(), 'n1', ask).changes;
   const { object } = change as { readonly object: Pick<Task, 'spec'> };

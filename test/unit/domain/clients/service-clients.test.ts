@@ -10,7 +10,6 @@ import { holdsRight } from '../../../../domain/clients/rights.ts';
 import type { CommandContext } from '../../../../domain/commands/command.ts';
 import { commands } from '../../../../domain/commands/mod.ts';
 import { decideOnce } from '../../../../domain/commands/once.ts';
-import { controllersLevel } from '../../../../domain/format/levels.ts';
 import { limits } from '../../../../domain/limits.ts';
 import type { Client } from '../../../../domain/model/client.ts';
 import type { Node, Task } from '../../../../domain/model/objects.ts';
@@ -146,17 +145,6 @@ test.each([
   [Array.from({ length: 65 }, (_, i) => `service:s${i}`).join(), 'at most 64 permissions'],
 ])('an invalid label is refused (%#)', (allow, error) => {
   expect(() => create(clusterOf(1), 'tickets', allow)).toThrow(error);
-});
-
-test('the label needs its feature level of the managers and of the node', () => {
-  const world = clusterOf(1);
-  const featureLevel = controllersLevel - 1;
-  const { description } = world.store.node('n1') as Required<Node>;
-  world.apply([patchOf('node', 'n1', { description: { ...description, featureLevel } })]);
-  const { id } = create(world, 'tickets', 'read');
-  expect(world.tasks(id)[0]?.status.err).toContain('too old for bus credentials on 1 node');
-  world.apply([patchOf('cluster', world.store.cluster()?.id ?? '', { featureLevel })]);
-  expect(() => create(world, 'other', 'read')).toThrow(`need feature level ${controllersLevel}`);
 });
 
 test('a service and a stored client never share a name, even through a rollback', () => {

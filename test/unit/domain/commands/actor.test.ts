@@ -3,7 +3,7 @@ import { limits } from '../../../../domain/limits.ts';
 import { faultOf } from '../spec/helpers.ts';
 import { clusterDraft, World } from './helpers.ts';
 
-const world = new World({ op: 'put', kind: 'cluster', object: clusterDraft });
+const world = new World();
 for (const id of ['c1', 'c2'])
   world.apply([
     { op: 'put', kind: 'client', object: { id, spec: { Name: id, Labels: {}, Allow: [] } } },

@@ -1,6 +1,5 @@
 import { expect, test } from '@jest/globals';
 import { commands } from '../../../../domain/commands/mod.ts';
-import { dependenciesLevel, pluginsLevel } from '../../../../domain/format/levels.ts';
 import type { DependencyKind } from '../../../../domain/model/dependency.ts';
 import { clusterDraft, World } from './helpers.ts';
 
@@ -13,7 +12,7 @@ const spec = (Name: string, more: object = {}) => ({
 });
 
 function build() {
-  const world = new World({ op: 'put', kind: 'cluster', object: clusterDraft });
+  const world = new World();
   const run = (name: string, body: object): { readonly id: string } => {
     const decision = commands[name]?.decide(world.store, world.ctx, body);
     world.apply(decision?.changes ?? []);
@@ -81,14 +80,6 @@ test('just under its limit a secret is taken', () => {
   expect(run('secret.create', { spec: spec('large', { Data }) }).id).not.toBe('');
 });
 
-test('managers of an earlier version are not given what they cannot read', () => {
-  const object = { ...clusterDraft, featureLevel: dependenciesLevel - 1 };
-  const world = new World({ op: 'put', kind: 'cluster', object });
-  expect(() =>
-    commands['secret.create']?.decide(world.store, world.ctx, { spec: spec('x') }),
-  ).toThrow('upgrade natswarm on all managers');
-});
-
 test('of a secret with a driver no content is stored, and its driver alone changes it', () => {
   const { world, run } = build();
   const Driver = { Name: 'vault', Options: { a: 'b' } };
@@ -97,17 +88,6 @@ test('of a secret with a driver no content is stored, and its driver alone chang
   expect(() => run('secret.renew', { spec: spec('key') })).toThrow('comes from the driver vault');
   const config = run('config.create', { spec: spec('key', { Driver }) });
   expect(world.store.get('config', config.id)?.spec).toEqual(spec('key'));
-  world.apply([
-    {
-      op: 'patch',
-      kind: 'cluster',
-      id: clusterDraft.id,
-      fields: { featureLevel: pluginsLevel - 1 },
-    },
-  ]);
-  expect(() => run('secret.create', { spec: spec('other', { Driver }) })).toThrow(
-    'secrets from drivers need feature level',
-  );
 });
 
 test('a new version has the name, and services go to it and back; what nothing uses goes', () => {

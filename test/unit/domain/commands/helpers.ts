@@ -8,7 +8,7 @@ import { Store } from '../../../../domain/store/store.ts';
 
 export const now = 1_700_000_000_000;
 
-const cluster: Draft<'cluster'> = {
+export const clusterDraft: Draft<'cluster'> = {
   id: 'c'.repeat(25),
   spec: clusterDefaults,
   rootCa: { certPem: 'cert', keyPem: 'key', tokens: { worker: 'W', manager: 'M' } },
@@ -16,6 +16,7 @@ const cluster: Draft<'cluster'> = {
   defaultAddrPool: ['10.0.0.0/8'],
   subnetSize: 24,
   dataPathPort: 4789,
+  featureLevel: newestLevel,
 };
 
 export const nodeDraft = (id: string, fields: Partial<Node> = {}): Draft<'node'> => ({
@@ -40,9 +41,6 @@ export const taskDraft = (id: string, fields: Partial<Task> = {}): Draft<'task'>
   ...fields,
 });
 
-/** Of managers that can all there is. */
-export const clusterDraft: Draft<'cluster'> = { ...cluster, featureLevel: newestLevel };
-
 /** A store in which commands happen one after the other, as in a log. */
 export class World {
   readonly store = new Store();
@@ -58,7 +56,7 @@ export class World {
 
   constructor(...extra: readonly Change[]) {
     this.apply([
-      { op: 'put', kind: 'cluster', object: cluster },
+      { op: 'put', kind: 'cluster', object: clusterDraft },
       { op: 'put', kind: 'node', object: nodeDraft('n1') },
       ...extra,
     ]);

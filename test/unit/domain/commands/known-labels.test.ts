@@ -1,6 +1,5 @@
 import { expect, test } from '@jest/globals';
 import { nextRun } from '../../../../actors/manager/leader/next-run.ts';
-import { newestLevel } from '../../../../domain/format/levels.ts';
 import { clusterDefaults } from '../../../../domain/spec/cluster.ts';
 import { scheduleOf } from '../../../../domain/spec/schedule-labels.ts';
 import { updateWindowsOf } from '../../../../domain/spec/window-labels.ts';
@@ -10,8 +9,6 @@ import { nodeDraft, World } from './helpers.ts';
 const world = (): World => {
   const made = new World();
   made.ctx = { ...made.ctx, nextRun };
-  const fields = { featureLevel: newestLevel };
-  made.apply([{ op: 'patch', kind: 'cluster', id: made.cluster().id, fields }]);
   return made;
 };
 const job = { ReplicatedJob: {} };

@@ -1,5 +1,4 @@
 import { describe, expect, test } from '@jest/globals';
-import { controllersLevel } from '../../../../domain/format/levels.ts';
 import type { ConsumerState, Lease } from '../../../../domain/kinds/lease.ts';
 import { planLeases } from '../../../../domain/leases/holders.ts';
 import { stalledSince } from '../../../../domain/leases/stall.ts';
@@ -9,12 +8,8 @@ import { faultOf } from '../spec/helpers.ts';
 import { clusterDraft, now, World } from './helpers.ts';
 
 /** A swarm with the clients c1 and c2, whose log ends at index 10. */
-function swarm(featureLevel = controllersLevel) {
-  const world = new World({
-    op: 'put',
-    kind: 'cluster',
-    object: { ...clusterDraft, featureLevel },
-  });
+function swarm() {
+  const world = new World();
   for (const id of ['c1', 'c2'])
     world.apply([
       { op: 'put', kind: 'client', object: { id, spec: { Name: id, Labels: {}, Allow: [] } } },
@@ -85,7 +80,7 @@ describe('a lease', () => {
     expect(world.store.get('actor', 'c1/tickets')?.state).toBe('{"n":1}');
   });
 
-  test('is refused beyond the limits of a client, and before all managers know leases', () => {
+  test('is refused beyond the limits of a client', () => {
     const { hold } = swarm();
     for (let n = 0; n < limits.consumersMax; n++) hold('a', { name: `n${n}` });
     expect(faultOf(() => hold('a'))).toContain(`limit of ${limits.consumersMax} consumers`);
@@ -94,7 +89,6 @@ describe('a lease', () => {
     expect(faultOf(() => hold('a', { purpose: 'actor' }))).toContain(
       `limit of ${limits.leasesMax}`,
     );
-    expect(faultOf(() => swarm(controllersLevel - 1).hold('a'))).toContain('FailedPrecondition');
   });
 });
 

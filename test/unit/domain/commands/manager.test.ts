@@ -1,4 +1,5 @@
 import { expect, test } from '@jest/globals';
+import { floorLevel, newestLevel } from '../../../../domain/format/levels.ts';
 import { fault, faultOf } from '../spec/helpers.ts';
 import { nodeDraft, World } from './helpers.ts';
 
@@ -41,22 +42,17 @@ const told = { nodeId: 'm', addr: 'a:1', bus: 'a:2', route: 'a:3' };
 
 test('a manager tells which feature level it can; the same again is no news', () => {
   const w = world();
-  w.run('manager.enroll', { ...told, featureLevel: 2 });
-  expect(w.store.node('m')?.manager).toEqual({ ...place, featureLevel: 2 });
+  w.run('manager.enroll', { ...told, featureLevel: newestLevel });
+  expect(w.store.node('m')?.manager).toEqual({ ...place, featureLevel: newestLevel });
   const version = w.store.node('m')?.meta.version;
-  w.run('manager.enroll', { ...told, featureLevel: 2 });
+  w.run('manager.enroll', { ...told, featureLevel: newestLevel });
   expect(w.store.node('m')?.meta.version).toBe(version);
-  // of a version that knows of none
-  w.run('manager.enroll', told);
-  expect(w.store.node('m')?.manager).toEqual(place);
 });
 
 test('a manager below the level of the cluster is not let in', () => {
   const w = world();
-  const id = w.store.cluster()?.id ?? '';
-  w.apply([{ op: 'patch', kind: 'cluster', id, fields: { featureLevel: 2 } }]);
-  expect(faultOf(() => w.run('manager.enroll', { ...told, featureLevel: 1 }))).toEqual(
-    fault('FailedPrecondition', 'level 2', 'level 1'),
+  expect(faultOf(() => w.run('manager.enroll', { ...told, featureLevel: floorLevel }))).toEqual(
+    fault('FailedPrecondition', `level ${newestLevel}`, `level ${floorLevel}`),
   );
   expect(faultOf(() => w.run('manager.enroll', { ...told, featureLevel: 'x' }))).toEqual(
     fault('InvalidArgument', 'manager.enroll', '"featureLevel"'),

@@ -4,7 +4,7 @@ import { networkSpecFrom } from '../../../../domain/spec/network.ts';
 import { body, fault, faultOf } from '../spec/helpers.ts';
 import { clusterDraft, taskDraft, World } from './helpers.ts';
 
-const worldOfToday = (): World => new World({ op: 'put', kind: 'cluster', object: clusterDraft });
+const worldOfToday = (): World => new World();
 const create = (world: World, Name: string, more: object = {}): string =>
   (world.run('network.create', { spec: { Name, ...more } }) as { id: string }).id;
 const told = (more: object): string =>
@@ -185,14 +185,6 @@ test('names are unique, and there is one ingress network at most', () => {
   );
   world.run('network.remove', { id });
   create(world, 'second', { Ingress: true });
-});
-
-test('a cluster with an older manager has no networks, and says what to do', () => {
-  const world = new World();
-  const text = /^FailedPrecondition: swarm networks .* need feature level 2, .* is at 0: /;
-  expect(faultOf(() => create(world, 'web'))).toMatch(text);
-  const meshed = body({}, {}, { EndpointSpec: { Ports: [{ TargetPort: 80 }] } });
-  expect(faultOf(() => world.create(meshed))).toMatch(text);
 });
 
 test('services name networks by name, ID or the start of it, and keep the ID', () => {

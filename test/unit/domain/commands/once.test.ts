@@ -4,9 +4,8 @@ import { decideOnce } from '../../../../domain/commands/once.ts';
 import { limits } from '../../../../domain/limits.ts';
 import { clusterDraft, now, World } from './helpers.ts';
 
-function build(featureLevel = clusterDraft.featureLevel) {
-  const object = { ...clusterDraft, ...(featureLevel !== undefined && { featureLevel }) };
-  const world = new World({ op: 'put', kind: 'cluster', object });
+function build() {
+  const world = new World();
   const run = (name: string, body: object): { readonly id: string } => {
     const command = commands[name];
     if (command === undefined) throw new Error(`no command ${name}`);

@@ -5,7 +5,7 @@ import type { Task } from '../../../../domain/model/objects.ts';
 import { range } from '../../../support/tier.ts';
 import { clusterDraft, taskDraft, World } from './helpers.ts';
 
-const newWorld = (): World => new World({ op: 'put', kind: 'cluster', object: clusterDraft });
+const newWorld = (): World => new World();
 const login = { username: 'ci', auth: 'e30=' };
 
 test.each([

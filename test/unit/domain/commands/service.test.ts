@@ -42,7 +42,7 @@ test('services without a name get a free one', () => {
 });
 
 test('the image that a name means is found out with a new name and by force, and stays otherwise', () => {
-  const world = new World({ op: 'put', kind: 'cluster', object: clusterDraft });
+  const world = new World();
   const digest = (letter: string): string => letter.repeat(64);
   const of = (key: string, id = key) => ({
     images: [
@@ -69,14 +69,6 @@ test('the image that a name means is found out with a new name and by force, and
   expect(key(id)).toBe(`sha256:${digest('b')}`);
   world.update(id, body({ Image: 'other' }), { images: 'x' });
   expect(key(id)).toBeUndefined();
-  const old = new World({
-    op: 'put',
-    kind: 'cluster',
-    object: { ...clusterDraft, featureLevel: 14 },
-  });
-  expect(old.service(old.create(web, of('a'))).spec.TaskTemplate.ContainerSpec).not.toHaveProperty(
-    'LocalImages',
-  );
 });
 
 test('registry credentials are kept with the spec, and kept over updates', () => {
@@ -316,15 +308,12 @@ test('a service that scales by its load keeps its tasks when an update names no 
   const scaled = (more: object = {}) =>
     body({}, { Resources: { Reservations: { NanoCPUs: 1e9 } } }, { Labels, ...more });
   const replicas = (id: string) => world.service(id).spec.Mode.Replicated?.Replicas;
-  const world = new World({ op: 'put', kind: 'cluster', object: clusterDraft });
+  const world = new World();
   const id = world.create(scaled({ Mode: { Replicated: { Replicas: 5 } } }));
   world.update(id, scaled({ Mode: { Replicated: {} } }));
   expect(replicas(id)).toBe(5);
   world.update(id, scaled({ Mode: { Replicated: { Replicas: 2 } } }));
   expect(replicas(id)).toBe(2);
-  expect(faultOf(() => new World().create(scaled()))).toContain(
-    'autoscaled services need feature level',
-  );
 });
 
 test.each([null, undefined, 5, 'x', []])('a body of %j is refused by every command', (input) => {

@@ -1,12 +1,11 @@
 import { expect, test } from '@jest/globals';
-import { volumesLevel } from '../../../../domain/format/levels.ts';
 import { clusterDraft, taskDraft, World } from './helpers.ts';
 
 const AccessMode = { MountVolume: {} };
 const body = (cluster: object = {}, more: object = {}) => ({
   spec: { Name: 'disk', Driver: 'csi', ClusterVolumeSpec: { AccessMode, ...cluster }, ...more },
 });
-const build = () => new World({ op: 'put', kind: 'cluster', object: clusterDraft });
+const build = () => new World();
 
 test('a volume has the defaults of Docker, and its availability changes', () => {
   const world = build();
@@ -67,10 +66,4 @@ test('a volume is not forgotten while a task writes to it', () => {
   world.apply([{ op: 'patch', kind: 'node', id: 'n1', fields: { status } }]);
   remove();
   expect(world.store.get('volume', id)).toBeUndefined();
-});
-
-test('managers of an earlier version are not given what they cannot read', () => {
-  const object = { ...clusterDraft, featureLevel: volumesLevel - 1 };
-  const world = new World({ op: 'put', kind: 'cluster', object });
-  expect(() => world.run('volume.create', body())).toThrow('cluster volumes need feature level');
 });

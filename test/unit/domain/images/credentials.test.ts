@@ -9,7 +9,7 @@ const anonymous = btoa('{"serveraddress":"a.example"}');
 
 /** A service that was created with the first image and credential, and updated with the others. */
 function after(steps: readonly string[], Labels = {}) {
-  const world = new World({ op: 'put', kind: 'cluster', object: clusterDraft });
+  const world = new World();
   const [first = '', ...updates] = steps;
   const parts = (step: string) => {
     const [Image, registryAuth] = step.split(' ');

@@ -20,16 +20,13 @@ const taken = (place: LogPosition, ...lines: readonly string[]): readonly string
   });
 
 test('times are taken off, or left where they are wanted', () => {
-  expect(taken(new LogPosition(all, false), 'o 01.5 hello world', 'e 01.5 ')).toEqual([
-    'hello world',
-    '',
-  ]);
-  const stamped = new LogPosition({ ...all, timestamps: true }, false);
+  expect(taken(new LogPosition(all), 'o 01.5 hello world', 'e 01.5 ')).toEqual(['hello world', '']);
+  const stamped = new LogPosition({ ...all, timestamps: true });
   expect(taken(stamped, 'o 01.5 hello')).toEqual([`${day}01.500000000Z hello`]);
 });
 
 test('a line without a time is left as it is', () => {
-  const place = new LogPosition(all, false);
+  const place = new LogPosition(all);
   for (const text of [
     'hello',
     'no time at all, but longer than one',
@@ -44,11 +41,11 @@ test('a line without a time is left as it is', () => {
 
 test('the first reading is as it was asked for', () => {
   const asked = { ...all, tail: '5', since: '12.5', details: true };
-  expect(new LogPosition(asked, false).begin()).toEqual({ ...asked, timestamps: true });
+  expect(new LogPosition(asked).begin()).toEqual({ ...asked, timestamps: true });
 });
 
 test('taken up again, every line is there once, also those of one time', () => {
-  const place = new LogPosition({ ...all, tail: '3' }, false);
+  const place = new LogPosition({ ...all, tail: '3' });
   place.begin();
   taken(place, 'o 01 a', 'o 02 b', 'e 02 c', 'o 02 d');
   expect(place.begin()).toEqual({
@@ -71,7 +68,7 @@ test('taken up again, every line is there once, also those of one time', () => {
 });
 
 test('taken up again and again, in the middle of what is repeated', () => {
-  const place = new LogPosition(all, false);
+  const place = new LogPosition(all);
   place.begin();
   expect(taken(place, 'o 02 a', 'o 02 b', 'o 02 c')).toHaveLength(3);
   for (let times = 0; times < 3; times++) {
@@ -83,7 +80,7 @@ test('taken up again and again, in the middle of what is repeated', () => {
 });
 
 test('streams out of the order of their times lose nothing', () => {
-  const place = new LogPosition(all, false);
+  const place = new LogPosition(all);
   place.begin();
   taken(place, 'o 02.9 a');
   place.begin();
@@ -92,7 +89,7 @@ test('streams out of the order of their times lose nothing', () => {
 });
 
 test('what was before the wanted lines does not come in by an interruption', () => {
-  const place = new LogPosition({ ...all, tail: '1' }, false);
+  const place = new LogPosition({ ...all, tail: '1' });
   place.begin();
   taken(place, 'o 02.5 a');
   place.begin();
@@ -100,12 +97,12 @@ test('what was before the wanted lines does not come in by an interruption', () 
 });
 
 test('before the first line: only what is new where nothing old was wanted', () => {
-  const none = new LogPosition({ ...all, tail: '0' }, false);
+  const none = new LogPosition({ ...all, tail: '0' });
   none.begin();
   none.opened(seconds * 1_000 + 7);
   none.opened(seconds * 1_000 + 99);
   expect(none.begin()).toMatchObject({ tail: 'all', since: `${seconds}.007000000` });
-  const some = new LogPosition({ ...all, tail: '2' }, false);
+  const some = new LogPosition({ ...all, tail: '2' });
   some.begin();
   some.opened(seconds * 1_000);
   expect(some.begin()).toMatchObject({ tail: '2', since: '' });
@@ -122,22 +119,10 @@ test.each([
   ['1', `${seconds + 4}.000000000`],
   ['-5', `${seconds + 4}.000000000`],
 ])('since %s stays the least', (since, expected) => {
-  const place = new LogPosition({ ...all, since }, false);
+  const place = new LogPosition({ ...all, since });
   place.begin();
   taken(place, 'o 05 a');
   expect(place.begin().since).toBe(expected);
-});
-
-test('a terminal’s long lines have a time before each piece', () => {
-  const stamp = `${day}01.000000000Z `;
-  const piece = 'x'.repeat(16_384);
-  const data = new TextEncoder().encode(`${stamp}${piece}${stamp}${piece}${stamp}end\r\n`);
-  const bare = new LogPosition(all, true).take({ stream: 'stdout', data });
-  expect(Buffer.from(bare?.data ?? []).toString()).toBe(`${piece}${piece}end\r\n`);
-  const whole = new TextEncoder().encode(`${stamp}${piece}${piece}\n`);
-  expect(new LogPosition(all, true).take({ stream: 'stdout', data: whole })?.data).toHaveLength(
-    32_769,
-  );
 });
 
 test('zones do not matter', () => {

@@ -1,6 +1,5 @@
 import { expect, test } from '@jest/globals';
 import { modeReplyFrom, tunnelReportFrom } from '../../../../bus/probe-bodies.ts';
-import { pullFirstLevel } from '../../../../domain/format/levels.ts';
 import { limits } from '../../../../domain/limits.ts';
 import { mtuOption } from '../../../../domain/model/network.ts';
 import { declaredMtuOf, encryptsTraffic } from '../../../../domain/network/encryption.ts';
@@ -41,29 +40,22 @@ test('turning it on needs every node; repeating it or turning it off needs none'
   expect(encryptsTraffic(world.store)).toBe(false);
 });
 
-test.each([
-  ['has no WireGuard', () => {}],
-  ['runs a version below 0.5.0', (world: World) => describeNode(world, 'n3', pullFirstLevel)],
-])(
-  'a node that %s gets no proxy, even as its only node, until encryption is off',
-  (cause, equip) => {
-    const world = encrypted();
-    world.addNode('n3');
-    equip(world);
-    world.send('proxy.enable', { email: 'ops@example.org', constraints: ['node.id==n3'] });
-    const statesOnNode = (): readonly string[] => {
-      world.run(60_000);
-      return Array.from(world.store.tasksOfNode('n3'), ({ status }) => status.state);
-    };
-    expect(statesOnNode()).toEqual(['pending']);
-    expect(encryptionProblems(world.store, world.now)).toMatchObject([
-      { name: 'n3', what: expect.stringContaining(cause) },
-    ]);
-    world.send('encryption.set', { off: true });
-    expect(statesOnNode()).toEqual(['running']);
-    expect(encryptionProblems(world.store, world.now)).toEqual([]);
-  },
-);
+test('a node without WireGuard gets no proxy, even as its only node, until encryption is off', () => {
+  const world = encrypted();
+  world.addNode('n3');
+  world.send('proxy.enable', { email: 'ops@example.org', constraints: ['node.id==n3'] });
+  const statesOnNode = (): readonly string[] => {
+    world.run(60_000);
+    return Array.from(world.store.tasksOfNode('n3'), ({ status }) => status.state);
+  };
+  expect(statesOnNode()).toEqual(['pending']);
+  expect(encryptionProblems(world.store, world.now)).toMatchObject([
+    { name: 'n3', what: expect.stringContaining('has no WireGuard') },
+  ]);
+  world.send('encryption.set', { off: true });
+  expect(statesOnNode()).toEqual(['running']);
+  expect(encryptionProblems(world.store, world.now)).toEqual([]);
+});
 
 test.each([
   [{ Options: {} }, undefined],

@@ -218,9 +218,9 @@ describe('the labels', () => {
     }) as unknown as Parameters<typeof checkScaleLabels>[0];
 
   test('make a rule', () => {
-    expect(checkScaleLabels(specOf(labels))).toBe(true);
+    expect(() => checkScaleLabels(specOf(labels))).not.toThrow();
     expect(scaleRuleOf(specOf(labels))).toEqual(rule);
-    expect(checkScaleLabels(specOf({}))).toBe(false);
+    expect(() => checkScaleLabels(specOf({}))).not.toThrow();
     expect(scaleRuleOf(specOf({}))).toBeUndefined();
   });
 
@@ -272,12 +272,12 @@ describe('the labels', () => {
   test('for connections need a place where they are counted', () => {
     const check = (Labels: Record<string, string>, more: object) => () =>
       checkScaleLabels(specOf(own({ max: '9', ...Labels }), more));
-    expect(check({ connections: '50' }, port)()).toBe(true);
-    expect(check({ min: '0' }, port)()).toBe(true);
+    expect(check({ connections: '50' }, port)).not.toThrow();
+    expect(check({ min: '0' }, port)).not.toThrow();
     const on = { TaskTemplate: { Networks: [{ Target: 'back' }] } };
-    expect(check({ min: '0' }, on)()).toBe(true);
+    expect(check({ min: '0' }, on)).not.toThrow();
     const alone = specOf(own({ min: '0' }), port);
-    expect(checkScaleLabels(alone)).toBe(true);
+    expect(() => checkScaleLabels(alone)).not.toThrow();
     expect(scaleRuleOf(alone)).toEqual({ min: 0, max: 1, targets: [] });
     const text = 'requires a published port or a virtual IP';
     expect(check({ min: '0' }, { ...on, EndpointSpec: { Mode: 'dnsrr' } })).toThrow(text);

@@ -1,7 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { schedules } from '../../../../actors/manager/leader/reconcile/schedules.ts';
 import { endStatus } from '../../../../actors/agent/task-status.ts';
-import { jobResultsLevel } from '../../../../domain/format/levels.ts';
 import { jobEndOf } from '../../../../domain/model/mode.ts';
 import { hasFinalLogs } from '../../../../domain/orchestrate/job-end.ts';
 import { problems } from '../../../../domain/problems/problems.ts';
@@ -163,13 +162,6 @@ test.each([
   [{ [retain]: '1h', 'natswarm.schedule': '@daily' }, 'end its schedule'],
 ])('invalid labels are refused: %#', (labels, text) => {
   expect(() => start(labels, {}, '')).toThrow(text);
-});
-
-test('the labels are refused while a manager could not enforce them', () => {
-  const world = clusterOf(1);
-  const object = { ...world.store.cluster()!, featureLevel: jobResultsLevel - 1 };
-  world.store.apply({ index: 3, at: 0, changes: [{ op: 'put', kind: 'cluster', object }] });
-  expect(() => start({ [timeout]: '1m' }, {}, '', world)).toThrow('upgrade natswarm on all');
 });
 
 test('a job has failed if its daemon stopped before reporting the start, and then finds the exit', () => {

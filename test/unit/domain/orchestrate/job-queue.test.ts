@@ -1,5 +1,4 @@
 import { expect, test } from '@jest/globals';
-import { jobTemplatesLevel } from '../../../../domain/format/levels.ts';
 import { limits } from '../../../../domain/limits.ts';
 import { jobEndOf } from '../../../../domain/model/mode.ts';
 import { hasFinalLogs } from '../../../../domain/orchestrate/job-end.ts';
@@ -227,11 +226,4 @@ test.each([
   const world = clusterOf(1);
   world.send('service.create', { spec });
   expect(() => withTemplate({}, {}, world)).toThrow('cannot depend on');
-});
-
-test('a template is refused while an older manager could become the leader', () => {
-  const world = clusterOf(1);
-  const object = { ...world.store.cluster()!, featureLevel: jobTemplatesLevel - 1 };
-  world.store.apply({ index: 3, at: 0, changes: [{ op: 'put', kind: 'cluster', object }] });
-  expect(() => withTemplate({}, {}, world)).toThrow('upgrade natswarm on all');
 });

@@ -130,18 +130,17 @@ test('a certificate from a secret does not wait for the CA’s orders', () => {
   ]);
 });
 
-test('the proxy answers only the token of an order in progress, unless its leader names none', () => {
+test('the proxy answers only the token of an order in progress', () => {
   const world = site();
-  const rule = (front: object): unknown =>
-    JSON.parse(traefikConfig(sitesOf(world.store), { trusted: [], ...front }, 'x:1', 1)).http
-      .routers.acme?.rule;
+  const rule = (): unknown =>
+    JSON.parse(traefikConfig(sitesOf(world.store), { trusted: [] }, 'x:1', 1)).http.routers.acme
+      ?.rule;
   const { orders, changes } = planCertificates(world.store, new Set(), world.now);
   const order = orders[0] as Order;
   world.apply(changes);
   expect(() => challengeBegun(world.store, order, 'a`) || Path(`/')).toThrow('invalid token');
   world.apply(challengeBegun(world.store, order, 'a-Z_0'));
-  expect(rule({ namesTokens: true })).toBe('Path(`/.well-known/acme-challenge/a-Z_0`)');
+  expect(rule()).toBe('Path(`/.well-known/acme-challenge/a-Z_0`)');
   world.apply(orderEnded(world.store, order, { error: 'refused' }, world.now));
-  expect(rule({ namesTokens: true })).toBeUndefined();
-  expect(rule({})).toContain('PathRegexp');
+  expect(rule()).toBeUndefined();
 });

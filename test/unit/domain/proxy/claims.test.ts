@@ -1,5 +1,4 @@
 import { expect, test } from '@jest/globals';
-import { proxyLevel } from '../../../../domain/format/levels.ts';
 import type { Client } from '../../../../domain/model/client.ts';
 import { routesOf } from '../../../../domain/proxy/routes.ts';
 import { sitesOf } from '../../../../domain/proxy/sites.ts';
@@ -112,16 +111,10 @@ test('a route refuses all requests while its users are missing or invalid', () =
   }
 });
 
-test('options wait for all managers, and Traefik’s labels get a warning', () => {
+test('Traefik’s labels get a warning', () => {
   const world = withProxy();
   const Labels = { ...http({ host }), 'traefik.http.middlewares.x.ipAllowList.sourceRange': '::1' };
   expect(publish(world, 'web', {}, { Labels })).toMatchObject({
     warnings: [expect.stringContaining('natswarm.http.allow for ipallowlist')],
   });
-  const id = world.store.cluster()?.id ?? '';
-  world.apply([{ op: 'patch', kind: 'cluster', id, fields: { featureLevel: proxyLevel } }]);
-  expect(() => world.request('web', { Labels: http({ host, allow: '::1' }) })).toThrow(
-    'options of',
-  );
-  world.request('web', { Labels: http({ host, port: '81' }) });
 });

@@ -1,7 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { drainAskFrom } from '../../../../bus/proxy-bodies.ts';
 import { connectionsIn } from '../../../../daemon/proxy/task-connections.ts';
-import { copiesLevel } from '../../../../domain/format/levels.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import { servingProxies, sitesChecked } from '../../../../domain/proxy/checks.ts';
 import { drainTermsOf, isDraining } from '../../../../domain/proxy/drain.ts';
@@ -9,7 +8,7 @@ import { sitesOf } from '../../../../domain/proxy/sites.ts';
 import { type Connection, isProbe, StreamSorter } from '../../../../domain/proxy/streams.ts';
 import { replicas, type World } from '../orchestrate/world.ts';
 import { service, Shop } from '../stacks/world.ts';
-import { certify, describeNode, http, publish, serve, withProxy } from './world.ts';
+import { certify, http, publish, serve, withProxy } from './world.ts';
 
 const host = 'a.example';
 
@@ -44,9 +43,9 @@ describe('a stopping task', () => {
     expect(terms()).toMatchObject({ isDropped: true, proxies: addresses });
   });
 
-  test('does not wait for a proxy that is lost, or too old to confirm it', () => {
+  test('does not wait for a proxy that is lost', () => {
     const { world, old } = stopping();
-    describeNode(world, 'n1', copiesLevel - 1);
+    world.node('n1', { state: 'down' });
     expect(drainTermsOf(world.store, old.nodeId, old.id).isDropped).toBe(true);
   });
 

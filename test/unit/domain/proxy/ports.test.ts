@@ -107,10 +107,8 @@ test('a rollout waits for the ports of all routes, until a label is corrected', 
     [true, ['127.0.0.1:81'], true],
     [true, ['127.0.0.1:9000'], false],
   ] as const) {
-    const Err = errorAfter(isSettled, unreachable);
+    errorAfter(isSettled, unreachable);
     expect(isDeadRoute(apiTask(newest(world)).Status)).toBe(isDead);
-    // as a leader of 0.1 has stored it
-    expect(isDeadRoute({ State: 'starting', Err })).toBe(isDead);
   }
   expect(errorAfter(true, [])).toMatch(
     /needs 0.0.0.0:81; .* set the label natswarm.http.api.port$/,

@@ -1,7 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { nodesSilent, nodeStops } from '../../../../domain/assign/node-status.ts';
 import { nodeAnswered, taskProbes } from '../../../../domain/assign/stopped-node.ts';
-import { homesLevel } from '../../../../domain/format/levels.ts';
 import { limits } from '../../../../domain/limits.ts';
 import type { Node } from '../../../../domain/model/objects.ts';
 import { affectsSites, sitesOf } from '../../../../domain/proxy/sites.ts';
@@ -154,14 +153,6 @@ test('backends are the serving tasks on live nodes, each at the port of its rele
   world.request('web', { Labels: http({ host, port: '82' }), image: 'other' });
   world.lose('n2');
   expect(ports(world)).toEqual(['81']);
-});
-
-test('older nodes, which would not isolate it, get no routed task', () => {
-  const world = withProxy();
-  describeNode(world, 'n2', homesLevel);
-  publish(world, 'web', { host }, replicas(2));
-  world.run(1_000);
-  expect(world.tasks('web').map(({ nodeId }) => nodeId)).toEqual(['n1', 'n1']);
 });
 
 test('enabling again keeps the settings and the tasks; disabling keeps the routes', () => {

@@ -1,6 +1,5 @@
 import { expect, test } from '@jest/globals';
 import { checksReportFrom } from '../../../../bus/proxy-bodies.ts';
-import { proxyLevel } from '../../../../domain/format/levels.ts';
 import { limits } from '../../../../domain/limits.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import type { Site, SiteCheck } from '../../../../domain/model/proxy.ts';
@@ -111,12 +110,9 @@ test('a task that no node can take is an error at once, and no request waits for
   expect(sitesOf(world.store)[0]?.routes).toEqual([{ path: '', backends: [], maySleep: false }]);
 });
 
-test('an older proxy leaves a site unchecked, and gets no backends of a restricted route', () => {
+test('the backends of a restricted route are sent apart from those of open ones', () => {
   const world = site();
-  describeNode(world, 'n1', proxyLevel);
-  expect([domainOf(world)?.Status, domainOf(world)?.Pending]).toEqual(['unchecked', undefined]);
   world.request('web', { Labels: http({ host, allow: '192.0.2.1' }) });
-  expect(domainOf(world)?.Error).toContain('responds with 503');
   expect(sitesOf(world.store)[0]?.routes).toMatchObject([
     { backends: [], guardedBackends: [expect.any(String)] },
   ]);

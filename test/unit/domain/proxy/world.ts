@@ -1,14 +1,12 @@
-import { newestLevel } from '../../../../domain/format/levels.ts';
 import type { NodeDescription, Task } from '../../../../domain/model/objects.ts';
 import type { TaskSockets } from '../../../../domain/model/sockets.ts';
 import { socketsChanged, type SocketsVerdict } from '../../../../domain/proxy/socket-reports.ts';
 import { patchNode } from '../../../../domain/store/changes.ts';
 import { clusterOf, specOf, type SpecPatch, type World } from '../orchestrate/world.ts';
 
-export function describeNode(world: World, id: string, featureLevel = newestLevel): void {
+export function describeNode(world: World, id: string): void {
   const description = {
     ...(world.store.node(id)?.description as NodeDescription),
-    featureLevel,
     wireguardKey: id,
   };
   world.apply([patchNode(id, { description })]);

@@ -129,8 +129,6 @@ describe('managed jobs', () => {
     world.run('home.backup', { id: 'b', secret: 'restic' });
     expect(volumesSavedBy(world.named('b-backup').spec.TaskTemplate)).toEqual(['b', 'a']);
     expect(() => world.run('home.backup', { id: 'a', method: 'stop' })).toThrow('also backs up b');
-    world.addNode(1, 'manager', {}, 22);
-    expect(() => world.run('home.backup', { id: 'a' })).toThrow('older natswarm');
   });
 
   test('no job shortens the retention that a label or another job has set', () => {

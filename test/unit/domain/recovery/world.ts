@@ -27,25 +27,20 @@ export const volume = (Source: string, labels?: Labels, more: Partial<Mount> = {
 /** Three nodes, `h1` to `h3`, of which the first is a manager, and the secret `restic`. */
 export class RecoveryWorld extends World {
   constructor() {
-    super({ op: 'put', kind: 'cluster', object: clusterDraft });
+    super();
     this.ctx = { ...this.ctx, nextRun };
     for (const n of [1, 2, 3]) this.addNode(n, n === 1 ? 'manager' : 'worker');
     this.run('secret.create', { spec: { Name: 'restic', Data: btoa(restic) } });
   }
 
-  addNode(
-    n: number,
-    role: 'manager' | 'worker',
-    labels: Labels = {},
-    featureLevel = newestLevel,
-  ): void {
+  addNode(n: number, role: 'manager' | 'worker', labels: Labels = {}): void {
     const object = nodeDraft(`n${n}`, {
       role,
       spec: { Labels: labels, Role: role, Availability: 'active' },
       status: { state: 'ready', message: '', addr: `10.0.0.${n}` },
       description: {
         hostname: `h${n}`,
-        featureLevel,
+        featureLevel: newestLevel,
         platform: { architecture: 'x86_64', os: 'linux' },
         resources: { nanoCpus: 1e9, memoryBytes: 1e9 },
         engine: { version: '', labels: { disk: `d${n}` }, plugins: [] },

@@ -3,7 +3,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { taskReports } from '../../../../domain/assign/reports.ts';
 import { memberNodesUnheard } from '../../../../domain/assign/unheard-nodes.ts';
-import { quorumLevel, safeDefaultsLevel } from '../../../../domain/format/levels.ts';
+import { floorLevel, safeDefaultsLevel } from '../../../../domain/format/levels.ts';
 import { obstacleOn, quorumStatusOf } from '../../../../domain/maintenance/members.ts';
 import type { Task, TaskStatus } from '../../../../domain/model/objects.ts';
 import { reasonText } from '../../../../domain/model/reason.ts';
@@ -245,7 +245,7 @@ test('two services with two canaries each finish their updates, although a task 
 
 test('no node is marked as unheard while an earlier version may lead', () => {
   const { world } = new Database('services');
-  world.apply([patchOf('cluster', 'c', { featureLevel: quorumLevel })]);
+  world.apply([patchOf('cluster', 'c', { featureLevel: floorLevel })]);
   expect(memberNodesUnheard(world.store)).toEqual([]);
 });
 
@@ -276,7 +276,7 @@ test('nodes learn that members may outlast a failing check only once every manag
   const db = new Database('services');
   const { world } = db;
   const monitorMs = () => withMemberMonitor(world.store, db.task(1)).memberMonitorMs;
-  world.apply([patchOf('cluster', 'c', { featureLevel: quorumLevel })]);
+  world.apply([patchOf('cluster', 'c', { featureLevel: floorLevel })]);
   expect(monitorMs()).toBeUndefined();
   let resent: readonly Task[] = [];
   world.onApplied = (applied) => (resent = tasksWithNewMonitor(world.store, applied));

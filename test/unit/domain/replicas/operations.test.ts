@@ -279,22 +279,6 @@ describe('the label', () => {
     ['did you mean natswarm.quorum', { Labels: { 'natswarm.quorom': 'db' } }],
   ])('is refused: %s, %j', (text, patch) => expect(() => create(patch)).toThrow(text));
 
-  test('needs upgraded managers', () => {
-    const world = clusterOf(2);
-    world.apply([patchOf('cluster', 'c', { featureLevel: 27 })]);
-    expect(() => create({}, world)).toThrow('upgrade natswarm on all managers');
-  });
-
-  test('an older worker causes a warning, and runs its member', () => {
-    const world = clusterOf(1);
-    const description = { ...world.store.node('n1')!.description!, featureLevel: 27 };
-    world.apply([patchNode('n1', { description })]);
-    const { id, warnings } = create({}, world);
-    world.run(1_000);
-    expect(warnings).toEqual([expect.stringContaining('on n1, where an older natswarm runs')]);
-    expect(world.tasks(id)[0]?.status.state).toBe('running');
-  });
-
   test.each([
     [undefined, [expect.stringContaining('no health check unless its image has one')]],
     [{ Test: ['NONE'] }, [expect.stringContaining('no health check, so')]],

@@ -1,17 +1,14 @@
 import { expect, test } from '@jest/globals';
-import { dependenciesLevel, newestLevel, subnetsLevel } from '../../../../domain/format/levels.ts';
 import type { Network, NodeDescription } from '../../../../domain/model/objects.ts';
 import { patchNode } from '../../../../domain/store/changes.ts';
 import { aNetwork } from '../network/state.ts';
 import { Cluster } from './cluster.ts';
 
-const able: Partial<NodeDescription> = { featureLevel: newestLevel };
-const keyed: Partial<NodeDescription> = { ...able, wireguardKey: `${'a'.repeat(43)}=` };
+const keyed: Partial<NodeDescription> = { wireguardKey: `${'a'.repeat(43)}=` };
 
 const network = (id: string, spec: Partial<Network['spec']> = {}) =>
   ({ op: 'put', kind: 'network', object: aNetwork(id, 1, spec) }) as const;
 
-const old: Partial<NodeDescription> = { featureLevel: subnetsLevel - 1 };
 const more = [{ vni: 9, subnet: '10.9.0.0/24', gateway: '10.9.0.1' }];
 const { object: plain } = network('wide');
 const wide = {
@@ -20,14 +17,12 @@ const wide = {
 };
 
 test.each([
-  ['plain', undefined, 'natswarm is too old for networks on 1 node'],
-  ['plain', able, undefined],
-  ['secret', able, 'network encryption not available on 1 node'],
+  ['plain', {}, undefined],
+  ['secret', {}, 'network encryption not available on 1 node'],
   ['secret', keyed, undefined],
-  ['ingress', able, 'no capacity on the ingress network for 1 node'],
-  ['wide', old, 'natswarm is too old for networks with several subnets or IPv6 on 1 node'],
-  ['wide', able, undefined],
-])('a task on the network %s, and a node that tells %j: %s', (name, description = {}, refusal) => {
+  ['ingress', {}, 'no capacity on the ingress network for 1 node'],
+  ['wide', {}, undefined],
+])('a task on the network %s, and a node that tells %j: %s', (name, description, refusal) => {
   const cluster = new Cluster();
   cluster.apply([
     network('plain'),
@@ -44,22 +39,6 @@ test.each([
   expect(cluster.err(id)).toBe(refusal && `no suitable node (${refusal})`);
   expect([cluster.nodeOf(id), cluster.nodeOf(other)]).toEqual([refusal ? '' : 'a', 'a']);
 });
-
-test.each(['Secrets', 'Configs'])(
-  'a task with %s goes to no node that would leave them out',
-  (kind) => {
-    const cluster = new Cluster();
-    cluster.node('a', { description: { featureLevel: dependenciesLevel - 1 } });
-    const ContainerSpec = { Image: 'app', [kind]: [{}] };
-    const id = cluster.task('s', { spec: { ContainerSpec } });
-    cluster.pass();
-    const refusal = 'natswarm is too old for secrets and configs on 1 node';
-    expect(cluster.err(id)).toBe(`no suitable node (${refusal})`);
-    cluster.node('b', { description: { featureLevel: dependenciesLevel } });
-    cluster.pass();
-    expect(cluster.nodeOf(id)).toBe('b');
-  },
-);
 
 test('a node that gets its place on the ingress network gets the tasks that waited', () => {
   const cluster = new Cluster();

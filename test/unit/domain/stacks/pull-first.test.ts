@@ -1,6 +1,5 @@
 import { beforeEach, expect, test } from '@jest/globals';
 import { resumedBody } from '../../../../domain/commands/stacks/begin.ts';
-import { pullFirstLevel } from '../../../../domain/format/levels.ts';
 import type { FetchReport, Release, ReleaseRequest } from '../../../../domain/model/release.ts';
 import { releaseProblems } from '../../../../domain/problems/releases.ts';
 import { fetchingOf, listedOf } from '../../../../domain/stacks/history.ts';
@@ -100,25 +99,6 @@ test.each<[string, FetchReport | undefined, FetchReport | undefined, string]>([
 test.each<[string, () => object]>([
   ['the failure action is continue', () => ({ UpdateConfig: { FailureAction: 'continue' } })],
   ['the service is scaled to 0', () => ({ Mode: { Replicated: { Replicas: 0 } } })],
-  [
-    'a manager is older',
-    () => {
-      shop.world.apply([patchOf('cluster', 'c', { featureLevel: pullFirstLevel - 1 })]);
-      return {};
-    },
-  ],
-  [
-    'all nodes are older',
-    () => {
-      for (const { id, description } of shop.store.list('node'))
-        shop.world.apply([
-          patchOf('node', id, {
-            description: description && { ...description, featureLevel: pullFirstLevel - 1 },
-          }),
-        ]);
-      return {};
-    },
-  ],
 ])('a missing image is deployed if %s', (_, prepare) => {
   shop.submit(web('missing:3', prepare()));
   expect(shop.service('web').spec.TaskTemplate.ContainerSpec.Image).toBe('missing:3');

@@ -251,18 +251,6 @@ describe('after a move from n1 to n2, at 0 replicas', () => {
     expect(copies()).toEqual(['n1 replaced', 'n2 live', 'n2 replaced']);
   });
 
-  test('a manager of 60a07b41 never sees a missing home or a spare', async () => {
-    world.apply([{ op: 'patch', kind: 'cluster', id: 'c', fields: { featureLevel: 22 } }]);
-    disks.remove('n2', 'data');
-    await send('prune');
-    expect([copies(), shown().Copies[0]?.Error]).toEqual([
-      ['n1 moved', 'n2 live'],
-      expect.stringContaining('missing'),
-    ]);
-    world.send('home.move', { id: 'data', node: 'n3' });
-    expect([home().transfer?.spare, home().copies.length]).toEqual([undefined, 2]);
-  });
-
   test.each<[string, (old: VolumeHome) => VolumeHome['copies']]>([
     ['a home', ({ copies }) => copies.map((copy) => ({ ...copy, isPruned: true }))],
     [

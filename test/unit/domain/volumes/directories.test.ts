@@ -225,16 +225,6 @@ describe('recovery', () => {
     expect(alertsOf(upgraded('/srv/data=none'))).toEqual([]);
   });
 
-  test('the directory of an older node is not covered, and its volumes still are', () => {
-    const world = pinnedWorld('/srv/data', [volume('wal')]);
-    world.addNode(2, 'worker', {}, 23);
-    world.enable();
-    expect(world.jobs()).toEqual(['pause wal 0 3 * * *']);
-    expect(world.status().NotCovered).toMatchObject([
-      { Reason: expect.stringContaining('older natswarm') },
-    ]);
-  });
-
   test('only what a label excludes, or what is read from the system, counts as excluded', () => {
     const mounts = [
       bind('/mnt/nfs'),

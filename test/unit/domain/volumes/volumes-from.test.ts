@@ -1,6 +1,5 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
 import { Fault } from '../../../../domain/errors.ts';
-import { proxyLevel } from '../../../../domain/format/levels.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import type { Labels } from '../../../../domain/model/spec.ts';
 import { anonymousVolumeName } from '../../../../domain/spec/volume-labels.ts';
@@ -280,13 +279,6 @@ test('a global source is used on a node that the constraints allow', () => {
   createDb(everywhere);
   create('web', fromDb, on('n2'));
   expect(wanted('web')).toMatchObject([{ nodeId: 'n2', volumesFrom: [{ Target: '/data' }] }]);
-});
-
-test('an older node, which would open the port on all addresses, gets no task', () => {
-  const description = { ...world.store.node('n1')!.description!, featureLevel: proxyLevel };
-  world.apply([{ op: 'patch', kind: 'node', id: 'n1', fields: { description } }]);
-  create('web', { 'natswarm.publish.bind-host-ports': '80:80/tcp=127.0.0.1' }, on('n1'));
-  expect(places()).toEqual([expect.stringContaining('too old')]);
 });
 
 test.each<Labels>([

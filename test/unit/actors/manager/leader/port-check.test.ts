@@ -2,7 +2,6 @@ import { expect, test } from '@jest/globals';
 import { findListeners } from '../../../../../actors/manager/leader/port-check.ts';
 import { BusError } from '../../../../../bus/ports.ts';
 import { descriptionFrom } from '../../../../../bus/description.ts';
-import { proxyLevel } from '../../../../../domain/format/levels.ts';
 import { limits } from '../../../../../domain/limits.ts';
 import type { NodeDescription } from '../../../../../domain/model/objects.ts';
 import { newMeshPorts, refuseHeldPorts } from '../../../../../domain/network/host-listeners.ts';
@@ -135,11 +134,4 @@ test('a port that a node leaves to its host is a problem of the service', () => 
       what: expect.stringContaining(`22/tcp of ${own.hostname}`),
     },
   ]);
-});
-
-test('a node of an earlier version cannot check, and is named in a warning', () => {
-  const world = swarm();
-  describeNode(world, 'n2', proxyLevel);
-  const { warnings } = create(world, publishing(22)) as { readonly warnings: readonly string[] };
-  expect(warnings).toEqual([expect.stringMatching(/older natswarm on \S*2 publishes 22\/tcp/)]);
 });

@@ -6,7 +6,6 @@ import type { ImageExchange } from '../../../../../actors/agent/ports/images.ts'
 import { ImageNames } from '../../../../../actors/manager/remote/image-names.ts';
 import { imagesNotice } from '../../../../../bus/image-bodies.ts';
 import { subjects } from '../../../../../bus/subjects.ts';
-import { imageNamesLevel, volumesLevel } from '../../../../../domain/format/levels.ts';
 import { limits } from '../../../../../domain/limits.ts';
 import { shortImageName } from '../../../../../domain/spec/image.ts';
 import { imageOffer } from '../../../../support/image-offer.ts';
@@ -56,14 +55,14 @@ class Member {
   }
 }
 
-function build(count: number, featureLevel: number) {
+function build(count: number) {
   const clock = new VirtualClock();
   const hub = new MemoryHub(clock);
   const ids = Array.from({ length: count }, (_, i) => `n${i}`);
   const members = ids.map((id) => new Member(hub, id));
   const nodes = ids.map((id) => {
     const platform = { architecture: 'x86_64', os: 'linux' };
-    const description = { ...nodeDraft(id).description, featureLevel, platform };
+    const description = { ...nodeDraft(id).description, platform };
     return { ...nodeDraft(id), description, meta: { version: 1, createdAt: 0, updatedAt: 0 } };
   });
   const names = new ImageNames(clock);
@@ -75,25 +74,22 @@ function build(count: number, featureLevel: number) {
   return { clock, hub, members, meant, bus };
 }
 
-test.each([
-  ['that give notice', imageNamesLevel, 100 + 50],
-  ['of earlier versions', volumesLevel, 100 * 50],
-])('50 services on 100 nodes %s', async (_, level, messages) => {
-  const { hub, members, meant } = build(100, level);
+test('50 services on 100 nodes cost one request for each node and service', async () => {
+  const { hub, members, meant } = build(100);
   for (let i = 0; i < 50; i++) members[i]?.build(`app:${i}`, 1);
   for (let i = 0; i < 50; i++) expect(await meant(`app:${i}`)).toEqual([idOf(1)]);
-  expect(hub.sent).toHaveLength(messages);
+  expect(hub.sent).toHaveLength(100 + 50);
 });
 
 test('an image that all nodes have costs no more', async () => {
-  const { hub, members, meant } = build(100, imageNamesLevel);
+  const { hub, members, meant } = build(100);
   for (const member of members) member.build('app:latest', 1);
   for (let i = 0; i < 10; i++) expect(await meant('docker.io/library/app')).toEqual([idOf(1)]);
   expect(hub.sent.length).toBeLessThanOrEqual(100 + 10 * 3);
 });
 
 test('an image that was built a moment ago on any node is meant', async () => {
-  const { members, meant } = build(5, imageNamesLevel);
+  const { members, meant } = build(5);
   for (let digit = 1; digit < 9; digit++) {
     members[digit % 5]?.build('app:1', digit);
     expect(await meant('app:1')).toEqual([idOf(digit)]);
@@ -101,7 +97,7 @@ test('an image that was built a moment ago on any node is meant', async () => {
 });
 
 test('a notice that is lost with the connection is made up for', async () => {
-  const { members, meant } = build(5, imageNamesLevel);
+  const { members, meant } = build(5);
   members[0]?.build('app:1', 1);
   expect(await meant('app:1')).toEqual([idOf(1)]);
   members[1]?.bus.setConnected(false);
@@ -111,7 +107,7 @@ test('a notice that is lost with the connection is made up for', async () => {
 });
 
 test('a node that hangs delays each command a little; it is found when it answers again', async () => {
-  const { clock, members, meant } = build(5, imageNamesLevel);
+  const { clock, members, meant } = build(5);
   members[0]?.build('app:1', 1);
   members[1]?.build('app:1', 2);
   members[1]?.hang(true);
@@ -130,7 +126,7 @@ test('a node that hangs delays each command a little; it is found when it answer
 });
 
 test('what is known is asked again after a while, and after a cut of the connection', async () => {
-  const { clock, bus, hub, meant } = build(5, imageNamesLevel);
+  const { clock, bus, hub, meant } = build(5);
   const sent = async (): Promise<number> => {
     const before = hub.sent.length;
     await meant('app:1');

@@ -6,7 +6,7 @@ import {
 } from '../../../../../../actors/manager/remote/image-search.ts';
 import { sourcesReplyFrom } from '../../../../../../bus/image-bodies.ts';
 import { subjects } from '../../../../../../bus/subjects.ts';
-import { imagesLevel } from '../../../../../../domain/format/levels.ts';
+import { newestLevel } from '../../../../../../domain/format/levels.ts';
 import { limits } from '../../../../../../domain/limits.ts';
 import type { Node } from '../../../../../../domain/model/objects.ts';
 import type { Change } from '../../../../../../domain/store/changes.ts';
@@ -22,7 +22,7 @@ const node = (id: string, fields: Partial<Node> = {}): Change => ({
   object: nodeDraft(id, {
     description: {
       hostname: `host-${id}`,
-      featureLevel: imagesLevel,
+      featureLevel: newestLevel,
       platform: { architecture: 'x86_64', os: 'linux' },
       resources: { nanoCpus: 1, memoryBytes: 1 },
       engine: { version: '28', labels: {}, plugins: [] },

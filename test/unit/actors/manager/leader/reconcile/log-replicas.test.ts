@@ -4,7 +4,6 @@ import type { ClusterReconciler } from '../../../../../../actors/manager/leader/
 import { nodeView } from '../../../../../../api/view/node.ts';
 import { subjects } from '../../../../../../bus/subjects.ts';
 import { AlertTracker } from '../../../../../../domain/alerts/tracker.ts';
-import { encryptionLevel } from '../../../../../../domain/format/levels.ts';
 import { limits } from '../../../../../../domain/limits.ts';
 import { placedManagers } from '../../../../../../domain/members/form.ts';
 import type { LogSurvey } from '../../../../../../domain/members/plan.ts';
@@ -36,12 +35,12 @@ class Swarm extends World {
   leader = this.newLeader();
   readonly #tracker = new AlertTracker();
 
-  constructor(featureLevel: number = encryptionLevel) {
+  constructor() {
     super({ op: 'delete', kind: 'node', id: 'n1' });
     for (const id of ids)
       this.apply([{ op: 'put', kind: 'node', object: nodeDraft(id, { manager, spec }) }]);
     const log = { generation: 2, form: 'several' } as const;
-    this.apply([patchOf('cluster', this.store.cluster()?.id ?? '', { log, featureLevel })]);
+    this.apply([patchOf('cluster', this.store.cluster()?.id ?? '', { log })]);
   }
 
   get stall(): ReplicaStall | undefined {
@@ -126,12 +125,6 @@ test.each(['unreachable', 'unknown'] as const)(
     expect(swarm.stall).toBeUndefined();
   },
 );
-
-test('nothing is stored while a manager of 0.4 may become the leader', async () => {
-  const swarm = new Swarm(encryptionLevel - 1);
-  await swarm.pass(300, 5);
-  expect(swarm.stall).toBeUndefined();
-});
 
 test('a write error protects the quorum at once, and its manager is restarted first even if it leads', async () => {
   const swarm = new Swarm();

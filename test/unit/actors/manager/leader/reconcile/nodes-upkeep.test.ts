@@ -2,6 +2,7 @@ import { expect, test } from '@jest/globals';
 import { featureLevelOf } from '../../../../../../actors/manager/leader/reconcile/feature-level.ts';
 import { nodeDisksOf } from '../../../../../../actors/manager/leader/reconcile/node-disks.ts';
 import type { ReconcilerPorts } from '../../../../../../actors/manager/leader/reconcile/reconciler.ts';
+import { floorLevel, newestLevel } from '../../../../../../domain/format/levels.ts';
 import { diskProblems } from '../../../../../../domain/problems/disks.ts';
 import { patchOf } from '../../../../../../domain/store/changes.ts';
 import { nodeDraft, World } from '../../../../domain/commands/helpers.ts';
@@ -26,21 +27,23 @@ test.each([0, 3_600_000])(
       bus: 'a:2',
       route: 'a:3',
       reachability: 'reachable',
-      featureLevel: 3,
+      featureLevel: newestLevel,
     } as const;
     const world = new World(
       { op: 'put', kind: 'node', object: nodeDraft('a', { manager }) },
       { op: 'put', kind: 'node', object: nodeDraft('demoted') },
     );
     const log = { generation: 2, form: 'several' } as const;
-    world.apply([patchOf('cluster', world.store.cluster()?.id ?? '', { log })]);
+    world.apply([
+      patchOf('cluster', world.store.cluster()?.id ?? '', { log, featureLevel: floorLevel }),
+    ]);
     let now = (world.store.node('demoted')?.meta.updatedAt ?? 0) - behindMs;
     const { plan } = featureLevelOf({ ...portsOf(world), now: () => now });
     await plan();
-    expect(world.store.cluster()?.featureLevel).not.toBe(3);
+    expect(world.store.cluster()?.featureLevel).toBe(floorLevel);
     now += 5_000;
     await plan();
-    expect(world.store.cluster()?.featureLevel).toBe(3);
+    expect(world.store.cluster()?.featureLevel).toBe(newestLevel);
   },
 );
 

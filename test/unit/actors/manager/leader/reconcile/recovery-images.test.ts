@@ -3,11 +3,11 @@ import {
   type ImageBackupPorts,
   RecoveryImages,
 } from '../../../../../../actors/manager/leader/reconcile/recovery-images.ts';
-import { imagesLevel } from '../../../../../../domain/format/levels.ts';
+import { newestLevel } from '../../../../../../domain/format/levels.ts';
 import type { RecoveryAccess } from '../../../../../../domain/recovery/repository.ts';
 import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 
-const description = { hostname: 'one', featureLevel: imagesLevel };
+const description = { hostname: 'one', featureLevel: newestLevel };
 const node = { id: 'n1', status: { state: 'ready' }, description };
 
 function saveUnpinned(request: () => Promise<unknown>): ReturnType<RecoveryImages['save']> {

@@ -4,7 +4,6 @@ import type { Committer } from '../../../../../../actors/manager/leader/committe
 import { UpdateChecks } from '../../../../../../actors/manager/leader/reconcile/update-checks.ts';
 import type { BusMessage } from '../../../../../../bus/ports.ts';
 import { subjects } from '../../../../../../bus/subjects.ts';
-import { gatesLevel } from '../../../../../../domain/format/levels.ts';
 import { limits } from '../../../../../../domain/limits.ts';
 import { MemoryHub } from '../../../../../support/memory-bus.ts';
 import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
@@ -57,16 +56,10 @@ test('the update goes on when the new task has answered well', async () => {
   expect(world.service('web').updateStatus?.state).toBe('completed');
 });
 
-test('errors are those of the node, and an older node says that it is one', async () => {
-  const { world, state, plan } = build(() => Promise.reject(new Error('connect ECONNREFUSED')));
+test('errors are those of the node', async () => {
+  const { state, plan } = build(() => Promise.reject(new Error('connect ECONNREFUSED')));
   await plan();
   expect(state()).toMatchObject({ error: 'connect ECONNREFUSED' });
-  const { description } = world.store.node('n1') ?? {};
-  if (description === undefined) throw new Error('no node');
-  const older = { ...description, featureLevel: gatesLevel - 1 };
-  world.apply([{ op: 'patch', kind: 'node', id: 'n1', fields: { description: older } }]);
-  await plan();
-  expect(state()).toMatchObject({ error: 'node n1 runs an older natswarm' });
 });
 
 test('a node refuses other requests, and more than it may make at a time', async () => {
