@@ -2,7 +2,7 @@ import { Fault } from '../errors.ts';
 import { levelBefore, levelOf, levelText } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import { isStart } from '../members/starts.ts';
-import type { ManagerPlace, Node } from '../model/objects.ts';
+import type { Node } from '../model/objects.ts';
 import { patchNode } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { type Command, command, field, textFields } from './command.ts';

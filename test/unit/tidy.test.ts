@@ -2,6 +2,7 @@
 
 import { dirname, join } from 'node:path';
 import { expect, test } from '@jest/globals';
+import * as levels from '../../domain/format/levels.ts';
 import { isProduct, projectFiles, projectRoot, readProjectFile } from '../support/project-files.ts';
 
 const linesMax = { product: 400, others: 500 } as const;
@@ -102,6 +103,14 @@ test('api/ and storage/ call the engine through engine/, except to forward a cli
     /\bengine\s*\.(?:docker|send|open|socketPath|(?:json|post)\(\s*['`]\/|fetch\([^)]*path: ['`]\/)/;
   const direct = callers.filter((file) => call.test(readProjectFile(file)));
   expect(direct).toEqual([]);
+});
+
+test('a feature level has a constant only until the floor reaches it', () => {
+  const { floorLevel, levelBefore: _, ...others } = levels;
+  const reached = Object.entries(others).filter(
+    ([, value]) => typeof value === 'number' && value <= floorLevel,
+  );
+  expect(reached).toEqual([]);
 });
 
 test('no file names a path of the machine that it was written on', () => {

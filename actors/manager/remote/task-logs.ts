@@ -113,11 +113,10 @@ class Reader {
   #isAwayReported = false;
 
   constructor(ports: TaskLogsPorts, reading: LogReading, watch: (wake: () => void) => () => void) {
-    const { task, options } = reading;
     this.#ports = ports;
     this.#reading = reading;
     this.#watch = watch;
-    this.#place = new LogPosition(options);
+    this.#place = new LogPosition(reading.options);
   }
 
   async *run(): AsyncGenerator<LogItem> {

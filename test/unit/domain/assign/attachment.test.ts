@@ -6,7 +6,6 @@ import type { Task } from '../../../../domain/model/objects.ts';
 import { tableOf } from '../../../../domain/network/table.ts';
 import { planService } from '../../../../domain/orchestrate/plan-service.ts';
 import { Scheduler } from '../../../../domain/schedule/schedule.ts';
-import { patchNode } from '../../../../domain/store/changes.ts';
 import { NetworkWorld } from '../allocate/world.ts';
 
 const names = ['db', 'store'];

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { limits } from '../../../../domain/limits.ts';
 import { faultOf } from '../spec/helpers.ts';
-import { clusterDraft, World } from './helpers.ts';
+import { World } from './helpers.ts';
 
 const world = new World();
 for (const id of ['c1', 'c2'])

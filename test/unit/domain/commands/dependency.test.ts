@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { commands } from '../../../../domain/commands/mod.ts';
 import type { DependencyKind } from '../../../../domain/model/dependency.ts';
-import { clusterDraft, World } from './helpers.ts';
+import { World } from './helpers.ts';
 
 const base64 = (text: string): string => Buffer.from(text).toString('base64');
 const spec = (Name: string, more: object = {}) => ({

@@ -38,6 +38,29 @@ test('so is one whose containers have a label that is wrong, or the service’s'
   expect(of('natswarm.schedule')).toContain("label natswarm.schedule is the service's: --label");
 });
 
+test.each<[string, string, 'service' | 'container']>([
+  ['natswarm.outage.grace', 'soon', 'service'],
+  ['natswarm.quorum', 'a b', 'service'],
+  ['natswarm.update.check', 'nowhere', 'service'],
+  ['natswarm.volumes', 'some', 'service'],
+  ['natswarm.restart', 'never', 'service'],
+  ['natswarm.backup.method', 'magic', 'container'],
+  ['natswarm.publish.bind-ports', 'x', 'service'],
+  ['natswarm.directories', '/unmounted', 'service'],
+  ['natswarm.publish.bind-host-ports', 'x', 'container'],
+  ['natswarm.tmpfs', 'relative', 'container'],
+  ['natswarm.secrets.env', '=', 'container'],
+  ['natswarm.scale.max', 'many', 'service'],
+  ['natswarm.client.allow', 'everything', 'service'],
+])('the value of %s=%s is refused, in a new service and in an update', (name, value, of) => {
+  const w = world();
+  const spec = of === 'service' ? labelled({ [name]: value }) : labelled({}, { [name]: value });
+  const refusal = faultOf(() => w.create(spec));
+  expect(refusal).toMatch(new RegExp(`^InvalidArgument: (label ${name}|the method of a backup)`));
+  const id = w.create(labelled({}));
+  expect(faultOf(() => w.update(id, spec))).toBe(refusal);
+});
+
 test('labels of others are theirs', () => {
   const labels = { 'com.docker.stack.namespace': 's', natswarm: 'x', schedule: 'y', toString: 'z' };
   expect(() => world().create(labelled(labels, labels))).not.toThrow();

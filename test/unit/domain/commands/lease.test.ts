@@ -5,7 +5,7 @@ import { stalledSince } from '../../../../domain/leases/stall.ts';
 import { limits } from '../../../../domain/limits.ts';
 import { consumerProblems } from '../../../../domain/problems/consumers.ts';
 import { faultOf } from '../spec/helpers.ts';
-import { clusterDraft, now, World } from './helpers.ts';
+import { now, World } from './helpers.ts';
 
 /** A swarm with the clients c1 and c2, whose log ends at index 10. */
 function swarm() {

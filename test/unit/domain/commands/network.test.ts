@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import type { Network } from '../../../../domain/model/objects.ts';
 import { networkSpecFrom } from '../../../../domain/spec/network.ts';
 import { body, fault, faultOf } from '../spec/helpers.ts';
-import { clusterDraft, taskDraft, World } from './helpers.ts';
+import { taskDraft, World } from './helpers.ts';
 
 const worldOfToday = (): World => new World();
 const create = (world: World, Name: string, more: object = {}): string =>

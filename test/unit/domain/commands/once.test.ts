@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { commands } from '../../../../domain/commands/mod.ts';
 import { decideOnce } from '../../../../domain/commands/once.ts';
 import { limits } from '../../../../domain/limits.ts';
-import { clusterDraft, now, World } from './helpers.ts';
+import { now, World } from './helpers.ts';
 
 function build() {
   const world = new World();
@@ -62,5 +62,4 @@ test('keys have a bound, and need managers that know of them', () => {
   expect(() => run('secret.create', make(limits.idempotencyKeyLengthMax + 1))).toThrow(
     `may have ${limits.idempotencyKeyLengthMax} characters`,
   );
-  expect(() => build(5).run('secret.create', make(1))).toThrow('idempotency keys need');
 });

@@ -3,7 +3,7 @@ import { withNodeFields } from '../../../../domain/assign/node-fields.ts';
 import { limits } from '../../../../domain/limits.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import { range } from '../../../support/tier.ts';
-import { clusterDraft, taskDraft, World } from './helpers.ts';
+import { taskDraft, World } from './helpers.ts';
 
 const newWorld = (): World => new World();
 const login = { username: 'ci', auth: 'e30=' };

@@ -5,7 +5,7 @@ import { checkPortConflicts } from '../../../../domain/commands/port-conflicts.t
 import { limits } from '../../../../domain/limits.ts';
 import { convertServiceSpec } from '../../../../domain/spec/service.ts';
 import { body, fault, faultOf, options } from '../spec/helpers.ts';
-import { clusterDraft, now, World } from './helpers.ts';
+import { now, World } from './helpers.ts';
 
 const web = body();
 const labelled = (n: string) => body({}, {}, { Labels: { n } });

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { clusterDraft, taskDraft, World } from './helpers.ts';
+import { taskDraft, World } from './helpers.ts';
 
 const AccessMode = { MountVolume: {} };
 const body = (cluster: object = {}, more: object = {}) => ({

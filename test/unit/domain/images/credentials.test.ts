@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { withNodeFields } from '../../../../domain/assign/node-fields.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import { rollbackSpecOf } from '../../../../domain/orchestrate/gates.ts';
-import { clusterDraft, taskDraft, World } from '../commands/helpers.ts';
+import { taskDraft, World } from '../commands/helpers.ts';
 import { body } from '../spec/helpers.ts';
 
 const anonymous = btoa('{"serveraddress":"a.example"}');

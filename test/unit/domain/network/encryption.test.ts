@@ -11,7 +11,7 @@ import {
 } from '../../../../domain/network/tunnel-checks.ts';
 import { encryptionProblems } from '../../../../domain/problems/encryption.ts';
 import { clusterOf, type World } from '../orchestrate/world.ts';
-import { describeNode, publish, withProxy } from '../proxy/world.ts';
+import { publish, withProxy } from '../proxy/world.ts';
 import { aNetwork } from './state.ts';
 
 function encrypted(): World {

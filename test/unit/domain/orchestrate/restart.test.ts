@@ -1,6 +1,8 @@
 import { expect, test } from '@jest/globals';
+import { floorLevel, newestLevel } from '../../../../domain/format/levels.ts';
 import type { RestartPolicy } from '../../../../domain/model/spec.ts';
 import { planNode } from '../../../../domain/orchestrate/plan-node.ts';
+import { patchNode } from '../../../../domain/store/changes.ts';
 import { replicas, seconds, show, World } from './world.ts';
 
 const withPolicy = (RestartPolicy: RestartPolicy) => ({ task: { RestartPolicy } });
@@ -331,3 +333,16 @@ test('a replacement that no node took yet goes with a word when it is not wanted
     '1 pending/running app:2',
   ]);
 });
+
+test.each([floorLevel - 1, floorLevel, newestLevel])(
+  'a task that has done its work on a node of level %i does not run again',
+  (featureLevel) => {
+    const world = new World();
+    const description = { ...world.store.node('n1')!.description!, featureLevel };
+    world.apply([patchNode('n1', { description })]);
+    world.fate = () => ({ runsMs: 1_000, ends: 'complete' });
+    world.create('web', { Labels: { 'natswarm.restart': 'unless-done' } });
+    world.run(60_000);
+    expect(world.tasks('web').map(({ status }) => status.state)).toEqual(['complete']);
+  },
+);

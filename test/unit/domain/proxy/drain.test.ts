@@ -8,7 +8,7 @@ import { sitesOf } from '../../../../domain/proxy/sites.ts';
 import { type Connection, isProbe, StreamSorter } from '../../../../domain/proxy/streams.ts';
 import { replicas, type World } from '../orchestrate/world.ts';
 import { service, Shop } from '../stacks/world.ts';
-import { certify, http, publish, serve, withProxy } from './world.ts';
+import { certify, describeNode, http, publish, serve, withProxy } from './world.ts';
 
 const host = 'a.example';
 

@@ -11,7 +11,7 @@ import { proxyTasks } from '../../../../domain/proxy/checks.ts';
 import { isWanted } from '../../../../domain/task-state.ts';
 import { proxyServiceOf } from '../../../../domain/store/lookups.ts';
 import { replicas, type World } from '../orchestrate/world.ts';
-import { certify, describeNode, listen, publish, serve, withProxy } from './world.ts';
+import { certify, listen, publish, serve, withProxy } from './world.ts';
 
 type Response = Omit<PortResponse, 'port'>;
 const newest = (world: World): Task => world.tasks('web').at(-1) as Task;
@@ -80,22 +80,16 @@ test.each<[Response | undefined, boolean]>([
   expect(sitesOf(world.store)[0]?.routes[0]?.backends).toHaveLength(mustWait ? 1 : 2);
 });
 
-test.each<[string, (world: World) => unknown]>([
-  ['disabled', (world) => world.send('proxy.disable', {})],
-  ['of an earlier version', (world) => describeNode(world, 'n1', 23)],
-])(
-  'while the proxy is %s, an update does not wait for a task that only a proxy could ask',
-  (_, change) => {
-    const world = running({ state: 'given' });
-    change(world);
-    world.run(1_000);
-    addNewVersion(world);
-    expect(respond(world, { state: 'unknown' }).mustWait).toBe(false);
-    expect(respond(world, { state: 'unconfirmed' }).mustWait).toBe(false);
-    // it may ignore other senders
-    expect(respond(world, { state: 'awaited' }).mustWait).toBe(false);
-  },
-);
+test('while the proxy is disabled, an update does not wait for a task that only a proxy could ask', () => {
+  const world = running({ state: 'given' });
+  world.send('proxy.disable', {});
+  world.run(1_000);
+  addNewVersion(world);
+  expect(respond(world, { state: 'unknown' }).mustWait).toBe(false);
+  expect(respond(world, { state: 'unconfirmed' }).mustWait).toBe(false);
+  // it may ignore other senders
+  expect(respond(world, { state: 'awaited' }).mustWait).toBe(false);
+});
 
 test.each(['awaited', 'overdue'] as const)(
   'while the proxy is disabled, a task that is %s neither holds nor fails its release',

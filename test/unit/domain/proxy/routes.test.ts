@@ -10,7 +10,7 @@ import { checkHttpLabels, httpRoutesOf } from '../../../../domain/spec/http-labe
 import { proxyServiceOf } from '../../../../domain/store/lookups.ts';
 import { range } from '../../../support/tier.ts';
 import { clusterOf, replicas, type World } from '../orchestrate/world.ts';
-import { describeNode, http, publish, serve, withProxy } from './world.ts';
+import { http, publish, serve, withProxy } from './world.ts';
 
 const host = 'a.example';
 const networksOf = (world: World, id: string) =>

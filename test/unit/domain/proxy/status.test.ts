@@ -10,7 +10,7 @@ import { problems } from '../../../../domain/problems/problems.ts';
 import { proxyServiceOf } from '../../../../domain/store/lookups.ts';
 import { range } from '../../../support/tier.ts';
 import { replicas, type World } from '../orchestrate/world.ts';
-import { certify, describeNode, http, publish, serve, withProxy } from './world.ts';
+import { certify, http, publish, serve, withProxy } from './world.ts';
 
 const host = 'a.example';
 const domainOf = (world: World) => domainsOf(world.store, world.now)[0];

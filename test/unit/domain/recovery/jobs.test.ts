@@ -131,6 +131,17 @@ describe('managed jobs', () => {
     expect(() => world.run('home.backup', { id: 'a', method: 'stop' })).toThrow('also backs up b');
   });
 
+  test.each([{}, { method: 'pause' }, { method: 'live' }, { method: 'stop', newHistory: true }])(
+    'a backup with %j is refused while its node is down',
+    (settings) => {
+      const world = new RecoveryWorld();
+      world.serve('db', [volume('a')], 'n2');
+      world.setDown('n2');
+      const backup = { id: 'a', secret: 'restic', ...settings };
+      expect(() => world.run('home.backup', backup)).toThrow('node h2 is not ready');
+    },
+  );
+
   test('no job shortens the retention that a label or another job has set', () => {
     const world = new RecoveryWorld();
     world.serve('db', [

@@ -10,8 +10,9 @@ import { planRecoveryJobs } from '../../../../domain/recovery/jobs.ts';
 import { recoveryStatus } from '../../../../domain/problems/recovery-status.ts';
 import { VolumeLabels } from '../../../../domain/recovery/volume-settings.ts';
 import { backupPlanOf, volumesSavedBy } from '../../../../domain/spec/backup-labels.ts';
+import { patchNode } from '../../../../domain/store/changes.ts';
 import { putHome } from '../../../../domain/volumes/copies.ts';
-import { clusterDraft, nodeDraft, now, taskDraft, World } from '../commands/helpers.ts';
+import { nodeDraft, now, taskDraft, World } from '../commands/helpers.ts';
 
 export const restic =
   'RESTIC_REPOSITORY=s3:https://s3.example.org/b\nRESTIC_PASSWORD=p\nAWS_ACCESS_KEY_ID=a\n';
@@ -47,6 +48,10 @@ export class RecoveryWorld extends World {
       },
     });
     this.apply([{ op: 'put', kind: 'node', object }]);
+  }
+
+  setDown(id: string): void {
+    this.apply([patchNode(id, { status: { state: 'down', message: '', addr: '' } })]);
   }
 
   /** A service whose named volumes have data on that node. */

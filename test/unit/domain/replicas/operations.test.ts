@@ -5,7 +5,6 @@ import { obstacleOn, quorumStatusOf, warningsOn } from '../../../../domain/maint
 import type { Task } from '../../../../domain/model/objects.ts';
 import { problems } from '../../../../domain/problems/problems.ts';
 import { Balance } from '../../../../domain/schedule/balance.ts';
-import { patchNode, patchOf } from '../../../../domain/store/changes.ts';
 import { nodeLossNote } from '../../../../domain/tracking/consequences.ts';
 import { advanceTransfer, type Transferred } from '../../../../domain/transfers/transfer.ts';
 import { putHome } from '../../../../domain/volumes/copies.ts';

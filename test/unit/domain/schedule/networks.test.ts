@@ -43,7 +43,7 @@ test.each([
 test('a node that gets its place on the ingress network gets the tasks that waited', () => {
   const cluster = new Cluster();
   cluster.apply([network('ingress', { Ingress: true })]);
-  cluster.node('a', { description: able });
+  cluster.node('a');
   const id = cluster.task('s', { addresses: [{ networkId: 'ingress', address: '10.0.1.2' }] });
   cluster.pass();
   expect(cluster.nodeOf(id)).toBe('');

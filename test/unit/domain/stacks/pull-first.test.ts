@@ -4,7 +4,6 @@ import type { FetchReport, Release, ReleaseRequest } from '../../../../domain/mo
 import { releaseProblems } from '../../../../domain/problems/releases.ts';
 import { fetchingOf, listedOf } from '../../../../domain/stacks/history.ts';
 import { serviceStandings } from '../../../../domain/stacks/standing.ts';
-import { patchOf } from '../../../../domain/store/changes.ts';
 import { range } from '../../../support/tier.ts';
 import { replicas } from '../orchestrate/world.ts';
 import { usualRegistry } from './fetches.ts';

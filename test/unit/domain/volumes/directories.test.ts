@@ -217,12 +217,16 @@ describe('recovery', () => {
     const world = upgraded('/srv/data');
     const both = [first, { text: expect.stringContaining('run "natswarm recovery enable"') }];
     expect(alertsOf(world)).toMatchObject(both as object[]);
-    world.addNode(2, 'worker', {}, 23);
     world.enable();
-    expect(alertsOf(world)).toContainEqual(first);
-    world.addNode(2, 'worker');
     expect(alertsOf(world)).toEqual([]);
     expect(alertsOf(upgraded('/srv/data=none'))).toEqual([]);
+  });
+
+  test('a backup is refused while its node is down, whatever the method', () => {
+    const world = pinnedWorld();
+    world.setDown('n2');
+    const backup = { id: directoryName('/srv/data'), secret: 'restic', method: 'stop' };
+    expect(() => world.run('home.backup', backup)).toThrow('node h2 is not ready');
   });
 
   test('only what a label excludes, or what is read from the system, counts as excluded', () => {

@@ -1,15 +1,15 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
-import { setMaxListeners } from 'node:events';
+import { once, setMaxListeners } from 'node:events';
 import { readFileSync } from 'node:fs';
-import type { ServerResponse } from 'node:http';
-import { createServer, type Server } from 'node:https';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { createServer, request, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import type { Blob } from '../../../../storage/images/blob.ts';
 import { digestOf } from '../../../../storage/images/manifest.ts';
 import { ImagePeers } from '../../../../storage/images/peers.ts';
 import type { ImageSource } from '../../../../domain/images/offer.ts';
-import { identity, Member } from './members.ts';
+import { identity, imageId, Member, ticket } from './members.ts';
 
 const members: Member[] = [];
 const servers: Server[] = [];
@@ -83,7 +83,7 @@ test('a node sends no faster than it may', async () => {
   expect(performance.now() - began).toBeGreaterThan(leastMs);
 });
 
-/** A member whose answers the test writes itself. Like an earlier version, it shows only which pieces of 4 MiB it has. */
+/** A member whose answers the test writes itself. As for a layer of many GB, it shows only which pieces of 4 MiB it has. */
 async function liar(answer: (res: ServerResponse, range: string) => void): Promise<ImageSource> {
   const { tls } = identity('liar');
   const server = createServer({ ...tls(), requestCert: true }, (req, res) => {
@@ -95,14 +95,24 @@ async function liar(answer: (res: ServerResponse, range: string) => void): Promi
   return member('liar').source((server.address() as AddressInfo).port);
 }
 
-test('a node of an earlier version gives its pieces, too', async () => {
-  const earlier = await liar((res, range) => {
+test('a node that lists only chunks gives its pieces, too', async () => {
+  const coarse = await liar((res, range) => {
     const [, first, last] = /^bytes=(\d+)-(\d+)$/.exec(range) ?? [];
     const part = bytes.subarray(Number(first), Number(last) + 1);
     res.writeHead(206, { 'content-length': part.length }).end(part);
   });
-  const { blob } = await fetched([earlier]);
+  const { blob } = await fetched([coarse]);
   expect(readFileSync(blob.file).equals(bytes)).toBe(true);
+});
+
+test('a node lists its chunks, because it omits the pieces of a layer of many GB', async () => {
+  const { port } = await member('n1').give(bytes);
+  const path = `/v2/${imageId.slice('sha256:'.length)}/blobs/${digestOf(bytes)}`;
+  const options = { ...identity('asker').tls(), checkServerIdentity: () => undefined };
+  const headers = { authorization: `Bearer ${ticket}` };
+  const head = request({ ...options, host: '127.0.0.1', port, method: 'HEAD', path, headers });
+  const [res] = (await once(head.end(), 'response')) as [IncomingMessage];
+  expect(res.resume().headers['natswarm-chunks']).toBe('111');
 });
 
 test('a node that sends without end is cut off, and the others send the part', async () => {

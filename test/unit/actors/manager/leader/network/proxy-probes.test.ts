@@ -5,7 +5,7 @@ import type { Task } from '../../../../../../domain/model/objects.ts';
 import { proxyAddressOf } from '../../../../../../domain/proxy/listeners.ts';
 import { proxyServiceOf } from '../../../../../../domain/store/lookups.ts';
 import { replicas } from '../../../../domain/orchestrate/world.ts';
-import { describeNode, listen, publish, serve, withProxy } from '../../../../domain/proxy/world.ts';
+import { listen, publish, serve, withProxy } from '../../../../domain/proxy/world.ts';
 
 function leaderWith(...replies: readonly object[]) {
   const world = withProxy();
@@ -36,13 +36,6 @@ test.each([true, false])(
     ]);
   },
 );
-
-test('a proxy of an earlier version is not asked', async () => {
-  const { world, sent, relay } = leaderWith({ ok: true, status: 404 });
-  describeNode(world, 'n1', 23);
-  await expect(relay()).rejects.toMatchObject({ code: 'Unavailable' });
-  expect(sent).toEqual([]);
-});
 
 test('the node is told to ask again while the proxy is starting', async () => {
   const { world, relay } = leaderWith({ ok: true, status: 0 });
