@@ -23,7 +23,7 @@ export interface AssignmentPart {
   readonly remove: readonly string[];
 }
 
-export interface OutboxInput {
+interface OutboxInput {
   readonly ids: readonly string[];
   /** Keys of templates that the node has from an earlier session. */
   readonly has: readonly string[];

@@ -113,7 +113,7 @@ describe('a daemon that stops', () => {
     expect(h.leader.stops).toBe(stops);
   });
 
-  test('waits no longer for a leader of an earlier version, which knows nothing of it', async () => {
+  test('waits no longer for a leader that does not take the notice', async () => {
     const h = buildAgent();
     h.leader.knowsStops = false;
     h.agent.start();

@@ -148,7 +148,7 @@ test('a log is not reopened when its pages are requested from different managers
 });
 
 test.each([
-  ['has stopped or is an older version', undefined],
+  ['has stopped', undefined],
   ['is silent', () => undefined],
   ['responds with an error', ({ reply }: BusMessage) => reply?.({ ok: false })],
 ])('another manager takes over if the one with the cursor %s', async (_, handler) => {

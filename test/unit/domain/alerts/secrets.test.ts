@@ -73,7 +73,7 @@ describe('warnings', () => {
 
   test.each([
     [key, undefined],
-    [`"${key}" # note`, [expect.stringContaining('SIGNING_KEY is ignored')]],
+    [`"${key}" # note`, undefined],
     [key.slice(6), [expect.stringContaining('whsec_')]],
   ])('a new target with the key %s has no lasting problem', (value, warnings) => {
     const swarm = swarmWith(hook(value));

@@ -44,7 +44,7 @@ test.each<[string, string, 'service' | 'container']>([
   ['natswarm.update.check', 'nowhere', 'service'],
   ['natswarm.volumes', 'some', 'service'],
   ['natswarm.restart', 'never', 'service'],
-  ['natswarm.backup.method', 'magic', 'container'],
+  ['natswarm.backup', 'magic', 'container'],
   ['natswarm.publish.bind-ports', 'x', 'service'],
   ['natswarm.directories', '/unmounted', 'service'],
   ['natswarm.publish.bind-host-ports', 'x', 'container'],

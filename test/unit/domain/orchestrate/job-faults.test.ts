@@ -266,7 +266,7 @@ describe('a pruned build', () => {
 
   test.each([
     ['is silent', new Error('timeout')],
-    ['is of an earlier version', { ok: false, error: { code: 'InvalidArgument', message: '' } }],
+    ['refuses the request', { ok: false, error: { code: 'InvalidArgument', message: '' } }],
     ['sends nonsense', { ok: true, hasBuild: 'no' }],
     ['is down', undefined],
   ])('is neither reported nor replaced while a node %s', async (_, response) => {

@@ -337,7 +337,7 @@ test('a probe whose host could add a header is refused', () => {
   expect(probeAskFrom({ taskId: 't', url: 'http://10.0.0.1/', route })).toBeUndefined();
 });
 
-test('nothing waits for a node of an earlier version, nor after a version that has never responded', () => {
+test('nothing waits for a task whose responses are not reported, nor after a version that has never responded', () => {
   const [old, mute] = [running({ state: 'given' }), running({ state: 'overdue' })];
   for (const world of [old, mute]) addNewVersion(world);
   expect(listen(old, newest(old), { open: [80] }).mustWait).toBe(false);

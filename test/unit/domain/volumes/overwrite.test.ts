@@ -10,7 +10,7 @@ test.each([
   expect(summaryText(parseSummary(`4096\t${seconds}\t/data\n`))).toBe(text);
 });
 
-test('under a leader of 0.3.0, the target still describes its own copy and how to keep it', () => {
+test('without facts about the source, the target still describes its own copy and how to keep it', () => {
   expect(occupiedTargetText('db', { bytes: 2_048, modifiedAt: 0 }, {})).toMatch(
     /2 KiB.*1970-01-01.*size unknown, age unknown.*volume adopt db --node NODE.*--overwrite/,
   );
