@@ -26,7 +26,7 @@ export interface Tenant {
   readonly kind: 'stateless' | 'pinned' | 'confined' | 'global';
 }
 
-export const isAllowedOn = ({ spec }: Pick<Service, 'spec'>, node: Node): boolean =>
+const isAllowedOn = ({ spec }: Pick<Service, 'spec'>, node: Node): boolean =>
   nodeMatches(parseConstraints(spec.TaskTemplate.Placement?.Constraints ?? []), node);
 
 /** By its constraints, even if it cannot run there now. */

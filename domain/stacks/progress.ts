@@ -90,7 +90,7 @@ export function progressOf(
     : { state: 'waiting', text: text + (cause || remark) };
 }
 
-export const mayHaveExited = (service: ApiService): boolean => {
+const mayHaveExited = (service: ApiService): boolean => {
   const { running, desired } = taskCounts(service);
   return !isJob(service.Spec) && canEnd(service.Spec) && running < desired;
 };
