@@ -7,10 +7,12 @@ import { isOlder } from '../../domain/requirements.ts';
 import { floorVersion } from '../../domain/version.ts';
 import { documents } from '../support/documents.ts';
 import { projectFiles, readProjectFile } from '../support/project-files.ts';
-import { latestRelease, recordedReleases, releases } from '../support/releases.ts';
+import { latestRelease, recordedReleases, type Release, releases } from '../support/releases.ts';
 
 test('the feature level does not rise under the version of a recorded release', () => {
-  const namesakes = recordedReleases.filter((release) => release.version === version);
+  const namesakes: readonly Release[] = recordedReleases.filter(
+    (release) => release.version === version,
+  );
   expect(namesakes.filter(({ level }) => level !== newestLevel)).toEqual([]);
 });
 

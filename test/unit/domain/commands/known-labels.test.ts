@@ -1,6 +1,5 @@
 import { expect, test } from '@jest/globals';
 import { nextRun } from '../../../../actors/manager/leader/next-run.ts';
-import { newestLevel } from '../../../../domain/format/levels.ts';
 import { clusterDefaults } from '../../../../domain/spec/cluster.ts';
 import { scheduleOf } from '../../../../domain/spec/schedule-labels.ts';
 import { updateWindowsOf } from '../../../../domain/spec/window-labels.ts';
@@ -10,8 +9,6 @@ import { nodeDraft, World } from './helpers.ts';
 const world = (): World => {
   const made = new World();
   made.ctx = { ...made.ctx, nextRun };
-  const fields = { featureLevel: newestLevel };
-  made.apply([{ op: 'patch', kind: 'cluster', id: made.cluster().id, fields }]);
   return made;
 };
 const job = { ReplicatedJob: {} };
@@ -39,6 +36,29 @@ test('so is one whose containers have a label that is wrong, or the service’s'
   expect(of('natswarm.device')).toContain('did you mean natswarm.devices?');
   expect(of('natswarm.outage.grace')).toMatch(/the service's: --label.*; or the cluster's/);
   expect(of('natswarm.schedule')).toContain("label natswarm.schedule is the service's: --label");
+});
+
+test.each<[string, string, 'service' | 'container']>([
+  ['natswarm.outage.grace', 'soon', 'service'],
+  ['natswarm.quorum', 'a b', 'service'],
+  ['natswarm.update.check', 'nowhere', 'service'],
+  ['natswarm.volumes', 'some', 'service'],
+  ['natswarm.restart', 'never', 'service'],
+  ['natswarm.backup', 'magic', 'container'],
+  ['natswarm.publish.bind-ports', 'x', 'service'],
+  ['natswarm.directories', '/unmounted', 'service'],
+  ['natswarm.publish.bind-host-ports', 'x', 'container'],
+  ['natswarm.tmpfs', 'relative', 'container'],
+  ['natswarm.secrets.env', '=', 'container'],
+  ['natswarm.scale.max', 'many', 'service'],
+  ['natswarm.client.allow', 'everything', 'service'],
+])('the value of %s=%s is refused, in a new service and in an update', (name, value, of) => {
+  const w = world();
+  const spec = of === 'service' ? labelled({ [name]: value }) : labelled({}, { [name]: value });
+  const refusal = faultOf(() => w.create(spec));
+  expect(refusal).toMatch(new RegExp(`^InvalidArgument: (label ${name}|the method of a backup)`));
+  const id = w.create(labelled({}));
+  expect(faultOf(() => w.update(id, spec))).toBe(refusal);
 });
 
 test('labels of others are theirs', () => {

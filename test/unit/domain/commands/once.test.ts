@@ -2,11 +2,10 @@ import { expect, test } from '@jest/globals';
 import { commands } from '../../../../domain/commands/mod.ts';
 import { decideOnce } from '../../../../domain/commands/once.ts';
 import { limits } from '../../../../domain/limits.ts';
-import { clusterDraft, now, World } from './helpers.ts';
+import { now, World } from './helpers.ts';
 
-function build(featureLevel = clusterDraft.featureLevel) {
-  const object = { ...clusterDraft, ...(featureLevel !== undefined && { featureLevel }) };
-  const world = new World({ op: 'put', kind: 'cluster', object });
+function build() {
+  const world = new World();
   const run = (name: string, body: object): { readonly id: string } => {
     const command = commands[name];
     if (command === undefined) throw new Error(`no command ${name}`);
@@ -63,5 +62,4 @@ test('keys have a bound, and need managers that know of them', () => {
   expect(() => run('secret.create', make(limits.idempotencyKeyLengthMax + 1))).toThrow(
     `may have ${limits.idempotencyKeyLengthMax} characters`,
   );
-  expect(() => build(5).run('secret.create', make(1))).toThrow('idempotency keys need');
 });

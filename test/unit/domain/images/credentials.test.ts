@@ -2,14 +2,14 @@ import { expect, test } from '@jest/globals';
 import { withNodeFields } from '../../../../domain/assign/node-fields.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import { rollbackSpecOf } from '../../../../domain/orchestrate/gates.ts';
-import { clusterDraft, taskDraft, World } from '../commands/helpers.ts';
+import { taskDraft, World } from '../commands/helpers.ts';
 import { body } from '../spec/helpers.ts';
 
 const anonymous = btoa('{"serveraddress":"a.example"}');
 
 /** A service that was created with the first image and credential, and updated with the others. */
 function after(steps: readonly string[], Labels = {}) {
-  const world = new World({ op: 'put', kind: 'cluster', object: clusterDraft });
+  const world = new World();
   const [first = '', ...updates] = steps;
   const parts = (step: string) => {
     const [Image, registryAuth] = step.split(' ');

@@ -10,8 +10,9 @@ import { planRecoveryJobs } from '../../../../domain/recovery/jobs.ts';
 import { recoveryStatus } from '../../../../domain/problems/recovery-status.ts';
 import { VolumeLabels } from '../../../../domain/recovery/volume-settings.ts';
 import { backupPlanOf, volumesSavedBy } from '../../../../domain/spec/backup-labels.ts';
+import { patchNode } from '../../../../domain/store/changes.ts';
 import { putHome } from '../../../../domain/volumes/copies.ts';
-import { clusterDraft, nodeDraft, now, taskDraft, World } from '../commands/helpers.ts';
+import { nodeDraft, now, taskDraft, World } from '../commands/helpers.ts';
 
 export const restic =
   'RESTIC_REPOSITORY=s3:https://s3.example.org/b\nRESTIC_PASSWORD=p\nAWS_ACCESS_KEY_ID=a\n';
@@ -27,31 +28,30 @@ export const volume = (Source: string, labels?: Labels, more: Partial<Mount> = {
 /** Three nodes, `h1` to `h3`, of which the first is a manager, and the secret `restic`. */
 export class RecoveryWorld extends World {
   constructor() {
-    super({ op: 'put', kind: 'cluster', object: clusterDraft });
+    super();
     this.ctx = { ...this.ctx, nextRun };
     for (const n of [1, 2, 3]) this.addNode(n, n === 1 ? 'manager' : 'worker');
     this.run('secret.create', { spec: { Name: 'restic', Data: btoa(restic) } });
   }
 
-  addNode(
-    n: number,
-    role: 'manager' | 'worker',
-    labels: Labels = {},
-    featureLevel = newestLevel,
-  ): void {
+  addNode(n: number, role: 'manager' | 'worker', labels: Labels = {}): void {
     const object = nodeDraft(`n${n}`, {
       role,
       spec: { Labels: labels, Role: role, Availability: 'active' },
       status: { state: 'ready', message: '', addr: `10.0.0.${n}` },
       description: {
         hostname: `h${n}`,
-        featureLevel,
+        featureLevel: newestLevel,
         platform: { architecture: 'x86_64', os: 'linux' },
         resources: { nanoCpus: 1e9, memoryBytes: 1e9 },
         engine: { version: '', labels: { disk: `d${n}` }, plugins: [] },
       },
     });
     this.apply([{ op: 'put', kind: 'node', object }]);
+  }
+
+  setDown(id: string): void {
+    this.apply([patchNode(id, { status: { state: 'down', message: '', addr: '' } })]);
   }
 
   /** A service whose named volumes have data on that node. */

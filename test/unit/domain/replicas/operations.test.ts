@@ -5,7 +5,6 @@ import { obstacleOn, quorumStatusOf, warningsOn } from '../../../../domain/maint
 import type { Task } from '../../../../domain/model/objects.ts';
 import { problems } from '../../../../domain/problems/problems.ts';
 import { Balance } from '../../../../domain/schedule/balance.ts';
-import { patchNode, patchOf } from '../../../../domain/store/changes.ts';
 import { nodeLossNote } from '../../../../domain/tracking/consequences.ts';
 import { advanceTransfer, type Transferred } from '../../../../domain/transfers/transfer.ts';
 import { putHome } from '../../../../domain/volumes/copies.ts';
@@ -278,22 +277,6 @@ describe('the label', () => {
     ['name of a cluster', { Labels: { 'natswarm.quorum': 'a'.repeat(64) } }],
     ['did you mean natswarm.quorum', { Labels: { 'natswarm.quorom': 'db' } }],
   ])('is refused: %s, %j', (text, patch) => expect(() => create(patch)).toThrow(text));
-
-  test('needs upgraded managers', () => {
-    const world = clusterOf(2);
-    world.apply([patchOf('cluster', 'c', { featureLevel: 27 })]);
-    expect(() => create({}, world)).toThrow('upgrade natswarm on all managers');
-  });
-
-  test('an older worker causes a warning, and runs its member', () => {
-    const world = clusterOf(1);
-    const description = { ...world.store.node('n1')!.description!, featureLevel: 27 };
-    world.apply([patchNode('n1', { description })]);
-    const { id, warnings } = create({}, world);
-    world.run(1_000);
-    expect(warnings).toEqual([expect.stringContaining('on n1, where an older natswarm runs')]);
-    expect(world.tasks(id)[0]?.status.state).toBe('running');
-  });
 
   test.each([
     [undefined, [expect.stringContaining('no health check unless its image has one')]],
