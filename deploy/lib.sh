@@ -8,6 +8,9 @@ NATSWARM_BIN=${NATSWARM_BIN:-/usr/local/lib/natswarm/bin}
 # This natswarm's release, and the highest feature level that it supports. The installer needs both before there is a Node.js or a build.
 OWN_VERSION=0.7.0
 OWN_LEVEL=29
+# The oldest release that it works beside, and that release's feature level.
+FLOOR_VERSION=0.6
+FLOOR_LEVEL=28
 NODE_MIN=20
 # The oldest release that still gets security fixes.
 NODE_SUPPORTED=22
@@ -152,16 +155,25 @@ engine_obstacle() {
     say "Docker $DOCKER_MIN is required${found:+ (found: $found)}, but conflicts with installed packages. Run \"apt-get remove ${conflicts[*]}\" on the server, which stops its containers but keeps their images and volumes, and try again"
 }
 
-# Prints why this natswarm cannot read the node's state, with the remedy. It reads the manager's level.json, because the daemon may be
-# stopped, locked or removed. Every version reads the state of a worker, and that of a 0.1 manager, which has no such file.
-state_obstacle() {
-  local dir level writer
+# Prints the state directory of a swarm's node, and nothing on another machine.
+state_dir() {
+  local dir
   # The daemon writes state-dir at its start if its state is elsewhere. The state may have been moved back since.
   for dir in "${NATSWARM_STATE_DIR:-}" "$(cat /var/lib/natswarm/state-dir 2>/dev/null)" /var/lib/natswarm; do
-    [ -z "$dir" ] || [ ! -e "$dir/node.json" ] || break
+    if [ -n "$dir" ] && [ -e "$dir/node.json" ]; then printf '%s\n' "$dir" && return; fi
   done
-  [ -e "$dir/node.json" ] && [ -e "$dir/level.json" ] || return 0
-  level=$(sed -n 's/.*"featureLevel": *\([0-9]*\).*/\1/p' "$dir/level.json")
+}
+
+# recorded_level DIR: the swarm's feature level. It is read from a file, because the daemon may be stopped, locked or removed.
+# Workers and the managers of 0.1 have no such file.
+recorded_level() { sed -n 's/.*"featureLevel": *\([0-9]*\).*/\1/p' "$1/level.json" 2>/dev/null || true; }
+
+# Prints why this natswarm cannot read the node's state, with the remedy.
+state_obstacle() {
+  local dir level writer
+  dir=$(state_dir)
+  [ -n "$dir" ] && [ -e "$dir/level.json" ] || return 0
+  level=$(recorded_level "$dir")
   writer=$(sed -n 's/.*"version": *"\([^"]*\)".*/\1/p' "$dir/level.json")
   [ "${level:-0}" -le "$OWN_LEVEL" ] ||
     printf '%s\n' "natswarm $OWN_VERSION cannot read the state in $dir: natswarm $writer wrote it at feature level $level, and this build supports level $OWN_LEVEL at most. Install $writer or a later version"
@@ -171,6 +183,31 @@ need_readable_state() {
   local obstacle
   obstacle=$(state_obstacle)
   [ -z "$obstacle" ] || die "$obstacle. To go back anyway, see docs/upgrades.md#downgrades"
+}
+
+# Whether the natswarm that is installed now is too old to work beside this one. The PATH of apt lacks /usr/local/bin.
+is_installed_outdated() {
+  local found
+  found=$(PATH=/usr/local/bin:$PATH version_of natswarm --version)
+  [ -n "$found" ] && ! at_least "$found" "$FLOOR_VERSION"
+}
+
+# Only a warning: a refusal would leave no way to upgrade managers that are stopped.
+warn_of_outdated_swarm() {
+  local dir level
+  dir=$(state_dir)
+  [ -n "$dir" ] || return 0
+  level=$(recorded_level "$dir")
+  if grep -qs '"role": *"worker"' "$dir/node.json"; then
+    ! is_installed_outdated || printf '%s\n' \
+      "warning: this worker ran natswarm before $FLOOR_VERSION, and $OWN_VERSION does not work beside those versions. If the managers still run one, this node may get no tasks until they are upgraded. Containers keep running." \
+      'warning: upgrade all other nodes now, managers first, with "natswarm node upgrade" or by hand. See docs/upgrades.md#version-skew' >&2
+  elif [ "${level:-0}" -lt "$FLOOR_LEVEL" ] || is_installed_outdated; then
+    printf '%s\n' \
+      "warning: this swarm has nodes with natswarm before $FLOOR_VERSION, and $OWN_VERSION does not work beside those versions. This manager refuses changes until an upgraded manager leads, which needs a majority of upgraded managers." \
+      'warning: from then on, older managers stop serving, and older workers are shown as Down and get no tasks. Containers keep running.' \
+      'warning: upgrade all other nodes now, managers first, with "natswarm node upgrade" or by hand. See docs/upgrades.md#version-skew' >&2
+  fi
 }
 
 # Prints the rules in DOCKER-USER that can block packets, but follow an ACCEPT rule of natswarm 0.4 or earlier. This version puts them in force.

@@ -4,9 +4,10 @@ import { errorText } from '../../domain/errors.ts';
 import { hasReason } from '../../domain/fault-reasons.ts';
 import { levelBefore } from '../../domain/format/levels.ts';
 import { counted } from '../../domain/words.ts';
-import { findHost } from '../../client/ask-daemon.ts';
+import { findHost, withVersionCheck } from '../../client/ask-daemon.ts';
 import { type Ask, callsOver, Client } from '../../client/client.ts';
 import { userMessage } from '../../client/user-message.ts';
+import { UnsupportedDaemon } from '../../client/version-check.ts';
 import { switchEncryption } from './encryption.ts';
 import { prepareContext } from './context.ts';
 import { installObstacle } from './facts.ts';
@@ -139,17 +140,19 @@ async function currentSwarm(flag: string | undefined): Promise<Target> {
     await recordHost(host, members, manager);
     return { manager, members };
   } catch (error) {
-    throw new Error(
-      `${userMessage(error)}\nSelect a manager with --host or --context, or create a swarm with --init.`,
-      { cause: error },
-    );
+    const advice =
+      error instanceof UnsupportedDaemon
+        ? unchanged
+        : 'Select a manager with --host or --context, or create a swarm with --init.';
+    throw new Error(`${userMessage(error)}\n${advice}`, { cause: error });
   }
 }
 
 async function swarmOf(founder: Server): Promise<Target> {
   const { ask: manager, facts } = founder;
   try {
-    return { manager, members: facts.nodeId === undefined ? [] : await membersAt(manager) };
+    if (facts.nodeId === undefined) return { manager, members: [] };
+    return { manager, members: await membersAt(new Client(withVersionCheck(founder.host)).ask) };
   } catch (error) {
     const obstacle = facts.stateObstacle ? installObstacle(facts, version) : undefined;
     throw founder.failure(obstacle ?? `it is already in a swarm: ${errorText(error)}`, unchanged);

@@ -23,6 +23,7 @@ echo "os=\${ID:-$(uname -s)}"
 echo "release=$VERSION_ID"
 echo "cpu=$(uname -m)"
 [ ! -d /run/systemd/system ] || echo init=systemd
+! systemctl --quiet is-active natswarm.socket natswarm.service || echo service=active
 [ ! -e /usr/lib/natswarm ] || echo "package=$(/usr/bin/natswarm --version)"
 state=$(cat /var/lib/natswarm/state-dir 2>/dev/null || echo /var/lib/natswarm)
 # after an ext4 error, "test -w" may still succeed, so a file is opened for writing
@@ -45,6 +46,8 @@ export interface Facts {
   readonly release?: string;
   readonly cpu?: string;
   readonly init?: string;
+  /** Set if natswarm's service or socket unit is active. */
+  readonly service?: string;
   /** The version of natswarm's Debian package. */
   readonly package?: string;
   /** Who serves Docker's socket: `engine` or `natswarm`. Absent without an engine. */
@@ -108,4 +111,11 @@ export function installObstacle(facts: Facts, version: string): string | undefin
   if (facts.dockerSwarm !== undefined)
     return 'its Docker Engine is in a Docker Swarm. Use "natswarm migrate", or run "docker swarm leave" there';
   return (facts.package === undefined && facts.engineObstacle) || undefined;
+}
+
+/** Why a node's server cannot be upgraded to this version, with the remedy. */
+export function upgradeObstacle(facts: Facts, version: string): string | undefined {
+  const runsWithoutSystemd = facts.swarmState !== undefined && facts.service === undefined;
+  if (!runsWithoutSystemd) return installObstacle(facts, version);
+  return `its daemon runs in a container, or was started by hand. Replace it there with natswarm ${version}`;
 }

@@ -2,6 +2,7 @@ import { errorText } from '../../domain/errors.ts';
 import { levelText, newestLevel } from '../../domain/format/levels.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { isOlder } from '../../domain/requirements.ts';
+import { floorVersion } from '../../domain/version.ts';
 import { printable, type SshAddress, sshAddress } from '../../client/ssh-address.ts';
 
 /** A node's SSH destination. Workers cannot set node labels. Older managers would reject a name that starts with `natswarm.`. */
@@ -32,6 +33,10 @@ export const runsVersion = (node: Member, version: string): boolean =>
 /** The numbers of a version, without its commit. Nodes of the first builds report no version. */
 const numberOf = (version: string): string => /^\d+\.\d+\.\d+/.exec(version)?.[0] ?? '0';
 
+/** Whether the node is below the floor. Docker's API shows a node's version, but not its level. */
+export const isOutdated = (node: Member): boolean =>
+  isOlder(numberOf(versionOf(node)), floorVersion);
+
 /** Why installing `version` on the node would be a downgrade, with the remedy. Builds of one release are not ordered. */
 export function downgradeObstacle(node: Member, version: string): string | undefined {
   const running = numberOf(versionOf(node));
@@ -61,6 +66,13 @@ export function serverAddress(destination: string): SshAddress {
 export const labelCommand = ({ ID }: Member): string =>
   `docker node update --label-add ${destinationLabel}=USER@HOST ${ID}`;
 
+/** Throws if the node has no valid SSH destination. */
+export function addressOf(node: Member): SshAddress {
+  const destination = node.Spec.Labels?.[destinationLabel];
+  if (!destination) throw new Error(`no SSH destination; run: ${labelCommand(node)}`);
+  return serverAddress(destination);
+}
+
 function named(nodes: readonly Member[], name: string): Member {
   const byId = nodes.find(({ ID }) => ID === name);
   const [node, other] = byId ? [byId] : nodes.filter((one) => nameOfMember(one) === name);
@@ -71,7 +83,7 @@ function named(nodes: readonly Member[], name: string): Member {
 }
 
 /** Managers first, because workers may be older than managers: unreachable ones, then followers, then the leader. */
-function rank(node: Member): number {
+export function rank(node: Member): number {
   if (node.ManagerStatus === undefined) return 3;
   // a leader whose replica is stalled is unreachable too
   if (!isReachable(node)) return 0;
@@ -105,9 +117,7 @@ export function stepsFor(
     .flatMap((node) => {
       try {
         check?.(node);
-        const destination = node.Spec.Labels?.[destinationLabel];
-        if (!destination) throw new Error(`no SSH destination; run: ${labelCommand(node)}`);
-        return { node, address: serverAddress(destination) };
+        return { node, address: addressOf(node) };
       } catch (error) {
         problems.push(`${nameOfMember(node)}: ${errorText(error)}`);
         return [];

@@ -25,28 +25,41 @@ export interface Reaching {
   readonly obstacleOn?: (server: Server) => string | undefined;
 }
 
-/** Connects to the servers of all nodes, and checks that each is the node that it should be. */
+export type Reached = readonly [Server, Member];
+
+/** Connects to the servers of all nodes. Throws at the first one that cannot be reached, or has an obstacle. */
 export async function reachAll(
   steps: readonly Step[],
-  { manager, trust, unchanged, obstacleOn }: Reaching,
-): Promise<readonly (readonly [Server, Member])[]> {
-  const trusted = trust.map((destination) => destinationOf(serverAddress(destination)));
-  const checked: (readonly [Server, Member])[] = [];
-  for (const { node, address } of steps) {
-    const remedy = localRemedy(node);
-    if (remedy !== undefined) progress(`Warning: ${remedy}`);
-    const { server, isTrusted } = await connect(node, address, trusted).catch((error: unknown) => {
+  reaching: Reaching,
+): Promise<readonly Reached[]> {
+  const { unchanged, obstacleOn } = reaching;
+  const checked: Reached[] = [];
+  for (const step of steps) {
+    const server = await reach(step, reaching).catch((error: unknown) => {
       throw new Error(`${userMessage(error)}\n${unchanged}`);
     });
-    const obstacle =
-      server.facts.nodeId === node.ID
-        ? obstacleOn?.(server)
-        : `this server is not node ${nameOfMember(node)}; run: ${labelCommand(node)}`;
+    const obstacle = obstacleOn?.(server);
     if (obstacle !== undefined) throw server.failure(obstacle, unchanged);
-    if (isTrusted) await record(server.name, node, manager);
-    checked.push([server, node]);
+    checked.push([server, step.node]);
   }
   return checked;
+}
+
+/** Connects to a node's server, and checks that it is that node. */
+export async function reach(
+  { node, address }: Step,
+  { manager, trust }: Pick<Reaching, 'manager' | 'trust'>,
+): Promise<Server> {
+  const remedy = localRemedy(node);
+  if (remedy !== undefined) progress(`Warning: ${remedy}`);
+  const trusted = trust.map((destination) => destinationOf(serverAddress(destination)));
+  const { server, isTrusted } = await connect(node, address, trusted);
+  if (server.facts.nodeId !== node.ID)
+    throw new Error(
+      `${server.name}: this server is not node ${nameOfMember(node)}; run: ${labelCommand(node)}`,
+    );
+  if (isTrusted) await record(server.name, node, manager);
+  return server;
 }
 
 /**
@@ -95,9 +108,12 @@ export async function beforeRestart(
     server.say(
       'with fewer than 3 managers, the API pauses during the restart; containers keep running',
     );
-  // read from the server itself, so that a wrong destination cannot obtain it
-  return server.ask<object>('GET', '/swarm/unlockkey').catch(() => undefined);
+  return unlockKeyOf(server);
 }
+
+/** The key is read from the server itself, so that a wrong destination cannot obtain it. Only a serving manager has it. */
+export const unlockKeyOf = (server: Server): Promise<object | undefined> =>
+  server.ask<object>('GET', '/swarm/unlockkey').catch(() => undefined);
 
 export async function unlock(server: Server, key: object | undefined): Promise<void> {
   if ((await server.swarm()).LocalNodeState !== 'locked') return;

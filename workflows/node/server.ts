@@ -16,7 +16,10 @@ import { type Start, throughSudo } from './sudo.ts';
 const installLog = '/var/log/natswarm-install.log';
 export const installLock = '/run/natswarm-install.lock';
 
-/** `tee -p` lets the installer finish if the connection is lost; the next attempt waits for its lock. */
+/**
+ * `tee -p` lets the installer finish if the connection is lost; the next attempt waits for its lock.
+ * The command itself reports the nodes that are too old, so the installer need not.
+ */
 const installScript = `
 set -eo pipefail
 umask 022
@@ -24,7 +27,7 @@ dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 tar -xzmf - -C "$dir"
 flock -n ${installLock} true || echo '==> waiting for an earlier installation, which continues even if its command was interrupted'
-flock -o ${installLock} bash "$dir/deploy/install" --copy 2>&1 | tee -pa ${installLog}`;
+SWARM_IS_CHECKED=1 flock -o ${installLock} bash "$dir/deploy/install" --copy 2>&1 | tee -pa ${installLog}`;
 
 const startPackageScript = 'systemctl --quiet enable natswarm && systemctl restart natswarm';
 

@@ -10,11 +10,13 @@ import { type Ask, Client } from '../../client/client.ts';
 import { isConfirmed } from '../../client/confirm.ts';
 import { progress } from '../../client/progress.ts';
 import { printable } from '../../client/ssh-address.ts';
-import { installObstacle } from './facts.ts';
-import { type Member, planUpgrade, runsVersion } from './members.ts';
-import { beforeRestart, reachAll, unlock } from './reach.ts';
+import { isManager, skippedWarning } from './floor.ts';
+import { membersAt } from './join.ts';
+import { type Member, nameOfMember, rank, runsVersion } from './members.ts';
+import { beforeRestart, type Reached, unlock, unlockKeyOf } from './reach.ts';
 import { warnOfUnrecordedManagers } from './record.ts';
 import type { Server } from './server.ts';
+import { upgradeScope } from './upgrade-scope.ts';
 import { untilReady } from './wait.ts';
 
 export interface UpgradeOptions {
@@ -28,27 +30,20 @@ export interface UpgradeOptions {
 /** `natswarm node upgrade`. */
 export async function upgradeNodes(
   names: readonly string[],
-  { force = false, host, reinstall, trust = [], verbose = false }: UpgradeOptions,
+  { force = false, host, reinstall = false, trust = [], verbose = false }: UpgradeOptions,
 ): Promise<string> {
   const manager = new Client(await findHostOfAnyVersion(host)).ask;
-  const nodes = await manager<readonly Member[]>('GET', '/nodes');
-  const steps = planUpgrade(nodes, names, version, reinstall);
-  if (steps.length === 0) return `Nothing to upgrade: already running natswarm ${version}.`;
-  const unchanged = 'No node was upgraded. To skip a node, list the others as arguments.';
-  const obstacleOn = ({ facts }: Server): string | undefined => installObstacle(facts, version);
-  const checked = await reachAll(steps, { manager, trust, unchanged, obstacleOn });
-  const servers = checked.map(([server]) => server);
+  const nodes = await membersAt(manager);
+  const { reached, skipped } = await upgradeScope(nodes, { names, reinstall, trust }, manager);
+  if (reached.length === 0) return `Nothing to upgrade: already running natswarm ${version}.`;
+  for (const line of skippedWarning(skipped)) progress(line);
+  const servers = reached.map(([server]) => server);
   await confirmDormantRules(servers, manager, force);
-  const total = counted(steps.length, 'node');
-  for (const [done, [server, node]] of checked.entries())
-    await upgrade(server, node, manager, verbose).catch((error: unknown) => {
-      throw server.failure(
-        error,
-        `Stopped after upgrading ${done} of ${total}. Run the command again to continue.`,
-      );
-    });
+  await upgradeInTurn(reached, manager, verbose);
   warnOfUnrecordedManagers(nodes);
-  return `Upgraded ${total} to natswarm ${version}.`;
+  const done = `Upgraded ${counted(reached.length, 'node')} to natswarm ${version}.`;
+  const left = skipped.map(({ node }) => nameOfMember(node)).join(', ');
+  return left === '' ? done : `${done} Still to be upgraded: ${left}.`;
 }
 
 /** Lists the firewall rules that the upgrade would put in force, and throws unless the user accepts that. */
@@ -71,15 +66,59 @@ async function confirmDormantRules(
     throw new Error('the firewall change was not confirmed. No node was upgraded.');
 }
 
-async function upgrade(
-  server: Server,
-  node: Member,
-  manager: Ask,
+/**
+ * When an upgraded manager takes the lead, the outdated ones stop serving. So their unlock keys are read first, any manager may answer
+ * in place of the selected one, and the order is decided anew before each node.
+ */
+async function upgradeInTurn(
+  reached: readonly Reached[],
+  selected: Ask,
   isVerbose: boolean,
 ): Promise<void> {
-  const key = await beforeRestart(server, node, manager);
-  await server.install(isVerbose);
-  await unlock(server, key);
-  await untilReady(server, manager, (one) => one.ID === node.ID && runsVersion(one, version));
-  server.say('upgraded and ready');
+  const managers = reached.flatMap(([server, node]) => (isManager(node) ? [server] : []));
+  const swarm = withFallbacks(selected, managers);
+  const keys = new Map<Server, object | undefined>();
+  for (const server of managers) keys.set(server, await unlockKeyOf(server));
+  const pending = new Set(reached);
+  while (pending.size > 0) {
+    // the quorum check reports it if no manager responds
+    const next = firstDue([...pending], await membersAt(swarm).catch(() => []));
+    const [server, node] = next;
+    try {
+      const key = (await beforeRestart(server, node, swarm)) ?? keys.get(server);
+      await server.install(isVerbose);
+      await unlock(server, key);
+      await untilReady(server, swarm, (one) => one.ID === node.ID && runsVersion(one, version));
+    } catch (error) {
+      const count = `${reached.length - pending.size} of ${counted(reached.length, 'node')}`;
+      throw server.failure(
+        error,
+        `Stopped after upgrading ${count}. Run the command again to continue.`,
+      );
+    }
+    server.say('upgraded and ready');
+    pending.delete(next);
+  }
 }
+
+/** Returns the pending node that comes first by the nodes' current states. */
+function firstDue(pending: readonly Reached[], nodes: readonly Member[]): Reached {
+  const current = new Map(nodes.map((node) => [node.ID, node]));
+  const rankOf = ([, node]: Reached): number => rank(current.get(node.ID) ?? node);
+  return pending.reduce((first, one) => (rankOf(one) < rankOf(first) ? one : first));
+}
+
+/** Repeats a failed request on each of the servers, so it is only for reads. Rejects with the selected manager's error. */
+const withFallbacks =
+  (selected: Ask, servers: readonly Server[]): Ask =>
+  async <T>(method: string, path: string): Promise<T> => {
+    try {
+      return await selected<T>(method, path);
+    } catch (error) {
+      for (const { ask } of servers) {
+        const response = await ask<T>(method, path).catch(() => undefined);
+        if (response !== undefined) return response;
+      }
+      throw error;
+    }
+  };

@@ -1,0 +1,67 @@
+/**
+ * The rules for nodes that are older than the last release. Upgraded managers refuse such workers, and stop such managers as soon as one
+ * of them leads. So an upgrade takes along every outdated node that it can, and must leave a majority of working managers.
+ */
+import { majorityOf } from '../../domain/majority.ts';
+import { floorVersion } from '../../domain/version.ts';
+import { isOutdated, isReachable, type Member, nameOfMember } from './members.ts';
+
+/** An outdated node that the command cannot upgrade. */
+export interface Skipped {
+  readonly node: Member;
+  /** With the remedy. */
+  readonly reason: string;
+}
+
+export const isManager = ({ ManagerStatus }: Member): boolean => ManagerStatus !== undefined;
+
+/** A node whose state is unknown may be up. */
+export const isDown = ({ Status }: Member): boolean => Status.State === 'down';
+
+/** Whether an upgrade of these nodes would put this version and an outdated one on the two ends of a session. */
+export const crossesFloor = (nodes: readonly Member[], upgraded: readonly Member[]): boolean =>
+  upgraded.some(isManager) || (upgraded.length > 0 && nodes.filter(isManager).some(isOutdated));
+
+export const selectionRefusal = (omitted: readonly Member[]): string =>
+  `this version does not work beside natswarm before ${floorVersion}, so these nodes must be upgraded too: ${omitted.map(nameOfMember).join(', ')}. ` +
+  'Add them to the arguments, or run "natswarm node upgrade" without any. No node was upgraded.';
+
+export const skippedLines = (skipped: readonly Skipped[]): readonly string[] =>
+  skipped.map(({ node, reason }) => `  ${nameOfMember(node)}: ${reason}`);
+
+/** Why no upgraded manager could lead after an upgrade of these nodes, with the remedy. */
+export function majorityObstacle(
+  nodes: readonly Member[],
+  upgraded: readonly Member[],
+  skipped: readonly Skipped[],
+): string | undefined {
+  const managers = nodes.filter(isManager);
+  const outdated = skipped.filter(({ node }) => isManager(node));
+  const working = managers.filter(
+    (node) => upgraded.includes(node) || (!isOutdated(node) && isReachable(node)),
+  );
+  if (outdated.length === 0 || working.length >= majorityOf(managers.length)) return undefined;
+  return [
+    `no node was upgraded, because a majority of the managers must run natswarm ${floorVersion} or later, and these cannot be upgraded over SSH:`,
+    ...skippedLines(outdated),
+    'Upgrade them first (see docs/upgrades.md#rolling-upgrade), and run the command again.',
+  ].join('\n');
+}
+
+const consequences = {
+  worker:
+    'Until it is upgraded, such a worker is shown as Down and gets no tasks or updates. Its containers keep running.',
+  manager:
+    'Until it is upgraded, such a manager stops serving. If it leads, it continues, and the upgraded managers refuse changes. Its containers keep running.',
+} as const;
+
+/** The lines that name the skipped nodes, and what happens to them. */
+export function skippedWarning(skipped: readonly Skipped[]): readonly string[] {
+  if (skipped.length === 0) return [];
+  const roles = new Set(skipped.map(({ node }) => (isManager(node) ? 'manager' : 'worker')));
+  return [
+    `Warning: these nodes run natswarm before ${floorVersion}, and are not upgraded:`,
+    ...skippedLines(skipped),
+    ...Array.from(roles, (role) => consequences[role]),
+  ];
+}

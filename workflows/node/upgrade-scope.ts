@@ -1,0 +1,103 @@
+/** Finds the servers that `natswarm node upgrade` changes, before it changes any. */
+import type { Ask } from '../../client/client.ts';
+import { printable } from '../../client/ssh-address.ts';
+import { userMessage } from '../../client/user-message.ts';
+import { version } from '../../daemon/version.ts';
+import { errorText } from '../../domain/errors.ts';
+import { upgradeObstacle } from './facts.ts';
+import {
+  crossesFloor,
+  isDown,
+  majorityObstacle,
+  selectionRefusal,
+  type Skipped,
+  skippedLines,
+} from './floor.ts';
+import {
+  addressOf,
+  isOutdated,
+  type Member,
+  nameOfMember,
+  planUpgrade,
+  type Step,
+} from './members.ts';
+import { type Reached, reach, reachAll } from './reach.ts';
+import type { Server } from './server.ts';
+
+export interface Selection {
+  /** None selects all nodes. */
+  readonly names: readonly string[];
+  readonly reinstall: boolean;
+  readonly trust: readonly string[];
+}
+
+export interface UpgradeScope {
+  readonly reached: readonly Reached[];
+  readonly skipped: readonly Skipped[];
+}
+
+const unchanged = 'No node was upgraded. To skip a node, list the others as arguments.';
+
+const obstacleOn = ({ facts }: Server): string | undefined => upgradeObstacle(facts, version);
+
+/** Throws if a selected node cannot be upgraded, or if the selection breaks a rule of `floor.ts`. */
+export async function upgradeScope(
+  nodes: readonly Member[],
+  selection: Selection,
+  manager: Ask,
+): Promise<UpgradeScope> {
+  const { names, reinstall, trust } = selection;
+  const isAll = names.length === 0;
+  // an outdated node that is out of reach must not keep the rest of the swarm from its upgrade
+  const candidates = isAll ? nodes.filter((node) => !isOutdated(node)) : nodes;
+  const steps = planUpgrade(candidates, names, version, reinstall);
+  const planned = steps.map(({ node }) => node);
+  const required = await reachAll(steps, { manager, trust, unchanged, obstacleOn });
+  if (!isAll && !crossesFloor(nodes, planned)) return { reached: required, skipped: [] };
+
+  const others: Reached[] = [];
+  const skipped: Skipped[] = [];
+  for (const node of nodes.filter((one) => isOutdated(one) && !planned.includes(one))) {
+    const found = await examine(node, selection, manager);
+    if (typeof found === 'string') skipped.push({ node, reason: found });
+    else others.push([found, node]);
+  }
+  if (!isAll && others.length > 0) throw new Error(selectionRefusal(others.map(([, one]) => one)));
+  const reached = [...required, ...others];
+  if (reached.length === 0 && skipped.length > 0)
+    throw new Error(['no node was upgraded:', ...skippedLines(skipped)].join('\n'));
+  const upgraded = reached.map(([, node]) => node);
+  const obstacle = majorityObstacle(nodes, upgraded, skipped);
+  if (obstacle !== undefined) throw new Error(obstacle);
+  return { reached, skipped };
+}
+
+/** Resolves with the server of an outdated node that the user has not named, or with why it is skipped. */
+async function examine(
+  node: Member,
+  { names, trust }: Selection,
+  manager: Ask,
+): Promise<Server | string> {
+  const isAll = names.length === 0;
+  const later = `run "natswarm node upgrade ${nameOfMember(node)}"`;
+  const down = `it is down; when its server is up, ${later}`;
+  let step: Step;
+  try {
+    step = { node, address: addressOf(node) };
+  } catch (error) {
+    return errorText(error);
+  }
+  // A node that the managers refuse is down too, but its server responds.
+  if (isDown(node) && !isAll) return down;
+  try {
+    const server = await reach(step, { manager, trust });
+    const obstacle = obstacleOn(server);
+    return obstacle === undefined ? server : printable(obstacle);
+  } catch (error) {
+    // The node works, so the cause is probably a login that the user can repair.
+    if (isAll && !isDown(node))
+      throw new Error(`${userMessage(error)}\n${unchanged}`, { cause: error });
+    const cause = printable(userMessage(error).replaceAll('\n', ' '));
+    return isDown(node) ? `${down} (${cause})` : `${cause}; then ${later}`;
+  }
+}
