@@ -11,20 +11,13 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join, resolve } from 'node:path';
-import {
-  controllersLevel,
-  jobQueuesLevel,
-  jobResultsLevel,
-  jobTemplatesLevel,
-  newestLevel,
-  quorumLevel,
-} from '../../domain/format/levels.ts';
+import { newestLevel } from '../../domain/format/levels.ts';
 import { letIn } from '../support/bus-clients.ts';
 import { type Daemon, startDaemon } from '../support/daemon.ts';
 import { type Engine, loadImages, run, SLEEP, startEngine, until } from '../support/engine.ts';
 import { releasesOfTier } from '../support/extended.ts';
 import { freePort } from '../support/free-port.ts';
-import { latestRelease, recordedReleases, releases } from '../support/releases.ts';
+import { latestRelease, releases } from '../support/releases.ts';
 import { stateShown } from '../support/state-shown.ts';
 import { logOf, nodeIdOf } from '../support/swarm-hosts.ts';
 import { isFull } from '../support/tier.ts';
@@ -164,7 +157,9 @@ async function completesRelease(daemon: Daemon): Promise<void> {
 describe.each(isFull ? releasesOfTier(versions) : [latestRelease])('%s', (version) => {
   const file = (name: string): string => join(fixtures, version, name);
   const shown = JSON.parse(readFileSync(file('shown.json'), 'utf8')) as Shown;
-  const { level = 0 } = recordedReleases.find(({ commit }) => commit === version) ?? {};
+  /** Whether its state has what was first recorded with this release. */
+  const isFrom = (release: string): boolean =>
+    versions.indexOf(version) >= versions.indexOf(release);
 
   test('its state directory opens', async () => {
     const own = mkdtempSync(join(dir, 'state-'));
