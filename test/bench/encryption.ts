@@ -56,7 +56,7 @@ async function pauseOf(swarm: SwitchingSwarm, ...flags: readonly string[]): Prom
   return pauseMs;
 }
 
-/** The cost of `swarm encrypt` on three hosts that were upgraded from 0.4.0. Each round turns it on and off. */
+/** The cost of `swarm encrypt` on three hosts that were upgraded from the last release. Each round turns it on and off. */
 export async function bench(progress: (line: string) => void): Promise<Record<string, number>> {
   const swarm = await SwitchingSwarm.start(3);
   try {

@@ -1,29 +1,27 @@
 // Data that is not in a named volume stays with its service: anonymous volumes from an earlier release, and project directories.
 
-import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join as pathTo } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { newestLevel } from '../../domain/format/levels.ts';
 import type { Daemon } from '../support/daemon.ts';
 import { SLEEP, until } from '../support/engine.ts';
+import { HostVersions } from '../support/host-versions.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
-import { daemonOf, releasedProgram } from '../support/released-program.ts';
 import { join, logOf, nodeIdOf, said, untilManagers } from '../support/swarm-hosts.ts';
 import { shellIn } from '../support/volumes.ts';
 
 let hosts: Hosts;
 let one: Host;
 let two: Host;
-let released: readonly [Daemon, Daemon];
+let versions: HostVersions;
 
 beforeAll(async () => {
   hosts = await startHosts(2);
   [one, two] = [hosts.host(1), hosts.host(2)];
   await hosts.loadImage();
-  const entry = releasedProgram('dd4c27b6', hosts.dir);
-  released = [daemonOf(one, entry), daemonOf(two, entry)];
-  await Promise.all(released.map((daemon) => daemon.start(60_000)));
+  versions = new HostVersions('dd4c27b6', hosts.dir);
+  await Promise.all(hosts.all.map((host) => versions.startReleased(host)));
   await one.mustDocker('swarm', 'init', '--advertise-addr', one.ip, '--task-history-limit=1');
   await join(two, one, 'worker');
 });
@@ -31,12 +29,7 @@ afterAll(() => hosts?.down());
 
 let upgraded: Promise<void> | undefined;
 async function upgrade(): Promise<void> {
-  for (const [index, daemon] of released.entries()) {
-    const server = daemon.serverPid() ?? 0;
-    await daemon.signal('SIGTERM');
-    if (server > 0) await until(() => !existsSync(`/proc/${server}`), 30_000, 'nats-server to end');
-    await hosts.host(index + 1).daemon.start(60_000);
-  }
+  for (const host of hosts.all) await versions.upgrade(host);
   const isReady = async (): Promise<boolean> =>
     (await one.docker('node', 'ls', '--format={{.Status}}')).stdout.trim() === 'Ready\nReady' &&
     (await logOf(one.daemon)).FeatureLevel === newestLevel;
@@ -95,7 +88,8 @@ services:
   early: { <<: *base, environment: { V: "${early}" } }`,
     );
   await write(1);
-  await deploy(released[0], one.dir);
+  const flags = ['--resolve-image=never', `--file=${one.dir}/compose.yaml`];
+  expect(await versions.releasedCli(one, 'deploy', ...flags)).toMatchObject({ code: 0 });
   await inside('old_', 'hostname | tee /d/file >/declared/file; chown 70 /d');
   const read = (): Promise<readonly string[]> =>
     inside('old_', 'cat /d/file /declared/file; stat -c %u /d');

@@ -8,7 +8,7 @@ import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { createOn, imageOf, stateOf } from '../support/images.ts';
 import { tools } from '../support/real-apps.ts';
 import { daemonOf, releasedProgram } from '../support/released-program.ts';
-import { containerOf, join, said, swarmOfManagers } from '../support/swarm-hosts.ts';
+import { containerOf, join, said, swarmOfManagers, untilManagers } from '../support/swarm-hosts.ts';
 
 let hosts: Hosts;
 let manager: Host;
@@ -57,7 +57,6 @@ async function upgradeWithOldBuilds(): Promise<void> {
   const released = daemonOf(manager, program);
   await Promise.all([manager.loadImage(), released.start(60_000), worker.startDaemon()]);
   await swarmOfManagers([manager]);
-  await join(worker, manager, 'worker');
   const onManager = { deploy: { placement: { constraints: ['node.role==manager'] } } };
   await deployReleased('old', {
     app: { ...building('old-app', `FROM ${SLEEP}\nRUN echo old >/old`), ...onManager },
@@ -65,6 +64,8 @@ async function upgradeWithOldBuilds(): Promise<void> {
   });
   await released.signal('SIGTERM');
   await manager.startDaemon();
+  await untilManagers([manager]);
+  await join(worker, manager, 'worker');
 }
 
 beforeAll(async () => {

@@ -26,7 +26,7 @@ setInterval(() => {
 
 let hosts: SshHosts;
 let packaged: SshHost;
-let worker: SshHost;
+let released: SshHost;
 
 async function startClient(host: SshHost): Promise<void> {
   await host.write('/srv/client.cjs', client);
@@ -59,18 +59,20 @@ async function queriesLostBy(host: SshHost, script: string): Promise<number> {
 beforeAll(async () => {
   hosts = await startSshHosts(2);
   packaged = hosts.host(1);
-  worker = hosts.host(2);
+  released = hosts.host(2);
   const quickly = { BUILD: 'no', DPKG_DEB_COMPRESSOR_TYPE: 'none' };
   const deb = await must(['deploy/deb', hosts.dir], quickly);
   // A test host may inherit this file from a container image. Servers have none, so their packages restart services.
   await on(packaged, 'rm -f /usr/sbin/policy-rc.d');
   await packaged.feed(deb, ...BASH, 'cat >/srv/n.deb && dpkg -i --force-depends /srv/n.deb');
-  await mustRunLong(hosts.laptop, 'natswarm node add --init root@s1');
-  const release = await releasedCommand(hosts, '9b3a56a3');
-  await mustRunLong(hosts.laptop, `${release} node add root@s2`);
   await hosts.loadImage();
-  await mustRunLong(hosts.laptop, 'docker network create --driver overlay net');
-  await mustRunLong(hosts.laptop, `${create} --name app --mode global --network net ${SLEEP}`);
+  // two swarms; the Docker context stays at the second one
+  const commands = ['natswarm', await releasedCommand(hosts, '9b3a56a3')];
+  for (const [index, command] of commands.entries()) {
+    await mustRunLong(hosts.laptop, `${command} node add --init root@s${index + 1}`);
+    await mustRunLong(hosts.laptop, 'docker network create --driver overlay net');
+    await mustRunLong(hosts.laptop, `${create} --name app --network net ${SLEEP}`);
+  }
   await Promise.all(hosts.all.map(startClient));
 });
 afterAll(() => hosts?.down());
@@ -81,15 +83,11 @@ test('an upgrade of the Debian package loses no query', async () => {
   expect(await queriesLostBy(packaged, upgrade)).toBe(0);
 });
 
-test('a socket from before the upgrade loses no query in a restart, and is answered after a downgrade', async () => {
-  await untilAnswered(worker);
+test('a socket from before the upgrade from 0.3.0 loses no query in a restart', async () => {
+  await untilAnswered(released);
   await mustRunLong(hosts.laptop, 'natswarm node upgrade s2');
-  await untilOn(worker, 'nft list chain ip natswarm dns_redirect');
-  expect(await queriesLostBy(worker, 'systemctl restart natswarm')).toBe(0);
-  const downgrade = 'cd $(mktemp -d) && tar -x && bash deploy/install --copy';
-  await mustRunLong(hosts.laptop, `tar -c -C ~/9b3a56a3 . | ssh root@s2 '${downgrade}'`);
-  await untilOn(worker, '! nft list chain ip natswarm dns_redirect');
-  await untilAnswered(worker);
+  await untilOn(released, 'nft list chain ip natswarm dns_redirect');
+  expect(await queriesLostBy(released, 'systemctl restart natswarm')).toBe(0);
 });
 
 test('leaving the swarm removes the route to the held sockets', async () => {

@@ -1,4 +1,4 @@
-// `natswarm swarm encrypt` on a swarm that 0.4.0 has created, judged by the packets between its hosts. The tests build on each other.
+// `natswarm swarm encrypt` on a swarm that the last release has created, judged by the packets between its hosts. The tests build on each other.
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { markersDuring } from '../support/capture.ts';
@@ -6,7 +6,7 @@ import { until, WEB_1 } from '../support/engine.ts';
 import type { Host } from '../support/hosts.ts';
 import { createOn, untilState } from '../support/images.ts';
 import { breakWg, inside, on, repairWg, untilPage } from '../support/network-hosts.ts';
-import { join, said } from '../support/swarm-hosts.ts';
+import { said } from '../support/swarm-hosts.ts';
 import { SwitchingSwarm } from '../support/switching-swarm.ts';
 import { forcedIpv6 } from '../support/tier.ts';
 
@@ -14,12 +14,10 @@ let swarm: SwitchingSwarm;
 let one: Host;
 let two: Host;
 let three: Host;
-/** It joins later, with 0.4.0. */
-let late: Host;
 
 beforeAll(async () => {
-  swarm = await SwitchingSwarm.start(4);
-  [one, two, three, late] = swarm.hosts.all as [Host, Host, Host, Host];
+  swarm = await SwitchingSwarm.start(3);
+  [one, two, three] = swarm.hosts.all as [Host, Host, Host];
 });
 afterAll(() => swarm?.hosts.down());
 
@@ -75,13 +73,11 @@ async function mtusOfNewTasks(name: string, network: string): Promise<readonly s
   );
 }
 
-test('a node that is older, down or without WireGuard is named, and nothing changes', async () => {
+test('a node that is down or without WireGuard is named, and nothing changes', async () => {
   await swarm.upgrade(one);
   await on(three, breakWg);
   await swarm.upgrade(three);
-  const refusal = await failureOf();
-  expect(refusal).toMatch(/h2 runs a version below 0.5.0\n.*natswarm node upgrade/);
-  expect(refusal).toMatch(/h3 has no WireGuard\n.*wireguard-tools/);
+  expect(await failureOf()).toMatch(/h3 has no WireGuard\n.*wireguard-tools/);
   await swarm.upgrade(two);
   await three.stopDaemon();
   await untilNode(three, 'down');
@@ -199,32 +195,25 @@ test('a worker that is downgraded keeps its tasks, and sends nothing in plain te
 });
 
 test('a node that cannot encrypt gets no overlay tasks, forwards nothing readable, and is a problem', async () => {
-  await join(late, one, 'worker');
   await on(three, `ip link del nsw0; ${breakWg}`);
   await restart(three);
-  await untilNode(late, 'ready');
-  for (const host of [three, late]) {
-    await createOn(one, host, `overlay-${host.name}`, '--network=back', WEB_1);
-    await untilState(one, `overlay-${host.name}`, /network encryption not available/);
-    expect(await readable(() => swarm.sendMarkers(host))).toEqual([]);
-  }
-  await createOn(one, late, 'local', WEB_1);
+  await createOn(one, three, 'overlay-h3', '--network=back', WEB_1);
+  await untilState(one, 'overlay-h3', /network encryption not available/);
+  expect(await readable(() => swarm.sendMarkers(three))).toEqual([]);
+  await createOn(one, three, 'local', WEB_1);
   await untilState(one, 'local', /^Running/);
-  const report = said(await one.doctor());
-  expect(report).toMatch(/h3 +cannot encrypt traffic, because it has no WireGuard/);
-  expect(report).toMatch(/h4 +cannot encrypt traffic, because it runs a version below 0.5.0/);
+  expect(said(await one.doctor())).toMatch(/h3 +cannot encrypt traffic, because it has no WireGuard/);
   await on(three, repairWg);
   await untilState(one, 'overlay-h3', /^Running/);
 });
 
-test('--off works while a node is down, names it, and switches a node of 0.4.0 too', async () => {
+test('--off works while a node is down, and names it', async () => {
   await three.stopDaemon();
   await untilNode(three, 'down');
   expect(await failureOf('--off')).toMatch(/Encryption is off.*\n.*h3 is down/);
-  await untilState(one, 'overlay-h4', /^Running/);
-  await swarm.untilReachable(late);
+  await swarm.untilReachable(one);
   await three.startDaemon();
-  await swarm.upgrade(late);
+  await untilNode(three, 'ready');
   expect(await readable()).toEqual(['mesh', 'query']);
   await swarm.mustEncrypt('--off');
 });

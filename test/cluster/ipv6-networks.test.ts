@@ -3,11 +3,11 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { plainTest } from '../support/full-test.ts';
 import { run, until, WEB_1 } from '../support/engine.ts';
+import { HostVersions } from '../support/host-versions.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { createOn, untilState } from '../support/images.ts';
 import { fetchFrom, inside, on, setUplinkMtu, untilPage } from '../support/network-hosts.ts';
 import { page } from '../support/page.ts';
-import { daemonOf, releasedProgram } from '../support/released-program.ts';
 import {
   containerOf,
   enterNetworkOf,
@@ -17,6 +17,7 @@ import {
 } from '../support/swarm-hosts.ts';
 
 let hosts: Hosts;
+let versions: HostVersions;
 let [one, two, late] = [] as unknown as [Host, Host, Host];
 
 const docker = (line: string): Promise<string> => one.mustDocker(...line.split(' '));
@@ -58,22 +59,21 @@ async function expectIpv6(
 beforeAll(async () => {
   hosts = await startHosts(3);
   [one, two, late] = hosts.all as [Host, Host, Host];
-  await Promise.all([hosts.loadImage(), one.startDaemon(), late.startDaemon()]);
+  versions = new HostVersions('4c47de7e', hosts.dir);
+  const released = [one, two].map((host) => versions.startReleased(host));
+  await Promise.all([hosts.loadImage(), late.startDaemon(), ...released]);
   await swarmOfManagers([one]);
+  await join(two, one, 'worker');
   for (const name of ['six', 'other'])
     await docker(`network create --driver=overlay --ipv6 ${name}`);
 });
 afterAll(() => hosts?.down());
 
-test('an upgrade mends the published port of a running task on an IPv6 network', async () => {
-  const released = daemonOf(two, releasedProgram('4c47de7e', hosts.dir));
-  await released.start(60_000);
-  await join(two, one, 'worker');
+test('an upgrade from 0.5.0 mends the published port of a running task on an IPv6 network', async () => {
   await start(two, 'old', '--network=six --publish=8079:80');
   await untilPage(hosts, two, 8079, /natswarm-web/);
   const container = await containerOf(two, 'old');
-  await released.signal('SIGTERM');
-  await two.startDaemon();
+  for (const host of [one, two]) await versions.upgrade(host);
   await untilPage(hosts, one, 8079, /natswarm-web/);
   expect(await containerOf(two, 'old')).toBe(container);
 });

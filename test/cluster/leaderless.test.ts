@@ -6,10 +6,9 @@ import { createActor } from 'xstate';
 import { noLeaderText } from '../../domain/errors.ts';
 import { Swarm, serviceActor, succeeded } from '../../sdk/mod.ts';
 import { letIn } from '../support/bus-clients.ts';
-import { builtEntry, type Daemon } from '../support/daemon.ts';
+import type { Daemon } from '../support/daemon.ts';
 import { until } from '../support/engine.ts';
 import { startHosts } from '../support/hosts.ts';
-import { daemonOf, releasedProgram } from '../support/released-program.ts';
 import { swarmOfManagers, untilManagers, write } from '../support/swarm-hosts.ts';
 
 const cleanups: (() => unknown)[] = [];
@@ -28,12 +27,11 @@ async function startProgram(identity: string) {
   };
 }
 
-async function start(release?: string) {
+async function start() {
   const hosts = await startHosts(2);
   cleanups.push(() => hosts.down());
   await hosts.connectMachine(`nst${randomBytes(4).toString('hex')}`);
-  const entry = release ? releasedProgram(release, hosts.dir) : builtEntry;
-  const [first, second] = hosts.all.map((host) => daemonOf(host, entry)) as [Daemon, Daemon];
+  const [first, second] = hosts.all.map((host) => host.daemon) as [Daemon, Daemon];
   await Promise.all([first.start(), second.start()]);
   await swarmOfManagers(hosts.all);
   const host = hosts.host(1);
@@ -64,7 +62,7 @@ type Scene = Awaited<ReturnType<typeof start>>;
 /** Takes a program through a lost quorum, between the creation of the services `before` and `after`. */
 async function expectStreamsToWait(
   { connect, create, loseQuorum, regainQuorum }: Scene,
-  others?: { ready(): Promise<void>; meanwhile(): Promise<void> },
+  others: { ready(): Promise<void>; meanwhile(): Promise<void> },
 ): Promise<void> {
   const { swarm, untilWarned } = await connect('program');
   await create('before');
@@ -74,10 +72,10 @@ async function expectStreamsToWait(
   const views = swarm.service('before').follow();
   await views.next();
   const watched = views.next().catch((error: unknown) => error);
-  await others?.ready();
+  await others.ready();
 
   await loseQuorum();
-  await Promise.all([untilWarned(), others?.meanwhile()]);
+  await Promise.all([untilWarned(), others.meanwhile()]);
   const actor = createActor(serviceActor, { input: { swarm, name: 'before' } }).start();
   cleanups.push(() => actor.stop());
   await expect(swarm.list('service')).rejects.toMatchObject(refusal);
@@ -121,10 +119,6 @@ test('event streams, actors and consumers wait; calls, watches and 30 new stream
     },
   });
   await expectBothEvents();
-});
-
-test('event streams and actors also wait for managers of 4b02f0cd, whose refusals have no reason code', async () => {
-  await expectStreamsToWait(await start('4b02f0cd'));
 });
 
 test('a consumer waits while the other manager crashes too', async () => {

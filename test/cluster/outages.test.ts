@@ -13,7 +13,7 @@ import {
   stoppedOf,
   untilSettled,
 } from '../support/outages/site.ts';
-import { baseline } from '../support/outages/systems.ts';
+import { lastRelease } from '../support/outages/systems.ts';
 import { labelCluster } from '../support/swarm-hosts.ts';
 
 /** The default grace period, and time to stop a container. */
@@ -99,8 +99,8 @@ describe('a manager', () => {
   test(longCut, expectOnlyMovableTasksReplaced);
 });
 
-describe(`a worker of ${baseline}`, () => {
-  useSite('natswarm', 'worker', baseline);
+describe(`a worker of ${lastRelease}`, () => {
+  useSite('natswarm', 'worker', lastRelease);
 
   test(briefCut, () => expectNoHarm(cut, 10_000));
 

@@ -14,7 +14,6 @@ import {
 import { type CommandResult, run, SLEEP } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { build, mixedStore, markOf } from '../support/images.ts';
-import { releasedProgram } from '../support/released-program.ts';
 import { containerOf, join, said, swarmOfManagers } from '../support/swarm-hosts.ts';
 
 const subnet = '10.77.50';
@@ -286,9 +285,6 @@ test('a deploy with an expired login changes nothing, and both remedies work', a
   await rotateUser('job3');
   const mark = await publish();
   const before = await containers();
-  const earlier = [process.execPath, releasedProgram('9b3a56a3', dir), ...deployArgs()];
-  await exits(0, run(earlier, { env: { DOCKER_HOST: `unix://${manager.daemon.socket}` } }));
-
   writeStack('expired');
   for (const flags of [['--dry-run'], ['--detach'], []]) {
     const output = await exits(1, deploy(...flags));

@@ -49,8 +49,8 @@ async function expectNotUpgraded(): Promise<void> {
   for (const host of hosts.all) expect(await on(host, 'natswarm version')).toMatch(/^0\.4\.0/);
 }
 
-const upgradeInTerminal = (node: string, answer: string): Promise<string> =>
-  laptop(`echo ${answer} | script -qc 'natswarm node upgrade ${node}' /dev/null`);
+const upgradeInTerminal = (answer: string): Promise<string> =>
+  laptop(`echo ${answer} | script -qc 'natswarm node upgrade' /dev/null`);
 
 beforeAll(async () => {
   hosts = await startSshHosts(2, true);
@@ -94,7 +94,7 @@ test('node upgrade lists all servers’ dormant rules and the published ports, a
 });
 
 test('a declined prompt changes nothing', async () => {
-  expect(await upgradeInTerminal('s1', 'n')).toContain('not confirmed');
+  expect(await upgradeInTerminal('n')).toContain('not confirmed');
   await expectNotUpgraded();
 });
 
@@ -107,7 +107,9 @@ test('the Debian package warns of dormant rules', async () => {
 });
 
 test('a confirmation or --force puts the rules in force, and the installer warns', async () => {
-  expect(await upgradeInTerminal('s1', 'y')).toContain('Upgraded 1 node');
+  await laptop('docker node update --label-rm ssh.destination s2');
+  expect(await upgradeInTerminal('y')).toContain('Upgraded 1 node');
+  await laptop('docker node update --label-add ssh.destination=root@s2 s2');
   expect(await laptop('natswarm node upgrade --force')).toContain('Upgraded 1 node');
   const log = await on(withUfw, 'cat /var/log/natswarm-install.log');
   expect(log).toMatch(/^warning: .*\niptables -A DOCKER-USER /m);

@@ -7,9 +7,8 @@ import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { until } from '../support/engine.ts';
 import type { Host } from '../support/hosts.ts';
-import { appService, loadTraefik, visit } from '../support/https.ts';
+import { appService, visit } from '../support/https.ts';
 import { selfSigned } from '../support/pebble.ts';
-import { daemonOf, releasedProgram } from '../support/released-program.ts';
 import { siteApp, SiteSwarm } from '../support/sites.ts';
 import { said } from '../support/swarm-hosts.ts';
 import { range } from '../support/tier.ts';
@@ -227,28 +226,8 @@ test('behind a trusted load balancer there is no redirect loop, and allowlists s
   expect(await manager.mustDocker('service', 'logs', 'natswarm-proxy')).toContain('GET /office');
 }, 180_000);
 
-test('a proxy node of 60a07b41 serves open routes, and refuses restricted ones', async () => {
-  const worker = swarm.hosts.host(2);
-  await Promise.all([loadTraefik(worker), worker.daemon.signal('SIGTERM')]);
-  const old = daemonOf(worker, releasedProgram('60a07b41', swarm.hosts.dir));
-  await old.start(60_000);
-  try {
-    await enable('--constraint=node.platform.os==linux');
-    const there = (path: string) => visit({ ...swarm.at('shop', path), host: worker.ip });
-    expect((await swarm.untilStatus('shop', 'error')).Error).toContain('its node is too old');
-    expect(await visit({ ...swarm.at('open'), host: worker.ip })).toMatch(/^200 web/);
-    for (const path of ['/admin', '/ADMIN', '/office']) expect(await there(path)).toMatch(/^503/);
-  } finally {
-    await old.signal('SIGTERM');
-  }
-  await worker.daemon.start(60_000);
-  await swarm.untilStatus('shop', 'ok');
-  expect(await visit({ ...swarm.at('shop', '/admin'), host: worker.ip })).toMatch(/^401/);
-}, 180_000);
-
 test('doctor reports an old image', async () => {
-  for (const { engine } of swarm.hosts.all)
-    await engine.mustDocker('tag', 'traefik:v3', 'traefik:v3.1');
+  await manager.engine.mustDocker('tag', 'traefik:v3', 'traefik:v3.1');
   expect(said(await manager.doctor())).not.toContain('older than this release');
   await enable('--image=traefik:v3.1', '--detach');
   expect(said(await manager.doctor())).toContain(

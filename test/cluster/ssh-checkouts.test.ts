@@ -3,7 +3,6 @@
 import { afterAll, beforeAll, test as always, expect } from '@jest/globals';
 import { SLEEP } from '../support/engine.ts';
 import { mustRunLong } from '../support/recovery-site.ts';
-import { releasedProgram } from '../support/released-program.ts';
 import { type SshHosts, startSshHosts } from '../support/ssh-hosts.ts';
 import { canRunSystemd } from '../support/systemd-machine.ts';
 
@@ -13,8 +12,8 @@ let hosts: SshHosts;
 const onLaptop = (script: string): Promise<string> =>
   mustRunLong(hosts.laptop, `set -e; ${script}`);
 const onServer = (script: string): Promise<string> => mustRunLong(hosts.host(1), script);
-const deploy = (args: string, program = 'natswarm'): Promise<string> =>
-  onLaptop(`${program} deploy --resolve-image=never ${args} 2>&1`);
+const deploy = (args: string): Promise<string> =>
+  onLaptop(`natswarm deploy --resolve-image=never ${args} 2>&1`);
 const containers = (): Promise<string> => onServer('docker ps -q');
 const inApp = (stack: string, script: string): Promise<string> =>
   onServer(`docker exec $(docker ps -qf name=${stack}_app) sh -ec '${script}'`);
@@ -31,26 +30,11 @@ beforeAll(async () => {
 });
 afterAll(() => hosts?.down());
 
-test('a service that 0.4.0 deployed with write bits and metadata files keeps its container', async () => {
-  const released = `node ${releasedProgram('2ba1786b', hosts.laptop.home)}`;
+test('a deploy drops write bits and metadata files', async () => {
   await writeApp({ volumes: ['./conf:/conf:ro', './run.sh:/run.sh:ro'] });
   await onLaptop(`umask 002; mkdir conf; touch conf/{empty,desktop.ini}
     echo 1 | tee run.sh conf/{a,'b$',key,.DS_Store,._a,Thumbs.db}
     chmod 666 conf/a; chmod 775 run.sh; chmod 660 conf/{key,Thumbs.db}`);
-  await deploy('shop', released);
-  const before = await containers();
-  expect(await deploy('shop')).toContain('/conf/a keeps its deployed mode 666');
-  expect(await containers()).toBe(before);
-
-  await onLaptop('chmod -R go-w conf run.sh; rm conf/{._a,Thumbs.db}; echo 2 >conf/.DS_Store');
-  await expect(deploy('shop --dry-run', released)).rejects.toThrow('~ service shop_app');
-  expect(await deploy('shop --dry-run')).not.toContain('~ service');
-  await deploy('shop --prune');
-  expect(await containers()).toBe(before);
-});
-
-test('the next edit of a file drops the write bits and the metadata files', async () => {
-  await onLaptop('echo 2 >conf/a; chmod 666 conf/a');
   expect(await deploy('shop')).not.toContain('Warning');
   expect(await inApp('shop', 'cd /conf; echo $(stat -c %n:%a $(ls -A) /run.sh)')).toBe(
     'a:644 b$:644 empty:644 key:640 /run.sh:755',

@@ -1,6 +1,7 @@
 // Rolling upgrades: daemons that take themselves for an older or a newer natswarm, one after the other, under load.
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { floorLevel } from '../../domain/format/levels.ts';
 import { SLEEP, until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import {
@@ -13,6 +14,8 @@ import {
   untilManagers,
   write,
 } from '../support/swarm-hosts.ts';
+
+const [middle, highest] = [floorLevel + 1, floorLevel + 2];
 
 let hosts: Hosts;
 let managers: readonly [Host, Host, Host];
@@ -53,7 +56,7 @@ beforeAll(async () => {
   managers = [one, two, three];
   workers = others;
   await hosts.loadImage();
-  for (const host of hosts.all) asLevel(host, 1);
+  for (const host of hosts.all) asLevel(host, floorLevel);
   await hosts.startDaemons();
   await swarmOfManagers(managers);
   for (const worker of workers) await join(worker, one, 'worker');
@@ -72,8 +75,8 @@ afterAll(async () => {
 });
 
 test.each([
-  ['managers first', 2, () => [...managers, ...workers]],
-  ['workers first', 3, () => [...workers, ...managers]],
+  ['managers first', middle, () => [...managers, ...workers]],
+  ['workers first', highest, () => [...workers, ...managers]],
 ])(
   '%s: nothing is lost, no container restarted, and the level rises when all managers can',
   async (_, to, order) => {
@@ -103,12 +106,12 @@ test.each([
 
 test('a manager below the level of the cluster stands still and says what to install; the same disk is good afterwards', async () => {
   const [one, two, three] = managers;
-  asLevel(three, 2);
+  asLevel(three, middle);
   await three.stopDaemon();
   await three.startDaemon();
   const complaint = (): Promise<string> => three.mustDocker('info', '--format', '{{.Swarm.Error}}');
   const why =
-    'the cluster is at feature level 3, and this natswarm supports at most level 2: install';
+    `the cluster is at feature level ${highest}, and this natswarm supports at most level ${middle}: install`;
   await until(async () => (await complaint()).includes(why), 30_000, 'the complaint');
   expect((await three.docker('node', 'ls')).stderr).toContain(why);
   await write(one, 'without-three');
@@ -117,7 +120,7 @@ test('a manager below the level of the cluster stands still and says what to ins
   const seen = crashes();
   expect(three.daemon.log().split('"incompatible"')).toHaveLength(2);
 
-  asLevel(three, 3);
+  asLevel(three, highest);
   await three.stopDaemon();
   expect(crashes()).toBe(seen);
   await three.startDaemon();

@@ -174,29 +174,3 @@ test('a health check and tmpfs options that 4b02f0cd deployed keep their task', 
 
 test('a stack that dd4c27b6 deployed shares such a volume, and keeps such a task', () =>
   redeploy('dd4c27b6', [sharedVolume, keptTask]));
-
-test('with a daemon of 60a07b41, the fields deploy unless a protection would be lost', async () => {
-  await daemon.stop();
-  await engine.stop();
-  engine = await startEngine({ name: 'deploy-older' });
-  await loadImages(engine);
-  const entry = releasedProgram('60a07b41', dir);
-  daemon = await startDaemon(engine, { runDir: join(dir, 'older'), entry });
-  await daemon.mustDocker('swarm', 'init', '--advertise-addr', '127.0.0.1');
-  const web = { volumes_from: ['db'], security_opt: ['apparmor=docker-default'] };
-  expect(await deploy('current', 'app', { db: { volumes: ['/data'] }, web })).toMatchObject({
-    code: 0,
-    stderr: expect.stringContaining('until all nodes are upgraded'),
-  });
-  const dotted = { 'a.b': { tmpfs: ['/run:exec'], healthcheck: { test: 'true', interval: '1s' } } };
-  expect(await deploy('current', 'new', dotted, '--dry-run')).toMatchObject({
-    code: 2,
-    stderr: expect.stringContaining('were not checked'),
-  });
-  expect(await deploy('current', 'new', dotted)).toMatchObject({ code: 0 });
-  const ports = [{ mode: 'host', host_ip: '127.0.0.1', published: '8080', target: 80 }];
-  expect(await deploy('current', 'bound', { web: { ports } })).toMatchObject({
-    code: 1,
-    stderr: expect.stringContaining('open on all addresses'),
-  });
-});

@@ -12,7 +12,6 @@ import { readService, type SwarmReader } from '../../sdk/service-view.ts';
 import { Programs } from '../support/bus-clients.ts';
 import { loadImages, SLEEP, until } from '../support/engine.ts';
 import { type OneManager, startManager, withManager } from '../support/one-manager.ts';
-import { releasedProgram } from '../support/released-program.ts';
 
 let manager: OneManager;
 let programs: Programs;
@@ -283,27 +282,3 @@ test('a node is drained when its tasks have stopped', async () => {
   await succeeded(node);
   expect(node.getSnapshot().value).toBe('ready');
 });
-
-test('outcomes are the same with a released manager, which lacks `service.status`', () =>
-  withManager(
-    'released-actors',
-    async (released) => {
-      await loadImages(released.engine);
-      const client = await new Programs(released).letIn('admin', 'admin');
-      try {
-        await client.request('service.create', { spec: spec('web', 'rollback') });
-        await expect(client.call('service.status', { id: 'web' })).rejects.toMatchObject({
-          code: 'Unimplemented',
-        });
-        const web = started(createActor(serviceActor, { input: { swarm: client, name: 'web' } }));
-        await succeeded(web);
-        web.send({ type: 'patch', patch: broken });
-        await expect(succeeded(web)).rejects.toMatchObject({ reason: 'rolled-back' });
-        web.send({ type: 'patch', patch: command('sleep', '1000') });
-        expect(await succeeded(web)).toMatchObject({ reason: 'running', update: 'completed' });
-      } finally {
-        await client.close();
-      }
-    },
-    { netns: '', entry: releasedProgram('4b02f0cd', manager.dir) },
-  ));

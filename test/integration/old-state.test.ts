@@ -179,11 +179,11 @@ describe.each(isFull ? releasesOfTier(versions) : [latestRelease])('%s', (versio
       expect(await stateShown(daemon)).toEqual(shown);
       expect(daemon.log()).not.toContain('"state_left_out"');
       await isKept(daemon, join(own, 'client'));
-      if (level >= controllersLevel) await resumes(join(own, 'client'));
-      if (level >= jobResultsLevel) await continuesJobs(daemon, own);
-      if (level >= jobTemplatesLevel) await continuesQueue(daemon, own);
-      if (level >= jobQueuesLevel) await reportsFailedStart(daemon);
-      if (level >= quorumLevel) await completesRelease(daemon);
+      if (isFrom('6a5cef79')) await resumes(join(own, 'client'));
+      if (isFrom('9b3a56a3')) await continuesJobs(daemon, own);
+      if (isFrom('2ba1786b')) await continuesQueue(daemon, own);
+      if (isFrom('4c47de7e')) await reportsFailedStart(daemon);
+      if (isFrom('5ab45661')) await completesRelease(daemon);
       await works(daemon);
     });
   });

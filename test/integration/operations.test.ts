@@ -17,7 +17,7 @@ import { letIn, Programs } from '../support/bus-clients.ts';
 import { loadImages, run, SLEEP, until } from '../support/engine.ts';
 import { type OneManager, startManager } from '../support/one-manager.ts';
 import { releasedProgram } from '../support/released-program.ts';
-import { releases } from '../support/releases.ts';
+import { latestRelease } from '../support/releases.ts';
 
 let manager: OneManager;
 let programs: Programs;
@@ -231,8 +231,8 @@ test('unknown fields are warned about or refused, on the bus and over HTTP', asy
   expect(await post('images/prune?DryRun=true', {})).toMatchObject({ status: 400 });
 });
 
-// The first release had no SDK.
-test.each(releases.slice(1))('the SDK of %s works with today’s manager', async (version) => {
+test('the SDK of the last release works with today’s manager', async () => {
+  const version = latestRelease;
   const { daemon, dir } = manager;
   const client = await letIn(daemon.socket, dir, `of-${version}`, 'service:web');
   const natswarm = [process.execPath, releasedProgram(version, dir)];

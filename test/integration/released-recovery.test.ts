@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { readState } from '../../workflows/recovery/read-backups.ts';
-import { copiesLevel, homesLevel } from '../../domain/format/levels.ts';
 import { recoveryFileIn } from '../../domain/recovery/file.ts';
 import { launch } from '../../storage/volumes/programs.ts';
 import { BackupNode } from '../support/backup-node.ts';
@@ -13,7 +12,7 @@ import { builtEntry } from '../support/daemon.ts';
 import { run, until } from '../support/engine.ts';
 import { releasesOfTier } from '../support/extended.ts';
 import { releasedProgram } from '../support/released-program.ts';
-import { recordedReleases } from '../support/releases.ts';
+import { releases } from '../support/releases.ts';
 import { cheapenKeys } from '../support/restic-keys.ts';
 import { said } from '../support/swarm-hosts.ts';
 
@@ -25,10 +24,13 @@ const contents = String.raw`find . ! -name log -printf '%p %y %m %U:%G %n %l\n' 
 /** Changes the volume during its backup, too. */
 const writer = 'n=0; while n=$((n + 1)); do echo $n >>/data/log; sleep 0.1; done';
 
-describe.each(releasesOfTier(recordedReleases.filter(({ level }) => level >= homesLevel)))(
-  '$commit',
-  ({ commit, level }) => {
-    const hasRecovery = level >= copiesLevel;
+/** The first release that backed up volumes. It had no recovery file yet. */
+const firstWithBackups = '60a07b41';
+
+describe.each(releasesOfTier(releases.slice(releases.indexOf(firstWithBackups))))(
+  '%s',
+  (commit) => {
+    const hasRecovery = commit !== firstWithBackups;
     /** The contents of the volume `large` at each of its backups. */
     const backedUp: string[] = [];
     let dir: string;

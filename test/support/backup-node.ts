@@ -43,7 +43,7 @@ export class BackupNode {
     mkdirSync(bin);
     writeFileSync(join(bin, 'unshare'), holdingScript(engine.dir), { mode: 0o755 });
     const env = { PATH: `${bin}:${process.env['PATH']}:/usr/sbin:/sbin` };
-    const options = { entry, enter: () => engine.enter, runDir: '/run/natswarm', env };
+    const options = { entry, cli: entry, enter: () => engine.enter, runDir: '/run/natswarm', env };
     const node = new BackupNode(engine, await startDaemon(engine, options));
     await node.initSwarm();
     return node;

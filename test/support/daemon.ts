@@ -46,6 +46,8 @@ export interface DaemonOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** Another program than the daemon's entry, started with the same flags (a simulated executor, say). */
   readonly entry?: string;
+  /** The program of its `natswarm` commands. Today's refuses daemons that are older than the last release. */
+  readonly cli?: string;
   readonly busPort?: number;
   /** Flags for node itself, `--cpu-prof` for example. */
   readonly nodeArgs?: readonly string[];
@@ -210,7 +212,8 @@ export class Daemon {
   }
   /** A command of natswarm's own program that asks this daemon. */
   natswarm(options: RunOptions, ...args: string[]): Promise<CommandResult> {
-    return run([process.execPath, builtEntry, ...args, '--host', `unix://${this.socket}`], options);
+    const { cli = builtEntry } = this.#options;
+    return run([process.execPath, cli, ...args, '--host', `unix://${this.socket}`], options);
   }
   /** Like `docker`, for a command that has to work: gives its output, trimmed. */
   async mustDocker(...args: string[]): Promise<string> {

@@ -1,8 +1,8 @@
 // Test hosts whose daemons change between released programs and today's.
 
 import { existsSync } from 'node:fs';
-import type { Daemon } from './daemon.ts';
-import { until } from './engine.ts';
+import type { Daemon, DaemonOptions } from './daemon.ts';
+import { type CommandResult, run, until } from './engine.ts';
 import type { Host } from './hosts.ts';
 import { daemonOf, releasedProgram } from './released-program.ts';
 
@@ -11,23 +11,28 @@ export const containersOn = async ({ engine }: Host): Promise<readonly string[]>
   (await engine.mustDocker('ps', '--quiet', '--no-trunc')).split('\n').filter(Boolean).toSorted();
 
 export class HostVersions {
-  /** The release's program, which is also its CLI. */
-  readonly entry: string;
+  readonly #entry: string;
   readonly #running = new Map<Host, Daemon>();
 
   /** @param dir receives the program */
   constructor(release: string, dir: string) {
-    this.entry = releasedProgram(release, dir);
+    this.#entry = releasedProgram(release, dir);
   }
 
   /** Starts the release's daemon in place of the running one. */
-  startReleased(host: Host): Promise<void> {
-    return this.#replace(host, daemonOf(host, this.entry));
+  startReleased(host: Host, options: DaemonOptions = {}): Promise<void> {
+    return this.#replace(host, daemonOf(host, this.#entry, options));
   }
 
   /** Starts today's daemon in place of the running one. */
   upgrade(host: Host): Promise<void> {
     return this.#replace(host, host.daemon);
+  }
+
+  /** Runs the release's own CLI, because today's refuses a swarm that is older than the last release. */
+  releasedCli({ daemon }: Host, ...args: readonly string[]): Promise<CommandResult> {
+    const argv = [process.execPath, this.#entry, ...args, `--host=unix://${daemon.socket}`];
+    return run(argv, { timeoutMs: 180_000 });
   }
 
   async stop(host: Host): Promise<void> {

@@ -1,30 +1,23 @@
-// Rolling upgrades from released versions: their real programs (test/fixtures/programs), then today's, one host after the other.
+// A rolling upgrade from the last release: its real program (test/fixtures/programs), then today's, one host after the other.
 
 import { randomBytes } from 'node:crypto';
-import { existsSync } from 'node:fs';
 import { expect } from '@jest/globals';
 import { askSteadily } from './clients.ts';
-import type { Daemon } from './daemon.ts';
 import { SLEEP, until, WEB_1 } from './engine.ts';
+import { containersOn, HostVersions } from './host-versions.ts';
 import { type Host, type Hosts, startHosts } from './hosts.ts';
-import { daemonOf, releasedProgram } from './released-program.ts';
+import { latestRelease } from './releases.ts';
 import { join, Load, logOf, nodeIdOf, serviceNames, untilManagers } from './swarm-hosts.ts';
 
-/** The containers that run, as the engine itself tells. */
-const containersOn = async ({ engine }: Host): Promise<readonly string[]> =>
-  (await engine.mustDocker('ps', '--quiet', '--no-trunc')).split('\n').toSorted();
-
 /**
- * A swarm of a released version, with clients that write and ask all the time, on five hosts: three managers and a worker, and a worker that
+ * A swarm of the last release, with clients that write and ask all the time, on five hosts: three managers and a worker, and a worker that
  * joins on the way.
  */
 export class ReleasedSwarm {
   readonly #hosts: Hosts;
   readonly #managers: readonly [Host, Host, Host];
   readonly #workers: readonly [Host, Host];
-  /** The released version's daemons, and what runs now. */
-  readonly #old = new Map<Host, Daemon>();
-  readonly #running = new Map<Host, Daemon>();
+  readonly #versions: HostVersions;
   /** The containers that nothing is to happen to. */
   readonly #kept = new Map<Host, readonly string[]>();
   /** The managers that clients use: those that are not away. */
@@ -33,31 +26,23 @@ export class ReleasedSwarm {
   #stopAsking: (() => Promise<unknown>) | undefined;
   #checks = 0;
 
-  private constructor(hosts: Hosts, version: string) {
+  private constructor(hosts: Hosts) {
     this.#hosts = hosts;
     const [one, two, three, four, five] = hosts.all as [Host, Host, Host, Host, Host];
     this.#managers = [one, two, three];
     this.#workers = [four, five];
     this.#through = [one];
-    const entry = releasedProgram(version, hosts.dir);
-    for (const host of hosts.all) this.#old.set(host, daemonOf(host, entry));
+    this.#versions = new HostVersions(latestRelease, hosts.dir);
   }
 
-  /**
-   * The third manager is today's from the beginning: it joins the others, and gets their state.
-   * @param publish how a port is published that nodes answer at
-   */
-  static async start(
-    version: string,
-    publish: string,
-    initFlags: readonly string[],
-  ): Promise<ReleasedSwarm> {
+  /** The third manager is today's from the beginning: it joins the others, and gets their state. */
+  static async start(): Promise<ReleasedSwarm> {
     const hosts = await startHosts(5);
     try {
       await hosts.connectMachine(`nst${randomBytes(4).toString('hex')}`);
       await hosts.loadImage();
-      const swarm = new ReleasedSwarm(hosts, version);
-      await swarm.#found(publish, initFlags);
+      const swarm = new ReleasedSwarm(hosts);
+      await swarm.#found();
       return swarm;
     } catch (error) {
       await hosts.down();
@@ -65,34 +50,20 @@ export class ReleasedSwarm {
     }
   }
 
-  async #found(publish: string, initFlags: readonly string[]): Promise<void> {
+  async #found(): Promise<void> {
     const [one, two, three] = this.#managers;
     const [worker, later] = this.#workers;
-    const begin = [one, two, worker, later].map((host) => this.#run(host, this.#oldOf(host)));
-    await Promise.all([...begin, this.#run(three, three.daemon)]);
-    await one.mustDocker('swarm', 'init', '--advertise-addr', one.ip, ...initFlags);
+    const begin = [one, two, worker, later].map((host) => this.#versions.startReleased(host));
+    await Promise.all([...begin, this.#versions.upgrade(three)]);
+    await one.mustDocker('swarm', 'init', '--advertise-addr', one.ip);
     for (const host of [two, three]) await join(host, one, 'manager');
     await join(worker, one, 'worker');
     await untilManagers(this.#managers);
     this.#through = this.#managers;
-    await this.#create('front', WEB_1, '--mode', 'global', '--publish', publish);
+    await this.#create('front', WEB_1, '--mode', 'global', '--publish', '8080:80');
     await this.#create('web', SLEEP, '--replicas', '6');
     await this.#untilRuns('front=4/4', 'web=6/6');
     for (const host of [...this.#managers, worker]) this.#kept.set(host, await containersOn(host));
-  }
-
-  #oldOf(host: Host): Daemon {
-    return this.#old.get(host) as Daemon;
-  }
-
-  /** Ends the host's daemon, if one runs, and starts this one in its place. */
-  async #run(host: Host, daemon: Daemon): Promise<void> {
-    const before = this.#running.get(host);
-    const server = before?.serverPid() ?? 0;
-    await before?.signal('SIGTERM');
-    if (server > 0) await until(() => !existsSync(`/proc/${server}`), 30_000, 'nats-server to end');
-    this.#running.set(host, daemon);
-    await daemon.start(60_000);
   }
 
   /** One after the other, so that all are asked. */
@@ -125,12 +96,12 @@ export class ReleasedSwarm {
     await this.#manager.mustDocker('service', 'rm', name);
   }
 
-  async #restart(host: Host, as: Daemon): Promise<void> {
+  async #restart(host: Host, as: 'startReleased' | 'upgrade'): Promise<void> {
     this.#through = this.#managers.filter((manager) => manager !== host);
     // the write that is under way may go through it
     const acked = this.#load?.acked.length ?? 0;
     await until(() => this.#load?.acked.length !== acked, 10_000, 'the next write');
-    await this.#run(host, as);
+    await this.#versions[as](host);
     const id = await nodeIdOf(host);
     const look = ['node', 'inspect', '--format', '{{.Status.State}}', id];
     const isReady = async (): Promise<boolean> =>
@@ -160,14 +131,14 @@ export class ReleasedSwarm {
     const stopAsking = askSteadily(urls, 20);
     const load = new Load(() => this.#through, 50);
     [this.#load, this.#stopAsking] = [load, stopAsking];
-    for (const host of [worker, one]) await this.#restart(host, host.daemon);
-    await this.#restart(two, this.#oldOf(two));
+    for (const host of [worker, one]) await this.#restart(host, 'upgrade');
+    await this.#restart(two, 'startReleased');
     expect((await untilManagers(this.#managers)).name).not.toBe(two.name);
     await this.#joinLater();
     // A released manager forgets the commands on their way when a new certificate makes it connect again.
     this.#through = [one, three];
     await one.mustDocker('swarm', 'ca', '--rotate', '--quiet');
-    for (const host of [two, later]) await this.#restart(host, host.daemon);
+    for (const host of [two, later]) await this.#restart(host, 'upgrade');
     await load.stop();
     const { count, failures } = await stopAsking();
 

@@ -1,4 +1,4 @@
-// A swarm that 0.4.0 has created, with a database and a web server on h2, and their client on h1.
+// A swarm that the last release has created, with a database and a web server on h2, and their client on h1.
 
 import type { Daemon } from './daemon.ts';
 import { buildDatabase, postgres, postgresBin } from './databases.ts';
@@ -6,10 +6,8 @@ import { BASH, type CommandResult, run, until, WEB_1 } from './engine.ts';
 import { type Host, type Hosts, startHosts } from './hosts.ts';
 import { createOn, untilState } from './images.ts';
 import { daemonOf, releasedProgram } from './released-program.ts';
+import { latestRelease } from './releases.ts';
 import { containerOf, enterNetworkOf, join, said, swarmOfManagers } from './swarm-hosts.ts';
-
-/** The last release without `swarm encrypt`. */
-const release = '2ba1786b';
 
 const psql = (target: string): string =>
   `${postgresBin()}/psql ${target} -U postgres -qAt -v ON_ERROR_STOP=1`;
@@ -38,11 +36,11 @@ export class SwitchingSwarm {
   private constructor(hosts: Hosts) {
     this.hosts = hosts;
     this.manager = hosts.host(1);
-    const entry = releasedProgram(release, hosts.dir);
+    const entry = releasedProgram(latestRelease, hosts.dir);
     for (const host of hosts.all) this.#released.set(host, daemonOf(host, entry));
   }
 
-  /** The first three hosts form the swarm. All run 0.4.0. */
+  /** The first three hosts form the swarm. All run the last release. */
   static async start(count: number): Promise<SwitchingSwarm> {
     const swarm = new SwitchingSwarm(await startHosts(count));
     try {
@@ -86,7 +84,7 @@ export class SwitchingSwarm {
     const format = '--format={{.Status.State}} {{.Description.Engine.EngineVersion}}';
     const runs = async (): Promise<boolean> => {
       const { stdout } = await this.manager.docker('node', 'inspect', format, name);
-      return stdout.startsWith('ready') && stdout.includes('natswarm-0.4.0') === isReleased;
+      return stdout.startsWith('ready') && stdout.includes(latestRelease.slice(0, 7)) === isReleased;
     };
     return until(runs, 30_000, `${name} to be ready`);
   }
