@@ -202,7 +202,9 @@ test('a node that cannot encrypt gets no overlay tasks, forwards nothing readabl
   expect(await readable(() => swarm.sendMarkers(three))).toEqual([]);
   await createOn(one, three, 'local', WEB_1);
   await untilState(one, 'local', /^Running/);
-  expect(said(await one.doctor())).toMatch(/h3 +cannot encrypt traffic, because it has no WireGuard/);
+  expect(said(await one.doctor())).toMatch(
+    /h3 +cannot encrypt traffic, because it has no WireGuard/,
+  );
   await on(three, repairWg);
   await untilState(one, 'overlay-h3', /^Running/);
 });

@@ -21,7 +21,10 @@ const onAll = (script: string): Promise<readonly string[]> =>
   Promise.all(hosts.all.map((host) => on(host, script)));
 const setLabels = (flag: string, ...names: readonly string[]): Promise<string> =>
   laptop(`for name in ${names.join(' ')}; do docker node update ${flag} $name; done`);
-const [removal, addition] = ['--label-rm=ssh.destination', '--label-add=ssh.destination=root@$name'];
+const [removal, addition] = [
+  '--label-rm=ssh.destination',
+  '--label-add=ssh.destination=root@$name',
+];
 
 async function refusalOf(command: string): Promise<string> {
   const { code, stderr } = await attempt(command);

@@ -62,7 +62,10 @@ const untilState = (through: Host, node: Host, state: string): Promise<void> =>
 
 const untilHeld = (through: Host, node: Host): Promise<void> =>
   until(
-    async () => /^down .*Upgrade this node/.test(await inspect(through, node, '{{.Status.State}} {{.Status.Message}}')),
+    async () =>
+      /^down .*Upgrade this node/.test(
+        await inspect(through, node, '{{.Status.State}} {{.Status.Message}}'),
+      ),
     30_000,
     `${node.name} to be held`,
   );
@@ -147,7 +150,15 @@ test.each(outdated.filter(({ commit }) => isInFullTier(commit) !== isExtended))(
 
     // The upgraded manager does not lead, even if it is the successor, but its vote counts.
     await versions.stop(leader);
-    await until(() => write(second, 'voted').then(() => true, () => false), 30_000, 'a write');
+    await until(
+      () =>
+        write(second, 'voted').then(
+          () => true,
+          () => false,
+        ),
+      30_000,
+      'a write',
+    );
     expect(await levelAt(first)).toBe(level);
     await versions.startReleased(leader);
     expect(await untilManagers(managers)).toBe(second);
@@ -155,7 +166,15 @@ test.each(outdated.filter(({ commit }) => isInFullTier(commit) !== isExtended))(
     await versions.upgrade(leader);
     await untilManagers(managers);
     await versions.stop(second);
-    await until(() => write(first, 'raised').then(() => true, () => false), 30_000, 'a write');
+    await until(
+      () =>
+        write(first, 'raised').then(
+          () => true,
+          () => false,
+        ),
+      30_000,
+      'a write',
+    );
     expect(await levelAt(first)).toBe(floorLevel);
     // the first release knows no levels
     if (level > 0) {

@@ -110,8 +110,7 @@ test('a manager below the level of the cluster stands still and says what to ins
   await three.stopDaemon();
   await three.startDaemon();
   const complaint = (): Promise<string> => three.mustDocker('info', '--format', '{{.Swarm.Error}}');
-  const why =
-    `the cluster is at feature level ${highest}, and this natswarm supports at most level ${middle}: install`;
+  const why = `the cluster is at feature level ${highest}, and this natswarm supports at most level ${middle}: install`;
   await until(async () => (await complaint()).includes(why), 30_000, 'the complaint');
   expect((await three.docker('node', 'ls')).stderr).toContain(why);
   await write(one, 'without-three');

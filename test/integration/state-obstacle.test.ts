@@ -1,18 +1,18 @@
-// The installer's check of a manager's state, with its own /var/lib. test/cluster/downgrades.test.ts has the whole commands.
+// The installer's checks of a manager's state, with its own /var/lib. test/cluster/downgrades.test.ts has the whole commands.
 
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { NodeFiles } from '../../daemon/node/node-files.ts';
 import { version } from '../../daemon/version.ts';
-import { newestLevel } from '../../domain/format/levels.ts';
+import { floorLevel, newestLevel } from '../../domain/format/levels.ts';
 import { BASH, type CommandResult, run } from '../support/engine.ts';
 
 let root: string;
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'natswarm-obstacle-'));
-  mkdirSync(join(root, 'var/lib'), { recursive: true });
+  for (const dir of ['var/lib', 'bin']) mkdirSync(join(root, dir), { recursive: true });
 });
 afterEach(() => rmSync(root, { recursive: true }));
 
@@ -29,9 +29,10 @@ function managerAt(dir: string, level: number): void {
 const script = `set -euo pipefail
 . deploy/lib.sh
 mount --bind "$0/var/lib" /var/lib
-need_readable_state`;
-const check = (env = {}): Promise<CommandResult> =>
-  run(['unshare', '--mount', ...BASH, script, root], { env });
+mount --bind "$0/bin" /usr/local/bin
+"$1"`;
+const check = (env = {}, name = 'need_readable_state'): Promise<CommandResult> =>
+  run(['unshare', '--mount', ...BASH, script, root, name], { env });
 
 const allowed = { code: 0, stdout: '', stderr: '' };
 const refused = (dir: string): object => ({
@@ -70,4 +71,36 @@ test('the default directory counts unless the pointer leads to a state', async (
   expect(await check()).toMatchObject(refused('/var/lib/natswarm'));
   managerAt('/var/lib/other', newestLevel);
   expect(await check()).toMatchObject(allowed);
+});
+
+const [asManager, asWorker] = [/older workers are shown as Down/, /this worker ran/];
+
+test.each([
+  ['a fresh installation', undefined, undefined, undefined, undefined],
+  ['a machine of 0.4 outside a swarm', undefined, undefined, '0.4.0+2ba1786', undefined],
+  ['a manager of 0.6', 'manager', floorLevel, '0.6.0+5ab4566', undefined],
+  ['a worker of 0.6', 'worker', undefined, '0.6.0+5ab4566', undefined],
+  [
+    'an uninstalled manager of 0.1, without a recorded level',
+    'manager',
+    undefined,
+    undefined,
+    asManager,
+  ],
+  ['a manager of 0.6 in an older swarm', 'manager', floorLevel - 1, '0.6.0+5ab4566', asManager],
+  ['a manager of 0.5 that the level has stopped', 'manager', floorLevel, '0.5.0', asManager],
+  ['a worker of 0.4', 'worker', undefined, '0.4.0+2ba1786', asWorker],
+])('the warning of an outdated swarm: %s', async (_, role, level, installed, warning) => {
+  const dir = '/var/lib/natswarm';
+  if (level !== undefined) managerAt(dir, level);
+  if (role !== undefined) put(`${dir}/node.json`, JSON.stringify({ role }, undefined, 2));
+  put(
+    'bin/natswarm',
+    installed === undefined ? '#!/bin/sh\nexit 127' : `#!/bin/sh\necho ${installed}`,
+  );
+  chmodSync(join(root, 'bin/natswarm'), 0o755);
+  const result = await check({}, 'warn_of_outdated_swarm');
+  expect(result).toMatchObject({ code: 0, stdout: '' });
+  expect(result.stderr).toMatch(warning ?? /^$/);
+  expect(result.stderr.includes('"natswarm node upgrade"')).toBe(warning !== undefined);
 });

@@ -84,7 +84,9 @@ export class SwitchingSwarm {
     const format = '--format={{.Status.State}} {{.Description.Engine.EngineVersion}}';
     const runs = async (): Promise<boolean> => {
       const { stdout } = await this.manager.docker('node', 'inspect', format, name);
-      return stdout.startsWith('ready') && stdout.includes(latestRelease.slice(0, 7)) === isReleased;
+      return (
+        stdout.startsWith('ready') && stdout.includes(latestRelease.slice(0, 7)) === isReleased
+      );
     };
     return until(runs, 30_000, `${name} to be ready`);
   }

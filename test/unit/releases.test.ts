@@ -2,8 +2,9 @@
 
 import { expect, test } from '@jest/globals';
 import { version } from '../../daemon/version.ts';
-import { newestLevel } from '../../domain/format/levels.ts';
+import { floorLevel, newestLevel } from '../../domain/format/levels.ts';
 import { isOlder } from '../../domain/requirements.ts';
+import { floorVersion } from '../../domain/version.ts';
 import { documents } from '../support/documents.ts';
 import { projectFiles, readProjectFile } from '../support/project-files.ts';
 import { recordedReleases, releases } from '../support/releases.ts';
@@ -27,6 +28,13 @@ test('the installer, the lock file and the release notes name this version', () 
   ]);
   expect(JSON.parse(readProjectFile('package-lock.json'))).toHaveProperty('version', version);
   expect(/^## (.*)/m.exec(readProjectFile('CHANGELOG.md'))?.[1]).toBe(version);
+});
+
+test('the installer has the same floor as the program', () => {
+  expect(readProjectFile('deploy/lib.sh').match(/^FLOOR_(?:VERSION|LEVEL)=.*/gm)).toEqual([
+    `FLOOR_VERSION=${floorVersion}`,
+    `FLOOR_LEVEL=${floorLevel}`,
+  ]);
 });
 
 test.each(releases)('%s has a program, an interface and a state', (commit) => {
