@@ -28,7 +28,7 @@ let hosts: Hosts;
 let versions: HostVersions;
 afterEach(() => hosts?.down());
 
-/** Starts a swarm of a release with a task on each node, which only a hold keeps on a node that is down. */
+/** Starts a swarm of a release with a task on each node. Resolves with the containers of each host. */
 async function startSwarm(release: string, managers: number, workers: number, spare = 0) {
   hosts = await startHosts(managers + workers + spare);
   versions = new HostVersions(release, hosts.dir);
@@ -40,7 +40,9 @@ async function startSwarm(release: string, managers: number, workers: number, sp
   for (const host of members) await untilState(first, host, 'ready');
   const create = 'service create --quiet --detach --no-resolve-image --name=web'.split(' ');
   const replicas = `--replicas=${members.length}`;
-  await first.mustDocker(...create, replicas, '--label=natswarm.outage.grace=0s', SLEEP);
+  // Without a grace period, only the hold keeps a task on a node that is down. Some releases reject the label.
+  const labels = release === v040 ? ['--label=natswarm.outage.grace=0s'] : [];
+  await first.mustDocker(...create, replicas, ...labels, SLEEP);
   await untilReplicas(first, 'web', members.length);
   const containers = await allContainers();
   expect(containers.slice(0, members.length).map(({ length }) => length)).not.toContain(0);
