@@ -11,7 +11,7 @@ import {
   setUser,
   startServer,
 } from '../support/applications/faulty-registry.ts';
-import { type CommandResult, run, SLEEP } from '../support/engine.ts';
+import { type CommandResult, SLEEP } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { build, mixedStore, markOf } from '../support/images.ts';
 import { containerOf, join, said, swarmOfManagers } from '../support/swarm-hosts.ts';

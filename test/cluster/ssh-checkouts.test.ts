@@ -12,8 +12,8 @@ let hosts: SshHosts;
 const onLaptop = (script: string): Promise<string> =>
   mustRunLong(hosts.laptop, `set -e; ${script}`);
 const onServer = (script: string): Promise<string> => mustRunLong(hosts.host(1), script);
-const deploy = (args: string): Promise<string> =>
-  onLaptop(`natswarm deploy --resolve-image=never ${args} 2>&1`);
+const deploy = (args: string, program = 'natswarm'): Promise<string> =>
+  onLaptop(`${program} deploy --resolve-image=never ${args} 2>&1`);
 const containers = (): Promise<string> => onServer('docker ps -q');
 const inApp = (stack: string, script: string): Promise<string> =>
   onServer(`docker exec $(docker ps -qf name=${stack}_app) sh -ec '${script}'`);

@@ -11,7 +11,7 @@ import { nodeActor, releaseActor, succeeded, taskActor } from '../../sdk/object-
 import { readService, type SwarmReader } from '../../sdk/service-view.ts';
 import { Programs } from '../support/bus-clients.ts';
 import { loadImages, SLEEP, until } from '../support/engine.ts';
-import { type OneManager, startManager, withManager } from '../support/one-manager.ts';
+import { type OneManager, startManager } from '../support/one-manager.ts';
 
 let manager: OneManager;
 let programs: Programs;
