@@ -11,7 +11,7 @@ import { HttpError, isNotFound } from '../lib/http-error.ts';
 const readDelayMsMax = 1_000;
 
 /** It counts as a refusal, so that no command retries it. */
-class UnsupportedDaemon extends HttpError {
+export class UnsupportedDaemon extends HttpError {
   constructor(message: string) {
     super(412, message);
   }

@@ -11,20 +11,13 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join, resolve } from 'node:path';
-import {
-  controllersLevel,
-  jobQueuesLevel,
-  jobResultsLevel,
-  jobTemplatesLevel,
-  newestLevel,
-  quorumLevel,
-} from '../../domain/format/levels.ts';
+import { newestLevel } from '../../domain/format/levels.ts';
 import { letIn } from '../support/bus-clients.ts';
 import { type Daemon, startDaemon } from '../support/daemon.ts';
 import { type Engine, loadImages, run, SLEEP, startEngine, until } from '../support/engine.ts';
 import { releasesOfTier } from '../support/extended.ts';
 import { freePort } from '../support/free-port.ts';
-import { latestRelease, recordedReleases, releases } from '../support/releases.ts';
+import { latestRelease, releases } from '../support/releases.ts';
 import { stateShown } from '../support/state-shown.ts';
 import { logOf, nodeIdOf } from '../support/swarm-hosts.ts';
 import { isFull } from '../support/tier.ts';
@@ -164,7 +157,9 @@ async function completesRelease(daemon: Daemon): Promise<void> {
 describe.each(isFull ? releasesOfTier(versions) : [latestRelease])('%s', (version) => {
   const file = (name: string): string => join(fixtures, version, name);
   const shown = JSON.parse(readFileSync(file('shown.json'), 'utf8')) as Shown;
-  const { level = 0 } = recordedReleases.find(({ commit }) => commit === version) ?? {};
+  /** Whether its state has what was first recorded with this release. */
+  const isFrom = (release: string): boolean =>
+    versions.indexOf(version) >= versions.indexOf(release);
 
   test('its state directory opens', async () => {
     const own = mkdtempSync(join(dir, 'state-'));
@@ -184,11 +179,11 @@ describe.each(isFull ? releasesOfTier(versions) : [latestRelease])('%s', (versio
       expect(await stateShown(daemon)).toEqual(shown);
       expect(daemon.log()).not.toContain('"state_left_out"');
       await isKept(daemon, join(own, 'client'));
-      if (level >= controllersLevel) await resumes(join(own, 'client'));
-      if (level >= jobResultsLevel) await continuesJobs(daemon, own);
-      if (level >= jobTemplatesLevel) await continuesQueue(daemon, own);
-      if (level >= jobQueuesLevel) await reportsFailedStart(daemon);
-      if (level >= quorumLevel) await completesRelease(daemon);
+      if (isFrom('6a5cef79')) await resumes(join(own, 'client'));
+      if (isFrom('9b3a56a3')) await continuesJobs(daemon, own);
+      if (isFrom('2ba1786b')) await continuesQueue(daemon, own);
+      if (isFrom('4c47de7e')) await reportsFailedStart(daemon);
+      if (isFrom('5ab45661')) await completesRelease(daemon);
       await works(daemon);
     });
   });

@@ -32,6 +32,13 @@ test('the installer, the lock file and the release notes name this version', () 
   expect(/^## (.*)/m.exec(readProjectFile('CHANGELOG.md'))?.[1]).toBe(version);
 });
 
+test('the installer has the same floor as the program', () => {
+  expect(readProjectFile('deploy/lib.sh').match(/^FLOOR_(?:VERSION|LEVEL)=.*/gm)).toEqual([
+    `FLOOR_VERSION=${floorVersion}`,
+    `FLOOR_LEVEL=${floorLevel}`,
+  ]);
+});
+
 test.each(releases)('%s has a program and a state', (commit) => {
   const wanted = [`programs/${commit}.mjs.gz`, `state/${commit}/state.tar.gz`];
   expect(wanted.filter((path) => !projectFiles.includes(`test/fixtures/${path}`))).toEqual([]);
