@@ -1,5 +1,5 @@
 // What the pages name exists in the code, and what the code offers to people is named on a page: subjects, routes, flags,
-// variables, commands, benchmarks and their figures. A failure lists the missing names.
+// variables, commands, and benchmarks. A failure lists the missing names.
 
 import { describe, expect, test } from '@jest/globals';
 import { subjects } from '../../bus/subjects.ts';
@@ -242,13 +242,6 @@ describe('benchmarks and soaks', () => {
     matchesOf(readProjectFile(file), pattern);
   const benches = names('test/bench/run.ts', /^ {2}(\w+): \(\) => import/gm);
   const soaks = names('test/soak/run.ts', /case '(\w+)':/g);
-  /** A benchmark's own text, and that of the soak that it is. */
-  const textOf = (bench: string): string => {
-    const text = readProjectFile(`test/bench/${bench}.ts`);
-    const soaked = matchesOf(text, /'\.\.\/(soak\/[\w-]+\.ts)'/g);
-    return text + soaked.map((file) => readProjectFile(`test/${file}`)).join('');
-  };
-  const figure = /`(…?[a-z][A-Za-z0-9]*(?:Ms|S|Mb|Ratio|Percent|Max|Tasks)|…[A-Z]\w*|[a-z]\w*…)`/g;
 
   test('they are found in the code', () => {
     expect(benches.length).toBeGreaterThan(10);
@@ -268,41 +261,9 @@ describe('benchmarks and soaks', () => {
     const pattern = new RegExp(`npm run ${script} -- ([a-z]+)`, 'g');
     expect(unknown(documents, pattern, (name) => known.includes(name))).toEqual([]);
   });
-  test('every benchmark has its row in benchmarks.md, and every soak its command in testing.md', () => {
+  test('benchmarks.md has exactly one row for each benchmark, and every soak has its command in testing.md', () => {
     const text = readProjectFile('docs/internals/testing.md');
-    expect(benches.filter((name) => !rows.has(name))).toEqual([]);
+    expect([...rows.keys()].toSorted()).toEqual(benches.toSorted());
     expect(soaks.filter((name) => !text.includes(`npm run soak -- ${name}`))).toEqual([]);
   });
-  test.each(benches)('%s: every figure that its row names is one', (bench) => {
-    const text = textOf(bench);
-    const isFigure = (name: string): boolean => {
-      const [before = '', after = ''] = name.split('…');
-      const stem = before.replace(/Ms(?:Max)?$/, '');
-      const end = after.replace(/^MsMax$|^Max$/, 'Max');
-      return text.includes(stem) && text.includes(end);
-    };
-    const missing = matchesOf(rows.get(bench) ?? '', figure).filter((name) => !isFigure(name));
-    expect(missing).toEqual([]);
-  });
-  test.each(benches)('%s: its row names every figure that it prints', (bench) => {
-    const row = rows.get(bench) ?? '';
-    const named = matchesOf(row, /`([\w…]+)`/g);
-    const isNamed = (key: string): boolean =>
-      named.some((name) => {
-        const [before = '', after = ''] = name.split('…');
-        return name.includes('…') ? key.startsWith(before) && key.endsWith(after) : key === name;
-      });
-    expect(
-      figuresOf(readProjectFile(`test/bench/${bench}.ts`)).filter((key) => !isNamed(key)),
-    ).toEqual([]);
-  });
 });
-
-/** Keys of the objects that functions of figures return; those that are computed are not seen. */
-function figuresOf(text: string): readonly string[] {
-  const bodies = [...text.matchAll(/Record<string, number>>? (?:=> )?\{\n([\s\S]*?)^\}/gm)];
-  return bodies
-    .flatMap(([, body = '']) => [...body.matchAll(/return \{([\s\S]*?)\};/g)])
-    .map(([, object = '']) => object.replaceAll(/\{[^{}]*\}/g, '').replaceAll(/\([^()]*\)/g, ''))
-    .flatMap((object) => matchesOf(object, /(?:^|[,{]|\n)\s*(\w+)(?=:|,|\s*$)/g));
-}

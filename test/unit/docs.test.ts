@@ -63,6 +63,7 @@ test.each([
   'docs/install.md',
   'docs/network.md#troubleshooting-networks',
   'docs/recovery.md#change-the-password',
+  'docs/upgrades.md#dormant-firewall-rules',
   'docs/upgrades.md#downgrades',
 ])('%s, which a message prints, exists', (link) => {
   const [page = '', anchor] = link.split('#');
