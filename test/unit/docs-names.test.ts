@@ -240,7 +240,7 @@ describe('benchmarks and soaks', () => {
   const rows = rowsOf('docs/internals/benchmarks.md');
   const names = (file: string, pattern: RegExp): readonly string[] =>
     matchesOf(readProjectFile(file), pattern);
-  const benches = names('test/bench/run.ts', /^ {2}(\w+): \(\) => import/gm);
+  const benches = names('test/bench/run.ts', /^ {2}'?([\w-]+)'?: \(\) => import/gm);
   const soaks = names('test/soak/run.ts', /case '(\w+)':/g);
 
   test('they are found in the code', () => {
@@ -258,7 +258,7 @@ describe('benchmarks and soaks', () => {
   });
   test.each(['bench', 'soak'])('npm run %s: every name that a page gives exists', (script) => {
     const known = script === 'bench' ? [...benches, 'against'] : soaks;
-    const pattern = new RegExp(`npm run ${script} -- ([a-z]+)`, 'g');
+    const pattern = new RegExp(`npm run ${script} -- ([a-z][a-z-]*)`, 'g');
     expect(unknown(documents, pattern, (name) => known.includes(name))).toEqual([]);
   });
   test('benchmarks.md has exactly one row for each benchmark, and every soak has its command in testing.md', () => {

@@ -10,8 +10,8 @@ const minorOf = (version: string): string => version.split('.').slice(0, 2).join
 const oldMinors = new Set(recordedReleases.map(({ version }) => minorOf(version)));
 oldMinors.delete(minorOf(lastRelease.version));
 
-/** Matches `0.4` and `0.4.0`, but no part of an IP address, no quantity with a unit, and no value of a flag. */
-const versionPattern = /(?<![\d.]|--[a-z-]{1,30} )\d+\.\d+(?:\.\d+)?(?!\.?\d|[%×–]| s\b)/g;
+/** Matches `0.4` and `0.4.0`, but no part of an IP address, no quantity with a unit, and no value of a flag or variable. */
+const versionPattern = /(?<![\d.=]|--[a-z-]{1,30} )\d+\.\d+(?:\.\d+)?(?!\.?\d|[%×–]| s\b)/g;
 
 function oldNamesIn(text: string): readonly string[] {
   const versions = matchesOf(text, versionPattern).filter((one) => oldMinors.has(minorOf(one)));
