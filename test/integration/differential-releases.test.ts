@@ -1,44 +1,51 @@
-// The differential search runs against the last release, and finds none of the regressions that 0.5.0 had.
-// It needs the repository's history.
+// The differential search finds a known regression in its general scenarios, and none of those of 0.5.0 in this version.
+// It needs the repository's history. A change to the generator needs new seeds: search with the first test's commits.
 
 import { expect, test } from '@jest/globals';
 import { run } from '../support/engine.ts';
-import { latestRelease } from '../support/releases.ts';
 
+const v060 = '5ab45661';
+/** A commit between 0.5.0 and 0.6.0 that can undo a deployed version. */
+const regressed = '6cf6fe09';
 const timeoutMs = 180_000;
-const undone = 'and its version is not in force';
-
-const regressions = [
-  {
-    name: 'a fix that is undone for a dead node',
-    seed: 576,
-    what: `(did not converge within 90 s), ${undone}`,
-  },
-  { name: 'a queue that one engine error slows down', seed: 150, what: 'jobs wait longer' },
-  {
-    name: "a deploy that a template's short pull failure fails",
-    seed: 55,
-    what: `(could not get the image), ${undone}`,
-  },
-];
 
 const search = (...flags: string[]): ReturnType<typeof run> =>
   run([process.execPath, 'test/sim/search.mjs', ...flags], { timeoutMs });
 
-test.each(regressions)(
-  'this version does not have $name',
-  async ({ seed, what }) => {
-    const result = await search('--against', latestRelease, `--from=${seed}`, '--seeds=1');
-    expect(result).toMatchObject({ code: 0 });
-    expect(result.stdout).not.toContain(what);
+/** Resolves with the search's output for one seed. */
+async function compareWith060(seed: number, ...flags: string[]): Promise<string> {
+  const result = await search('--against', v060, `--from=${seed}`, '--seeds=1', ...flags);
+  expect(result).toMatchObject({ code: 0 });
+  return result.stdout;
+}
+
+test(
+  'the search finds a regression, and prints a command that replays it',
+  async () => {
+    const what = 'version is not in force';
+    const output = await compareWith060(576, `--candidate=${regressed}`);
+    expect(output).toContain(what);
+    const [, flags = '', scenario = ''] = /npm run search -- (.*) '(.*)'$/m.exec(output) ?? [];
+    const replayed = await search(...flags.split(' '), scenario);
+    expect(replayed.stdout.match(/Worse: .*/g)).toContainEqual(expect.stringContaining(what));
   },
+  2 * timeoutMs,
+);
+
+test.each([
+  ['a fix that is undone for a dead node', 576],
+  ['a queue that one engine error slows down', 150],
+  ["a deploy that a template's short pull failure fails", 55],
+])(
+  'this version does not have %s',
+  async (_, seed) => expect(await compareWith060(seed)).toContain('0 of 1 seeds were worse'),
   timeoutMs,
 );
 
 test.each([
   ['is not a commit', ['--against', 'no-such-release']],
   ['is too old', ['--against', '4c47de7e']],
-  ['Expected a scenario', ['--against', latestRelease, '--replay', '{"steps":']],
+  ['Expected a scenario', ['--against', v060, '--replay', '{"steps":']],
   ['needs --against', ['--reseed']],
 ])('wrong arguments fail with "%s"', async (message, flags) => {
   expect(await search(...flags)).toMatchObject({

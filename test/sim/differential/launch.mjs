@@ -29,11 +29,10 @@ function checkOut(ref, root) {
 }
 
 /**
- * Builds the adapter of a commit, or without one that of the working tree.
+ * Builds the adapter of a commit that is checked out in `root`, or without one that of the working tree.
  * @type {(ref: string | undefined, root: string) => Promise<import('./jobs.ts').Version>}
  */
 async function buildVersion(ref, root) {
-  if (ref !== undefined) checkOut(ref, root);
   const outfile = join(root, 'adapter.mjs');
   await build({ ...options, entryPoints: [ref === undefined ? adapter : join(root, adapter)], outfile });
   return { ref, adapter: outfile };
@@ -48,9 +47,10 @@ export async function searchAgainst({ against, candidate, ...flags }) {
   symlinkSync(resolve('node_modules'), join(folder, 'node_modules'));
   const entryPoints = ['search', 'worker'].map((name) => `test/sim/differential/${name}.ts`);
   await build({ ...options, entryPoints, outdir: folder, outExtension: { '.js': '.mjs' } });
-  const [ours, ...baselines] = await Promise.all(
-    [candidate, ...against].map((ref, index) => buildVersion(ref, join(folder, `version-${index}`))),
-  );
+  const versions = [candidate, ...against].map((ref, index) => ({ ref, root: join(folder, `version-${index}`) }));
+  // A checkout may fail, and the folder cannot be removed while a build writes to it.
+  for (const { ref, root } of versions) if (ref !== undefined) checkOut(ref, root);
+  const [ours, ...baselines] = await Promise.all(versions.map(({ ref, root }) => buildVersion(ref, root)));
   const { search } = await import(join(folder, 'search.mjs'));
   await search({ candidate: ours, baselines, worker: join(folder, 'worker.mjs') }, flags);
 }
