@@ -22,7 +22,7 @@ import { untilDone } from '../lib/scopes.ts';
 import { tracer } from '../lib/tracer.ts';
 import { EarlyExit, exitError } from '../actors/agent/task-status.ts';
 import type { ContainerIds } from './container-ids.ts';
-import { removeContainer } from './engine-containers.ts';
+import { killContainer, removeContainer } from './engine-containers.ts';
 import {
   containerBody,
   type ContainerBody,
@@ -175,6 +175,12 @@ export class DockerController implements Controller {
     const facts = await this.#look(scope);
     if (facts === undefined || !facts.isStarted) return undefined;
     return hasEnded(facts) ? this.#explained(exitOf(facts)) : this.wait(scope);
+  }
+
+  async kill(scope: AbortSignal): Promise<void> {
+    await this.#pending;
+    const id = await this.#find(scope);
+    if (id !== undefined) await killContainer(this.#shared, id, scope);
   }
 
   async remove(scope: AbortSignal): Promise<void> {

@@ -44,6 +44,19 @@ export async function logTailOf(
   return text;
 }
 
+/** Resolves when the container has exited. One that is missing or does not run is not an error. */
+export async function killContainer(
+  { docker }: Pick<EngineClient, 'docker'>,
+  id: string,
+  scope: AbortSignal,
+): Promise<void> {
+  try {
+    await docker.getContainer(id).kill({ abortSignal: scope });
+  } catch (error) {
+    if (!hasStatus(error, 404) && !hasStatus(error, 409)) throw error;
+  }
+}
+
 /** Removes a container and its anonymous volumes, running or not. A missing one is not an error. */
 export async function removeContainer(
   { docker }: Pick<EngineClient, 'docker'>,

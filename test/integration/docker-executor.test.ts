@@ -261,6 +261,28 @@ describe('what only a real engine shows', () => {
     expect(await engine.mustDocker('volume', 'ls', '--quiet')).toBe('kept');
   });
 
+  test.each(['running', 'paused'])(
+    'a %s container that is killed keeps its anonymous volume for the next task',
+    async (state) => {
+      const Mounts = [{ Type: 'volume', Target: '/data' }] as const;
+      const controller = executor.controller(task({ ...shell(rest), Mounts }));
+      await controller.kill?.(scope());
+      const { id } = await controller.prepare(scope());
+      await controller.start(scope());
+      if (state === 'paused') await engine.mustDocker('pause', id);
+      await controller.kill?.(scope());
+      await controller.kill?.(scope());
+      const format = '{{.State.Status}} {{(index .Mounts 0).Name}}';
+      const [status, volume = ''] = (await engine.mustDocker('inspect', '-f', format, id)).split(
+        ' ',
+      );
+      expect(status).toBe('exited');
+      expect(await engine.mustDocker('volume', 'ls', '--quiet')).toContain(volume);
+      await controller.remove(scope());
+      expect(await engine.mustDocker('volume', 'ls', '--quiet')).not.toContain(volume);
+    },
+  );
+
   test('a host port that is taken fails the start, in the engine’s words', async () => {
     const endpoint = {
       Ports: [{ Protocol: 'tcp', TargetPort: 80, PublishedPort: 8098, PublishMode: 'host' }],

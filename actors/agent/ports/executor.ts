@@ -50,6 +50,8 @@ export interface Controller {
   wait(scope: AbortSignal, tolerates?: HealthVerdict): Promise<ContainerExit>;
   /** Stops the container with the spec's signal and grace period, if it runs. */
   shutdown(scope: AbortSignal): Promise<ContainerExit | undefined>;
+  /** Ends the container with SIGKILL, and keeps its logs and anonymous volumes. Absent if `remove` loses nothing. */
+  kill?(scope: AbortSignal): Promise<void>;
   /** Removes the container and its anonymous volumes. */
   remove(scope: AbortSignal): Promise<void>;
 }

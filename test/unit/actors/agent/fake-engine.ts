@@ -130,6 +130,7 @@ export class FakeEngine implements Executor {
           await hooks.stopping(task, scope);
           return this.#shutdown(id);
         }),
+      kill: (scope) => this.#call('kill', id, scope, () => void this.#shutdown(id)),
       remove: (scope) => this.#call('remove', id, scope, () => void this.containers.delete(id)),
     };
   }

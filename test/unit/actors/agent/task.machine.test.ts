@@ -283,7 +283,8 @@ describe('stopping', () => {
     expect(h.states().at(-1)).toBe('running');
     await h.go(50);
     expect(h.states().at(-1)).toBe('shutdown');
-    expect(h.engine.calls.at(-1)).toBe('remove t');
+    expect(h.engine.calls.at(-1)).toBe('kill t');
+    expect(h.engine.containers.has('t')).toBe(true);
     expect(h.events).toEqual(['task_killed']);
   });
 
@@ -305,12 +306,12 @@ describe('stopping', () => {
     const h = harness();
     const broken = Array.from({ length: 100 }, () => new EngineError('device busy', false));
     h.engine.failures.set('shutdown', [...broken]);
-    h.engine.failures.set('remove', [...broken]);
+    h.engine.failures.set('kill', [...broken]);
     await h.start(running);
     await h.send('desire.shutdown');
     await h.go(10_000);
     expect(h.states().at(-1)).toBe('running');
-    expect(h.engine.count('remove t')).toBeLessThanOrEqual(41);
+    expect(h.engine.count('kill t')).toBeLessThanOrEqual(41);
     h.engine.failures.clear();
     await h.go(1_000);
     expect(h.states().at(-1)).toBe('shutdown');
