@@ -14,10 +14,6 @@ const validMs = 2 * recordEveryMs;
 export const outdatedText =
   'natswarm on this node is too old for the managers; its containers keep running. Upgrade this node';
 
-/** Whether the node is down only because its hellos are refused. */
-export const isOutdated = (node: Node | undefined, now: number): boolean =>
-  node?.status.state === 'down' && now < (node.refusedAt ?? -Infinity) + validMs;
-
 /** Records a refused hello, and renews the node's stop grace. Tasks that were given up before are not held again. */
 export function nodeOutdated(
   view: View,
@@ -26,7 +22,7 @@ export function nodeOutdated(
   now: number,
 ): readonly Change[] {
   const node = view.node(nodeId);
-  if (node === undefined || isOutdated(node, now + recordEveryMs)) return [];
+  if (node === undefined || now < (node.refusedAt ?? -Infinity) + recordEveryMs) return [];
   const until = now + validMs + stopGraceMs(view.cluster()?.spec.Labels ?? {});
   const absence = { since: now, ...absenceOf(node), reason: 'daemon-stopped', until } as const;
   return [
@@ -39,3 +35,9 @@ export function nodeOutdated(
     }),
   ];
 }
+
+/** When a refused node that sends no more hellos counts as down like any other, ms. */
+export const refusalEnd = ({ refusedAt = Infinity }: Node): number => refusedAt + validMs;
+
+/** Continues a node's name, in place of advice that would give up its data. */
+export const needsUpgrade = 'needs an upgrade: run "natswarm node upgrade"';

@@ -73,3 +73,7 @@ export const takesClients = (node: Node | undefined): boolean =>
 
 export const isDown = (node: Node | undefined): boolean =>
   node === undefined || node.status.state === 'down';
+
+/** Whether the node is down only because its natswarm is too old. Its containers run, and its volumes are intact. */
+export const isOutdated = (node: Node | undefined): boolean =>
+  node?.status.state === 'down' && node.refusedAt !== undefined;

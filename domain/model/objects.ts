@@ -201,7 +201,7 @@ export interface Node extends Stored {
   readonly engineAwaySince?: number;
   /** When its daemon announced that it stops, ms; absent once it is back. */
   readonly stoppedAt?: number;
-  /** When a hello was last refused because its natswarm is too old, ms. Read it with `isOutdated`. */
+  /** When a hello was last refused because its natswarm is too old, ms; absent once its hellos end. Read it with `isOutdated`. */
   readonly refusedAt?: number;
   /** Since when the host or the containers of its stopped daemon do not answer, ms. Earlier versions may leave that of a former stop. */
   readonly unansweredAt?: number;

@@ -1,4 +1,5 @@
 import { absentFields, nodeGivenUp, nodeRested } from '../assign/node-status.ts';
+import { refusalEnd } from '../assign/outdated-node.ts';
 import { limits } from '../limits.ts';
 import { isGlobal } from '../model/mode.ts';
 import { absenceOf, isLostWith } from '../model/node-state.ts';
@@ -31,10 +32,12 @@ export function planNode(view: View, nodeId: string, ctx: Context, mayBeBack = f
   if (node === undefined)
     return orphan(view, nodeId, ctx, 'Task belonged to a node that has been deleted');
   if (node.heldUntil !== undefined) return planGrace(view, node, ctx.now, mayBeBack);
+  if (ctx.now >= refusalEnd(node))
+    return { changes: [patchNode(nodeId, { refusedAt: undefined })], wakeAt: ctx.now };
   const until = node.restUntil ?? Number.POSITIVE_INFINITY;
   if (ctx.now >= until) return { changes: [nodeRested(node)], wakeAt: ctx.now };
   const plan = planStanding(view, node, ctx);
-  const wakeAt = Math.min(until, plan.wakeAt ?? until);
+  const wakeAt = Math.min(until, refusalEnd(node), plan.wakeAt ?? until);
   return Number.isFinite(wakeAt) ? { ...plan, wakeAt } : plan;
 }
 

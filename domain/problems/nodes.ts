@@ -1,10 +1,10 @@
-import { isOutdated } from '../assign/outdated-node.ts';
 import { majorityOf } from '../majority.ts';
 import { isHome } from '../store/homes.ts';
 import { dataPathsOf } from '../volumes/bound-data.ts';
 import { isRebooting } from '../spec/reboot-labels.ts';
 import { countsForQuorum, isVoter, placedManagers } from '../members/form.ts';
 import { nodeNameOf } from '../model/node-names.ts';
+import { isOutdated } from '../model/node-state.ts';
 import type { Node, Task } from '../model/objects.ts';
 import { isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
@@ -21,15 +21,13 @@ interface Lost {
   readonly kind: Kind;
   readonly since: number;
   readonly node: Node;
-  readonly needsUpgrade: boolean;
 }
 
 /** Finds nodes that are lost, unknown or resting. A drained node was taken out on purpose, unless it is a manager or is being rebooted. */
 export function nodeProblems(view: View, now: number): readonly Found[] {
   const lost = [...view.list('node')].flatMap((node): Lost[] => {
     const kind = kindOf(node, now);
-    const needsUpgrade = isOutdated(node, now);
-    return kind === undefined ? [] : [{ kind, since: sinceOf(node), node, needsUpgrade }];
+    return kind === undefined ? [] : [{ kind, since: sinceOf(node), node }];
   });
   const groups: (readonly [Lost, ...Lost[]])[] = [];
   for (const one of lost.sort((a, b) => a.since - b.since)) {
@@ -44,13 +42,13 @@ export function nodeProblems(view: View, now: number): readonly Found[] {
 const isTogether = (a: Lost, b: Lost): boolean =>
   a.kind === b.kind &&
   a.node.status.state === b.node.status.state &&
-  a.needsUpgrade === b.needsUpgrade &&
-  (a.needsUpgrade || b.since - a.since <= togetherMs);
+  isOutdated(a.node) === isOutdated(b.node) &&
+  (isOutdated(a.node) || b.since - a.since <= togetherMs);
 
 function kindOf(node: Node, now: number): Kind | undefined {
   const { spec, status, manager, stoppedAt, restUntil = 0 } = node;
   if (manager?.reachability === 'unreachable') return 'manager-unreachable';
-  if (isOutdated(node, now)) return 'node-down';
+  if (isOutdated(node)) return 'node-down';
   if (spec.Availability === 'drain' && !isRebooting(node)) return undefined;
   if (status.state === 'ready') return restUntil > now ? 'node-resting' : undefined;
   // a daemon that restarts, and a node that joins, need a moment
@@ -65,7 +63,8 @@ const sinceOf = ({ stoppedAt, engineAwaySince, status, outages, meta }: Node): n
   meta.updatedAt;
 
 function problemOf(view: View, group: readonly [Lost, ...Lost[]]): Found {
-  const [{ kind, since, node, needsUpgrade }] = group;
+  const [{ kind, since, node }] = group;
+  const needsUpgrade = isOutdated(node);
   const nodes = group.map((lost) => lost.node);
   const names = nodes.map((each) => nodeNameOf(each, 'hostname') || each.id).sort();
   const isOne = nodes.length === 1;

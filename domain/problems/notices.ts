@@ -1,4 +1,4 @@
-import { isOutdated } from '../assign/outdated-node.ts';
+import { isOutdated } from '../model/node-state.ts';
 import { outdatedIn } from '../proxy/arguments.ts';
 import { recoveryGaps, recoveryWarnings } from './recovery-status.ts';
 import { isRecoveryOn } from '../model/recovery.ts';
@@ -14,7 +14,7 @@ import { type Found, volumeSubject } from './problem.ts';
 /** What still works, but will be missed one day. */
 
 /** @param others what they say already is not repeated */
-export function volumeNotices(view: View, others: readonly Found[], now: number): readonly Found[] {
+export function volumeNotices(view: View, others: readonly Found[]): readonly Found[] {
   const isReported = (volume: string, jobId?: string): boolean =>
     others
       .filter(({ ids }) => jobId === undefined || ids?.includes(jobId))
@@ -22,7 +22,7 @@ export function volumeNotices(view: View, others: readonly Found[], now: number)
         [...subjects, ...causes].includes(volumeSubject(volumeWord(volume))),
       );
   const notices = reviewVolumes(view, isReported)
-    .filter(({ lostNodeId = '' }) => !isOutdated(view.node(lostNodeId), now))
+    .filter(({ lostNodeId = '' }) => !isOutdated(view.node(lostNodeId)))
     .map(
       ({ name, what, remedy, lostNodeId }): Found => ({
         kind: 'volume-notice',

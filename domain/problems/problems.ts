@@ -47,7 +47,7 @@ export function problems(state: KnownState, now: number): readonly Problem[] {
       ...diskProblems(view),
       ...ofServices(view, now),
       ...releaseProblems(view, now),
-      ...volumeProblems(view, now),
+      ...volumeProblems(view),
       ...recoveryProblems(view, now),
       ...domainProblems(view, now),
       ...portProblems(view),
@@ -55,7 +55,7 @@ export function problems(state: KnownState, now: number): readonly Problem[] {
       ...alertProblems(view),
     );
     found.push(
-      ...volumeNotices(view, found, now),
+      ...volumeNotices(view, found),
       ...(nextRun ? recoveryNotices(view, now, nextRun) : []),
       ...proxyNotices(view),
     );

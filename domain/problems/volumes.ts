@@ -1,5 +1,4 @@
-import { isOutdated } from '../assign/outdated-node.ts';
-import { isDown } from '../model/node-state.ts';
+import { isDown, isOutdated } from '../model/node-state.ts';
 import type { Node, Service } from '../model/objects.ts';
 import { isWaiting } from '../model/task-phase.ts';
 import type { VolumeCopy, VolumeHome } from '../model/volume-home.ts';
@@ -20,11 +19,9 @@ import { type Found, patienceMs, volumeSubject } from './problem.ts';
 const removedNote =
   'Its disk may still have the data: before you replace it, run docker swarm leave --force on that server, and join it again.';
 
-/** An outdated node still has its volumes, and its containers use them. */
-const isAway = (node: Node | undefined, now: number): boolean =>
-  isDown(node) && !isOutdated(node, now);
+const isAway = (node: Node | undefined): boolean => isDown(node) && !isOutdated(node);
 
-export const volumeProblems = (view: View, now: number): readonly Found[] =>
+export const volumeProblems = (view: View): readonly Found[] =>
   [...view.list('home')].flatMap((home) => {
     const { id } = home;
     const word = volumeWord(id);
@@ -32,7 +29,7 @@ export const volumeProblems = (view: View, now: number): readonly Found[] =>
     const live = homesOf(home);
     const lost = live.find(
       (copy) =>
-        (copy.state === 'missing' || isAway(view.node(copy.nodeId), now)) &&
+        (copy.state === 'missing' || isAway(view.node(copy.nodeId))) &&
         presentUsers(view, id, copy).length > 0,
     );
     const left =

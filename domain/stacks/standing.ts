@@ -1,5 +1,7 @@
+import { needsUpgrade } from '../assign/outdated-node.ts';
 import { isJob } from '../model/mode.ts';
 import { nodeNameOf } from '../model/node-names.ts';
+import { isOutdated } from '../model/node-state.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { type Reason, reasonText } from '../model/reason.ts';
 import type { Release } from '../model/release.ts';
@@ -17,6 +19,7 @@ import { domainsOf } from '../proxy/status.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
 import { quorumOf } from '../spec/quorum-label.ts';
 import { stackOf } from '../spec/stack-label.ts';
+import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { localClaimsOf } from '../volumes/claims.ts';
@@ -71,6 +74,15 @@ function lacksLiveTask(view: View, service: Service, replicas: readonly Health[]
   return !hasFinished && hasEligibleNode(view, service);
 }
 
+function noLiveTaskText(view: View, tasks: readonly Task[]): string {
+  const held = tasks.find(
+    ({ desired, nodeId }) => isWanted(desired) && isOutdated(view.node(nodeId)),
+  );
+  return held
+    ? `its node ${hostOfNode(view, held.nodeId)} ${needsUpgrade}`
+    : 'no task is running on a node that is up';
+}
+
 function standingOf(view: View, service: Service, isRollback: boolean, now: number): Standing {
   const tasks = [...view.tasksOfService(service.id)];
   const isBehind =
@@ -81,11 +93,7 @@ function standingOf(view: View, service: Service, isRollback: boolean, now: numb
   const context = { isRollback, isBehind, now, replicas, gate: updateWaitOf(view, service, now) };
   const progress = progressOf(apiService(service, tasks), tasks.map(apiTask), context);
   if (progress.state === 'done' && lacksLiveTask(view, service, replicas))
-    return {
-      name: service.spec.Name,
-      state: 'waiting',
-      text: 'no task is running on a node that is up',
-    };
+    return { name: service.spec.Name, state: 'waiting', text: noLiveTaskText(view, tasks) };
   const slow = progress.state === 'waiting' && slowStepOf(view, service, now);
   const text = progress.text + (slow ? `: ${slow}` : '');
   const awaitsVolume =

@@ -1,5 +1,6 @@
+import { needsUpgrade } from '../assign/outdated-node.ts';
 import { limits } from '../limits.ts';
-import { expectedUntil, isDown } from '../model/node-state.ts';
+import { expectedUntil, isDown, isOutdated } from '../model/node-state.ts';
 import { isRebooting } from '../spec/reboot-labels.ts';
 import type { Node } from '../model/objects.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
@@ -49,6 +50,7 @@ export function homeProblem(view: View, id: string, copy: VolumeCopy, refusal?: 
   }
   if (copy.state === 'missing')
     return `volume ${name} is missing on its node ${hostOfCopy(view, copy)}: ${replace}`;
+  if (isOutdated(node)) return `${where}, which ${needsUpgrade}`;
   if (node.status.state !== 'ready')
     return `${where}, which is down: bring it back, ${canRefill(view, id) ? 'or ' : ''}${replace}`;
   const { Availability } = node.spec;

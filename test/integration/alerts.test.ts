@@ -83,10 +83,13 @@ test('a webhook is signed', () => {
   );
 });
 
-test('alert add warns about a comment after a value, and about a key without whsec_', async () => {
+test('alert add ignores a comment after a value, and warns about a key without whsec_', async () => {
   await node.secret('noted', `URL=http://127.0.0.1:8001/200/noted\nSIGNING_KEY="${key}" # note`);
   const { code, stderr } = await natswarm('alert', 'add', 'noted', '--secret=noted');
-  expect([code, stderr]).toEqual([0, expect.stringMatching(/comment.*SIGNING_KEY[^]*whsec_/)]);
+  expect([code, stderr]).toEqual([
+    0,
+    expect.stringMatching(/^Warning: SIGNING_KEY .* whsec_.*\n$/),
+  ]);
   expect(stderr).not.toContain(key);
   await natswarm('alert', 'rm', 'noted');
 });

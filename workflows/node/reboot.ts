@@ -2,11 +2,13 @@ import { findHost } from '../../client/ask-daemon.ts';
 import { progress } from '../../client/progress.ts';
 import { outcomeOf, SshConnection, sshFailed } from '../../client/ssh.ts';
 import { waitFor } from '../../client/wait.ts';
+import { needsUpgrade } from '../../domain/assign/outdated-node.ts';
 import { rebootLabels } from '../../domain/spec/reboot-labels.ts';
 import { counted, listed } from '../../domain/words.ts';
 import { Interruption } from '../../client/interruption.ts';
 import { Maintenance, type MaintenanceOptions, ManagerAccess } from './maintenance.ts';
 import {
+  isOutdated,
   type Member,
   nameOfMember,
   quorumObstacle,
@@ -99,6 +101,9 @@ export async function rebootNodes(
 async function checkDependents(swarm: Maintenance, nodes: readonly Member[]): Promise<void> {
   const later = nodes.filter((node) => !labelOf(node, 'availability'));
   for (const node of later) {
+    // nothing can stop the tasks of a node that the managers refuse
+    if (node.Status.State === 'down' && isOutdated(node))
+      throw new Error(`${nameOfMember(node)} ${needsUpgrade}\nNo node was rebooted.`);
     const found = await swarm.call('node.dependents', { id: node.ID });
     // the missing member may be on the interrupted node, and each node is checked again before its drain
     const mayPass = found.LacksMember && later.length < nodes.length;

@@ -1,4 +1,4 @@
-import { isOutdated } from '../../../domain/assign/outdated-node.ts';
+import { isOutdated } from '../../../domain/model/node-state.ts';
 import type { Node, Service, Task } from '../../../domain/model/objects.ts';
 import { replicasOf } from '../../../domain/orchestrate/sleep.ts';
 import { nodeMatches, parseConstraints } from '../../../domain/spec/constraint.ts';
@@ -10,7 +10,7 @@ export const isUp = ({ store }: World, nodeId: string): boolean =>
   store.node(nodeId)?.status.state === 'ready';
 
 const hasPower = (world: World, nodeId: string): boolean =>
-  isUp(world, nodeId) || isOutdated(world.store.node(nodeId), world.now);
+  isUp(world, nodeId) || isOutdated(world.store.node(nodeId));
 
 export const containersOf = (world: World, { id }: Service): readonly Task[] =>
   world

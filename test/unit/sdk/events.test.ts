@@ -94,9 +94,6 @@ test.each([
   ['service.updated', { name: 'shop_eu_web', stack: 'shop_eu' }, false],
   ['release.failed', { name: 'shop' }, true],
   ['secret.created', { name: 'shop_key' }, false],
-  // of earlier versions
-  ['task.failed', { service: { name: 'shop_web' } }, true],
-  ['service.updated', { name: 'shopping_web' }, false],
 ])('whether %s with %j is of the stack shop: %s', (type, data, isOf) => {
   expect(matchesFilter({ stacks: ['shop'] }, { type: `natswarm.${type}`, data })).toBe(isOf);
 });

@@ -31,7 +31,7 @@ function* inGrace(nodes: Iterable<Node | undefined>): Iterable<string> {
 /** A node without tasks needs no plan: the scheduler already avoids nodes by their state. */
 function needsActor(view: View, id: string): boolean {
   const node = view.node(id);
-  if (node?.heldUntil !== undefined || node?.restUntil !== undefined) return true;
+  if ((node?.heldUntil ?? node?.restUntil ?? node?.refusedAt) !== undefined) return true;
   for (const _ of view.tasksOfNode(id)) return true;
   return false;
 }

@@ -96,4 +96,5 @@ const sameForPlans = (a: Node, b: Node): boolean =>
   a.heldUntil === b.heldUntil &&
   a.absence === b.absence &&
   a.restUntil === b.restUntil &&
+  a.refusedAt === b.refusedAt &&
   a.description === b.description;

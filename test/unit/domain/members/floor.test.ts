@@ -6,6 +6,8 @@ import type { NodeDescription } from '../../../../domain/model/objects.ts';
 import { problems } from '../../../../domain/problems/problems.ts';
 import { stopGraceMs } from '../../../../domain/spec/cluster-labels.ts';
 import { patchNode, patchOf } from '../../../../domain/store/changes.ts';
+import { newCopy } from '../../../../domain/volumes/copies.ts';
+import { homeProblem } from '../../../../domain/volumes/outage.ts';
 import { clusterOf, replicas, type World } from '../orchestrate/world.ts';
 
 const minute = 60_000;
@@ -77,6 +79,8 @@ test('a node that was given up and returns below the floor needs an upgrade, and
   expect(hostsOf(world)).toEqual(moved);
   expect(world.store.node('n1')?.heldUntil).toBeUndefined();
   expect(nodeProblems(world)).toEqual(['n1 needs an upgrade']);
+  world.run(3 * minute);
+  expect(nodeProblems(world)).toEqual(['n1 is down']);
 });
 
 test('refused nodes share one problem, apart from a dead one', () => {
@@ -118,6 +122,18 @@ test('a database on a refused node raises no other problem, and its update waits
   world.update('web', { task: task('db:2') });
   keepRefusing();
   expect(world.tasks('web').filter(({ nodeId }) => ![home, ''].includes(nodeId))).toEqual([]);
+  expect(
+    world
+      .tasks('web')
+      .flatMap(({ status }) => status.err ?? [])
+      .join(),
+  ).not.toMatch(/release|restore/);
+  expect(() => world.send('home.move', { id: 'data', to: home === 'n1' ? 'n2' : 'n1' })).toThrow(
+    'natswarm node upgrade',
+  );
+  expect(homeProblem(world.store, 'data', newCopy(world.store, home, 'live'))).toBe(
+    `volume data is on node ${home}, which needs an upgrade: run "natswarm node upgrade"`,
+  );
   world.back(home);
   world.run(minute);
   expect(world.service('web').updateStatus?.state).toBe('completed');
