@@ -29,6 +29,8 @@ const texts = {
   'update-job-missing': ({ job }: OfJob) => `waiting for job ${job}, which does not exist`,
   'update-registry': ({ service }: { readonly service: string }) =>
     `waiting for ${service}, the registry of its image`,
+  'update-node': ({ node }: OfNode) =>
+    `waiting for node ${node}, which needs an upgrade: run "natswarm node upgrade"`,
   'update-check': ({ url, error }: { readonly url: string; readonly error: string | undefined }) =>
     `waiting for ${url} to respond${error === undefined ? '' : `: ${error}`}`,
   'update-member': ({ missing, isRoutine }: OfMembers & { readonly isRoutine: boolean }) =>

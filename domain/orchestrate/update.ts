@@ -1,5 +1,8 @@
+import { isOutdated } from '../model/node-state.ts';
 import type { Task } from '../model/objects.ts';
+import { isHere } from '../model/task-phase.ts';
 import { isMemberSpec } from '../spec/quorum-label.ts';
+import { hostOfNode } from '../store/lookups.ts';
 import { canariesFirst, canaryIn, monitorCanaries } from './canaries.ts';
 import { isPrepared, isUnprepared } from './job-before.ts';
 import { isGated } from './gates.ts';
@@ -62,7 +65,13 @@ export function advanceUpdate(
   if (isPaused(builder.service)) return builder.note({ kind: 'update-paused' });
   const begun: Slot[] = [];
   const fresh: Slot[] = [];
-  const due = new Set(open.filter((slot) => isDue(builder, slot, startFirst)));
+  const due = new Set(
+    open.filter(
+      (slot) =>
+        isDue(builder, slot, startFirst) &&
+        !wantedOf(slot).some((task) => awaitsUpgrade(builder, task)),
+    ),
+  );
   for (const slot of due) (isBegun(builder, slot) ? begun : fresh).push(slot);
   const busy = slots.filter((slot) => !due.has(slot) && isBusy(builder, slot, rollout)).length;
   const isOpen =
@@ -81,6 +90,10 @@ export function advanceUpdate(
   else if (isOpen && isActive(builder.service) && !stopIfStuck(builder, slots, rollout))
     completeInTime(builder, slots, rollout);
 }
+
+/** Nothing can stop a task on an outdated node. Its successor would run beside it, or wait for its data while it gets no clients. */
+const awaitsUpgrade = ({ view }: ServicePlanBuilder, task: Task): boolean =>
+  isOutdated(view.node(task.nodeId)) && isHere(task);
 
 /** Stops an update that tolerates failures but can never end: a canary has failed for good, or the successor of an old task that still runs. */
 function stopIfStuck(
@@ -222,8 +235,11 @@ function completeInTime(
   const steps = hasSteps ? slots.flatMap((slot) => stepOf(builder, slot) ?? []) : [];
   const isOpen = (task: Task): boolean =>
     builder.isDirty(task) || (hasSteps && isOnItsWay(task) && task.restarts === undefined);
-  if (steps.some(isOnItsWay) || awaitedTasks(builder).some(isOpen))
-    return builder.note({ kind: 'update-starting' });
+  if (steps.some(isOnItsWay)) return builder.note({ kind: 'update-starting' });
+  const awaited = awaitedTasks(builder).find(isOpen);
+  if (awaited && awaitsUpgrade(builder, awaited))
+    return builder.note({ kind: 'update-node', node: hostOfNode(builder.view, awaited.nodeId) });
+  if (awaited) return builder.note({ kind: 'update-starting' });
   if (!hasSteps) return complete(builder);
   let lastDoneAt = builder.service.updateStatus?.startedAt ?? 0;
   for (const step of steps) lastDoneAt = Math.max(lastDoneAt, doneAt(step));

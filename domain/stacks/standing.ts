@@ -43,7 +43,11 @@ const updateReasons = (view: View, service: Service, now: number): readonly Reas
 
 function gateAmong(reasons: readonly Reason[]): string | undefined {
   for (const { count: _, ...reason } of reasons) {
-    if (['update-window-closed', 'update-registry', 'update-member'].includes(reason.kind))
+    if (
+      ['update-window-closed', 'update-registry', 'update-member', 'update-node'].includes(
+        reason.kind,
+      )
+    )
       return reasonText(reason);
     if (reason.kind === 'update-canary' && reason.until !== undefined)
       return `${reasonText(reason)} until ${new Date(reason.until).toJSON()}`;

@@ -120,6 +120,11 @@ test('a repeated run upgrades the worker that is held', async () => {
     stderr: expect.stringContaining('s5: no SSH destination'),
   });
   await setLabels(addition, 's5');
+  for (const command of ['reboot', 'retire'])
+    expect(await attempt(`natswarm node ${command} s5 --dry-run`)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('s5 needs an upgrade: run "natswarm node upgrade"'),
+    });
   expect(await laptop('natswarm node upgrade')).toContain('Upgraded 1 node ');
   const nodes = await laptop("docker node ls --format '{{.Status}} {{.EngineVersion}}'");
   expect(nodes.split('\n')).toEqual(

@@ -3,12 +3,13 @@ import { nodeOutdated } from '../../../../domain/assign/outdated-node.ts';
 import { floorLevel } from '../../../../domain/format/levels.ts';
 import { liftToFloor } from '../../../../domain/members/floor.ts';
 import type { NodeDescription } from '../../../../domain/model/objects.ts';
+import type { UpdateConfig } from '../../../../domain/model/spec.ts';
 import { problems } from '../../../../domain/problems/problems.ts';
 import { stopGraceMs } from '../../../../domain/spec/cluster-labels.ts';
 import { patchNode, patchOf } from '../../../../domain/store/changes.ts';
 import { newCopy } from '../../../../domain/volumes/copies.ts';
 import { homeProblem } from '../../../../domain/volumes/outage.ts';
-import { clusterOf, replicas, type World } from '../orchestrate/world.ts';
+import { clusterOf, replicas, show, type World } from '../orchestrate/world.ts';
 
 const minute = 60_000;
 
@@ -121,13 +122,7 @@ test('a database on a refused node raises no other problem, and its update waits
   ]);
   world.update('web', { task: task('db:2') });
   keepRefusing();
-  expect(world.tasks('web').filter(({ nodeId }) => ![home, ''].includes(nodeId))).toEqual([]);
-  expect(
-    world
-      .tasks('web')
-      .flatMap(({ status }) => status.err ?? [])
-      .join(),
-  ).not.toMatch(/release|restore/);
+  expect(show(world.tasks('web'))).toEqual(['1 running/running db:1']);
   expect(() => world.send('home.move', { id: 'data', to: home === 'n1' ? 'n2' : 'n1' })).toThrow(
     'natswarm node upgrade',
   );
@@ -139,6 +134,38 @@ test('a database on a refused node raises no other problem, and its update waits
   expect(world.service('web').updateStatus?.state).toBe('completed');
   expect(hostsOf(world)).toEqual([home]);
 });
+
+test.each([
+  ['replicated', 'stop-first', replicas(3)],
+  ['replicated', 'start-first', replicas(3)],
+  ['global', 'stop-first', { Mode: { Global: {} } }],
+] as const)(
+  'a %s service that is updated %s keeps its task on a refused node until the upgrade, and says why',
+  (_, Order, mode) => {
+    const world = clusterOf(3);
+    world.create('web', { ...mode, UpdateConfig: { Order, Parallelism: 1 } as UpdateConfig });
+    world.run(minute);
+    refuse(world, 'n1');
+    world.update('web', { image: 'app:2' });
+    world.run(minute);
+    const updated = expect.stringContaining('app:2');
+    const versions = (): readonly string[] =>
+      world
+        .tasks('web')
+        .filter(({ desired }) => desired === 'running')
+        .map(({ nodeId, spec }) => `${nodeId} ${spec.ContainerSpec.Image}`)
+        .sort();
+    expect(versions()).toEqual(['n1 app:1', updated, updated]);
+    expect(world.service('web').updateStatus?.state).toBe('updating');
+    expect(world.plan('web').reasons).toContainEqual(
+      expect.objectContaining({ kind: 'update-node', node: 'n1' }),
+    );
+    world.back('n1');
+    world.run(minute);
+    expect(versions()).toEqual([updated, updated, updated]);
+    expect(world.service('web').updateStatus?.state).toBe('completed');
+  },
+);
 
 test.each([
   [undefined, floorLevel, 1],
