@@ -3,6 +3,7 @@ import { levelOf } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import { majorityOf } from '../majority.ts';
 import { countsForQuorum, isVoter } from '../members/form.ts';
+import { isOutdated } from '../model/node-state.ts';
 import type { Node, Task } from '../model/objects.ts';
 import type { NodeSpec } from '../model/spec.ts';
 import { checkLabelNames } from '../spec/known-labels.ts';
@@ -39,9 +40,11 @@ function checkDemotion(view: View, node: Node): void {
 }
 
 /** A node that is down may have been upgraded meanwhile, so it is judged when it enrolls. */
-function checkPromotion(view: View, { id, status, description }: Node): void {
+function checkPromotion(view: View, node: Node): void {
+  const { id, status, description } = node;
   const [needed, supported] = [levelOf(view.cluster()), levelOf(description)];
-  if (status.state !== 'ready' || description === undefined || supported >= needed) return;
+  const isHeard = status.state === 'ready' || isOutdated(node);
+  if (!isHeard || description === undefined || supported >= needed) return;
   throw new Fault(
     'FailedPrecondition',
     `node ${description.hostname} is too old to be a manager: the swarm is at feature level ${needed}, and its natswarm supports at most level ${supported}. Run "natswarm node upgrade ${id}" first`,

@@ -93,6 +93,14 @@ test('refused nodes share one problem, apart from a dead one', () => {
   expect([...nodeProblems(world)].sort()).toEqual(['2 nodes need an upgrade', 'n3 is down']);
 });
 
+test('a refused node cannot be promoted', () => {
+  const world = swarm();
+  refuse(world, 'n1');
+  const { spec, meta } = world.store.node('n1') ?? {};
+  const promotion = { id: 'n1', version: meta?.version, spec: { ...spec, Role: 'manager' } };
+  expect(() => world.send('node.update', promotion)).toThrow('too old to be a manager');
+});
+
 test('draining a refused node moves its tasks, like those of a stopped daemon', () => {
   const world = swarm();
   refuse(world, 'n1');
