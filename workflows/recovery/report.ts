@@ -200,11 +200,7 @@ export function resultText(
     ...section(
       'Sites:',
       columns(
-        domains.map(({ ID, Status = '', Error: error, Reason }) => [
-          ID,
-          Status,
-          error ?? Reason ?? '',
-        ]),
+        domains.map(({ ID, Status, Error: error, Reason }) => [ID, Status, error ?? Reason ?? '']),
       ),
     ),
     ...section(
