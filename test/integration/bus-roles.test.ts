@@ -6,6 +6,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { headers, type NatsConnection } from 'nats';
+import { newestLevel } from '../../domain/format/levels.ts';
 import {
   Authority,
   createCluster,
@@ -324,6 +325,7 @@ async function ask(verb: string, body: object): Promise<unknown> {
 
 const hello = (): object => ({
   session: 's',
+  featureLevel: newestLevel,
   description: {
     hostname: 'mallory',
     platform: { architecture: 'x86_64', os: 'linux' },

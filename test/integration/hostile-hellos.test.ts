@@ -2,6 +2,7 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { NatsConnection } from 'nats';
+import { newestLevel } from '../../domain/format/levels.ts';
 import { limits } from '../../domain/limits.ts';
 import { connectRaw, joinRaw } from '../support/intruder.ts';
 import { type Pair, startPair } from '../support/pair.ts';
@@ -23,6 +24,7 @@ afterAll(async () => {
 
 const describeAs = (hostname: string, bytes: number): object => ({
   session: 's',
+  featureLevel: newestLevel,
   description: {
     hostname,
     platform: { architecture: 'x86_64', os: 'linux' },

@@ -2,6 +2,7 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { NatsConnection } from 'nats';
+import { newestLevel } from '../../domain/format/levels.ts';
 import { createRequest, generateKeys } from '../../pki/mod.ts';
 import { until } from '../support/engine.ts';
 import { connectRaw, joinRaw, post } from '../support/intruder.ts';
@@ -33,6 +34,7 @@ const resources = { nanoCpus: 1e9, memoryBytes: 1e9 };
 const engine = { version: '28.0.0', labels: {}, plugins: [] };
 const describeAs = (fields: object): object => ({
   session: 's',
+  featureLevel: newestLevel,
   description: {
     hostname: 'mallory',
     platform: { architecture: 'x86_64', os: 'linux' },

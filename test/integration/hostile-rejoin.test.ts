@@ -4,6 +4,7 @@
 import { createHash, type KeyObject } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { exchange, renewThrough } from '../../daemon/node/join-cluster.ts';
+import { newestLevel } from '../../domain/format/levels.ts';
 import {
   createRequest,
   generateKeys,
@@ -49,7 +50,7 @@ async function sayHello(node: Stolen & { readonly busPort: number }, key: Buffer
     },
   };
   const subject = `natswarm.v1.agent.${node.nodeId}.hello`;
-  const hello = JSON.stringify({ session: 's', description });
+  const hello = JSON.stringify({ session: 's', featureLevel: newestLevel, description });
   const answer = await raw.request(subject, hello, { timeout: 60_000 });
   expect(answer.json()).toMatchObject({ ok: true });
   await raw.close();

@@ -3,6 +3,7 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { newestLevel } from '../../domain/format/levels.ts';
 import { type Daemon, startDaemon } from '../support/daemon.ts';
 import { type Engine, loadImages, run, startEngine, until } from '../support/engine.ts';
 import { freePort } from '../support/free-port.ts';
@@ -62,6 +63,7 @@ test('the next hello heals it, for good', async () => {
   const raw = await connectRaw(manager.busPort, mallory);
   const body = {
     session: 's',
+    featureLevel: newestLevel,
     description: {
       hostname: 'mallory',
       platform: { architecture: 'x86_64', os: 'linux' },
