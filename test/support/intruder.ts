@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { connect, type NatsConnection } from 'nats';
 import type { Issued } from '../../actors/node/membership/certificate/issued.ts';
+import { newestLevel } from '../../domain/format/levels.ts';
 import { createRequest, generateKeys, privateKeyToPem } from '../../pki/mod.ts';
 import type { Daemon } from './daemon.ts';
 
@@ -57,7 +58,12 @@ export async function joinRaw(
   host = '127.0.0.1',
 ): Promise<Stolen & { readonly busPort: number }> {
   const { privateKey } = generateKeys();
-  const ask = { token, request: createRequest(privateKey), availability: 'drain' };
+  const ask = {
+    token,
+    request: createRequest(privateKey),
+    availability: 'drain',
+    featureLevel: newestLevel,
+  };
   const { status, body } = await post(port, '/v1/join', JSON.stringify(ask), { host });
   if (status !== 200) throw new Error(`join: ${status} ${JSON.stringify(body)}`);
   const { nodeId, certificate, roots, managers } = body as unknown as Issued;

@@ -110,7 +110,14 @@ function entrances(machine: Machine): SwarmEntrances {
       // a node's ID comes from the key that it joins with: a machine that stays the same node has the same one each time
       const key = `first key of ${host.id}`;
       const request = requestText(host.id, key);
-      const ask = { token, request, availability, labels: {}, addr: host.address };
+      const ask = {
+        token,
+        request,
+        availability,
+        labels: {},
+        addr: host.address,
+        featureLevel: newestLevel,
+      };
       return async (addr, scope) => ({
         key,
         grant: await machine.ask('join', limitMs.join, addr, scope, (other) =>
