@@ -306,6 +306,11 @@ export class SimulatedEngine {
     return graceMs;
   }
 
+  killNow(taskId: string): void {
+    const container = this.#containers.get(taskId);
+    if (container !== undefined) this.#end(container, killed);
+  }
+
   removeNow(taskId: string): void {
     const container = this.#containers.get(taskId);
     if (container === undefined) return;

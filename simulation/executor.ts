@@ -194,6 +194,13 @@ class SimulatedController implements Controller {
     return container === undefined || container.state === 'created' ? undefined : this.wait(scope);
   }
 
+  async kill(scope: AbortSignal): Promise<void> {
+    await this.#pending;
+    await this.#engine.call('remove', this.#task.id, scope, () =>
+      this.#engine.killNow(this.#task.id),
+    );
+  }
+
   async remove(scope: AbortSignal): Promise<void> {
     await this.#pending;
     await this.#engine.call('remove', this.#task.id, scope, () =>

@@ -205,6 +205,16 @@ export function executorContract(name: string, start: () => Promise<ExecutorHarn
       expect(await controller.find(scope())).toMatchObject({ kind: 'created' });
     });
 
+    test('kill ends a container that ignores its stop signal, and keeps it', async () => {
+      const { controller } = await started({ kind: 'stubborn' });
+      await controller.kill?.(scope());
+      await controller.kill?.(scope());
+      expect(await controller.find(scope())).toMatchObject({
+        kind: 'exited',
+        exit: { container: { exitCode: 137 } },
+      });
+    });
+
     test('remove takes what runs and what is not there', async () => {
       const { controller } = await started({ kind: 'forever' });
       await controller.remove(scope());

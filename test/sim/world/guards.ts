@@ -46,5 +46,6 @@ const guardController = (controller: Controller, process: SimProcess): Controlle
   start: (scope) => process.guardWork(scope, (own) => controller.start(own)),
   wait: (scope, tolerates) => process.guardWork(scope, (own) => controller.wait(own, tolerates)),
   shutdown: (scope) => process.guardWork(scope, (own) => controller.shutdown(own)),
+  kill: (scope) => process.guardWork(scope, async (own) => controller.kill?.(own)),
   remove: (scope) => process.guardWork(scope, (own) => controller.remove(own)),
 });
