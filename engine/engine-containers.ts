@@ -44,17 +44,18 @@ export async function logTailOf(
   return text;
 }
 
+/** The engine responds with 404 for a missing container, and with 409 for one that has ended or is being removed. */
+function unlessEnded(error: unknown): void {
+  if (!hasStatus(error, 404) && !hasStatus(error, 409)) throw error;
+}
+
 /** Resolves when the container has exited. One that is missing or does not run is not an error. */
 export async function killContainer(
   { docker }: Pick<EngineClient, 'docker'>,
   id: string,
   scope: AbortSignal,
 ): Promise<void> {
-  try {
-    await docker.getContainer(id).kill({ abortSignal: scope });
-  } catch (error) {
-    if (!hasStatus(error, 404) && !hasStatus(error, 409)) throw error;
-  }
+  await docker.getContainer(id).kill({ abortSignal: scope }).catch(unlessEnded);
 }
 
 /** Removes a container and its anonymous volumes, running or not. A missing one is not an error. */
@@ -63,13 +64,10 @@ export async function removeContainer(
   name: string,
   scope: AbortSignal,
 ): Promise<void> {
-  try {
-    await docker
-      .getContainer(encodeURIComponent(name))
-      .remove({ force: true, v: true, abortSignal: scope });
-  } catch (error) {
-    if (!hasStatus(error, 404) && !hasStatus(error, 409)) throw error;
-  }
+  await docker
+    .getContainer(encodeURIComponent(name))
+    .remove({ force: true, v: true, abortSignal: scope })
+    .catch(unlessEnded);
 }
 
 export interface ExecOptions {

@@ -38,6 +38,3 @@ export function nodeOutdated(
 
 /** When a refused node that sends no more hellos counts as down like any other, ms. */
 export const refusalEnd = ({ refusedAt = Infinity }: Node): number => refusedAt + validMs;
-
-/** Continues a node's name, in place of advice that would give up its data. */
-export const needsUpgrade = 'needs an upgrade: run "natswarm node upgrade"';

@@ -3,6 +3,9 @@ import type { NodeName, Scaling } from './objects.ts';
 /** Ends each refusal for the members of a replicated database, and each wait that is not part of a healthy rollout. */
 export const quorumOverride = 'to override this, remove the label natswarm.quorum';
 
+/** Continues an outdated node's name, in place of advice that would give up its data. */
+export const needsUpgrade = 'needs an upgrade: run "natswarm node upgrade"';
+
 /** The kinds of reasons, each with its text. The parameters of a row are the fields of its kind; times are ms since 1970 (UTC). */
 const texts = {
   // services
@@ -29,8 +32,7 @@ const texts = {
   'update-job-missing': ({ job }: OfJob) => `waiting for job ${job}, which does not exist`,
   'update-registry': ({ service }: { readonly service: string }) =>
     `waiting for ${service}, the registry of its image`,
-  'update-node': ({ node }: OfNode) =>
-    `waiting for node ${node}, which needs an upgrade: run "natswarm node upgrade"`,
+  'update-node': ({ node }: OfNode) => `waiting for node ${node}, which ${needsUpgrade}`,
   'update-check': ({ url, error }: { readonly url: string; readonly error: string | undefined }) =>
     `waiting for ${url} to respond${error === undefined ? '' : `: ${error}`}`,
   'update-member': ({ missing, isRoutine }: OfMembers & { readonly isRoutine: boolean }) =>

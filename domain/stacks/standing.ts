@@ -1,9 +1,8 @@
-import { needsUpgrade } from '../assign/outdated-node.ts';
 import { isJob } from '../model/mode.ts';
 import { nodeNameOf } from '../model/node-names.ts';
 import { isOutdated } from '../model/node-state.ts';
 import type { Service, Task } from '../model/objects.ts';
-import { type Reason, reasonText } from '../model/reason.ts';
+import { needsUpgrade, type Reason, reasonText } from '../model/reason.ts';
 import type { Release } from '../model/release.ts';
 import { endedItself, isWaiting } from '../model/task-phase.ts';
 import { outdatedTasksOf } from '../orchestrate/dirty.ts';

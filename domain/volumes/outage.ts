@@ -1,4 +1,4 @@
-import { needsUpgrade } from '../assign/outdated-node.ts';
+import { needsUpgrade } from '../model/reason.ts';
 import { limits } from '../limits.ts';
 import { expectedUntil, isDown, isOutdated } from '../model/node-state.ts';
 import { isRebooting } from '../spec/reboot-labels.ts';

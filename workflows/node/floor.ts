@@ -4,7 +4,7 @@
  */
 import { majorityOf } from '../../domain/majority.ts';
 import { floorVersion } from '../../domain/version.ts';
-import { isOutdated, isReachable, type Member, nameOfMember } from './members.ts';
+import { runsOldVersion, isReachable, type Member, nameOfMember } from './members.ts';
 
 /** An outdated node that the command cannot upgrade. */
 export interface Skipped {
@@ -20,7 +20,7 @@ export const isDown = ({ Status }: Member): boolean => Status.State === 'down';
 
 /** Whether an upgrade of these nodes would put this version and an outdated one on the two ends of a session. */
 export const crossesFloor = (nodes: readonly Member[], upgraded: readonly Member[]): boolean =>
-  upgraded.some(isManager) || (upgraded.length > 0 && nodes.filter(isManager).some(isOutdated));
+  upgraded.some(isManager) || (upgraded.length > 0 && nodes.filter(isManager).some(runsOldVersion));
 
 export const selectionRefusal = (omitted: readonly Member[]): string =>
   `this version does not work beside natswarm before ${floorVersion}, so these nodes must be upgraded too: ${omitted.map(nameOfMember).join(', ')}. ` +
@@ -38,7 +38,7 @@ export function majorityObstacle(
   const managers = nodes.filter(isManager);
   const outdated = skipped.filter(({ node }) => isManager(node));
   const working = managers.filter(
-    (node) => upgraded.includes(node) || (!isOutdated(node) && isReachable(node)),
+    (node) => upgraded.includes(node) || (!runsOldVersion(node) && isReachable(node)),
   );
   if (outdated.length === 0 || working.length >= majorityOf(managers.length)) return undefined;
   return [

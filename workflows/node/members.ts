@@ -34,7 +34,7 @@ export const runsVersion = (node: Member, version: string): boolean =>
 const numberOf = (version: string): string => /^\d+\.\d+\.\d+/.exec(version)?.[0] ?? '0';
 
 /** Whether the node is below the floor. Docker's API shows a node's version, but not its level. */
-export const isOutdated = (node: Member): boolean =>
+export const runsOldVersion = (node: Member): boolean =>
   isOlder(numberOf(versionOf(node)), floorVersion);
 
 /** Why installing `version` on the node would be a downgrade, with the remedy. Builds of one release are not ordered. */

@@ -2,13 +2,13 @@ import { findHost } from '../../client/ask-daemon.ts';
 import { progress } from '../../client/progress.ts';
 import { outcomeOf, SshConnection, sshFailed } from '../../client/ssh.ts';
 import { waitFor } from '../../client/wait.ts';
-import { needsUpgrade } from '../../domain/assign/outdated-node.ts';
+import { needsUpgrade } from '../../domain/model/reason.ts';
 import { rebootLabels } from '../../domain/spec/reboot-labels.ts';
 import { counted, listed } from '../../domain/words.ts';
 import { Interruption } from '../../client/interruption.ts';
 import { Maintenance, type MaintenanceOptions, ManagerAccess } from './maintenance.ts';
 import {
-  isOutdated,
+  runsOldVersion,
   type Member,
   nameOfMember,
   quorumObstacle,
@@ -102,7 +102,7 @@ async function checkDependents(swarm: Maintenance, nodes: readonly Member[]): Pr
   const later = nodes.filter((node) => !labelOf(node, 'availability'));
   for (const node of later) {
     // nothing can stop the tasks of a node that the managers refuse
-    if (node.Status.State === 'down' && isOutdated(node))
+    if (node.Status.State === 'down' && runsOldVersion(node))
       throw new Error(`${nameOfMember(node)} ${needsUpgrade}\nNo node was rebooted.`);
     const found = await swarm.call('node.dependents', { id: node.ID });
     // the missing member may be on the interrupted node, and each node is checked again before its drain

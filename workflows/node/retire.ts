@@ -5,7 +5,7 @@ import { Interruption } from '../../client/interruption.ts';
 import { knownServers } from '../../client/known-servers.ts';
 import { progress, showStatus } from '../../client/progress.ts';
 import { waitFor } from '../../client/wait.ts';
-import { needsUpgrade } from '../../domain/assign/outdated-node.ts';
+import { needsUpgrade } from '../../domain/model/reason.ts';
 import { printableLine } from '../../domain/printable.ts';
 import { section } from '../../lib/columns.ts';
 import { followPush } from '../../sdk/image-push.ts';
@@ -20,7 +20,7 @@ import {
   servicesText,
 } from './maintenance.ts';
 import {
-  isOutdated,
+  runsOldVersion,
   isReachable,
   type Member,
   nameOfMember,
@@ -69,7 +69,9 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
     Warnings.length > 0
       ? `${Warnings.join(' ')} Then restore any other`
       : 'If it is lost, restore its';
-  const cause = isOutdated(node) ? needsUpgrade : 'is down, so nothing can be moved. Start it';
+  const cause = runsOldVersion(node)
+    ? `is down, and ${needsUpgrade}`
+    : 'is down, so nothing can be moved. Start it';
   if (isDown)
     throw new Error(
       `node ${name} ${cause}. ${restore} volumes with "natswarm volume restore --from ${name}", and run "docker node rm --force ${name}"`,

@@ -15,7 +15,7 @@ import {
 } from './floor.ts';
 import {
   addressOf,
-  isOutdated,
+  runsOldVersion,
   type Member,
   nameOfMember,
   planUpgrade,
@@ -49,7 +49,7 @@ export async function upgradeScope(
   const { names, reinstall, trust } = selection;
   const isAll = names.length === 0;
   // an outdated node that is out of reach must not keep the rest of the swarm from its upgrade
-  const candidates = isAll ? nodes.filter((node) => !isOutdated(node)) : nodes;
+  const candidates = isAll ? nodes.filter((node) => !runsOldVersion(node)) : nodes;
   const steps = planUpgrade(candidates, names, version, reinstall);
   const planned = steps.map(({ node }) => node);
   const required = await reachAll(steps, { manager, trust, unchanged, obstacleOn });
@@ -57,7 +57,7 @@ export async function upgradeScope(
 
   const others: Reached[] = [];
   const skipped: Skipped[] = [];
-  for (const node of nodes.filter((one) => isOutdated(one) && !planned.includes(one))) {
+  for (const node of nodes.filter((one) => runsOldVersion(one) && !planned.includes(one))) {
     const found = await examine(node, selection, manager);
     if (typeof found === 'string') skipped.push({ node, reason: found });
     else others.push([found, node]);

@@ -6,7 +6,7 @@ import {
   majorityObstacle,
   skippedWarning,
 } from '../../../../workflows/node/floor.ts';
-import { isOutdated, type Member } from '../../../../workflows/node/members.ts';
+import { runsOldVersion, type Member } from '../../../../workflows/node/members.ts';
 
 /** A word is a role (manager, unreachable manager or worker), a minor version, and `+` if the run upgrades the node. */
 function node(word: string, runs = `0.${word[1]}.0+0123456`): Member {
@@ -26,7 +26,7 @@ function run(text: string) {
   const nodes = text.split(' ').map((word) => node(word));
   const upgraded = nodes.filter(({ ID }) => ID.endsWith('+'));
   const skipped = nodes
-    .filter((one) => isOutdated(one) && !upgraded.includes(one))
+    .filter((one) => runsOldVersion(one) && !upgraded.includes(one))
     .map((one) => ({ node: one, reason: 'a reason' }));
   return { nodes, upgraded, skipped };
 }
@@ -37,7 +37,7 @@ test.each([
   ['0.6.0+0123456', false],
   ['0.10.0', false],
 ])('a node that reports the version "%s" is outdated: %s', (runs, expected) => {
-  expect(isOutdated(node('w', runs))).toBe(expected);
+  expect(runsOldVersion(node('w', runs))).toBe(expected);
 });
 
 test.each([
