@@ -1,16 +1,13 @@
-import { readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { errorText } from '../../domain/errors.ts';
 import { joinHostPort } from '../../domain/endpoint.ts';
 import type { NodeRow } from '../../domain/model/network-rows.ts';
-import { ifMissing } from '../../lib/missing.ts';
 import { guardTunnel, unguardTunnel } from '../firewall/tunnel-guard.ts';
 import type { Table, TableStore } from '../tables/tables.ts';
 import { mtuMax } from './overlay.ts';
 import type { Machine } from '../ports.ts';
 import type { PlaneParts } from '../presence.ts';
+import { TunnelKeys, type TunnelKeysOptions } from './tunnel-keys.ts';
 import {
-  keysOf,
-  newWireguardKeys,
   tunnelAddress,
   type TunnelOptions,
   type TunnelPeer,
@@ -28,32 +25,21 @@ export interface EncryptedWay {
   close(): Promise<void>;
 }
 
-export interface EncryptionOptions extends Omit<PlaneParts, 'machine' | 'hadNetworks'> {
+export interface EncryptionOptions
+  extends Omit<PlaneParts, 'machine' | 'hadNetworks'>,
+    TunnelKeysOptions {
   readonly machine: Pick<Machine, 'links' | 'uplink' | 'ip' | 'nft'>;
   readonly tables: Pick<TableStore, 'ingress'>;
   readonly newTunnel: (options: Pick<TunnelOptions, 'device' | 'port' | 'linkMtu'>) => EncryptedWay;
-  /** File of this node's private key until the machine restarts, never on a disk. */
-  readonly keyFile: string;
 }
-
-/** Lifetime of a key, ms. WireGuard derives session keys from it, which change every two minutes. */
-const keyLifeMs = 30 * 24 * 3_600_000;
 
 /** How long the tunnel stays open after a check, so that the switch finds its sessions established, ms. */
 const holdMs = 60_000;
 
-interface OwnKeys {
-  readonly used: WireguardKeys;
-  /** Announced to the cluster, and used as soon as other nodes expect it. */
-  readonly next: WireguardKeys | undefined;
-}
-
 /** Maintains the tunnel: to the nodes of the encrypted networks that are used here, and to all nodes in an encrypted swarm. */
 export class Encryption {
   readonly #options: EncryptionOptions;
-  #keys: Promise<OwnKeys | undefined> | undefined;
-  /** Why there are no keys. */
-  #obstacle: string | undefined;
+  readonly #keys: TunnelKeys;
   #tunnel: EncryptedWay | undefined;
   /** The tunnel's last settings. */
   #told = '';
@@ -71,6 +57,7 @@ export class Encryption {
 
   constructor(options: EncryptionOptions) {
     this.#options = options;
+    this.#keys = new TunnelKeys(options, () => this.#tunnelOver(mtuMax).obstacle());
   }
 
   /** Whether `update` has anything to do. */
@@ -114,31 +101,14 @@ export class Encryption {
   async publicKey(): Promise<string | undefined> {
     const { problems } = this.#options;
     try {
-      this.#publicKey = await this.#newestKey();
+      this.#publicKey = await this.#keys.newest();
+      // in an encrypted swarm, one failure at boot must not keep all overlay tasks from this node
+      if (this.#publicKey === undefined && this.#isSwarmEncrypted) this.#keys.retry();
       problems.resolve('encryption key');
     } catch (error) {
       problems.report('encryption key', error);
     }
     return this.#publicKey;
-  }
-
-  async #newestKey(): Promise<string | undefined> {
-    let keys = await this.#ownKeys();
-    if (keys === undefined) {
-      // in an encrypted swarm, one failure at boot must not keep all overlay tasks from this node
-      if (this.#isSwarmEncrypted) this.#keys = undefined;
-      return undefined;
-    }
-    const { keyFile } = this.#options;
-    const mtimeMs = await stat(keyFile).then(
-      (file) => file.mtimeMs,
-      () => undefined,
-    );
-    // the file was removed
-    if (mtimeMs === undefined) await this.#write(keys);
-    else if (keys.next === undefined && Date.now() - mtimeMs > keyLifeMs)
-      keys = await this.#write({ used: keys.used, next: newWireguardKeys() });
-    return (keys.next ?? keys.used).publicKey;
   }
 
   /** Updates the tunnel by the tables. Resolves with the reason if encrypted networks are not possible. */
@@ -159,8 +129,7 @@ export class Encryption {
   /** Removes the key: the node gets a new identity when it joins again. */
   async forget(): Promise<void> {
     await this.close();
-    this.#keys = undefined;
-    await rm(this.#options.keyFile, { force: true });
+    await this.#keys.remove();
   }
 
   async close(): Promise<void> {
@@ -194,8 +163,8 @@ export class Encryption {
     if (!this.#isGuarded) await guardTunnel(machine, names.tunnel);
     this.#isGuarded = true;
     const own = nodes.get(self);
-    const keys = await this.#keysKnownAs(own?.wireguardKey);
-    if (keys === undefined) throw new Error(this.#obstacle);
+    const keys = await this.#keys.knownAs(own?.wireguardKey);
+    if (keys === undefined) throw new Error(this.#keys.obstacle);
     if (own?.mesh === undefined)
       throw new Error('encrypted networks need the ingress network, and this node is not on it');
     const linkMtu = await this.#mtuOfLink(own.addr);
@@ -227,41 +196,6 @@ export class Encryption {
   #tunnelOver(linkMtu: number): EncryptedWay {
     const { names, newTunnel } = this.#options;
     return newTunnel({ device: names.tunnel, port: wireguardPort, linkMtu });
-  }
-
-  /** The keys that other nodes expect. */
-  async #keysKnownAs(publicKey: string | undefined): Promise<WireguardKeys | undefined> {
-    const keys = await this.#ownKeys();
-    if (keys?.next === undefined || keys.next.publicKey !== publicKey) return keys?.used;
-    return (await this.#write({ used: keys.next, next: undefined })).used;
-  }
-
-  async #ownKeys(): Promise<OwnKeys | undefined> {
-    this.#keys ??= this.#readKeys();
-    try {
-      return await this.#keys;
-    } catch (error) {
-      // the next call tries again
-      this.#keys = undefined;
-      throw error;
-    }
-  }
-
-  async #readKeys(): Promise<OwnKeys | undefined> {
-    this.#obstacle = await this.#tunnelOver(mtuMax).obstacle();
-    if (this.#obstacle !== undefined) return undefined;
-    const { keyFile } = this.#options;
-    const known = await readFile(keyFile, 'utf8').catch(ifMissing(undefined));
-    if (known === undefined) return this.#write({ used: newWireguardKeys(), next: undefined });
-    const [used = '', next] = known.split('\n');
-    return { used: keysOf(used), next: next === undefined ? undefined : keysOf(next) };
-  }
-
-  async #write(keys: OwnKeys): Promise<OwnKeys> {
-    const lines = [keys.used, keys.next].flatMap((each) => each?.privateKey ?? []);
-    await writeFile(this.#options.keyFile, lines.join('\n'), { mode: 0o600 });
-    this.#keys = Promise.resolve(keys);
-    return keys;
   }
 }
 
