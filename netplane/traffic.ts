@@ -263,7 +263,7 @@ export class Traffic {
     const { self, names } = this.#options;
     const table = subnets[0]?.table;
     const own = table?.get('node', self)?.mesh;
-    if (own === undefined || table?.network === undefined) return undefined;
+    if (own?.address === undefined || table?.network === undefined) return undefined;
     let largest = own.index;
     for (const { mesh } of table.all('node')) largest = Math.max(largest, mesh?.index ?? 0);
     const { overlay } = table.network;

@@ -10,7 +10,7 @@ import type { TableStore } from './tables/tables.ts';
 import type { Traffic } from './traffic.ts';
 
 export interface TunnelParts extends Pick<PlaneParts, 'self' | 'machine' | 'presences'> {
-  readonly tables: Pick<TableStore, 'all' | 'ingress'>;
+  readonly tables: Pick<TableStore, 'all' | 'nodes'>;
   readonly encryption: Pick<Encryption, 'hold' | 'error' | 'uplinkMtu'>;
   readonly devices: Pick<Devices, 'check' | 'repair' | 'hasWrongMtus'>;
   readonly traffic: Pick<Traffic, 'direct'>;
@@ -29,7 +29,7 @@ export async function probePeers(
   const deadline = performance.now() + limits.tunnelProbeMs;
   const addressOf = async (id: string): Promise<string | undefined> => {
     for (; performance.now() < deadline; await sleep(rowPauseMs)) {
-      const mesh = tables.ingress()?.get('node', id)?.mesh;
+      const mesh = tables.nodes()?.get('node', id)?.mesh;
       if (mesh !== undefined) return tunnelAddress(mesh.index);
     }
     return undefined;

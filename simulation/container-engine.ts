@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { abortedError, type ContainerUsage, EngineError } from '../actors/agent/ports/executor.ts';
 import type { LogChunk } from '../domain/logs/frames.ts';
 import type { NodeDescription, Task } from '../domain/model/objects.ts';
@@ -173,8 +174,10 @@ export class SimulatedEngine {
   // ------------------------------------------- the engine's side of the calls
 
   get description(): NodeDescription {
+    const { hostname = 'simulated' } = this.#options.description ?? {};
     return {
-      hostname: 'simulated',
+      hostname,
+      wireguardKey: createHash('sha256').update(hostname).digest('base64'),
       platform: { architecture: 'x86_64', os: 'linux' },
       resources: { nanoCpus: 4e9, memoryBytes: 8 * 1024 ** 3 },
       engine: { version: '28.5.2', labels: {}, plugins: [] },

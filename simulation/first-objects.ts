@@ -12,6 +12,7 @@ export const simulatedCluster = (spec: Cluster['spec']): Omit<Cluster, 'meta'> =
   defaultAddrPool: ['10.0.0.0/8'],
   subnetSize: 24,
   dataPathPort: 4789,
+  encryptsTraffic: true,
   featureLevel: newestLevel,
 });
 

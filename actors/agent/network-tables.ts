@@ -7,6 +7,7 @@ import {
   type TablesAsk,
 } from '../../bus/network-bodies.ts';
 import { subjects } from '../../bus/subjects.ts';
+import { nodesTableId } from '../../domain/model/network-rows.ts';
 import { aborted } from '../../lib/clock.ts';
 import type { UplinkPorts } from './ports/agent.ts';
 import type { Netplane } from './ports/networks.ts';
@@ -126,7 +127,8 @@ export class NetworkTables {
   #give(networkId: string, table: LocalTable, index: number): void {
     const { netplane, given, nodeId } = this.#ports;
     table.index = index;
-    if (!table.has({ kind: 'network', id: networkId }) || !table.has({ kind: 'node', id: nodeId }))
+    const exists = networkId === nodesTableId || table.has({ kind: 'network', id: networkId });
+    if (!exists || !table.has({ kind: 'node', id: nodeId }))
       this.#drop(networkId); // the network is gone, or this node has left it
     else {
       const change = table.news(networkId);

@@ -137,7 +137,7 @@ export async function networkChecks(
     dataPort = table.network?.dataPort ?? dataPort;
     for (const node of table.all('node')) {
       if (node.id !== self) nodes.set(node.id, { ...nodes.get(node.id), ...node });
-      if (table.network?.isEncrypted === true)
+      if (table.network?.isEncrypted === true || node.encryptsTraffic)
         encrypted.set(node.id, node.wireguardKey !== undefined);
     }
   }
@@ -146,7 +146,7 @@ export async function networkChecks(
     if (ownAddr !== undefined && isIPv6(addr) !== isIPv6(ownAddr))
       return { ...peer, isSilent: false, findings: [apart(addr, ownAddr)] };
     const checks: Promise<Finding>[] = [];
-    if (mesh && own) checks.push(udpPath(addr, dataPort, 'overlay', mesh.address, own));
+    if (mesh?.address && own) checks.push(udpPath(addr, dataPort, 'overlay', mesh.address, own));
     // this node's own lack of WireGuard has a finding of its own
     if (mesh && encrypted.has(id) && encrypted.get(self))
       checks.push(
@@ -167,15 +167,9 @@ export async function networkChecks(
   });
   const networks = [...tables.all()].flatMap(({ network }) => network ?? []);
   const routes = await linuxMachine(tablesDir).routes();
-  const findings = [...rangeFindings(networks, routes), exposureFinding(nodeRowsOf(tables), self)];
+  const exposure = exposureFinding([...(tables.nodes()?.all('node') ?? [])], self);
+  const findings = [...rangeFindings(networks, routes), exposure];
   return { findings, peers: await Promise.all(all) };
-}
-
-/** Returns one row for each known node. The ingress network has them all, unless it was removed. */
-function nodeRowsOf(tables: TableStore): readonly NodeRow[] {
-  const ingress = tables.ingress();
-  const rows = [...(ingress ? [ingress] : tables.all())].flatMap((table) => [...table.all('node')]);
-  return [...new Map(rows.map((row) => [row.id, row])).values()];
 }
 
 /** A node need not serve images to others. */

@@ -195,6 +195,13 @@ groups:
         annotations:
           summary: '{{ $value }} unused volumes are on nodes that are down.'
           todo: natswarm volume ls shows them. Bring their nodes back.
+      - alert: SwarmEncryptionUnchosen
+        expr: max(natswarm_troubles{kind="encryption-unchosen"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: Traffic between the nodes is not encrypted, and nobody has chosen that.
+          todo: Run natswarm swarm encrypt, or add --off to keep plain text on a trusted network.
       - alert: SwarmProxyOutdated
         expr: max(natswarm_troubles{kind="proxy-outdated"}) > 0
         for: 1m

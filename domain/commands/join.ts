@@ -9,6 +9,7 @@ import { nodesMax } from '../spec/cluster-labels.ts';
 import { availabilityFrom, nodeLabelsFrom } from '../spec/node.ts';
 import { patchNode } from '../store/changes.ts';
 import { type Command, command, field, textFields } from './command.ts';
+import { requireTunnel } from './encryption.ts';
 import { existing } from './faults.ts';
 import { keyFrom, pinFields, pinFrom } from './keys.ts';
 
@@ -69,6 +70,7 @@ export const nodeJoin: Command = command(
       if (key !== undefined) refuseFormer(known, key);
       return { changes: [], result: { role } };
     }
+    requireTunnel(view);
     requireRoom(view.count('node'), nodesMax(cluster.spec.Labels ?? {}));
     return {
       changes: [

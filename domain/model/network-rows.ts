@@ -6,6 +6,9 @@ import type { PortConfig } from './spec.ts';
  * and sends a node the whole table once, and then changes. All nodes get the table of the ingress network.
  */
 
+/** A table of no network, with a row for every node. The tunnel takes its peers from it, so that it outlasts the ingress network. */
+export const nodesTableId = 'nodes';
+
 /** The network itself; one row a table. */
 export interface NetworkRow {
   readonly kind: 'network';
@@ -25,7 +28,7 @@ export interface NetworkRow {
   readonly dataPort: number;
 }
 
-/** A node with tasks on the network; for the ingress network, every node. */
+/** A node with tasks on the network; for the ingress network and `nodesTableId`, every node. */
 export interface NodeRow {
   readonly kind: 'node';
   readonly id: string;
@@ -34,8 +37,8 @@ export interface NodeRow {
   /** Whether connections to its tasks should be dropped. */
   readonly isDown?: true;
   readonly wireguardKey?: string;
-  /** In the tables of the ingress network and of encrypted networks, which need it. */
-  readonly mesh?: { readonly index: number; readonly address: string };
+  /** Only in the tables that need it. In that of the ingress network, it always has an address. */
+  readonly mesh?: { readonly index: number; readonly address?: string };
   /**
    * The swarm encrypts all traffic. This is in the row of every node, because only a changed node row makes an agent derive the
    * routes to that node's tasks again.

@@ -79,8 +79,11 @@ export interface Cluster extends Stored {
   readonly defaultAddrPool: readonly string[];
   readonly subnetSize: number;
   readonly dataPathPort: number;
-  /** All overlay networks use the WireGuard tunnel. It is not in the spec, which Docker clients replace without fields that they do not know. */
-  readonly encryptsTraffic?: true;
+  /**
+   * Whether all overlay networks use the WireGuard tunnel; absent if an earlier release created the swarm, and nobody has chosen since.
+   * It is not in the spec, which Docker clients replace without fields that they do not know.
+   */
+  readonly encryptsTraffic?: boolean;
   /** The log of this state; absent in the first generation of a single manager. */
   readonly log?: LogForm & {
     /** Closes this generation: later records of its log are void (docs/internals/state-log.md). */
@@ -225,8 +228,8 @@ export interface Node extends Stored {
   readonly borrowed?: readonly NodeName[];
   /** Set while the engine's disk is low. The scheduler then prefers other nodes. */
   readonly lowDisk?: LowDisk | undefined;
-  /** Its address on the ingress network, and its unique number there. */
-  readonly mesh?: { readonly index: number; readonly address: string };
+  /** Its unique number in the tunnel and the routing mesh, and its address while the ingress network has one for it. */
+  readonly mesh?: { readonly index: number; readonly address?: string };
 }
 
 export interface Network extends Stored {

@@ -6,7 +6,7 @@ import { isMemberSpec } from '../spec/quorum-label.ts';
 import type { Applied } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
-import { rowKey, type TableRow } from '../model/network-rows.ts';
+import { nodesTableId, rowKey, type TableRow } from '../model/network-rows.ts';
 import { switchesEncryption } from './encryption.ts';
 import { ingressOf, isServingHere, mayServe, networksOfNode, tableOf } from './table.ts';
 
@@ -60,6 +60,7 @@ function touchBy(change: Applied, view: View, touch: Touch): void {
     case 'cluster':
       return switchesEncryption(change) ? touchAll(view, touch) : undefined;
     case 'network':
+      if ((after ?? before)?.spec.Ingress) touchPeers(view, touch);
       return touch(id, 'network', id);
     case 'service':
       return touchService(before, after, view, touch);
@@ -70,7 +71,12 @@ function touchBy(change: Applied, view: View, touch: Touch): void {
   }
 }
 
+function touchPeers(view: View, touch: Touch): void {
+  for (const { id } of view.list('node')) touch(nodesTableId, 'node', id);
+}
+
 function touchAll(view: View, touch: Touch): void {
+  touchPeers(view, touch);
   for (const network of view.list('network'))
     for (const { kind, id } of tableOf(view, network.id)) touch(network.id, kind, id);
 }

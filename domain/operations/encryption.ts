@@ -10,7 +10,7 @@ export const encryptionOperations = {
     permission: 'admin',
     effect: 'change',
     http: { route: 'POST /natswarm/encryption' },
-    request: { off: takes(flag, 'turn it off, without any check') },
+    request: { off: takes(flag, 'turn it off, or store that it stays off, without any check') },
     response: v.object({ Changed: v.boolean() }),
   },
   'encryption.status': {
@@ -21,6 +21,10 @@ export const encryptionOperations = {
     request: {},
     response: v.object({
       Encrypted: v.boolean(),
+      /** Whether the setting is stored. It is not in a plain swarm of an earlier release, until `encryption.set`. Absent before 0.7. */
+      Chosen: v.optional(v.boolean()),
+      /** Whether all nodes run 0.7 or later. Absent before 0.7. */
+      AllUpgraded: v.optional(v.boolean()),
       Nodes: v.array(
         v.object({
           NodeID: v.string(),

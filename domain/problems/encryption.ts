@@ -1,3 +1,4 @@
+import { levelOf, safeDefaultsLevel } from '../format/levels.ts';
 import type { Node } from '../model/objects.ts';
 import { encryptsTraffic } from '../network/encryption.ts';
 import { obstacleOf, uncheckedLabel } from '../network/tunnel-checks.ts';
@@ -23,9 +24,18 @@ function causeOf(node: Node, now: number): Pick<Found, 'what' | 'why'> | undefin
   };
 }
 
-/** Finds the ready nodes of an encrypted swarm that cannot encrypt. */
+const unchosen: Found = {
+  kind: 'encryption-unchosen',
+  name: 'traffic between nodes',
+  what: 'is not encrypted',
+  why: 'Anyone on the path can read it. Run "natswarm swarm encrypt", or "natswarm swarm encrypt --off" to keep it so on a trusted network.',
+};
+
+/** Finds a missing choice, which only upgraded managers can store, and the ready nodes of an encrypted swarm that cannot encrypt. */
 export function encryptionProblems(view: View, now: number): readonly Found[] {
-  if (!encryptsTraffic(view)) return [];
+  const cluster = view.cluster();
+  if (view.count('node') < 2 || cluster?.encryptsTraffic === false) return [];
+  if (!encryptsTraffic(view)) return levelOf(cluster) < safeDefaultsLevel ? [] : [unchosen];
   return [...view.list('node')].flatMap((node): readonly Found[] => {
     const cause = isNodeUp(view, node.id) && causeOf(node, now);
     const name = hostOfNode(view, node.id);

@@ -44,6 +44,7 @@ const kinds = {
   'alert-failing': { severity: 'warning', next: 'natswarm alert ls' },
   'recovery-warning': { severity: 'warning', next: 'natswarm recovery status' },
   'not-backed-up': { severity: 'warning', next: 'natswarm recovery status' },
+  'encryption-unchosen': { severity: 'warning', next: 'natswarm doctor' },
   'proxy-outdated': { severity: 'warning', next: 'natswarm doctor' },
   'volume-notice': { severity: 'warning', next: 'natswarm volume ls' },
   'alert-warning': { severity: 'notice', next: 'natswarm alert ls' },

@@ -4,7 +4,7 @@ import type { StandInNetworks } from '../../actors/agent/ports/networks.ts';
 import { subnetsOf } from '../../domain/model/network.ts';
 import { ipv4Block, ipv4Number, isIn } from '../../domain/ipv4.ts';
 import { heldDns } from '../../domain/network/container-dns.ts';
-import { mtuMin } from '../../domain/network/encryption.ts';
+import { mtuMin, tunnelOverheadBytes } from '../../domain/network/encryption.ts';
 import { sealedPort } from '../../domain/network/swarm-ports.ts';
 import { Rounds } from '../../lib/async.ts';
 import type { Encryption } from './encryption.ts';
@@ -125,8 +125,6 @@ export class Devices {
       if (found.routing !== undefined)
         await machine.ip(ruleLines(found.routing.rules, here.length > 0));
       const unsealed = await encryption.update();
-      if (unsealed !== undefined || here.some(({ table }) => table.network?.isEncrypted))
-        found = { ...found, links: await machine.links() };
       const before = found.links;
       const isMore = await this.#makeMissing(here, found, unsealed);
       const isUsed = here.length > 0 || encryption.isInUse;
@@ -402,11 +400,12 @@ export class Devices {
       const addr = underlayAddress(table.get('node', self)?.addr ?? '') ?? '';
       const card = machine.uplink(addr);
       const isOverIpv6 = isIPv6(addr) && !isEncrypted;
-      const uplink = links.get((isEncrypted ? names.tunnel : card) ?? '');
       const hasIpv6 = presence.hasIpv6 || table.network?.overlay.ipv6 !== undefined;
       // Below its minimum, devices lose IPv6 for good. Fragments are the lesser harm, and they always pass the tunnel.
       const keepsIpv6 = hasIpv6 && (isEncrypted || links.has(names.bridge(presence.id)));
-      const pathMtu = mtuOver(uplink, isOverIpv6 ? 'ipv6' : 'ipv4');
+      const pathMtu =
+        mtuOver(links.get(card ?? ''), isOverIpv6 ? 'ipv6' : 'ipv4') -
+        (isEncrypted ? tunnelOverheadBytes : 0);
       const mtu = keepsIpv6 ? Math.max(mtuMin.ipv6, pathMtu) : pathMtu;
       const any = isOverIpv6 ? '::' : undefined;
       const overlay = overlayOf(presence, self, names, mtu, card === undefined ? any : addr);

@@ -29,19 +29,21 @@ export interface EncryptionOptions
   extends Omit<PlaneParts, 'machine' | 'hadNetworks'>,
     TunnelKeysOptions {
   readonly machine: Pick<Machine, 'links' | 'uplink' | 'ip' | 'nft'>;
-  readonly tables: Pick<TableStore, 'ingress'>;
+  readonly tables: Pick<TableStore, 'nodes'>;
   readonly newTunnel: (options: Pick<TunnelOptions, 'device' | 'port' | 'linkMtu'>) => EncryptedWay;
 }
 
 /** How long the tunnel stays open after a check, so that the switch finds its sessions established, ms. */
 const holdMs = 60_000;
 
+const closed = 'closed';
+
 /** Maintains the tunnel: to the nodes of the encrypted networks that are used here, and to all nodes in an encrypted swarm. */
 export class Encryption {
   readonly #options: EncryptionOptions;
   readonly #keys: TunnelKeys;
   #tunnel: EncryptedWay | undefined;
-  /** The tunnel's last settings. */
+  /** The tunnel's last settings, or `closed`. */
   #told = '';
   #linkMtu: number | undefined;
   #peers: readonly TunnelPeer[] = [];
@@ -80,7 +82,8 @@ export class Encryption {
   }
 
   hasPeersOf(table: Table): boolean {
-    return this.#tables().includes(table);
+    const isOfOpenTunnel = this.#wasOpened && table === this.#options.tables.nodes();
+    return isOfOpenTunnel || this.#tables().includes(table);
   }
 
   /** Makes the next updates open the tunnel to all nodes, for a limited time. */
@@ -134,24 +137,38 @@ export class Encryption {
 
   async close(): Promise<void> {
     this.#told = '';
-    await (this.#tunnel ?? this.#tunnelOver(mtuMax)).close();
-    this.#tunnel = undefined;
+    await this.#closeDevice();
     await unguardTunnel(this.#options.machine);
     this.#isGuarded = false;
     this.#wasOpened = false;
   }
 
+  async #closeDevice(): Promise<void> {
+    if (this.#told !== closed) await (this.#tunnel ?? this.#tunnelOver(mtuMax)).close();
+    this.#tunnel = undefined;
+    this.#told = closed;
+  }
+
   get #isSwarmEncrypted(): boolean {
     const { tables, self } = this.#options;
-    return tables.ingress()?.get('node', self)?.encryptsTraffic === true;
+    return tables.nodes()?.get('node', self)?.encryptsTraffic === true;
+  }
+
+  get #isHeld(): boolean {
+    return performance.now() < this.#heldUntil;
+  }
+
+  /** The only node of an encrypted swarm sends no packets, so it needs no tunnel, and works without WireGuard. */
+  get #isAlone(): boolean {
+    return this.#isSwarmEncrypted && this.#options.tables.nodes()?.count('node') === 1;
   }
 
   /** The tables whose nodes are the tunnel's peers. */
   #tables(): readonly Table[] {
     const { tables, presences } = this.#options;
-    const ingress = tables.ingress();
-    const spansSwarm = this.#isSwarmEncrypted || performance.now() < this.#heldUntil;
-    if (ingress !== undefined && spansSwarm) return [ingress];
+    const all = tables.nodes();
+    const spansSwarm = this.#isHeld || (this.#isSwarmEncrypted && !this.#isAlone);
+    if (all !== undefined && spansSwarm) return [all];
     return Array.from(presences.values(), ({ table }) => table).filter(
       ({ network }) => network?.isEncrypted === true,
     );
@@ -162,24 +179,25 @@ export class Encryption {
     this.#wasOpened = true;
     if (!this.#isGuarded) await guardTunnel(machine, names.tunnel);
     this.#isGuarded = true;
+    if (this.#isAlone && !this.#isHeld) return this.#closeDevice();
     const own = nodes.get(self);
     const keys = await this.#keys.knownAs(own?.wireguardKey);
     if (keys === undefined) throw new Error(this.#keys.obstacle);
-    if (own?.mesh === undefined)
-      throw new Error('encrypted networks need the ingress network, and this node is not on it');
+    if (own?.mesh === undefined) throw new Error('this node has no address in the tunnel yet');
     const linkMtu = await this.#mtuOfLink(own.addr);
     if (linkMtu !== this.#linkMtu) this.#tunnel = this.#tunnelOver(linkMtu);
     this.#linkMtu = linkMtu;
     this.#tunnel ??= this.#tunnelOver(linkMtu);
     this.#holders = holdersOf(nodes, this.#holders);
     // A keepalive also starts a handshake when the tunnel opens again. Peers would use their old sessions for another 15 s.
-    const isKeptAlive = this.#options.tables.ingress()?.network?.isEncrypted === true;
+    const isKeptAlive =
+      this.#isSwarmEncrypted || this.#options.tables.nodes()?.network?.isEncrypted === true;
     const peers = [...nodes.values()].flatMap((node) =>
       node !== own && this.#holders.get(node.wireguardKey ?? '') === node.id
         ? peerOf(node, isKeptAlive)
         : [],
     );
-    const news = JSON.stringify([own.mesh, keys.publicKey, peers, linkMtu]);
+    const news = JSON.stringify([own.mesh.index, keys.publicKey, peers, linkMtu]);
     if (news === this.#told && (await this.#tunnel.isUp())) return;
     await this.#tunnel.open(keys, tunnelAddress(own.mesh.index));
     this.#peers = peers;

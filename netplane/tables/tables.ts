@@ -2,6 +2,7 @@ import type { ClusterNames } from '../../domain/network/names.ts';
 import {
   type NetworkRow,
   type NodeRow,
+  nodesTableId,
   rowKey,
   type TableChange,
   type TableRow,
@@ -60,8 +61,12 @@ export class Table {
     return this.#rows[kind].values();
   }
 
+  count(kind: TableRow['kind']): number {
+    return this.#rows[kind].size;
+  }
+
   isWithout(kind: TableRow['kind']): boolean {
-    return this.#rows[kind].size === 0;
+    return this.count(kind) === 0;
   }
 
   /** In the order of arrival. */
@@ -162,9 +167,12 @@ export class TableStore {
     return this.#tables.values();
   }
 
-  /** The table of the ingress network, which has a row for every node. */
-  ingress(): Table | undefined {
-    return [...this.all()].find(({ network, isForgotten }) => network?.isIngress && !isForgotten);
+  /** The table that has a row for every node. */
+  nodes(): Table | undefined {
+    return (
+      this.get(nodesTableId) ??
+      [...this.all()].find(({ network, isForgotten }) => network?.isIngress && !isForgotten)
+    );
   }
 
   /** Undefined for a change of an unknown table. */

@@ -133,7 +133,7 @@ function ofNode(node: NodeRow, network: NetworkRow): Traces {
   const family = isIPv6(remote) ? 'ip6' : 'ip';
   const key = `${remote} . ${overlay.vni}`;
   const carrier = isEncrypted ? [] : [[`${family} carriers ${key}`, ''] as const];
-  if (mesh === undefined || !isIngress) return { peers: [], elements: carrier };
+  if (mesh?.address === undefined || !isIngress) return { peers: [], elements: carrier };
   const mac = macOf(mesh.address);
   const mark = markOf(mesh.index);
   return {

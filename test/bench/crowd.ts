@@ -43,6 +43,7 @@ export async function withCrowd<T>(
 ): Promise<T> {
   const addr = `127.0.0.1:${await freePort()}`;
   const actInCrowd = async ({ daemon }: OneManager): Promise<T> => {
+    await daemon.stopEncrypting();
     const crowd = new Crowd(workers);
     try {
       await crowd.traffic(); // its processes have started

@@ -52,6 +52,7 @@ async function withManagers(
     }
     const [first, ...others] = daemons as [Daemon, ...Daemon[]];
     await first.mustDocker('swarm', 'init');
+    await first.stopEncrypting();
     // how fast it can be, not how fast it may be
     await labelCluster(first, { 'natswarm.joins.rate': '100000' });
     const token = await first.mustDocker('swarm', 'join-token', '-q', 'manager');

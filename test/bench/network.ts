@@ -38,6 +38,7 @@ async function measureWays(
 ): Promise<Record<string, number>> {
   const [one, two, three] = hosts.all as [Host, Host, Host];
   await swarmOfManagers([one]);
+  await one.daemon.stopEncrypting();
   for (const host of [two, three]) await join(host, one, 'worker');
   await one.mustDocker('network', 'create', '--driver', 'overlay', 'plain');
   await one.mustDocker('network', 'create', '--driver', 'overlay', '--opt', 'encrypted', 'sealed');

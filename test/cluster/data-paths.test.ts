@@ -7,7 +7,6 @@ import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { until, WEB_1 } from '../support/engine.ts';
-import { plainTest } from '../support/full-test.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { createOn, untilState } from '../support/images.ts';
 import { inside, on } from '../support/network-hosts.ts';
@@ -66,6 +65,7 @@ beforeAll(async () => {
     hosts.connectMachine(`nsp${process.pid}`),
   ]);
   await swarmOfManagers([one]);
+  await one.daemon.stopEncrypting();
   for (const host of [two, three]) await join(host, one, 'worker');
   const input = `URL=${await startReceiver()}\nSIGNING_KEY=0123456789abcdef`;
   await one.daemon.dockerWith({ input }, 'secret', 'create', 'hook', '-');
@@ -80,38 +80,32 @@ afterAll(async () => {
   await hosts?.down();
 });
 
-plainTest(
-  'a VXLAN port that is closed in one direction raises one alert, which evicts nothing and resolves',
-  async () => {
-    const before = await containers();
-    const rule = `INPUT -s ${two.ip} -p udp --dport 4789 -j DROP`;
-    // ICMP is closed between the healthy nodes, as some providers have it
-    await on(one, 'iptables -I INPUT -p icmp -j DROP');
-    await on(three, `iptables -I ${rule}`);
-    await expectAlert(
-      /^firing: h2 and h3 cannot exchange overlay traffic on port 4789\/udp\. .*Allow UDP port 4789/,
-    );
-    expect(said(await one.doctor())).toMatch(/h2 and h3 +cannot exchange overlay traffic/);
-    await on(three, `iptables -D ${rule}`);
-    await on(one, 'iptables -D INPUT -p icmp -j DROP');
-    await expectAlert(/^resolved: h2 and h3/);
-    expect(await containers()).toEqual(before);
-  },
-);
+test('a VXLAN port that is closed in one direction raises one alert, which evicts nothing and resolves', async () => {
+  const before = await containers();
+  const rule = `INPUT -s ${two.ip} -p udp --dport 4789 -j DROP`;
+  // ICMP is closed between the healthy nodes, as some providers have it
+  await on(one, 'iptables -I INPUT -p icmp -j DROP');
+  await on(three, `iptables -I ${rule}`);
+  await expectAlert(
+    /^firing: h2 and h3 cannot exchange overlay traffic on port 4789\/udp\. .*Allow UDP port 4789/,
+  );
+  expect(said(await one.doctor())).toMatch(/h2 and h3 +cannot exchange overlay traffic/);
+  await on(three, `iptables -D ${rule}`);
+  await on(one, 'iptables -D INPUT -p icmp -j DROP');
+  await expectAlert(/^resolved: h2 and h3/);
+  expect(await containers()).toEqual(before);
+});
 
-plainTest(
-  'an OUTPUT rule against 169.254.0.0/16 is named with its remedy, and left as it is',
-  async () => {
-    await on(two, 'iptables -A OUTPUT -d 169.254.0.0/16 -p udp -j REJECT');
-    const refusal = said(await one.daemon.natswarm({}, 'swarm', 'encrypt'));
-    expect(refusal).toContain('h2 has a firewall that blocks outgoing packets');
-    expect(refusal).not.toContain('7946');
-    await on(two, /Run "(.+?)" on that node/.exec(refusal)?.[1] ?? 'false');
-    await mustRun(one, 'swarm', 'encrypt');
-    await until(() => reaches(two, three), 10_000, 'traffic in the tunnel');
-    expect(await on(two, 'iptables -S OUTPUT')).toContain('-d 169.254.0.0/16 -p udp -j REJECT');
-  },
-);
+test('an OUTPUT rule against 169.254.0.0/16 is named with its remedy, and left as it is', async () => {
+  await on(two, 'iptables -A OUTPUT -d 169.254.0.0/16 -p udp -j REJECT');
+  const refusal = said(await one.daemon.natswarm({}, 'swarm', 'encrypt'));
+  expect(refusal).toContain('h2 has a firewall that blocks outgoing packets');
+  expect(refusal).not.toContain('7946');
+  await on(two, /Run "(.+?)" on that node/.exec(refusal)?.[1] ?? 'false');
+  await mustRun(one, 'swarm', 'encrypt');
+  await until(() => reaches(two, three), 10_000, 'traffic in the tunnel');
+  expect(await on(two, 'iptables -S OUTPUT')).toContain('-d 169.254.0.0/16 -p udp -j REJECT');
+});
 
 test('traffic returns within 30 s after a floating address has moved', async () => {
   const floating = `${subnet}.200`;

@@ -1,7 +1,6 @@
 // Overlay networks with IPv6 beside the routing mesh, beside each other, and in a tunnel over a small MTU. The tests build on each other.
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { plainTest } from '../support/full-test.ts';
 import { run, until, WEB_1 } from '../support/engine.ts';
 import { HostVersions } from '../support/host-versions.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
@@ -139,21 +138,18 @@ test('a bridge that was set down gets its IPv6 address again', async () => {
   await until(isServed, 15_000, 'the virtual IPv6 address to answer');
 });
 
-plainTest(
-  'encryption is refused before any change if an uplink is too small for IPv6',
-  async () => {
-    await setMtus([one, two], 1_400);
-    const refusal = await one.daemon.natswarm({}, 'swarm', 'encrypt');
-    expect(refusal.code).toBe(1);
-    expect(said(refusal)).toMatch(
-      /h2 has an MTU of 1400, which is too small for IPv6 on networks other and six\n.*MTU of 1410/,
-    );
-    expect((await one.daemon.api('GET', '/swarm')).body).not.toHaveProperty('TrafficEncrypted');
-    await setMtus([one, two], 1_410);
-    expect(await one.daemon.natswarm({}, 'swarm', 'encrypt')).toMatchObject({ code: 0 });
-    await expectIpv6([one, 'client'], [two, 'inner']);
-  },
-);
+test('encryption is refused before any change if an uplink is too small for IPv6', async () => {
+  await setMtus([one, two], 1_400);
+  const refusal = await one.daemon.natswarm({}, 'swarm', 'encrypt');
+  expect(refusal.code).toBe(1);
+  expect(said(refusal)).toMatch(
+    /h2 has an MTU of 1400, which is too small for IPv6 on networks other and six\n.*MTU of 1410/,
+  );
+  expect((await one.daemon.api('GET', '/swarm')).body).not.toHaveProperty('TrafficEncrypted');
+  await setMtus([one, two], 1_410);
+  expect(await one.daemon.natswarm({}, 'swarm', 'encrypt')).toMatchObject({ code: 0 });
+  await expectIpv6([one, 'client'], [two, 'inner']);
+});
 
 test('a node with such an uplink that joins later is named, and carries IPv6 and published ports', async () => {
   await setUplinkMtu(late, 1_400);

@@ -5,7 +5,6 @@ import { until, WEB_1 } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { joinThrough } from '../support/join.ts';
 import { inside, sendForged, untilAnswered } from '../support/network-hosts.ts';
-import { plainTest } from '../support/full-test.ts';
 
 let hosts: Hosts;
 const addressOf = ({ name }: Host): string => `fd00:77::${name.slice(1)}`;
@@ -33,6 +32,8 @@ afterAll(async () => {
 test('a manager that advertises an address of IPv6 is joined there', async () => {
   const [one, two, three] = hosts.all as [Host, Host, Host];
   await one.mustDocker('swarm', 'init', '--advertise-addr', addressOf(one));
+  // the network with its own option covers the tunnel
+  await one.daemon.stopEncrypting();
   const remote = `[${addressOf(one)}]:2377`;
   expect(await one.mustDocker('swarm', 'join-token', 'worker')).toContain(remote);
   for (const [host, role] of [
@@ -63,8 +64,7 @@ test.each([
   for (const host of hosts.all) await untilAnswered(host, `on-${name}`, `http://on-${name}/`, 3);
 });
 
-// an encrypted swarm accepts no plain VXLAN packets at all
-plainTest('packets of a network are taken from its nodes only', async () => {
+test('packets of a network are taken from its nodes only', async () => {
   const [one, two] = hosts.all as [Host, Host];
   /** Packets for closed ports that the task there has got. */
   const received = async (): Promise<number> =>

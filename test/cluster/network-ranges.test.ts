@@ -6,7 +6,6 @@ import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { fetchFrom, inside, untilAnswered, untilPage } from '../support/network-hosts.ts';
 import { page } from '../support/page.ts';
 import { join, swarmOfManagers } from '../support/swarm-hosts.ts';
-import { encryptsSwarms } from '../support/tier.ts';
 
 let hosts: Hosts;
 let one: Host;
@@ -124,11 +123,10 @@ test('containers have their way out and their ports again after all rules were r
 
 test('containers that run send smaller packets when the card takes no large ones any more', async () => {
   for (const host of hosts.all) await host.exec(['ip', 'link', 'set', 'eth0', 'mtu', '1400']);
-  const lowered = encryptsSwarms ? '1270' : '1350';
   const mtus = async (host: Host): Promise<string> =>
     inside(host, 'app', 'cat', '/sys/class/net/eth0/mtu');
   for (const host of hosts.all)
-    await until(async () => (await mtus(host)) === lowered, 20_000, `the MTU on ${host.name}`);
+    await until(async () => (await mtus(host)) === '1270', 20_000, `the MTU on ${host.name}`);
   await untilAnswered(two, 'web', 'http://web/', 2);
 });
 

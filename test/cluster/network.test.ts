@@ -158,7 +158,9 @@ test('tasks of two networks do not reach each other, by name, address or virtual
     );
 });
 
-test('tasks of an encrypted network send each other nothing that others can read', async () => {
+test('after --off, tasks of an encrypted network still send each other nothing that others can read', async () => {
+  const off = await hosts.host(1).daemon.natswarm({}, 'swarm', 'encrypt', '--off');
+  expect(off).toMatchObject({ code: 0 });
   await docker('network', 'create', '--driver', 'overlay', '--opt', 'encrypted', 'secret');
   await create('safe', '--network', 'secret', '--mode', 'global', WEB_1);
   const framesOn = await countFrames(hosts);

@@ -109,8 +109,8 @@ test('the engine’s bridge for an overlay network names its IPAM driver', async
   ).toBe('default');
 });
 
-test('an encrypted network sends its traffic through WireGuard only', async () => {
-  await docker('network create --driver=overlay --opt=encrypted private');
+test('with default settings, a network sends its traffic through WireGuard only', async () => {
+  await docker('network create --driver=overlay private');
   await create('safe', 3, `--mode=global --network=private ${WEB_1}`);
   const framesOn = await countFrames(hosts);
   await untilAnswered(three, 'safe', 'http://safe/', 3);
@@ -123,8 +123,7 @@ test('doctor finds no fault behind the firewalls, with or without privileges, an
     two.doctor(),
     two.doctor('setpriv', '--bounding-set=-net_admin,-sys_admin'),
   ]);
-  for (const port of [4789, 7946])
-    expect(full.stdout).toMatch(new RegExp(`ok +${one.ip}:${port}/udp`));
+  expect(full.stdout).toMatch(new RegExp(`ok +${one.ip}:7946/udp`));
   expect(limited.stdout).toMatch(/unknown +Docker firewall rules +.*permission denied/);
   expect(full.stdout + limited.stdout).not.toContain('BAD');
   expect(hosts.loggedErrors()).toEqual([]);

@@ -6,7 +6,6 @@ import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { page } from '../support/page.ts';
 import { daemonOf, releasedProgram } from '../support/released-program.ts';
 import { join, swarmOfManagers } from '../support/swarm-hosts.ts';
-import { plainTest } from '../support/full-test.ts';
 
 interface Family {
   readonly program: string;
@@ -182,32 +181,28 @@ test('after a flush, the rules return with the chains that they jump to', async 
   await expectRestricted();
 });
 
-// an encrypted swarm takes such a worker's tasks off the routing mesh
-plainTest(
-  'a worker that is downgraded to 0.4.0 keeps serving, and its rules apply again after the upgrade',
-  async () => {
-    await inBothFamilies(
-      (family) => `${family.program} -R ${restriction(family).replace(' ', ' 1 ')}`,
-    );
-    await worker.stopDaemon();
-    const released = daemonOf(worker, releasedProgram('2ba1786b', hosts.dir));
-    await released.start();
-    try {
-      await untilAdmitted('stranger');
-      await sh(worker, 'iptables -F; iptables -X');
-      const isRestored = async (): Promise<boolean> =>
-        (await sh(worker, 'iptables -S')).includes('-j DOCKER-FORWARD');
-      await until(isRestored, 10_000, 'the engine’s rules');
-      expect(await isRouted()).toBe(true);
-    } finally {
-      await released.signal('SIGTERM');
-    }
-    await worker.startDaemon();
-    await untilRepaired();
-    await expectRestricted();
+test('a worker that is downgraded to 0.4.0 keeps serving, and its rules apply again after the upgrade', async () => {
+  await inBothFamilies(
+    (family) => `${family.program} -R ${restriction(family).replace(' ', ' 1 ')}`,
+  );
+  await worker.stopDaemon();
+  const released = daemonOf(worker, releasedProgram('2ba1786b', hosts.dir));
+  await released.start();
+  try {
+    await untilAdmitted('stranger');
+    await sh(worker, 'iptables -F; iptables -X');
+    const isRestored = async (): Promise<boolean> =>
+      (await sh(worker, 'iptables -S')).includes('-j DOCKER-FORWARD');
+    await until(isRestored, 10_000, 'the engine’s rules');
     expect(await isRouted()).toBe(true);
-  },
-);
+  } finally {
+    await released.signal('SIGTERM');
+  }
+  await worker.startDaemon();
+  await untilRepaired();
+  await expectRestricted();
+  expect(await isRouted()).toBe(true);
+});
 
 test('a node that leaves removes its chain, and keeps the user’s rules', async () => {
   await worker.mustDocker('swarm', 'leave', '--force');

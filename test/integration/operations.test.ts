@@ -149,7 +149,7 @@ test('readers see alerts and disks; only administrators change targets and empty
   const id = String(disks[0]?.[0]?.NodeID);
   expect(await bus('encryption.check', { node: id })).toEqual({ Problems: [] });
   expect(await http('encryption.check', {})).toEqual({ Problems: [] });
-  expect(await bus('encryption.set', {})).toEqual({ Changed: true });
+  expect(await bus('encryption.set', {})).toEqual({ Changed: false });
   await expect(reader.call('encryption.set', { off: true })).rejects.toMatchObject({
     code: 'PermissionDenied',
   });

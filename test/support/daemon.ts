@@ -28,7 +28,7 @@ import {
 } from './engine.ts';
 import { freePort } from './free-port.ts';
 import { natsServerBinary } from './nats.ts';
-import { encryptsSwarms, forcedIpv6 } from './tier.ts';
+import { forcedIpv6 } from './tier.ts';
 
 const entry = resolve(import.meta.dirname, '../../dist/cmd/cli.js');
 /**
@@ -206,11 +206,8 @@ export class Daemon {
   docker(...args: string[]): Promise<CommandResult> {
     return this.dockerWith({}, ...args);
   }
-  async dockerWith(options: RunOptions, ...args: string[]): Promise<CommandResult> {
-    const result = await dockerCli(this.socket, join(this.dir, 'cli'), args, options);
-    const createsIngress = result.code === 0 && /^swarm init| --ingress\b/.test(args.join(' '));
-    if (encryptsSwarms && createsIngress) await this.#encrypt({});
-    return result;
+  dockerWith(options: RunOptions, ...args: string[]): Promise<CommandResult> {
+    return dockerCli(this.socket, join(this.dir, 'cli'), args, options);
   }
   /** A command of natswarm's own program that asks this daemon. */
   natswarm(options: RunOptions, ...args: string[]): Promise<CommandResult> {
@@ -225,24 +222,19 @@ export class Daemon {
     return stdout.trim();
   }
 
-  async #encrypt(request: { readonly off?: true }): Promise<void> {
-    // a released version does not know the route
-    if ((await this.api('GET', '/natswarm/encryption')).status === 404) return;
-    const isSet = async (): Promise<boolean> =>
-      (await this.api('POST', '/natswarm/encryption', request)).status === 200;
-    await until(isSet, 10_000, 'the encryption to be set');
+  /** For tests of the plain path. It does not wait until the nodes have switched, so call it before the swarm has networks. */
+  async stopEncrypting(): Promise<void> {
+    const { status, text } = await this.api('POST', '/natswarm/encryption', { off: true });
+    if (status !== 200) throw new Error(`encryption is still on: ${text}`);
   }
 
   /** One API request; rejects only when there is no answer. */
-  async api(
+  api(
     method: string,
     path: string,
     body?: unknown,
     headers: Record<string, string> = {},
   ): Promise<ApiAnswer> {
-    // encryption must be off while a test replaces the ingress network, which subnets.test.ts also calls "door"
-    const removesIngress = method === 'DELETE' && /^\/networks\/(ingress|door)$/.test(path);
-    if (encryptsSwarms && removesIngress) await this.#encrypt({ off: true });
     return new Promise((resolve_, reject) => {
       const payload =
         body === undefined ? undefined : typeof body === 'string' ? body : JSON.stringify(body);

@@ -9,9 +9,6 @@ export const hasWholeSweeps = tier === 'sweeps';
 /** Set by deploy/test for `--full` and for areas, and in the tiers above. */
 export const isFull = tier === 'full' || isExtended || hasWholeSweeps;
 
-/** With NATSWARM_TEST_ENCRYPT=1, test daemons turn on encryption after `docker swarm init`. */
-export const encryptsSwarms = process.env['NATSWARM_TEST_ENCRYPT'] === '1';
-
 /** With NATSWARM_TEST_IPV6=1, test daemons give IPv6 to every overlay network but the ingress network, and with `ingress` also to that. */
 export const forcedIpv6 = process.env['NATSWARM_TEST_IPV6'];
 

@@ -6,7 +6,7 @@ import {
   type TableState,
 } from '../../../../bus/network-bodies.ts';
 import { limits } from '../../../../domain/limits.ts';
-import { rowKey, type TableRow } from '../../../../domain/model/network-rows.ts';
+import { nodesTableId, rowKey, type TableRow } from '../../../../domain/model/network-rows.ts';
 import { TableDigest } from '../../../../domain/network/table-digest.ts';
 import { tableOf, tableRowOf } from '../../../../domain/network/table.ts';
 import type { View } from '../../../../domain/store/view.ts';
@@ -68,6 +68,7 @@ export class TableFeed {
 
   /** The network is removed, and its nodes have been notified. */
   get isOver(): boolean {
+    if (this.#networkId === nodesTableId) return this.#nodes.size === 0;
     return !this.#digest.has(rowKey({ kind: 'network', id: this.#networkId }));
   }
 

@@ -100,24 +100,11 @@ test('a hostile report cannot name other paths, print control characters or grow
   expect(problemLines(all)).toHaveLength(22);
 });
 
-test.each([
-  [['10.0.0.1', '172.31.0.2', '192.168.1.1', '100.100.1.1', 'fd00::1'], 'ok'],
-  [['10.0.0.1', '172.32.0.2'], 'warning'],
-  [['100.128.0.1', '100.128.0.2'], 'warning'],
-  [['2a00::1', '2a00::2'], 'warning'],
-  [['172.32.0.2'], 'ok'],
-  [['', 'unknown'], 'ok'],
-])('unencrypted traffic between %j is rated %s, and encrypted traffic ok', (addresses, verdict) => {
-  const nodes = addresses.map((addr, i) => ({ id: `n${i}`, addr, wireguardKey: `key${i}` }));
-  const encrypting = nodes.map((node) => ({ ...node, encryptsTraffic: true as const }));
-  expect(exposureFinding(nodes, 'n0').verdict).toBe(verdict);
-  expect(exposureFinding(encrypting, 'n0').verdict).toBe('ok');
-});
-
-test('doctor fails on a node without WireGuard only if the swarm is encrypted', () => {
-  const node = { id: 'n1', addr: '10.0.0.1' };
-  expect(exposureFinding([node], 'n1').verdict).toBe('ok');
-  expect(exposureFinding([{ ...node, encryptsTraffic: true }], 'n1').verdict).toBe('bad');
+test('doctor fails on a node without WireGuard only if the swarm is encrypted, and has another node', () => {
+  const [plain, sealed] = [{ id: 'n1' }, { id: 'n1', encryptsTraffic: true }] as const;
+  expect(exposureFinding([plain, { id: 'n2' }], 'n1').verdict).toBe('ok');
+  expect(exposureFinding([sealed], 'n1').verdict).toBe('ok');
+  expect(exposureFinding([sealed, { id: 'n2' }], 'n1').verdict).toBe('bad');
 });
 
 test('a node that "node add" has left paused becomes a problem, unlike one that the user has paused', () => {

@@ -35,7 +35,7 @@ function build() {
       self: 'n1',
       names: new DeviceNames('ns'),
       machine: new Host().machine,
-      tables: { ingress: () => undefined },
+      tables: { nodes: () => undefined },
       presences: new Map([['net', new Presence(table)]]),
       problems: new Problems(() => undefined),
       newTunnel: () => tunnel,
