@@ -1,5 +1,4 @@
 import { createHash } from 'node:crypto';
-import { createHash } from 'node:crypto';
 import { abortedError, type ContainerUsage, EngineError } from '../actors/agent/ports/executor.ts';
 import type { LogChunk } from '../domain/logs/frames.ts';
 import type { NodeDescription, Task } from '../domain/model/objects.ts';

@@ -93,6 +93,8 @@ beforeAll(async () => {
     ...managers.map(loadTraefik),
   ]);
   await swarmOfManagers(managers);
+  // only a plain swarm shows that the proxy encrypts the hop to an encrypted network by itself
+  await managers[0]?.daemon.stopEncrypting();
   await join(worker, h1, 'worker');
 }, 300_000);
 

@@ -17,7 +17,7 @@ const hasProxy = async ({ engine }: Host): Promise<boolean> =>
 beforeAll(async () => {
   swarm = await SiteSwarm.create(2);
   expect(await swarm.manager.exec(['sh', '-ec', breakWg])).toMatchObject({ code: 0 });
-  await Promise.all([swarm.start(), loadTraefik(swarm.hosts.host(2))]);
+  await Promise.all([swarm.start('worker', { isPlain: true }), loadTraefik(swarm.hosts.host(2))]);
 });
 afterAll(() => swarm?.stop());
 

@@ -174,8 +174,7 @@ test.each(
   const guarantees = new Guarantees(scenario);
   // even seeds keep the histories in which they have found bugs
   const jobs = seed % 2 === 1 ? new OneOffJobs(world, seed) : undefined;
-  // only a routed scenario has the ingress network, which the tunnel needs
-  const wiretap = jobs && features.isRouted ? new Wiretap(world, seed) : undefined;
+  const wiretap = jobs && new Wiretap(world, seed);
   const built = seed % 8 === 7 ? new BuiltJobs(world, seed) : undefined;
   const closedPort = seed % 4 === 1 ? new ClosedPort(scenario, seed) : undefined;
   const database = hasDatabase ? new ReplicatedDatabase(scenario, seed) : undefined;
@@ -201,8 +200,6 @@ test.each(
       database,
       fullNodes,
     });
-    // the replacements of destroyed nodes have no WireGuard
-    wiretap?.turn(false);
     await recover(scenario);
     fullNodes?.conclude();
     jobs?.conclude();

@@ -71,7 +71,7 @@ export class SiteSwarm {
   }
 
   /** @param role of the other hosts */
-  async start(role: Role = 'worker'): Promise<void> {
+  async start(role: Role = 'worker', { isPlain = false } = {}): Promise<void> {
     const { hosts, manager, pebble } = this;
     await Promise.all([
       hosts.loadImage(),
@@ -81,6 +81,7 @@ export class SiteSwarm {
       loadTraefik(manager),
     ]);
     await swarmOfManagers([manager]);
+    if (isPlain) await manager.daemon.stopEncrypting();
     for (const host of hosts.all.slice(1)) await joinSwarm(host, manager, role);
     await mustRun(manager, 'proxy', 'enable', ...pebble.flags, `--image=${TRAEFIK}`);
   }

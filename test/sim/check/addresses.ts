@@ -31,7 +31,7 @@ function* held(view: View): Generator<Held> {
   for (const { id, mesh } of view.list('node'))
     if (mesh !== undefined) {
       yield { what: `index ${mesh.index}`, by: `node ${id}` };
-      yield { what: on(ingress, mesh.address), by: `node ${id}` };
+      if (mesh.address !== undefined) yield { what: on(ingress, mesh.address), by: `node ${id}` };
     }
   for (const { id, endpoint } of view.list('service')) {
     for (const { networkId, address } of endpoint?.virtualIps ?? [])

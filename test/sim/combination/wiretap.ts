@@ -1,4 +1,5 @@
 import { strict as assert } from 'node:assert';
+import { nodesTableId } from '../../../domain/model/network-rows.ts';
 import { tableRowOf } from '../../../domain/network/table.ts';
 import { touchedRows } from '../../../domain/network/touched.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
@@ -10,21 +11,22 @@ export class Wiretap {
   readonly #world: World;
   readonly #random: Random;
   /** What the last successful command has promised. */
-  #isOn = false;
+  #isOn = true;
   /** The networks whose nodes were last told to use the tunnel. */
   readonly #tunneled = new Set<string>();
 
   constructor(world: World, seed: number) {
     this.#world = world;
     this.#random = new Random(seed, 'wiretap');
+    for (const { id } of world.store.list('network')) this.#note(id);
   }
 
   /** Throws a `Fault` if the swarm refuses the change. */
   step(): void {
-    if (this.#random.chance(this.#isOn ? 0.1 : 0.3)) this.turn(!this.#isOn);
+    if (this.#random.chance(this.#isOn ? 0.1 : 0.3)) this.#turn(!this.#isOn);
   }
 
-  turn(isOn: boolean): void {
+  #turn(isOn: boolean): void {
     const { store } = this.#world;
     const isFit = [...store.list('node')].every(
       ({ status, description }) => status.state === 'ready' && description?.wireguardKey,
@@ -40,17 +42,22 @@ export class Wiretap {
 
   observe(applied: readonly Applied[]): void {
     const { store } = this.#world;
-    for (const [id, keys] of touchedRows(store, applied)) {
-      const row = keys.has(`network/${id}`) ? tableRowOf(store, id, `network/${id}`) : undefined;
-      if (row?.kind === 'network') this.#tunneled[row.isEncrypted ? 'add' : 'delete'](id);
-    }
+    for (const [id, keys] of touchedRows(store, applied))
+      if (keys.has(`network/${id}`)) this.#note(id);
     for (const { kind, before, after } of this.#isOn ? applied : []) {
       if (kind !== 'task' || after?.status.state !== 'assigned') continue;
       if (before?.status.state === 'assigned') continue;
       for (const { networkId } of after.addresses ?? []) {
         assert(this.#tunneled.has(networkId), `${after.id} sends plain text`);
-        assert(store.node(after.nodeId)?.description?.wireguardKey, `${after.id} has no tunnel`);
+        const peer = tableRowOf(store, nodesTableId, `node/${after.nodeId}`);
+        const isPeer = peer?.kind === 'node' && peer.wireguardKey && peer.mesh;
+        assert(isPeer || store.count('node') === 1, `${after.id} has no tunnel`);
       }
     }
+  }
+
+  #note(id: string): void {
+    const row = tableRowOf(this.#world.store, id, `network/${id}`);
+    if (row?.kind === 'network') this.#tunneled[row.isEncrypted ? 'add' : 'delete'](id);
   }
 }

@@ -10,18 +10,13 @@ import {
   problemLines,
 } from '../../../../domain/network/tunnel-checks.ts';
 import { encryptionProblems } from '../../../../domain/problems/encryption.ts';
-import { clusterOf, type World } from '../orchestrate/world.ts';
-import { publish, withProxy } from '../proxy/world.ts';
+import { clusterOf } from '../orchestrate/world.ts';
+import { publish, removeWireguard, withProxy } from '../proxy/world.ts';
 import { aNetwork } from './state.ts';
-
-function encrypted(): World {
-  const world = withProxy();
-  world.send('encryption.set', {});
-  return world;
-}
 
 test('a site keeps its network and its tasks when it is deployed again after the switch', () => {
   const world = withProxy();
+  world.send('encryption.set', { off: true });
   publish(world, 'web', { host: 'web.example' });
   world.run(5_000);
   const before = [world.service('web').spec, world.tasks('web')];
@@ -32,7 +27,7 @@ test('a site keeps its network and its tasks when it is deployed again after the
 });
 
 test('turning it on needs every node; repeating it or turning it off needs none', () => {
-  const world = encrypted();
+  const world = withProxy();
   world.lose('n2');
   expect(world.send('encryption.set', {})).toEqual({ changed: false });
   expect(world.send('encryption.set', { off: true })).toEqual({ changed: true });
@@ -41,8 +36,9 @@ test('turning it on needs every node; repeating it or turning it off needs none'
 });
 
 test('a node without WireGuard gets no proxy, even as its only node, until encryption is off', () => {
-  const world = encrypted();
+  const world = withProxy();
   world.addNode('n3');
+  removeWireguard(world, 'n3');
   world.send('proxy.enable', { email: 'ops@example.org', constraints: ['node.id==n3'] });
   const statesOnNode = (): readonly string[] => {
     world.run(60_000);
@@ -63,7 +59,7 @@ test.each([
   [{ Options: { [mtuOption]: '1300' }, EnableIPv6: true }, 1_280],
   [{ Options: { [mtuOption]: '1300', encrypted: '' } }, 1_300],
 ] as const)('in an encrypted swarm, the network %j has the MTU %s', (spec, mtu) => {
-  expect(declaredMtuOf(encrypted().store, aNetwork('net', 1, spec).spec)).toBe(mtu);
+  expect(declaredMtuOf(withProxy().store, aNetwork('net', 1, spec).spec)).toBe(mtu);
 });
 
 test('the check of one node has the other ready nodes only open their tunnels', () => {
@@ -108,7 +104,7 @@ test('doctor fails on a node without WireGuard only if the swarm is encrypted, a
 });
 
 test('a node that "node add" has left paused becomes a problem, unlike one that the user has paused', () => {
-  const world = encrypted();
+  const world = withProxy();
   const names = (): readonly string[] =>
     encryptionProblems(world.store, world.now).map(({ name }) => name);
   world.node('n1', { spec: { Availability: 'pause' } });

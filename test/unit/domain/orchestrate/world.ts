@@ -111,6 +111,7 @@ export class World {
       status: { state: 'ready', message: '', addr: '10.0.0.1' },
       description: {
         hostname: id,
+        wireguardKey: id,
         platform: { os: 'linux', architecture: 'x86_64' },
         resources: { nanoCpus: 8e9, memoryBytes: 16e9 },
         engine: { version: '28.5.2', labels: {}, plugins: [{ type: 'Network', name: 'overlay' }] },
@@ -390,6 +391,7 @@ export function clusterOf(nodes: number, Kind = World): World {
     defaultAddrPool: ['10.0.0.0/8'],
     subnetSize: 24,
     dataPathPort: 4_789,
+    encryptsTraffic: true,
   } as unknown as Cluster;
   world.apply([{ op: 'put', kind: 'cluster', object }]);
   return world;

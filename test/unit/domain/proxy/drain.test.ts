@@ -8,7 +8,7 @@ import { sitesOf } from '../../../../domain/proxy/sites.ts';
 import { type Connection, isProbe, StreamSorter } from '../../../../domain/proxy/streams.ts';
 import { replicas, type World } from '../orchestrate/world.ts';
 import { service, Shop } from '../stacks/world.ts';
-import { certify, describeNode, http, publish, serve, withProxy } from './world.ts';
+import { certify, http, publish, serve, withProxy } from './world.ts';
 
 const host = 'a.example';
 
@@ -160,7 +160,6 @@ test('connections are read from the listings of ss and nft', () => {
 
 test('a release has its whole time limit beside the drains of its old tasks', () => {
   const shop = new Shop();
-  for (const { id } of shop.store.list('node')) describeNode(shop.world, id);
   shop.world.send('proxy.enable', { email: 'ops@example.org' });
   const more = { Labels: http({ host }), Mode: { Replicated: { Replicas: 3 } } };
   shop.deploy([service('web', 'web:1', {}, more)], { timeoutMs: 1_000 });

@@ -4,17 +4,13 @@ import { socketsChanged, type SocketsVerdict } from '../../../../domain/proxy/so
 import { patchNode } from '../../../../domain/store/changes.ts';
 import { clusterOf, specOf, type SpecPatch, type World } from '../orchestrate/world.ts';
 
-export function describeNode(world: World, id: string): void {
-  const description = {
-    ...(world.store.node(id)?.description as NodeDescription),
-    wireguardKey: id,
-  };
+export function removeWireguard(world: World, id: string): void {
+  const { wireguardKey: _, ...description } = world.store.node(id)?.description as NodeDescription;
   world.apply([patchNode(id, { description })]);
 }
 
 /** Runs the proxy on n1. */
 export function withProxy(world = clusterOf(2)): World {
-  for (const { id } of world.store.list('node')) describeNode(world, id);
   world.send('network.create', { spec: { Name: 'ingress', Driver: 'overlay', Ingress: true } });
   world.send('proxy.enable', { email: 'ops@example.org', constraints: ['node.id==n1'] });
   world.run(1_000);

@@ -10,7 +10,7 @@ import { isFaulty } from '../../../../domain/stacks/review.ts';
 import { checkReleases } from '../../../sim/check/releases.ts';
 import { range } from '../../../support/tier.ts';
 import { type Fate, replicas } from '../orchestrate/world.ts';
-import { describeNode, http } from '../proxy/world.ts';
+import { http } from '../proxy/world.ts';
 import { service, Shop } from './world.ts';
 
 let shop: Shop;
@@ -392,7 +392,6 @@ test.each([
   ['web', 'cannot be reached', 'web:1'],
   ['api', expect.stringContaining('did not converge'), 'web:2'],
 ])('only the sites of services that are not excused are judged: %s', (name, what, image) => {
-  for (const { id } of shop.store.list('node')) describeNode(shop.world, id);
   shop.world.send('proxy.enable', { email: 'ops@example.org', constraints: ['node.id==n1'] });
   // no task of this world listens, so no site responds
   const route = (own: string) => (own === name ? { Labels: http({ host: 'a.test' }) } : {});

@@ -8,7 +8,7 @@ import { contentOf } from '../../../../domain/stacks/content.ts';
 import { currentOf, kept } from '../../../../domain/stacks/history.ts';
 import { range } from '../../../support/tier.ts';
 import { replicas } from '../orchestrate/world.ts';
-import { describeNode, http } from '../proxy/world.ts';
+import { http } from '../proxy/world.ts';
 import { file, service, Shop, withFiles } from './world.ts';
 
 const web = (version: number | string, spec: object = {}) =>
@@ -369,7 +369,6 @@ describe('a rollback', () => {
 
 test('a route has one service in a release, and returns with a removed service', () => {
   const shop = new Shop();
-  for (const id of ['n1', 'n2']) describeNode(shop.world, id);
   shop.world.send('proxy.enable', { email: 'ops@example.org' });
   const routed = (name: string) =>
     service(name, 'web:1', {}, { Labels: http({ host: 'shop.example' }) });

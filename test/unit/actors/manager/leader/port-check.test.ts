@@ -14,7 +14,6 @@ import {
   type SpecPatch,
   type World,
 } from '../../../domain/orchestrate/world.ts';
-import { describeNode } from '../../../domain/proxy/world.ts';
 
 const publishing = (PublishedPort: number, more: object = {}): SpecPatch => ({
   EndpointSpec: {
@@ -25,7 +24,6 @@ const publishing = (PublishedPort: number, more: object = {}): SpecPatch => ({
 
 function swarm(): World {
   const world = clusterOf(2);
-  for (const id of ['n1', 'n2']) describeNode(world, id);
   world.send('network.create', { spec: { Name: 'ingress', Driver: 'overlay', Ingress: true } });
   return world;
 }
