@@ -8,7 +8,7 @@ import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { nodesTableId, rowKey, type TableRow } from '../model/network-rows.ts';
 import { switchesEncryption } from './encryption.ts';
-import { ingressOf, isServingHere, mayServe, networksOfNode, tableOf } from './table.ts';
+import { ingressOf, isServingHere, mayServe, tablesOfNode, tableOf } from './table.ts';
 
 type Touch = (networkId: string, kind: TableRow['kind'], id: string) => void;
 
@@ -125,7 +125,7 @@ function touchNode(
 ): void {
   const id = after?.id ?? before?.id ?? '';
   if (isOtherNode(before, after))
-    for (const networkId of networksOfNode(view, id)) touch(networkId, 'node', id);
+    for (const networkId of tablesOfNode(view, id)) touch(networkId, 'node', id);
   const affectsTasks =
     takesClients(before) !== takesClients(after) ||
     // any change of an unreachable node may end the grace period of a task

@@ -1,7 +1,7 @@
 import { isDown } from '../../../domain/model/node-state.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import { rowKey, type TaskRow } from '../../../domain/model/network-rows.ts';
-import { networksOfNode, tableOf, tableRowOf } from '../../../domain/network/table.ts';
+import { tablesOfNode, tableOf, tableRowOf } from '../../../domain/network/table.ts';
 import { isWanted } from '../../../domain/task-state.ts';
 import type { Cluster } from '../world/cluster.ts';
 import type { SimHost } from '../world/daemon.ts';
@@ -56,7 +56,7 @@ export class NetworkCheck {
 
   #otherOn({ id, netplane }: SimHost): readonly string[] {
     const { store } = this.#cluster().audit;
-    const networks = networksOfNode(store, id);
+    const networks = tablesOfNode(store, id);
     const strange = [...netplane.tables.keys()].filter((networkId) => !networks.has(networkId));
     const missing = [...networks].flatMap((networkId) => {
       const table = netplane.tables.get(networkId);
@@ -82,7 +82,7 @@ export class NetworkCheck {
     const isWell = container?.state === 'running' && container.health !== 'unhealthy';
     if (!isWell || !isWanted(desired) || isDown(audit.store.node(nodeId))) return;
     // one that has just left a network has no clients on it
-    const networks = networksOfNode(audit.store, host.id);
+    const networks = tablesOfNode(audit.store, host.id);
     for (const { networkId } of addresses) {
       if (!networks.has(networkId)) continue;
       const table = host.netplane.tables.get(networkId);

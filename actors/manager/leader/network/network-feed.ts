@@ -18,7 +18,7 @@ import { isHere } from '../../../../domain/model/task-phase.ts';
 import type { AttachAsk } from '../../../../domain/network/attachable.ts';
 import { heldNames } from '../../../../domain/network/attached-names.ts';
 import { servingChanged } from '../../../../domain/network/serving.ts';
-import { isInUse, networksOfNode } from '../../../../domain/network/table.ts';
+import { isInUse, tablesOfNode } from '../../../../domain/network/table.ts';
 import { touchedRows } from '../../../../domain/network/touched.ts';
 import { drainTermsOf } from '../../../../domain/proxy/drain.ts';
 import { socketsChanged, type SocketsVerdict } from '../../../../domain/proxy/socket-reports.ts';
@@ -123,7 +123,7 @@ class NetworkFeed {
     if (ask === undefined) return;
     this.#unresponsive.delete(nodeId);
     const { networkId = '', digests = [] } = ask;
-    const networks = networksOfNode(this.#ports.replica.store, nodeId);
+    const networks = tablesOfNode(this.#ports.replica.store, nodeId);
     if (networks.has(networkId)) this.#send(nodeId, this.#feedOf(networkId).rowsFor(digests));
     else {
       const tables = [...networks].map((id) => this.#feedOf(id).state);

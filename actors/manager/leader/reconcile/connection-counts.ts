@@ -2,7 +2,7 @@ import type { UsageReport } from '../../../../bus/usage.ts';
 import { entryIn } from '../../../../domain/maps.ts';
 import type { Node, Service } from '../../../../domain/model/objects.ts';
 import { entrancesOf } from '../../../../domain/network/entrances.ts';
-import { networksOfNode } from '../../../../domain/network/table.ts';
+import { tablesOfNode } from '../../../../domain/network/table.ts';
 import type { Connections } from '../../../../domain/orchestrate/autoscale.ts';
 import { isCounted } from '../../../../domain/spec/scale-labels.ts';
 import type { View } from '../../../../domain/store/view.ts';
@@ -37,7 +37,7 @@ export class ConnectionCounts {
    */
   receive(nodeId: string, { connections, held = [] }: UsageReport, now: number): readonly string[] {
     if (this.#view.node(nodeId) === undefined) return [];
-    const networks = networksOfNode(this.#view, nodeId);
+    const networks = tablesOfNode(this.#view, nodeId);
     const isKnown = (id: string): boolean => {
       const service = this.#view.service(id);
       return (
@@ -67,7 +67,7 @@ export class ConnectionCounts {
       if (node.status.state !== 'ready') continue;
       const at = entryIn(this.#reportedAt, node.id, () => now);
       if (at > now - this.#validMs) continue;
-      for (const network of networksOfNode(this.#view, node.id)) silent.set(network, node);
+      for (const network of tablesOfNode(this.#view, node.id)) silent.set(network, node);
     }
     return silent;
   }

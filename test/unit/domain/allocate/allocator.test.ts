@@ -124,7 +124,7 @@ test('an address that was given back is the last to be given again, under a new 
   expect(seen).toEqual(['10.0.1.3', '10.0.1.4', '10.0.1.5', '10.0.1.6']);
 });
 
-test('nodes move to another ingress network, and have no place while there is none', () => {
+test('nodes move to another ingress network, and keep only their index while there is none', () => {
   const world = new NetworkWorld(2);
   world.run(1_000);
   const places = () => [...world.store.list('node')].map(({ mesh }) => mesh);
@@ -134,7 +134,7 @@ test('nodes move to another ingress network, and have no place while there is no
   ]);
   world.command('network.remove', { id: world.ingress()?.id });
   world.run(1_000);
-  expect(places()).toEqual([undefined, undefined]);
+  expect(places()).toEqual([{ index: 1 }, { index: 2 }]);
   world.network('mine', { Ingress: true, ...tiny('10.9.0.0/29') });
   world.run(1_000);
   expect(places().map((mesh) => mesh?.address)).toEqual(['10.9.0.2', '10.9.0.3']);

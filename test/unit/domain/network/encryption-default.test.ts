@@ -3,7 +3,7 @@ import { floorLevel } from '../../../../domain/format/levels.ts';
 import { nodesTableId } from '../../../../domain/model/network-rows.ts';
 import type { Cluster, NodeDescription } from '../../../../domain/model/objects.ts';
 import { recoveryId } from '../../../../domain/model/recovery.ts';
-import { ingressOf, networksOfNode, tableOf } from '../../../../domain/network/table.ts';
+import { ingressOf, tablesOfNode, tableOf } from '../../../../domain/network/table.ts';
 import { touchedRows } from '../../../../domain/network/touched.ts';
 import { encryptionProblems } from '../../../../domain/problems/encryption.ts';
 import { type Change, patchNode, patchOf } from '../../../../domain/store/changes.ts';
@@ -23,7 +23,7 @@ function statesOfOverlayTasks(world: World): readonly string[] {
   const task = { Networks: [{ Target: 'back' }] };
   world.send('service.create', { spec: specOf('web', { task, Mode: { Global: {} } }) });
   world.run(10_000);
-  return world.tasks('web').map(({ status }) => status.state);
+  return Array.from(world.store.list('task'), ({ status }) => status.state);
 }
 
 describe('a single node without WireGuard', () => {
@@ -140,7 +140,7 @@ describe('the ingress network of an encrypted swarm', () => {
       touched.push(...(touchedRows(world.store, applied).get(nodesTableId) ?? []));
     world.send('encryption.set', { off: true });
     expect(touched.splice(0)).toEqual(['node/n1', 'node/n2']);
-    expect(networksOfNode(world.store, 'n1').has(nodesTableId)).toBe(false);
+    expect(tablesOfNode(world.store, 'n1').has(nodesTableId)).toBe(false);
     expect(indexesIn(world)).toEqual([]);
     remove(world);
     expect(new Set(touched)).toEqual(new Set(['node/n1', 'node/n2']));

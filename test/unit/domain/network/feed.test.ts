@@ -46,7 +46,7 @@ describe('nodes are told of their networks', () => {
     expect(world.differences()).toEqual([]);
     await world.commit({ op: 'delete', kind: 'network', id: 'ing' });
     await world.go(100);
-    expect(nodes.map((id) => held(world, id))).toEqual([['net'], [], []]);
+    expect(nodes.map((id) => held(world, id))).toEqual([['net', 'nodes'], ['nodes'], ['nodes']]);
   });
 
   test('a new leader sends nothing that they have', async () => {

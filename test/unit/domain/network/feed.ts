@@ -7,7 +7,7 @@ import { networkFeedPart } from '../../../../actors/manager/leader/network/netwo
 import { Replica } from '../../../../actors/manager/replica/replica.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import type { Room } from '../../../../domain/disk-room.ts';
-import { networksOfNode, tableOf } from '../../../../domain/network/table.ts';
+import { tablesOfNode, tableOf } from '../../../../domain/network/table.ts';
 import type { Change } from '../../../../domain/store/changes.ts';
 import type { View } from '../../../../domain/store/view.ts';
 import { Registry } from '../../../../supervisors/registry.ts';
@@ -87,7 +87,7 @@ export class FeedWorld {
   /** What nodes have and should not, or the other way round; empty when all do as the state says. */
   differences(): readonly string[] {
     return [...this.nodes].flatMap(([id, { netplane }]) => {
-      const networks = networksOfNode(this.store, id);
+      const networks = tablesOfNode(this.store, id);
       const strange = [...netplane.tables.keys()].filter((networkId) => !networks.has(networkId));
       const other = [...networks].filter((networkId) => {
         const rows = tableOf(this.store, networkId).map((row) => JSON.stringify(row));

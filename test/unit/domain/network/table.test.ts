@@ -1,12 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import type { NodeDescription } from '../../../../domain/model/objects.ts';
 import { rowKey, type TableRow } from '../../../../domain/model/network-rows.ts';
-import {
-  ingressOf,
-  networksOfNode,
-  tableOf,
-  tableRowOf,
-} from '../../../../domain/network/table.ts';
+import { ingressOf, tablesOfNode, tableOf, tableRowOf } from '../../../../domain/network/table.ts';
 import { TableDigest } from '../../../../domain/network/table-digest.ts';
 import { touchedRows } from '../../../../domain/network/touched.ts';
 import type { Change } from '../../../../domain/store/changes.ts';
@@ -45,7 +40,7 @@ describe('the table of a network', () => {
     const store = storeOf(...state);
     expect(keysOf(store, 'net')).toEqual(['network/net', 'node/n1', 'service/s1', 'task/t1']);
     expect(keysOf(store, 'other')).toEqual(['network/other', 'node/n2', 'service/s1', 'task/t2']);
-    expect([...networksOfNode(store, 'n2')].toSorted()).toEqual(['ing', 'other']);
+    expect([...tablesOfNode(store, 'n2')].toSorted()).toEqual(['ing', 'other']);
   });
 
   test('of the ingress network has every node, and what the mesh publishes', () => {

@@ -111,7 +111,7 @@ export class World {
       status: { state: 'ready', message: '', addr: '10.0.0.1' },
       description: {
         hostname: id,
-        wireguardKey: id,
+        wireguardKey: Buffer.from(id.padEnd(32)).toString('base64'),
         platform: { os: 'linux', architecture: 'x86_64' },
         resources: { nanoCpus: 8e9, memoryBytes: 16e9 },
         engine: { version: '28.5.2', labels: {}, plugins: [{ type: 'Network', name: 'overlay' }] },
