@@ -1,17 +1,23 @@
 import { createInterface } from 'node:readline/promises';
 
+/** Prompts on the terminal. Resolves with the trimmed answer, which is empty after Ctrl-C or Ctrl-D. */
+export function answerTo(prompt: string): Promise<string> {
+  const terminal = createInterface({ input: process.stdin, output: process.stderr });
+  return new Promise<string>((resolve) => {
+    terminal.once('line', (line) => resolve(line.trim())).once('close', () => resolve(''));
+    terminal.setPrompt(prompt);
+    terminal.prompt();
+  }).finally(() => terminal.close());
+}
+
 /**
  * Asks on the terminal. Throws without one.
  * @param action completes "add --force to …"
  */
 export async function isConfirmed(consequence: string, action: string): Promise<boolean> {
   if (!process.stdin.isTTY) throw new Error(`add --force to ${action}`);
-  const terminal = createInterface({ input: process.stdin, output: process.stderr });
-  const answer = await terminal.question(
-    `${consequence} Are you sure you want to continue? [y/N] `,
-  );
-  terminal.close();
-  return /^y(es)?$/i.test(answer.trim());
+  const answer = await answerTo(`${consequence} Are you sure you want to continue? [y/N] `);
+  return /^y(es)?$/i.test(answer);
 }
 
 export async function readPassword(prompt: string): Promise<string> {

@@ -112,8 +112,8 @@ binary_path() {
 nats_path() { binary_path nats-server "$NATS_MIN" --version; }
 restic_path() { binary_path restic "$RESTIC_MIN" version; }
 
-# Which packages are missing, one a line. dockerd needs iptables; the cluster's networks need ip, nft and conntrack, and
-# the encrypted ones WireGuard.
+# Which packages are missing, one a line. dockerd needs iptables; the cluster's networks need ip, nft, conntrack
+# and WireGuard.
 missing_packages() {
   if is_debian; then
     have_engine || printf '%s\n' docker.io containerd tini-static runc

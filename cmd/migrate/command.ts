@@ -57,6 +57,7 @@ export function addMigrateCommand(program: Command): void {
     .option('--data-path-addr <ADDRESS>', 'address for overlay traffic (default: unchanged)')
     .option(...takeSocketFlag('if a service in DIR mounts it'))
     .option(...noTakeSocketFlag)
+    .option('--no-encrypt', 'create or join a swarm that does not encrypt overlay traffic')
     .option('--force', 'switch even if this leaves the old swarm without a manager')
     .action((dir: string | undefined, options: SwitchOptions) =>
       reporting(async () => (await load()).switchHere(dir, options)),

@@ -84,7 +84,8 @@ export function addNodeCommands(program: Command): void {
         'create a swarm on the first server, and switch to a Docker context for it',
       ).conflicts(['host', 'context']),
     )
-    .option('--encrypt', 'with --init: encrypt all overlay traffic between nodes')
+    .option('--encrypt', 'with --init: encrypt all overlay traffic (default for a new swarm)')
+    .option('--no-encrypt', 'with --init: do not encrypt overlay traffic')
     .option('--manager', 'join as managers instead of workers')
     .option('--advertise-addr <ADDR|IFACE>', 'address or interface for traffic between nodes')
     .option(...ofNewEngines)
@@ -101,7 +102,9 @@ export function addNodeCommands(program: Command): void {
     .argument('[NODE...]', 'node ID or hostname (default: all nodes)')
     .description('upgrade nodes to this version of natswarm, one at a time')
     .option('--reinstall', 'include nodes that already run this version')
-    .option('-f, --force', 'do not prompt before dormant firewall rules take effect')
+    .option('--encrypt', 'encrypt all overlay traffic afterwards, without a prompt')
+    .option('--no-encrypt', 'keep an unencrypted swarm unencrypted, and store that choice')
+    .option('-f, --force', 'do not prompt for dormant firewall rules or for encryption')
     .addOption(trustOption())
     .option(...verboseFlag)
     .option(...hostFlag)

@@ -183,6 +183,7 @@ async function install(
   const mirror = `${url}/${releases}`;
   // undoing the last test's changes is much cheaper than a new copy
   await must(['rsync', '-aH', '--numeric-ids', '--delete', `${await bareRoot()}/`, root]);
+  await must(['dpkg', `--root=${root}`, '--purge', 'wireguard-tools', 'wireguard-go']);
   const all = {
     'usr/lib/os-release': `ID=${id}\nVERSION_CODENAME=${codename}\n`,
     'etc/apt/sources.list': `deb [trusted=yes arch=all] ${url}/${packages} ${codename} main\n`,

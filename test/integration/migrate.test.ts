@@ -6,7 +6,8 @@ import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
-import { isWhole, migrate, mustMigrate, switchNode } from '../support/migrate.ts';
+import { encryptionOf, isWhole, migrate, mustMigrate, switchNode } from '../support/migrate.ts';
+import { breakWg } from '../support/network-hosts.ts';
 
 let hosts: Hosts;
 let host: Host;
@@ -40,7 +41,7 @@ const password = async (): Promise<string> => {
   return host.engine.mustDocker('exec', id, 'cat', '/data/mark', '/run/secrets/password');
 };
 
-test('a single host goes to natswarm and back', async () => {
+test('a single host without WireGuard goes to natswarm and back', async () => {
   const { engine } = host;
   const [there, back] = [join(dir, 'there'), join(dir, 'back')];
   expect(await refusal('plan')).toContain('h1 (unix:///');
@@ -78,6 +79,7 @@ test('a single host goes to natswarm and back', async () => {
   expect(await refusal('export', there)).toContain('--replace');
   await until(inEngine, 30_000, 'the service');
 
+  expect(await host.exec(['sh', '-ec', breakWg])).toMatchObject({ code: 0 });
   await switchNode(host, '', there);
   await until(() => isWhole((...args) => host.mustDocker(...args)), 30_000, 'it in natswarm');
   expect(await password()).toBe('rows\nsesame');
@@ -88,6 +90,11 @@ test('a single host goes to natswarm and back', async () => {
   await host.mustDocker('service', 'update', '--quiet', '--publish-add=8082:80', 'db');
   const more = [...ports, '8082/tcp/ingress'].sort();
   expect(await portsIn(host)).toEqual(more);
+
+  // as after an interruption between the swarm's creation and its opt-out
+  expect(await encryptionOf(host)).toMatchObject({ Encrypted: true });
+  await mustMigrate(host, '', 'switch', there, '--no-encrypt');
+  expect(await encryptionOf(host)).toMatchObject({ Encrypted: false, Chosen: true });
 
   const [natswarm, docker] = [`unix://${host.daemon.socket}`, `unix://${engine.socket}`];
   await mkdir(join(back, 'secrets'), { recursive: true });

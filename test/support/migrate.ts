@@ -1,5 +1,7 @@
 // `natswarm migrate` on test hosts whose engines run Docker's swarm mode.
 
+import { socketHost } from '../../client/ask-daemon.ts';
+import { Client } from '../../client/client.ts';
 import { builtEntry } from './daemon.ts';
 import { type CommandResult, until } from './engine.ts';
 import type { Host } from './hosts.ts';
@@ -30,12 +32,19 @@ export async function interruptOutside(host: Host, ...args: string[]): Promise<v
 }
 
 /** As where systemd starts the daemon again and again until the engine is in no swarm. */
+export async function startDaemonOutside(host: Host, switching: Promise<unknown>): Promise<void> {
+  await Promise.race([switching, until(() => hasLeft(host), 30_000, `${host.name} to leave`)]);
+  await host.startDaemon();
+}
+
 export async function switchNode(host: Host, input: string, ...args: string[]): Promise<string> {
   const done = mustMigrate(host, input, 'switch', ...args);
-  await Promise.race([done, until(() => hasLeft(host), 30_000, `${host.name} to leave`)]);
-  await host.startDaemon();
+  await startDaemonOutside(host, done);
   return done;
 }
+
+export const encryptionOf = ({ daemon }: Host): Promise<object> =>
+  new Client(socketHost(daemon.socket)).call('encryption.status', {});
 
 /** Every service has all of its tasks. */
 export const isWhole = async (docker: (...args: string[]) => Promise<string>): Promise<boolean> =>

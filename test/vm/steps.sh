@@ -40,7 +40,7 @@ step_install() {
   package=$(BUILD=no DPKG_DEB_COMPRESSOR_TYPE=none "$REPO/deploy/deb" "$work")
   on 2 'set -e; cat >natswarm.deb; dpkg --install natswarm.deb; systemctl enable --now natswarm
     natswarm install --take-socket --yes' <"$package" >"$work/package.log" 2>&1 &
-  natswarm node add root@vm1 --init --encrypt --advertise-addr eth1
+  natswarm node add root@vm1 --init --advertise-addr eth1
   wait $! || die "$(cat "$work/package.log")"
   prints "^v$NODE_LTS\." on 1 '/proc/$(systemctl show --value --property MainPID natswarm)/exe --version'
   # emulated machines are too slow for the default heartbeat

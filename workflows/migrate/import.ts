@@ -30,6 +30,8 @@ export async function importSwarm(host: DaemonHost, dir: string): Promise<readon
   const Spec = merged(cluster.Spec, moved.Cluster.Spec);
   if (!sameData(Spec, cluster.Spec))
     await ask('POST', `/swarm/update?version=${cluster.Version.Index}`, Spec);
+  // before the secrets' files are deleted, because a restarted manager opens their only copy with this key
+  if (moved.Cluster.Spec.EncryptionConfig?.AutoLockManagers) await showUnlockKey(ask);
   await labelNodes(ask, moved.Nodes);
   const failed: string[] = [];
   if (moved.Ingress !== undefined) await replaceIngress(ask, moved.Ingress, failed);
@@ -48,6 +50,14 @@ export async function importSwarm(host: DaemonHost, dir: string): Promise<readon
   await makeVolumes(ask, moved.Volumes ?? [], failed);
   await makeServices(ask, moved, failed);
   return failed;
+}
+
+async function showUnlockKey(ask: Ask): Promise<void> {
+  const { UnlockKey } = await ask<{ readonly UnlockKey: string }>('GET', '/swarm/unlockkey');
+  process.stdout.write(
+    `Autolock is on, with a new unlock key:\n\n    ${UnlockKey}\n\n` +
+      'Store it in a password manager. A restarted manager needs it for "docker swarm unlock"; the old swarm\'s key does not work.\n',
+  );
 }
 
 /** Services that are created in parallel. */

@@ -4,7 +4,9 @@ import { waitFor } from '../../client/wait.ts';
 import { sameData } from '../../domain/same-data.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { type Ask, Client } from '../../client/client.ts';
+import { isSwarmEncrypted } from '../node/tunnel.ts';
 import { reverseFlags } from './direction.ts';
+import { checkTunnels } from './encryption.ts';
 import { readExport } from './folder.ts';
 import type { ApiNode, ApiService } from '../../domain/model/docker-api.ts';
 import { hostnameOf } from '../../domain/model/api-node.ts';
@@ -38,7 +40,7 @@ export async function labelNodes(
   return missing;
 }
 
-/** Prints the commands for the nodes that are still in the old swarm, and labels each node as it joins. */
+/** Prints the commands for the nodes that are still in the old swarm, and labels and probes each node as it joins. */
 export async function awaitNodes(
   host: DaemonHost,
   dir: string,
@@ -58,6 +60,8 @@ export async function awaitNodes(
     });
     // what fails now is tried again with the next node
     await makeVolumes(ask, Volumes, []).catch(() => undefined);
+    // the import's final check covers the last node
+    if (missing.length > 0) await checkTunnels(ask);
   }
   const failed: string[] = [];
   const waiting = await makeVolumes(ask, Volumes, failed);
@@ -81,7 +85,8 @@ async function showNext(
   takesSocket: boolean,
 ): Promise<void> {
   const { ask } = new Client(host);
-  const forward = takesSocket ? ' --take-socket' : '';
+  const encryptFlag = (await isSwarmEncrypted(ask)) ? '' : ' --no-encrypt';
+  const forward = `${takesSocket ? ' --take-socket' : ''}${encryptFlag}`;
   const isBack = !(await runsNatswarm(ask));
   const flags = isBack ? reverseFlags : forward;
   const { Swarm } = await ask<ApiInfo>('GET', '/info');

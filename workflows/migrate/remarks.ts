@@ -28,8 +28,10 @@ function networkRemarks(found: FoundSwarm): readonly string[] {
   const ingress = found.networks.find(({ Ingress }) => Ingress);
   const ports =
     'open 7947/tcp between managers and 7948/tcp between all nodes: a firewall that is set up for Docker Swarm blocks both';
+  const encryption =
+    'all overlay traffic is encrypted, so each node needs WireGuard; "migrate switch --no-encrypt" turns that off';
   return [
-    ...(found.nodes.length > 1 && !found.isNatswarm ? [ports] : []),
+    ...(found.nodes.length > 1 && !found.isNatswarm ? [ports, encryption] : []),
     ...(ingress === undefined || isDefaultIngress(ingress, found)
       ? ['the new swarm has a default ingress network with its own subnet']
       : []),
@@ -68,9 +70,7 @@ export function remarksOn(found: FoundSwarm): string[] {
       'private registry credentials cannot be copied; set them again with docker service update --with-registry-auth SERVICE',
     ),
     ...(cluster.Spec.EncryptionConfig?.AutoLockManagers === true
-      ? [
-          'autolock is off in the new swarm: docker swarm update --autolock=true turns it on, with a new key',
-        ]
+      ? ['autolock stays on, with a new unlock key, which the first node prints']
       : []),
     ...((cluster.Spec.CAConfig?.ExternalCAs as readonly object[] | undefined)?.length
       ? ['external CAs are not copied: set them with docker swarm ca --external-ca']

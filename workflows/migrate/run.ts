@@ -8,6 +8,7 @@ import { withTunnel } from '../../client/tunnel.ts';
 import { type Ask, Client } from '../../client/client.ts';
 import type { Summary } from '../summary.ts';
 import { reverseFlags } from './direction.ts';
+import { checkTunnels } from './encryption.ts';
 import { readExport, requireRoom, writeExport } from './folder.ts';
 import { constraintsOf, holdsOf, isJobSpec, type ServiceHold, withConstraints } from './hold.ts';
 import { hostnameOf } from '../../domain/model/api-node.ts';
@@ -39,6 +40,7 @@ export interface SwitchOptions {
   readonly advertiseAddr?: string;
   readonly dataPathAddr?: string;
   readonly takeSocket?: boolean;
+  readonly encrypt: boolean;
   readonly force?: boolean;
 }
 
@@ -125,6 +127,7 @@ export async function switchHere(dir: string | undefined, options: SwitchOptions
     advertiseAddr = '',
     dataPathAddr = '',
     takeSocket,
+    encrypt: encrypts,
     force: isForced = false,
   } = options;
   if ((dir === undefined) === (join === undefined))
@@ -135,7 +138,7 @@ export async function switchHere(dir: string | undefined, options: SwitchOptions
   const natswarm = newHost(host);
   if (isSsh(old.url) || isSsh(natswarm.url))
     throw new Error('migrate switch does not work over SSH; run it on the node');
-  const node = { old, natswarm, advertiseAddr, dataPathAddr, isForced };
+  const node = { old, natswarm, advertiseAddr, dataPathAddr, isForced, encrypts };
   if (dir === undefined || join !== undefined) {
     if (tokenFile === '-' && process.stdin.isTTY)
       progress(
@@ -164,7 +167,7 @@ export async function importFrom(
   return importAndWait(target, dir, () => wait && awaitNodes(target, dir));
 }
 
-/** Imports the export, reports what could not be created, and then waits for the other nodes. */
+/** Imports the export, reports what could not be created, waits for the other nodes, and checks their tunnels. */
 async function importAndWait(
   host: DaemonHost,
   dir: string,
@@ -177,6 +180,11 @@ async function importAndWait(
     );
   await wait();
   await showRoleAdvice(host, dir);
+  const areTunnelsOpen = await checkTunnels(new Client(host).ask);
   if (failed.length > 0) throw new Error(`${failed.length} not created, see above`);
+  if (!areTunnelsOpen)
+    throw new Error(
+      `the encrypted tunnels failed their check, see above. To check again, run: natswarm migrate import ${dir}`,
+    );
   return 'Done. docker service ls shows the services; natswarm rebalance spreads them over all nodes.';
 }

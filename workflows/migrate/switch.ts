@@ -11,7 +11,8 @@ import { exchange } from '../../daemon/node/join-cluster.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
 import { type Ask, Client } from '../../client/client.ts';
 import type { ApiContainer, ApiNode } from '../../domain/model/docker-api.ts';
-import { directionOf } from './direction.ts';
+import { type Direction, directionOf } from './direction.ts';
+import { optOut, requireWireguard } from './encryption.ts';
 import { readJson } from './folder.ts';
 import { hostnameOf } from '../../domain/model/api-node.ts';
 import { runsNatswarm, swarmNetworks } from './read.ts';
@@ -31,6 +32,8 @@ export interface Switch {
   /** Continue even if the nodes of the old swarm lose their last manager. */
   readonly isForced: boolean;
   readonly takesSocket: boolean;
+  /** False with `--no-encrypt`. */
+  readonly encrypts: boolean;
 }
 
 interface Addresses {
@@ -44,7 +47,7 @@ export async function switchNode(node: Switch): Promise<void> {
   const { ask } = new Client(natswarm);
   const direction = await directionOf(old, natswarm);
   const given = { AdvertiseAddr: node.advertiseAddr, DataPathAddr: node.dataPathAddr };
-  const addresses = direction === 'left' ? given : await leaveOld(node, given);
+  const addresses = direction === 'left' ? given : await leaveOld(node, direction, given);
   if (direction === 'back') {
     await prepareEngine(natswarm);
     // A daemon that starts after the engine's swarm exits, and a rerun could not ask it.
@@ -67,6 +70,7 @@ export async function switchNode(node: Switch): Promise<void> {
     return now.LocalNodeState === 'active' ? now : undefined;
   });
   progress(`${Name} is in the new swarm`);
+  if ('begin' in aim && !node.encrypts && direction !== 'back') await optOut(ask);
 }
 
 const infoAt = (host: DaemonHost): Promise<ApiInfo> =>
@@ -75,7 +79,11 @@ const infoAt = (host: DaemonHost): Promise<ApiInfo> =>
   );
 
 /** Returns the node's addresses in the old swarm, unless others are given. */
-async function leaveOld({ old, aim, isForced }: Switch, given: Addresses): Promise<Addresses> {
+async function leaveOld(
+  { old, aim, isForced, encrypts }: Switch,
+  direction: Direction,
+  given: Addresses,
+): Promise<Addresses> {
   const { ask } = new Client(old);
   const { Name, Swarm } = await ask<ApiInfo>('GET', '/info');
   const state = Swarm.LocalNodeState;
@@ -90,6 +98,9 @@ async function leaveOld({ old, aim, isForced }: Switch, given: Addresses): Promi
   requireExport(Swarm, aim);
   // on the way back the new swarm is Docker's, which has no such check
   if ('manager' in aim && !(await runsNatswarm(ask))) await requireManager(aim.manager, aim.token);
+  const staysAlone = 'begin' in aim && aim.begin.Nodes.length < 2;
+  if (encrypts && direction === 'forward' && !staysAlone)
+    await requireWireguard(Name, 'begin' in aim);
   await leave(old, { Name, Swarm }, isForced);
   return { AdvertiseAddr, DataPathAddr };
 }
@@ -105,8 +116,10 @@ async function dataPathOf(ask: Ask): Promise<string> {
 async function enter(ask: Ask, aim: Aim, addresses: Addresses): Promise<void> {
   const own = { ListenAddr: '0.0.0.0:2377', ...addresses };
   if ('begin' in aim) {
-    const { DefaultAddrPool, SubnetSize, DataPathPort } = aim.begin.Cluster;
-    await ask('POST', '/swarm/init', { ...own, DefaultAddrPool, SubnetSize, DataPathPort });
+    const { DefaultAddrPool, SubnetSize, DataPathPort, Spec } = aim.begin.Cluster;
+    // with autolock from the start, the manager's keys never reach its disk in plain text
+    const settings = { DefaultAddrPool, SubnetSize, DataPathPort, ...Spec.EncryptionConfig };
+    await ask('POST', '/swarm/init', { ...own, ...settings });
     return;
   }
   const body = { ...own, RemoteAddrs: [aim.manager], JoinToken: aim.token };

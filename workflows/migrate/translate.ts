@@ -9,6 +9,7 @@ import { networkSpecFrom } from '../../domain/spec/network.ts';
 import { withAllocatedPorts } from '../../domain/spec/ports.ts';
 import { checkServiceSpec, convertServiceSpec } from '../../domain/spec/service.ts';
 import type {
+  ApiCluster,
   ApiFile,
   ApiNetwork,
   ApiNode,
@@ -40,7 +41,7 @@ export interface Moved {
   readonly Format: 1;
   readonly Cluster: {
     readonly ID: string;
-    readonly Spec: object;
+    readonly Spec: Partial<ApiCluster['Spec']>;
     readonly DefaultAddrPool: readonly string[];
     readonly SubnetSize: number;
     readonly DataPathPort?: number;
@@ -145,7 +146,7 @@ function isDone(
 }
 
 function clusterFrom({ cluster }: FoundSwarm): Moved['Cluster'] {
-  const { Labels, Orchestration, Dispatcher, CAConfig } = cluster.Spec;
+  const { Labels, Orchestration, Dispatcher, CAConfig, EncryptionConfig } = cluster.Spec;
   return {
     ID: cluster.ID,
     Spec: {
@@ -153,6 +154,8 @@ function clusterFrom({ cluster }: FoundSwarm): Moved['Cluster'] {
       Orchestration,
       Dispatcher,
       CAConfig: { NodeCertExpiry: CAConfig?.NodeCertExpiry },
+      // an import never turns autolock off
+      ...(EncryptionConfig?.AutoLockManagers && { EncryptionConfig: { AutoLockManagers: true } }),
     },
     DefaultAddrPool: cluster.DefaultAddrPool ?? [],
     SubnetSize: cluster.SubnetSize ?? 0,

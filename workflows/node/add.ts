@@ -26,11 +26,12 @@ import { beforeRestart, unlock } from './reach.ts';
 import { recordAdded, recordHost, warnOfUnrecordedManagers } from './record.ts';
 import { Server } from './server.ts';
 import { provideSocket, type SocketOptions, takesSocket } from './socket.ts';
-import { admit, isSwarmEncrypted, joinUnchecked } from './tunnel.ts';
+import { admit, isSwarmEncrypted, joinUnchecked, optOutObstacle } from './tunnel.ts';
 
 export interface AddOptions extends JoinOptions, SocketOptions {
   readonly host?: string;
   readonly init?: boolean;
+  /** Undefined keeps the swarm's setting, which is on in a new swarm. */
   readonly encrypt?: boolean;
   readonly verbose?: boolean;
 }
@@ -53,10 +54,8 @@ export async function addNodes(
   for (const address of addresses) servers.push(await Server.connect(address));
   const founder = init ? servers[0] : undefined;
   const { manager, members } = await (founder ? swarmOf(founder) : currentSwarm(options.host));
-  if (options.encrypt && !init && !(await isSwarmEncrypted(manager)))
-    throw new Error(
-      `--encrypt needs --init. To encrypt this swarm, run "natswarm swarm encrypt" first. ${unchanged}`,
-    );
+  const refusal = await encryptionObstacle({ manager, members }, options);
+  if (refusal !== undefined) throw new Error(`${refusal} ${unchanged}`);
   for (const server of servers) {
     const obstacle =
       joinObstacle(server, members, options) ??
@@ -86,7 +85,7 @@ export async function addNodes(
             `it runs another version; "natswarm node upgrade" installs ${version}`,
         );
       if (server === founder) await server.grantAccess().then(useContext);
-      if (server === founder && options.encrypt) await encrypt(server);
+      if (server === founder) await applyEncryption(server, options);
       await admit(server, node, manager);
       await checkHealth(server, manager);
     } catch (error) {
@@ -108,11 +107,31 @@ async function enter(server: Server, manager: Ask, options: JoinOptions): Promis
   await ((await isSwarmEncrypted(manager)) ? joinUnchecked : join)(server, manager, options);
 }
 
-async function encrypt(founder: Server): Promise<void> {
-  if (await isSwarmEncrypted(founder.ask)) return;
-  const { text, isComplete } = await switchEncryption(callsOver(founder.ask), false);
-  if (!isComplete) throw new Error(text);
-  founder.say('the swarm encrypts all overlay traffic');
+/** Why `--encrypt` or `--no-encrypt` cannot apply to an existing swarm, with the remedy. */
+async function encryptionObstacle(
+  { manager, members }: Target,
+  { encrypt, init }: AddOptions,
+): Promise<string | undefined> {
+  if (encrypt === undefined || members.length === 0) return undefined;
+  if (encrypt === (await isSwarmEncrypted(manager))) return undefined;
+  if (init) return encrypt ? undefined : optOutObstacle(members);
+  return encrypt
+    ? '--encrypt needs --init. To encrypt this swarm, run "natswarm swarm encrypt" first.'
+    : '--no-encrypt needs --init. To turn encryption off, run "natswarm swarm encrypt --off" first.';
+}
+
+/** Applies `--encrypt` or `--no-encrypt`. It also runs for an existing swarm, because an earlier run may have stopped after creating it. */
+async function applyEncryption(founder: Server, { encrypt }: AddOptions): Promise<void> {
+  if (encrypt === undefined) return;
+  const call = callsOver(founder.ask);
+  if (encrypt !== (await isSwarmEncrypted(founder.ask))) {
+    const { text, isComplete } = await switchEncryption(call, !encrypt);
+    if (!isComplete) throw new Error(text);
+  } else if (!encrypt) {
+    // a swarm from an earlier release may have no stored choice
+    await call('encryption.set', { off: true });
+  }
+  founder.say(`the swarm ${encrypt ? 'encrypts all' : 'does not encrypt'} overlay traffic`);
 }
 
 /** Taking the socket restarts the daemon, so a member gets the precautions of an upgrade. */

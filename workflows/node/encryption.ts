@@ -28,7 +28,7 @@ export async function switchEncryption(call: Client['call'], off: boolean): Prom
   const { Problems } =
     Changed || off ? { Problems: [] } : await during(checking, call('encryption.check', {}));
   if (Problems.length > 0)
-    return incomplete('Encryption is on, but not all nodes can use it:', problemLines(Problems));
+    return incomplete('Encryption is on, but not all nodes can use it:', problemLines(Problems), off);
   const wanted = off ? 'unencrypted' : 'encrypted';
   const nodes = await untilSwitched(call, wanted);
   const behind = nodes.filter(({ Mode }) => Mode !== wanted);
@@ -36,6 +36,7 @@ export async function switchEncryption(call: Client['call'], off: boolean): Prom
     return incomplete(
       `Encryption is ${off ? 'off' : 'on'}, but not all nodes have confirmed the switch:`,
       behind.map(({ Hostname, Mode }) => `  ${Hostname} ${lagTexts[Mode]}`).toSorted(),
+      off,
     );
   const where = counted(nodes.length, 'node');
   const text = off
@@ -44,10 +45,10 @@ export async function switchEncryption(call: Client['call'], off: boolean): Prom
   return { text, isComplete: true };
 }
 
-const incomplete = (heading: string, lines: readonly string[]): Summary => ({
-  text: [heading, ...lines, 'Fix that, and run the same command to check again.'].join('\n'),
-  isComplete: false,
-});
+function incomplete(heading: string, lines: readonly string[], off: boolean): Summary {
+  const next = `Fix that, and run "natswarm swarm encrypt${off ? ' --off' : ''}" to check again.`;
+  return { text: [heading, ...lines, next].join('\n'), isComplete: false };
+}
 
 /** Resolves with the nodes' modes when all that can switch have done so, or when the time is up. */
 async function untilSwitched(

@@ -1,5 +1,6 @@
 import { errorText } from '../../domain/errors.ts';
 import type { Ask } from '../../client/client.ts';
+import { HttpError } from '../../lib/http-error.ts';
 import { destinationLabel, isReachable, type Member } from './members.ts';
 import { swarmAt } from './record.ts';
 import type { Server } from './server.ts';
@@ -32,6 +33,8 @@ export async function join(server: Server, manager: Ask, options: JoinOptions): 
   await server
     .ask('POST', '/swarm/join', { ...request, JoinToken: JoinTokens[role] })
     .catch((error: unknown) => {
+      // a refusal is no network problem, and names its own remedy
+      if (error instanceof HttpError && error.status === 400) throw error;
       throw new Error(
         `${errorText(error)}\nNodes must reach each other on TCP ports 2377 and 7946-7948, and UDP ports 4789 and 7946.`,
       );

@@ -11,6 +11,15 @@ const isUnchecked = ({ Spec }: Member): boolean => Spec.Labels?.[uncheckedLabel]
 export const isSwarmEncrypted = async (manager: Ask): Promise<boolean> =>
   (await swarmAt(manager)).TrafficEncrypted === true;
 
+/**
+ * Why `--no-encrypt` may not turn encryption off in a swarm of these nodes, with the remedy. The option is for a swarm that is being
+ * created: a repeated setup script must not expose one that is in use. Nodes that are paused for their tunnel carry no traffic yet.
+ */
+export const optOutObstacle = (nodes: readonly Member[]): string | undefined =>
+  nodes.filter((node) => !isUnchecked(node)).length > 1
+    ? '--no-encrypt applies to a new swarm, but this one already encrypts the traffic between its nodes. To turn that off, run "natswarm swarm encrypt --off" first.'
+    : undefined;
+
 /** Joins a server to an encrypted swarm. It gets no tasks until `admit` has checked its tunnel. */
 export async function joinUnchecked(
   server: Server,

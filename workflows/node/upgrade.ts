@@ -10,6 +10,8 @@ import { type Ask, Client } from '../../client/client.ts';
 import { isConfirmed } from '../../client/confirm.ts';
 import { progress } from '../../client/progress.ts';
 import { printable } from '../../client/ssh-address.ts';
+import type { Summary } from '../summary.ts';
+import { type OfferOptions, settleEncryption } from './encryption-offer.ts';
 import { isManager, skippedWarning } from './floor.ts';
 import { membersAt } from './join.ts';
 import { type Member, nameOfMember, rank, runsVersion } from './members.ts';
@@ -19,8 +21,7 @@ import type { Server } from './server.ts';
 import { upgradeScope } from './upgrade-scope.ts';
 import { untilReady } from './wait.ts';
 
-export interface UpgradeOptions {
-  readonly force?: boolean;
+export interface UpgradeOptions extends OfferOptions {
   readonly host?: string;
   readonly reinstall?: boolean;
   readonly trust?: readonly string[];
@@ -30,9 +31,19 @@ export interface UpgradeOptions {
 /** `natswarm node upgrade`. */
 export async function upgradeNodes(
   names: readonly string[],
-  { force = false, host, reinstall = false, trust = [], verbose = false }: UpgradeOptions,
+  options: UpgradeOptions,
+): Promise<string | Summary> {
+  const manager = new Client(await findHostOfAnyVersion(options.host)).ask;
+  const upgraded = await upgradeSelected(names, manager, options);
+  const encryption = await settleEncryption(manager, options);
+  return encryption ? { ...encryption, text: `${upgraded}\n${encryption.text}` } : upgraded;
+}
+
+async function upgradeSelected(
+  names: readonly string[],
+  manager: Ask,
+  { force = false, reinstall = false, trust = [], verbose = false }: UpgradeOptions,
 ): Promise<string> {
-  const manager = new Client(await findHostOfAnyVersion(host)).ask;
   const nodes = await membersAt(manager);
   const { reached, skipped } = await upgradeScope(nodes, { names, reinstall, trust }, manager);
   if (reached.length === 0) return `Nothing to upgrade: already running natswarm ${version}.`;

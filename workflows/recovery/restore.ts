@@ -141,9 +141,9 @@ async function fill(
   await client.call('recovery.finish', { nodes: [...ids.values()] });
   const services = await untilRunning(client);
   const domains = await checkedDomains(client);
-  const tunnelProblems = (await isSwarmEncrypted(founder.ask))
-    ? (await client.call('encryption.check', {})).Problems
-    : [];
+  // a single node works without WireGuard
+  const usesTunnel = nodes.size > 1 && (await isSwarmEncrypted(founder.ask));
+  const tunnelProblems = usesTunnel ? (await client.call('encryption.check', {})).Problems : [];
   const addresses = new Map(
     [...nodes].map(([{ name, facts }, { Status }]) => [
       name,

@@ -12,7 +12,7 @@ const network = (Name: string, more: Partial<ApiNetwork> = {}): ApiNetwork => ({
   Scope: 'swarm',
   ...more,
 });
-const generalRemarks = ['7947/tcp', 'ingress network', 'join tokens'].map((text) =>
+const generalRemarks = ['7947/tcp', '--no-encrypt', 'ingress network', 'join tokens'].map((text) =>
   expect.stringContaining(text),
 );
 const only = (one: ApiService, given: Partial<FoundSwarm> = {}) => {
@@ -206,9 +206,18 @@ test('remarks on what is left to the user', () => {
   expect(remarks).toEqual([
     expect.stringMatching(/^proxy: .*docker\.sock/),
     expect.stringMatching(/^web: .*--with-registry-auth/),
-    expect.stringContaining('autolock'),
+    expect.stringContaining('autolock stays on'),
     ...generalRemarks,
   ]);
+});
+
+test.each([
+  [true, { AutoLockManagers: true }],
+  [false, undefined],
+])('an export of a swarm with autolock %s never turns it off', (AutoLockManagers, exported) => {
+  const Spec = { EncryptionConfig: { AutoLockManagers } };
+  const { moved } = translate(swarm({ cluster: { ID: 'old', Version: { Index: 1 }, Spec } }));
+  expect(moved.Cluster.Spec.EncryptionConfig).toEqual(exported);
 });
 
 test('a secret from a driver stays with its driver', () => {

@@ -1,0 +1,60 @@
+/** The new swarm's encryption. Docker's gossip holds the tunnel's port, so paths can be probed only after a node has left its swarm. */
+import { type Ask, callsOver } from '../../client/client.ts';
+import { progress } from '../../client/progress.ts';
+import { userMessage } from '../../client/user-message.ts';
+import { waitFor, WaitTimeout } from '../../client/wait.ts';
+import { problemLines } from '../../domain/network/tunnel-checks.ts';
+import { Tunnel } from '../../netplane/links/wireguard.ts';
+import { run } from '../../netplane/run.ts';
+import { membersAt } from '../node/join.ts';
+import { isSwarmEncrypted, optOutObstacle } from '../node/tunnel.ts';
+
+/** How long a failed check is repeated, because a node that has just joined may still be starting its tunnel. */
+const settleS = 15;
+
+/** Rejects if this machine cannot create a WireGuard device. The trial device uses a random port. */
+export async function requireWireguard(name: string, isFirst: boolean): Promise<void> {
+  const obstacle = await new Tunnel({ device: 'none', port: 0, linkMtu: 0, run }).obstacle();
+  if (obstacle === undefined) return;
+  const turnOff = isFirst ? '' : 'run "natswarm swarm encrypt --off" on the first node, and ';
+  throw new Error(
+    [
+      `${name} stays in the old swarm, because it cannot create a WireGuard device for the new swarm's encryption: ${obstacle}`,
+      '  → Install wireguard-tools, and wireguard-go if the kernel has no WireGuard. Then repeat this command as root.',
+      `  → To migrate without encryption, ${turnOff}repeat this command with --no-encrypt.`,
+    ].join('\n'),
+  );
+}
+
+/** Applies `--no-encrypt` to the swarm that this node has created. */
+export async function optOut(ask: Ask): Promise<void> {
+  const obstacle = optOutObstacle(await membersAt(ask));
+  if (obstacle !== undefined && (await isSwarmEncrypted(ask))) throw new Error(obstacle);
+  await callsOver(ask)('encryption.set', { off: true });
+  progress('The new swarm does not encrypt overlay traffic.');
+}
+
+/** Probes the tunnels between the ready nodes of an encrypted swarm, and prints their problems. Resolves with whether there are none. */
+export async function checkTunnels(ask: Ask): Promise<boolean> {
+  let lines: readonly string[] = [];
+  const onceOpen = async (): Promise<true | undefined> => {
+    lines = await tunnelProblems(ask).catch((error: unknown) => [`  ${userMessage(error)}`]);
+    return lines.length === 0 || undefined;
+  };
+  await waitFor('the check of the encrypted tunnels', onceOpen, settleS).catch((error: unknown) => {
+    if (!(error instanceof WaitTimeout)) throw error;
+  });
+  if (lines.length === 0) return true;
+  const heading = 'The encrypted tunnels failed their check. Fix this before you continue:';
+  const wayOut = '  → Or run "natswarm swarm encrypt --off" to continue without encryption.';
+  progress([heading, ...lines, wayOut].join('\n'));
+  return false;
+}
+
+async function tunnelProblems(ask: Ask): Promise<readonly string[]> {
+  const nodes = await membersAt(ask);
+  const ready = new Set(nodes.filter(({ Status }) => Status.State === 'ready').map(({ ID }) => ID));
+  if (ready.size < 2 || !(await isSwarmEncrypted(ask))) return [];
+  const { Problems } = await callsOver(ask)('encryption.check', {});
+  return problemLines(Problems.filter(({ NodeIDs }) => NodeIDs.every((id) => ready.has(id))));
+}

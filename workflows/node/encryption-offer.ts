@@ -1,0 +1,83 @@
+/** The last step of `natswarm node upgrade`. Earlier releases stored no `--off`, so only a user can decide to encrypt their swarms. */
+import { type Ask, callsOver } from '../../client/client.ts';
+import { answerTo } from '../../client/confirm.ts';
+import { progress } from '../../client/progress.ts';
+import { userMessage } from '../../client/user-message.ts';
+import { waitFor } from '../../client/wait.ts';
+import type { Summary } from '../summary.ts';
+import { switchEncryption } from './encryption.ts';
+import { membersAt } from './join.ts';
+
+export interface OfferOptions {
+  /** `--encrypt` or `--no-encrypt`. */
+  readonly encrypt?: boolean;
+  readonly force?: boolean;
+}
+
+/** How long the nodes may need to reconnect after the leader's restart. */
+const reconnectS = 30;
+
+const offer = `This swarm does not encrypt the traffic between its nodes; new swarms do. Encrypting replaces no container, and pauses overlay traffic briefly.
+Answer no if the nodes use a VPN, or a private network faster than about 2 Gbit/s (see docs/encryption.md).
+Encrypt all overlay traffic now? [y/n, or Enter to decide later] `;
+
+const undecided =
+  'Overlay traffic is not encrypted. Run "natswarm swarm encrypt" to encrypt it, or "natswarm swarm encrypt --off" to keep it so.';
+const alreadyEncrypted =
+  'Overlay traffic is already encrypted. Only "natswarm swarm encrypt --off" turns that off.';
+const notAllUpgraded =
+  'Overlay traffic was not encrypted, because some nodes still run natswarm 0.6 or earlier. Upgrade them, and run "natswarm swarm encrypt".';
+
+const note = (text: string): Summary => ({ text, isComplete: true });
+
+/**
+ * Applies the user's choice, or prompts for one if the swarm has none. Never rejects, and only a failed request to encrypt is incomplete.
+ * Resolves with undefined if there is nothing to report.
+ */
+export async function settleEncryption(
+  manager: Ask,
+  { encrypt, force }: OfferOptions,
+): Promise<Summary | undefined> {
+  let choice = encrypt;
+  try {
+    const { Encrypted, Chosen, AllUpgraded } = await callsOver(manager)('encryption.status', {});
+    if (choice === undefined && (Chosen || !AllUpgraded)) return undefined;
+    // `--no-encrypt` only declines the offer, because a script repeats it at each upgrade
+    if (Encrypted) return note(alreadyEncrypted);
+    if (choice === true && !AllUpgraded) throw new Error(notAllUpgraded);
+    choice ??= force ? undefined : await promptForChoice();
+    if (choice === undefined) return note(undecided);
+    return await (choice ? turnOn(manager) : keepOff(manager));
+  } catch (error) {
+    if (choice === true) return { text: userMessage(error), isComplete: false };
+    progress(`Warning: cannot read or store the swarm's encryption setting: ${userMessage(error)}`);
+    return undefined;
+  }
+}
+
+/** There is no default, because a key that was pressed during the upgrade must not decide. */
+async function promptForChoice(): Promise<boolean | undefined> {
+  if (!process.stdin.isTTY || !process.stderr.isTTY) return undefined;
+  const answer = await answerTo(offer);
+  if (/^y(es)?$/i.test(answer)) return true;
+  return /^no?$/i.test(answer) ? false : undefined;
+}
+
+async function turnOn(manager: Ask): Promise<Summary> {
+  const onceKnown = async (): Promise<true | undefined> =>
+    (await membersAt(manager)).every(({ Status }) => Status.State !== 'unknown') || undefined;
+  // the switch names the nodes that stay away
+  await waitFor('the nodes to reconnect', onceKnown, reconnectS).catch(() => undefined);
+  return switchEncryption(callsOver(manager), false);
+}
+
+async function keepOff(manager: Ask): Promise<Summary> {
+  const call = callsOver(manager);
+  await call('encryption.set', { off: true });
+  const { Chosen } = await call('encryption.status', {});
+  return note(
+    Chosen
+      ? 'Overlay traffic stays unencrypted; "natswarm swarm encrypt" encrypts it.'
+      : 'Overlay traffic stays unencrypted. Only upgraded managers store that choice, so repeat --no-encrypt when you upgrade the others.',
+  );
+}
