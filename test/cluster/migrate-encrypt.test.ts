@@ -4,7 +4,13 @@ import { afterEach, expect, test } from '@jest/globals';
 import { join } from 'node:path';
 import { until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
-import { encryptionOf, migrate, mustMigrate, startDaemonOutside, switchNode } from '../support/migrate.ts';
+import {
+  encryptionOf,
+  migrate,
+  mustMigrate,
+  startDaemonOutside,
+  switchNode,
+} from '../support/migrate.ts';
 import { breakWg, repairWg } from '../support/network-hosts.ts';
 
 let hosts: Hosts;

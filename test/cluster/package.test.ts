@@ -41,7 +41,9 @@ afterAll(async () => {
 test('the package starts nothing by itself, and gives a swarm', async () => {
   const said = await packaged.in('dpkg', '--install', '/old.deb');
   expect(said).toContain('nothing was started');
-  expect(await packaged.in('dpkg-deb', '--field', '/old.deb', 'Depends')).toContain('wireguard-tools');
+  expect(await packaged.in('dpkg-deb', '--field', '/old.deb', 'Depends')).toContain(
+    'wireguard-tools',
+  );
   expect(await packaged.in('ls', '/usr/lib/natswarm/page')).toContain('page.js');
   expect(await packaged.in('/usr/lib/natswarm/node', '--version')).toMatch(/^v24\./);
   await packaged.in('systemd-analyze', 'verify', 'natswarm.service', 'natswarm.socket');

@@ -41,7 +41,7 @@ export interface Moved {
   readonly Format: 1;
   readonly Cluster: {
     readonly ID: string;
-    readonly Spec: Partial<ApiCluster['Spec']>;
+    readonly Spec: Readonly<Record<string, unknown>> & Pick<ApiCluster['Spec'], 'EncryptionConfig'>;
     readonly DefaultAddrPool: readonly string[];
     readonly SubnetSize: number;
     readonly DataPathPort?: number;

@@ -28,7 +28,11 @@ export async function switchEncryption(call: Client['call'], off: boolean): Prom
   const { Problems } =
     Changed || off ? { Problems: [] } : await during(checking, call('encryption.check', {}));
   if (Problems.length > 0)
-    return incomplete('Encryption is on, but not all nodes can use it:', problemLines(Problems), off);
+    return incomplete(
+      'Encryption is on, but not all nodes can use it:',
+      problemLines(Problems),
+      off,
+    );
   const wanted = off ? 'unencrypted' : 'encrypted';
   const nodes = await untilSwitched(call, wanted);
   const behind = nodes.filter(({ Mode }) => Mode !== wanted);
