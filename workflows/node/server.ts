@@ -161,7 +161,8 @@ export class Server {
   async dormantRules(): Promise<readonly string[]> {
     const script = Buffer.from(`${installerLibrary()}\ndormant_rules\n`);
     const outcome = await outcomeOf(this.start(['bash', '--norc']), script);
-    return outputOf(outcome, `the firewall check of ${this.name}`).match(/^ip6?tables .*/gm) ?? [];
+    const output = outputOf(outcome, `the firewall check of ${this.name}`);
+    return output.match(/^(?:ip6?tables|nft) .*/gm) ?? [];
   }
 
   /** Lets the SSH user open the API socket, because the docker CLI does not use sudo. */
