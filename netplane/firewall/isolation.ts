@@ -2,6 +2,7 @@
 import { probePort } from '../../domain/network/swarm-ports.ts';
 import { routingMarks } from '../links/routing.ts';
 import type { Entries } from '../tables/ledger.ts';
+import { markBits } from '../tables/traces.ts';
 import { addressType, oneOf, protocols } from './syntax.ts';
 
 /**
@@ -41,17 +42,27 @@ export const proxyIsolation = `
 /**
  * All tasks with published ports share the ingress network. They accept connections there only at the targets of these ports, at
  * those that the engine has translated, and at the port of probes.
+ *
+ * If a port is bound to an address or interface, its target accepts only what a node has forwarded. This node's connections are
+ * translated. Those of another node come from its address, or keep the client's and have that node's mark (`marks` in ruleset.ts).
  */
-export const ingressIsolation = (
+export function ingressIsolation(
   family: 'ip' | 'ip6',
   bridges: readonly string[] | undefined,
-): string => `
+): string {
+  const target = `${family} daddr . meta l4proto . th dport`;
+  return `
   set targets { type ${addressType[family]} . inet_proto . inet_service; }
+  set bound_targets { type ${addressType[family]} . inet_proto . inet_service; }
+  set node_addresses { type ${addressType[family]}; }
   chain unpublished {
     type filter hook forward priority filter - 10; policy accept;
     ct state established,related accept
     ct status dnat accept
     tcp dport ${probePort} accept
-    ${family} daddr . meta l4proto . th dport @targets accept
+    ${target} @targets accept
+    ${target} @bound_targets ${family} saddr @node_addresses accept
+    ${target} @bound_targets ct mark & ${markBits.mask} == ${markBits.value} accept
     ${bridges ? `oifname ${oneOf(bridges)} meta l4proto { ${protocols.join(', ')} } drop` : ''}
   }`;
+}

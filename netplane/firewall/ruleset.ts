@@ -282,6 +282,7 @@ ${each(
  * Packets to gateways reach the name server there, even if a service publishes port 53. While the daemon restarts, queries are not
  * refused (`names_away`), so that resolvers repeat them. Between the subnets of a network
  * (`across`) packets keep their addresses: translated to the same one, they pass the engine's rules for packets to the outside.
+ * Incoming packets for 127.0.0.0/8 are not translated, because the kernel rejects that destination only afterwards.
  */
 const common = (shape: Shape): string => {
   const { bridges, tunnel, mesh: isMeshed } = shape;
@@ -301,7 +302,7 @@ ${published('ip')}
   chain incoming {
     type nat hook prerouting priority dstnat - 5; policy accept;
     iifname "${bridges}" ip saddr . ip daddr @within ip daddr vmap @vip_services
-    fib daddr type local jump published
+    ip daddr != 127.0.0.0/8 fib daddr type local jump published
   }
   chain outgoing {
     type nat hook output priority -105; policy accept;

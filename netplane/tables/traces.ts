@@ -136,11 +136,23 @@ function ofNode(node: NodeRow, network: NetworkRow): Traces {
   if (mesh?.address === undefined || !isIngress) return { peers: [], elements: carrier };
   const mac = macOf(mesh.address);
   const mark = markOf(mesh.index);
+  const addresses = bothOf(network, mesh.address);
   return {
-    peers: peer(bothOf(network, mesh.address), node, isEncrypted),
-    elements: [...carrier, [`ip nodes ${mac}`, mark], [`bridge nodes ${mark}`, mac]],
+    peers: peer(addresses, node, isEncrypted),
+    elements: [
+      ...carrier,
+      [`ip nodes ${mac}`, mark],
+      [`bridge nodes ${mark}`, mac],
+      ...addresses.map((address) => member('node_addresses', address)),
+    ],
   };
 }
+
+/** An element of the set in the address's family. `rest` completes its key. */
+const member = (set: string, address: string, ...rest: readonly string[]): Entries[number] => [
+  `${isIPv4(address) ? 'ip' : 'ip6'} ${set} ${[address, ...rest].join(' . ')}`,
+  '',
+];
 
 /** Twelve bits identify natswarm's marks, twenty the node. */
 export const markBits = { mask: '0xfff00000', value: '0x5aa00000' } as const;
@@ -235,20 +247,15 @@ function ofPublished(table: Table, network: NetworkRow, service: ServiceRow, sel
   return { peers: [], elements: [...targetsOf(table, network, service), ...elements] };
 }
 
-/** The ports at which the service's tasks accept connections on the ingress network. */
+/** The ports at which the service's tasks accept connections on the ingress network: from anyone, or only from nodes. */
 function targetsOf(table: Table, network: NetworkRow, service: ServiceRow): Entries {
-  const ports = new Set(
-    publishedPortsOf(service).map(({ Protocol, TargetPort }) => `${Protocol} . ${TargetPort}`),
-  );
-  return table
-    .tasksOf(service)
-    .flatMap(({ address }) => bothOf(network, address))
-    .flatMap((address) =>
-      Array.from(
-        ports,
-        (port) => [`${isIPv4(address) ? 'ip' : 'ip6'} targets ${address} . ${port}`, ''] as const,
-      ),
-    );
+  const addresses = table.tasksOf(service).flatMap(({ address }) => bothOf(network, address));
+  const elements = publishedPortsOf(service).flatMap(({ Protocol, TargetPort, bind }) => {
+    const set = bind === undefined ? 'targets' : 'bound_targets';
+    return addresses.map((address) => member(set, address, Protocol, String(TargetPort)));
+  });
+  // several ports may have the same target
+  return [...new Map(elements)];
 }
 
 /** Clients of a sleeping service wait at its port. */
