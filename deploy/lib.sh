@@ -210,8 +210,14 @@ warn_of_outdated_swarm() {
   fi
 }
 
-# Prints the rules in DOCKER-USER that can block packets, but follow an ACCEPT rule of natswarm 0.4 or earlier. This version puts them in force.
+# Prints the firewall rules that the installed natswarm bypasses, and that this version puts in force.
 dormant_rules() {
+  dormant_iptables_rules
+  dormant_nftables_rules
+}
+
+# Prints the rules in DOCKER-USER that can block packets, but follow an ACCEPT rule of natswarm 0.4 or earlier.
+dormant_iptables_rules() {
   local program
   for program in iptables ip6tables; do
     { "$program" --wait -S 2>/dev/null || true; } | awk -v program="$program" '
@@ -237,6 +243,26 @@ dormant_rules() {
         }
       }'
   done
+}
+
+# Prints the rules and the policy that can block clients in the host's forward chains, where natswarm 0.6 or earlier accepts all of them.
+dormant_nftables_rules() {
+  { nft --stateless --terse list ruleset 2>/dev/null || true; } | awk '
+    $1 == "table" { table = $2 " " $3 }
+    $1 == "chain" { chain = table " " $2; is_forward = is_bypassed = is_admitted = 0 }
+    $1 == "type" && $4 == "forward" { is_forward = table !~ / (docker-bridges|drill_natswarm)$/; policy = $NF; next }
+    !is_forward || is_admitted { next }
+    /^\t}/ { if (is_bypassed && policy == "drop;") print "nft " chain ": policy drop"; is_forward = 0; next }
+    /oifname "ns-\*" ct status dnat accept comment "natswarm"/ { is_bypassed = 1; next }
+    {
+      sub(/^\t+/, "")
+      rule = " " $0 " "
+      sub(/ comment ".*/, " ", rule)
+      sub(/ counter /, " ", rule)
+      if (rule ~ /^ (oifname "ns-\*"|ct status dnat|oifname "ns-\*" ct status dnat) accept $/) is_admitted = 1
+      is_for_others = rule ~ /iifname "ns-|ct state invalid |invalid : drop/
+      if (is_bypassed && !is_for_others && rule ~ / (drop|reject|queue|jump|goto)[ ,]/) print "nft " chain ": " $0
+    }'
 }
 
 warn_of_dormant_rules() {

@@ -1,7 +1,7 @@
 import type { HeldPort } from '../domain/network/host-listeners.ts';
 import type { ArrivalListener } from './connections/arrivals.ts';
 import type { ConnectionList } from './connections/connections.ts';
-import type { Devices } from './firewall/host-firewall.ts';
+import type { Devices } from './firewall/host-rules.ts';
 import type { Echo, EchoOptions } from './links/echo.ts';
 import type { RoutingRule } from './links/routing.ts';
 import type { ProbeOutcome } from './links/tunnel-probe.ts';

@@ -8,8 +8,6 @@ import { reasonByText } from '../../domain/fault-reasons.ts';
 import { findHost } from '../../client/ask-daemon.ts';
 import { addDaemonOptions, type Config, readConfig } from '../../daemon/config.ts';
 import type { Finding } from '../../domain/model/finding.ts';
-import { run } from '../../netplane/run.ts';
-import { bypassedRuleFindings } from './bypassed-rules.ts';
 import { skewChecks } from './clocks.ts';
 import { engineSettingFindings } from './engine-settings.ts';
 import { renderFindings, unchecked } from './finding.ts';
@@ -60,8 +58,6 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
     ...(await programFindings(info?.ServerVersion, settings.natsServer, isWorker)),
     runcFinding(await (info === undefined ? localRunc() : engineRunc(host))),
     ...(await machineFindings(stateDir, isWorker)),
-    // The check of other firewalls reports a ruleset that cannot be read.
-    ...bypassedRuleFindings(await run(['nft', '--terse', 'list', 'ruleset']).catch(() => '')),
   );
   const { NodeID = '', NodeAddr = '', RemoteManagers = [] } = info?.Swarm ?? {};
   const managers = (RemoteManagers ?? []).filter(({ Addr }) => !Addr.startsWith(`${NodeAddr}:`));

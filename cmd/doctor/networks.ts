@@ -6,9 +6,7 @@ import { errorText } from '../../domain/errors.ts';
 import type { Check, Finding } from '../../domain/model/finding.ts';
 import { ifMissing } from '../../lib/missing.ts';
 import { parseJson } from '../../lib/parse-json.ts';
-import { HostFirewall } from '../../netplane/firewall/host-firewall.ts';
 import { DeviceNames } from '../../netplane/links/names.ts';
-import { sealedPort } from '../../domain/network/swarm-ports.ts';
 import { todoFor } from '../../netplane/problems.ts';
 import { nameserversIn } from '../../netplane/dns/resolv-conf.ts';
 import { changeText, loadText, type Shape } from '../../netplane/firewall/ruleset.ts';
@@ -16,6 +14,7 @@ import { ifNoRules, isInconclusive, run } from '../../netplane/run.ts';
 import { Tunnel } from '../../netplane/links/wireguard.ts';
 import { isLocal } from '../../daemon/node/addresses.ts';
 import { unchecked } from './finding.ts';
+import { firewallFindings } from './firewalls.ts';
 
 /** The checks leave nothing behind: the namespace ends with the program. */
 const apart = ['unshare', '--net'] as const;
@@ -52,11 +51,13 @@ export const networksFindings = (stateDir: string): Promise<readonly Finding[]> 
     }),
     forwarding(),
     engineRules().catch(unchecked('docker-firewall', 'Docker firewall rules')),
-    firewalls().catch(unchecked('other-firewalls', 'other firewalls')),
+    firewallFindings(run, Object.keys(networkInterfaces())).catch(
+      unchecked('other-firewalls', 'other firewalls'),
+    ),
     encryption(),
     nameServers(),
     ownAddress(stateDir).catch(unchecked('node-address', 'node address')),
-  ]);
+  ]).then((findings) => findings.flat());
 
 async function tried(
   check: Check,
@@ -148,27 +149,6 @@ async function engineRules(): Promise<Finding> {
   const said =
     'another program has removed them: containers have no external access, and no ports can be published';
   return { ...check, verdict: 'bad', said, todo };
-}
-
-/** natswarm opens them for names and ports, but not for what containers send elsewhere: that is up to the author of the rules. */
-async function firewalls(): Promise<Finding> {
-  const check = { id: 'other-firewalls', of: 'other firewalls' };
-  const firewall = new HostFirewall(run);
-  const blocking = names.tunnel in networkInterfaces() ? await firewall.blocking(names) : [];
-  if (blocking.length > 0) {
-    const said = `${blocking.join(', ')}: drops encrypted network traffic`;
-    return {
-      ...check,
-      verdict: 'bad',
-      said,
-      todo: `allow ${sealedPort}/udp on the interface ${names.tunnel}; natswarm's log says why it could not`,
-    };
-  }
-  const closed = await firewall.closedTo(names);
-  if (closed.length === 0) return { ...check, verdict: 'ok', said: 'container traffic is allowed' };
-  const said = `${closed.join(', ')}: drops container traffic to other networks and the Internet`;
-  const todo = `accept it there: iifname "${names.bridges}" accept (iptables: -i ns-+ -j ACCEPT)`;
-  return { ...check, verdict: 'warning', said, todo };
 }
 
 async function encryption(): Promise<Finding> {

@@ -1,10 +1,11 @@
-// Before 0.5, natswarm's ACCEPT rules could precede the user's rules in DOCKER-USER. An upgrade puts those dormant rules in force.
+// natswarm accepted clients of published ports before the user's rules saw them: until 0.4 in DOCKER-USER, and until 0.6 in the forward chains of
+// nftables. An upgrade puts those dormant rules in force.
 
 import type { PortConfig } from '../model/spec.ts';
 
 export interface ServerRules {
   readonly name: string;
-  /** The bypassed rules that can block packets, as commands. */
+  /** The bypassed rules that can block packets, each after the name of its program. */
   readonly rules: readonly string[];
 }
 
@@ -12,6 +13,9 @@ export interface ServicePorts {
   readonly Spec: { readonly Name?: string };
   readonly Endpoint?: { readonly Ports?: readonly PortConfig[] };
 }
+
+const nftablesRemedy =
+  'To keep the ports open to all clients, first insert this rule into each of those nftables chains, and save it: oifname "ns-*" ct status dnat accept';
 
 /** Returns the lines of a warning that lists the dormant rules, and the published ports that they may close. */
 export function dormantRulesWarning(
@@ -21,11 +25,15 @@ export function dormantRulesWarning(
   const ports = services.flatMap(({ Spec, Endpoint }) =>
     (Endpoint?.Ports ?? []).map((port) => `  ${Spec.Name}: ${portText(port)}`),
   );
+  const has = (program: RegExp): boolean =>
+    servers.some(({ rules }) => rules.some((rule) => program.test(rule)));
   return [
     'warning: the installed natswarm bypasses these firewall rules, and the upgrade puts them in force:',
     ...servers.flatMap(({ name, rules }) => rules.map((rule) => `  ${name}: ${rule}`)),
     ...(ports.length > 0 ? ['They may block clients of these published ports:', ...ports] : []),
-    'They also apply between the subnets of an overlay network. See docs/upgrades.md#dormant-firewall-rules.',
+    ...(has(/^ip/) ? ['Those of iptables also apply between the subnets of an overlay network.'] : []),
+    ...(has(/^nft/) ? [nftablesRemedy] : []),
+    'See docs/upgrades.md#dormant-firewall-rules.',
   ];
 }
 

@@ -1,0 +1,99 @@
+/** Finds the chains of the host's firewalls that drop the swarm's packets by default, and names the rules that they lack. */
+import type { Finding } from '../../domain/model/finding.ts';
+import { sealedPort } from '../../domain/network/swarm-ports.ts';
+import { type Gate, HostFirewall } from '../../netplane/firewall/host-firewall.ts';
+import { clientsRule } from '../../netplane/firewall/host-rules.ts';
+import { DeviceNames } from '../../netplane/links/names.ts';
+import { ifNoRules, type RunProgram } from '../../netplane/run.ts';
+
+const names = new DeviceNames('ns');
+const check = { id: 'other-firewalls', of: 'other firewalls' };
+
+/** @param devices the names of this machine's network interfaces */
+export async function firewallFindings(
+  run: RunProgram,
+  devices: readonly string[],
+): Promise<readonly Finding[]> {
+  const gates = (await new HostFirewall(run).gates(names)).filter((gate) => gate.dropsByDefault);
+  const ofTunnel = devices.includes(names.tunnel) ? gates.filter(blocksTunnel) : [];
+  const closed = gates.filter(blocksClients);
+  const hasPorts = closed.length > 0 && (await publishesPorts(run));
+  return [
+    ...(ofTunnel.length > 0 ? ofTunnel.map(tunnelFinding) : [outboundFinding(gates)]),
+    ...closed.map((gate) => clientsFinding(gate, hasPorts)),
+  ];
+}
+
+const nameOf = ({ program, chain }: Gate): string => `${program} ${chain}`;
+
+/** Whether natswarm could not add its rules for the tunnel, and the administrator has added none either. */
+function blocksTunnel({ kind, own, wanted, others }: Gate): boolean {
+  if (kind !== 'input' && kind !== 'output') return false;
+  const namesTunnel = new RegExp(`\\b(?:${names.tunnel}|${sealedPort})\\b`);
+  return own.length < wanted.length && !others.some((rule) => namesTunnel.test(rule));
+}
+
+function tunnelFinding(gate: Gate): Finding {
+  const remedy =
+    gate.kind === 'input'
+      ? `allow ${sealedPort}/udp on the interface ${names.tunnel}: iifname "${names.tunnel}" udp dport ${sealedPort} accept`
+      : `allow outgoing packets on the interface ${names.tunnel}: oifname "${names.tunnel}" accept`;
+  return {
+    ...check,
+    verdict: 'bad',
+    said: `${nameOf(gate)}: drops encrypted network traffic`,
+    todo: `${remedy}. If a program such as firewalld owns the table, use that program; natswarm's log says why it could not add the rule`,
+  };
+}
+
+/** natswarm does not open a firewall for what containers send elsewhere: that is up to the author of the rules. */
+function outboundFinding(gates: readonly Gate[]): Finding {
+  const acceptsAll = /^(?:iifname "ns-\S*" (?:counter .*)?accept|-i ns-\S* -j ACCEPT$)/;
+  const closed = gates.filter(
+    ({ kind, wanted, others }) =>
+      kind === 'forward' && wanted.length > 0 && !others.some((rule) => acceptsAll.test(rule)),
+  );
+  if (closed.length === 0) return { ...check, verdict: 'ok', said: 'container traffic is allowed' };
+  const said = `${closed.map(nameOf).join(', ')}: drops container traffic to other networks and the Internet`;
+  const todo = `accept it there: iifname "${names.bridges}" accept (iptables: -i ns-+ -j ACCEPT)`;
+  return { ...check, verdict: 'warning', said, todo };
+}
+
+const blocksClients = ({ program, kind, others }: Gate): boolean =>
+  program === 'nft' && kind === 'forward' && !others.some(admitsClients);
+
+/**
+ * Whether a rule accepts new connections to published ports. One that names natswarm's bridges counts even if it admits only some
+ * clients or ports, because its author has decided who may connect.
+ */
+function admitsClients(rule: string): boolean {
+  const bare = rule.replace(/ comment ".*/, '').replace(/counter packets \d+ bytes \d+ /, '');
+  const isForReplies = /ct direction reply|ct state (?!.*\bnew\b)/.test(bare);
+  const isForContainers = /iifname "(?:ns-|docker0")/.test(bare);
+  if (!bare.endsWith('accept') || isForReplies || isForContainers) return false;
+  const namesBridges = /oifname (?:\{[^}]*)?"ns-/.test(bare);
+  const acceptsAllTranslated = /^(?:iif(?:name)? \S+ )?(?:ct state \S+ )?ct status dnat accept$/;
+  return namesBridges || acceptsAllTranslated.test(bare);
+}
+
+/** Whether this node forwards a port to a container on an overlay network, other than at a loopback address. */
+async function publishesPorts(run: RunProgram): Promise<boolean> {
+  const table = await run(['nft', 'list', 'table', 'ip', 'natswarm']).catch(ifNoRules);
+  const ofPorts = /^(?:set published_by_engine|map (?:tcp|udp|sctp)_(?:services|at_\w+)) /;
+  return table
+    .split(/\n\t(?=\w)/)
+    .filter((block) => ofPorts.test(block))
+    .flatMap((block) => block.split('elements = {')[1]?.split(',') ?? [])
+    .some((element) => !element.trim().startsWith('127.'));
+}
+
+function clientsFinding(gate: Gate, hasPorts: boolean): Finding {
+  const said = `${nameOf(gate)}: drops connections from outside to published ports, except those that its own rules accept`;
+  return {
+    id: 'published-ports',
+    of: 'published ports',
+    verdict: hasPorts ? 'bad' : 'warning',
+    said: hasPorts ? said : `${said}; this node publishes none yet`,
+    todo: `to admit all clients, run: nft insert rule ${gate.chain} '${clientsRule(names)}'. To admit only some, put "ip saddr ADDRESS" at the start of that rule. Save it in the firewall's configuration too. See docs/network.md#firewall-rules`,
+  };
+}

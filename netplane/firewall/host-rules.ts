@@ -1,0 +1,93 @@
+/** The rules that natswarm inserts into other firewalls of the machine (host-firewall.ts). */
+import { challengePort } from '../../domain/model/proxy.ts';
+import { heldDns } from '../../domain/network/container-dns.ts';
+import { probePort, sealedPort } from '../../domain/network/swarm-ports.ts';
+import type { DeviceNames } from '../links/names.ts';
+import { routingMarks } from '../links/routing.ts';
+
+export interface Devices extends Pick<DeviceNames, 'bridges' | 'tunnel'> {
+  readonly hasHeldDns?: boolean;
+}
+
+export type Hook = 'input' | 'output' | 'forward';
+
+const { toContainer } = routingMarks;
+
+/** Accepts every client of every published port. In the host's own tables, only the administrator adds it. */
+export const clientsRule = ({ bridges }: Devices): string =>
+  `oifname "${bridges}" ct status dnat accept`;
+
+export function nftablesRules(
+  devices: Devices,
+): Readonly<Record<Hook | 'engine', readonly string[]>> {
+  const { bridges, tunnel, hasHeldDns } = devices;
+  const translatedFromContainers = `iifname "${bridges}" ct status dnat accept`;
+  return {
+    input: [
+      `iifname "${bridges}" meta l4proto { tcp, udp } th dport 53 accept`,
+      `iifname "${tunnel}" udp dport ${sealedPort} accept`,
+      `iifname "${bridges}" tcp dport ${challengePort} accept`,
+      ...(hasHeldDns
+        ? [
+            `iifname "${bridges}" ip daddr ${heldDns.address} meta l4proto { tcp, udp } th dport ${heldDns.port} accept`,
+          ]
+        : []),
+    ],
+    // the networks' packets, and the probes of the tunnel with their responses
+    output: [
+      `udp dport ${sealedPort}`,
+      'icmp type destination-unreachable',
+      `tcp dport ${probePort}`,
+      `tcp sport ${probePort}`,
+    ].map((match) => `oifname "${tunnel}" ${match} accept`),
+    forward: [
+      `iifname "${bridges}" oifname "${bridges}" accept`,
+      translatedFromContainers,
+      `oifname "${bridges}" ct direction reply ct status dnat accept`,
+    ],
+    // the engine decides which networks reach each other, but not which subnets of one network
+    engine: [
+      translatedFromContainers,
+      clientsRule(devices),
+      `meta mark & ${toContainer} == ${toContainer} accept`,
+    ],
+  };
+}
+
+/** Unlike ARP, it passes input chains. Without it, containers do not find their IPv6 gateway, which has the virtual IPs. */
+export const neighborDiscovery = ({ bridges }: Devices): string =>
+  `iifname "${bridges}" icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept`;
+
+/** Input rules that are needed with every engine. */
+export const toDaemon = ({ bridges, tunnel }: Devices): readonly string[] => [
+  `-i ${tunnel} -p udp -m udp --dport ${sealedPort} -j ACCEPT`,
+  `-i ${bridges.replace('*', '+')} -p tcp -m tcp --dport ${challengePort} -j ACCEPT`,
+];
+
+/** These are added to any INPUT chain, like the rules for port 53 beside an engine: a chain may drop packets in ways that are not recognized. */
+export const toHeldDns = ({ bridges, hasHeldDns }: Devices): readonly string[] =>
+  (hasHeldDns ? ['udp', 'tcp'] : []).map(
+    (name) =>
+      `-d ${heldDns.address}/32 -i ${bridges.replace('*', '+')} -p ${name} -m ${name} --dport ${heldDns.port} -j ACCEPT`,
+  );
+
+/** Each rule is in the form that `iptables -S` prints, by which it is recognized. */
+export function iptablesRules(devices: Devices): Readonly<Record<Hook, readonly string[]>> {
+  const all = devices.bridges.replace('*', '+');
+  return {
+    input: [
+      ...['udp', 'tcp'].map((name) => `-i ${all} -p ${name} -m ${name} --dport 53 -j ACCEPT`),
+      ...toDaemon(devices),
+    ],
+    output: [
+      `udp -m udp --dport ${sealedPort}`,
+      'icmp -m icmp --icmp-type 3',
+      `tcp -m tcp --dport ${probePort}`,
+      `tcp -m tcp --sport ${probePort}`,
+    ].map((match) => `-o ${devices.tunnel} -p ${match} -j ACCEPT`),
+    forward: [
+      `-i ${all} -o ${all} -j ACCEPT`,
+      ...['-i', '-o'].map((way) => `${way} ${all} -m conntrack --ctstate DNAT -j ACCEPT`),
+    ],
+  };
+}
