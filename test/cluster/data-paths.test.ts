@@ -96,15 +96,22 @@ test('a VXLAN port that is closed in one direction raises one alert, which evict
   expect(await containers()).toEqual(before);
 });
 
-test('an OUTPUT rule against 169.254.0.0/16 is named with its remedy, and left as it is', async () => {
-  await on(two, 'iptables -A OUTPUT -d 169.254.0.0/16 -p udp -j REJECT');
+test('an OUTPUT rule against 169.254.0.0/16 blocks the tunnel only before natswarm’s rules, and is then named with its remedy', async () => {
+  const rule = 'OUTPUT -d 169.254.0.0/16 -p udp -j REJECT';
+  await on(two, `iptables -A ${rule}`);
+  const isOpened = async (): Promise<boolean> =>
+    (await on(two, 'iptables -S OUTPUT')).match(/-o nsw0/g)?.length === 4;
+  await until(isOpened, 5_000, 'natswarm’s rules');
+  await on(two, `iptables -I ${rule}`);
   const refusal = said(await one.daemon.natswarm({}, 'swarm', 'encrypt'));
   expect(refusal).toContain('h2 has a firewall that blocks outgoing packets');
   expect(refusal).not.toContain('7946');
   await on(two, /Run "(.+?)" on that node/.exec(refusal)?.[1] ?? 'false');
   await mustRun(one, 'swarm', 'encrypt');
+  // the remedy and the rule below it
+  await on(two, 'iptables -D OUTPUT 2; iptables -D OUTPUT 1');
   await until(() => reaches(two, three), 10_000, 'traffic in the tunnel');
-  expect(await on(two, 'iptables -S OUTPUT')).toContain('-d 169.254.0.0/16 -p udp -j REJECT');
+  expect(await on(two, 'iptables -S OUTPUT')).toContain(rule);
 });
 
 test('traffic returns within 30 s after a floating address has moved', async () => {

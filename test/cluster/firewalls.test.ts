@@ -3,15 +3,17 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { builtEntry } from '../support/daemon.ts';
-import { WEB_1 } from '../support/engine.ts';
+import { until, WEB_1 } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
-import { untilAnswered, untilPage } from '../support/network-hosts.ts';
+import { on, untilAnswered, untilPage } from '../support/network-hosts.ts';
 import { programs } from '../support/page-examples.ts';
 import { swarmOfManagers } from '../support/swarm-hosts.ts';
 
+const create = 'service create --quiet --no-resolve-image --mode global --name web';
+
 let hosts: Hosts;
 
-/** The documented ports are open, as for Docker Swarm. */
+/** The documented ports are open, as for Docker Swarm. Some providers' images have such an output rule. */
 const administrators = `table inet filter {
   chain input {
     type filter hook input priority 0; policy drop;
@@ -21,6 +23,10 @@ const administrators = `table inet filter {
     udp dport { 4789, 7946 } accept
   }
   chain forward { type filter hook forward priority 0; policy drop; }
+  chain output {
+    type filter hook output priority 0; policy accept;
+    ip daddr 169.254.0.0/16 drop
+  }
 }`;
 
 /** What an engine with the nftables backend has for a bridge. */
@@ -53,16 +59,41 @@ afterAll(async () => {
   await hosts?.down();
 });
 
-test('published ports answer, and names are found', async () => {
-  const [one, two] = hosts.all as [Host, Host];
+test('names are found, and tasks reach each other through the tunnel', async () => {
+  const [one] = hosts.all as [Host];
   await one.mustDocker('network', 'create', '--driver', 'overlay', '--opt=encrypted', 'back');
-  const create = 'service create --quiet --no-resolve-image --mode global --name web';
   const where = ['--network', 'back', '--publish', '8080:80'];
   await one.mustDocker(...create.split(' '), ...where, WEB_1);
   for (const host of hosts.all) {
     await untilAnswered(host, 'web', 'http://web/', 2);
-    await untilPage(hosts, host, 8080, /natswarm-web/);
+    await untilAnswered(host, 'web', `http://${host.ip}:8080/`, 2);
   }
+});
+
+test('a forward chain that admits one client keeps the others out, until doctor’s rule is added', async () => {
+  const admin = hosts.gateway.replace(/\d+$/, '201');
+  await hosts.outside(['ip', 'address', 'add', `${admin}/24`, 'dev', 'fab0']);
+  for (const host of hosts.all) {
+    const request = ['curl', '-s', '--max-time', '2', `http://${host.ip}:8080/`];
+    await nft(host, `add rule inet filter forward ip saddr ${admin} accept`);
+    const pages = new Set<string>();
+    const isServedByBoth = async (): Promise<boolean> => {
+      const { code, stdout } = await hosts.outside([...request, '--interface', admin]);
+      return code === 0 && pages.add(stdout).size === 2;
+    };
+    await until(isServedByBoth, 10_000, 'the tasks of both nodes');
+    expect(await hosts.outside(request)).toMatchObject({ code: 28 });
+    const { code, stdout } = await host.doctor();
+    expect(code).toBe(1);
+    expect(stdout.match(/^BAD.*/gm)).toEqual([expect.stringMatching(/published ports +nft inet filter forward/)]);
+    await on(host, /run: (nft .*?')\./.exec(stdout)?.[1] ?? 'false');
+    await untilPage(hosts, host, 8080, /natswarm-web/);
+    expect(await host.doctor()).toMatchObject({ code: 0 });
+  }
+});
+
+test('host-mode ports answer, and published ports pass an engine’s nftables chains', async () => {
+  const [one, two] = hosts.all as [Host, Host];
   // those of a container's own are the engine's proxy's, which runs on the host
   const own = ['--network', 'back', '--publish', 'mode=host,published=8081,target=80'];
   await one.mustDocker(
@@ -85,9 +116,7 @@ test('a virtual IPv6 address answers, although the firewall has no rule for ICMP
   await one.mustDocker(
     ...'network create --driver=overlay --ipv6 --subnet=fd00:6::/64 six'.split(' '),
   );
-  const create =
-    'service create --quiet --no-resolve-image --mode=global --name=dual --network=six';
-  await one.mustDocker(...create.split(' '), WEB_1);
+  await one.mustDocker(...create.replace('web', 'dual').split(' '), '--network=six', WEB_1);
   for (const host of hosts.all) await untilAnswered(host, 'dual', 'http://[fd00:6::2]/', 2);
 });
 

@@ -1,9 +1,11 @@
-// Services that share only the ingress network reach each other's published ports, and no others.
+// Services that share only the ingress network reach each other's openly published ports, and no others.
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { run, until, WEB_1 } from '../support/engine.ts';
+import { BASH, run, until, WEB_1 } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
-import { inside, untilPage } from '../support/network-hosts.ts';
+import { inside, on, untilPage } from '../support/network-hosts.ts';
+import { page } from '../support/page.ts';
+import { daemonOf, releasedProgram } from '../support/released-program.ts';
 import { enterNetworkOf, join } from '../support/swarm-hosts.ts';
 import { withoutForcedIpv6 } from '../support/tier.ts';
 
@@ -51,7 +53,9 @@ beforeAll(async () => {
   await docker('network create -d overlay --subnet 10.8.1.0/24 shop');
   await docker('network create -d overlay blog');
   const create = 'service create --quiet --no-resolve-image --name';
-  const ports = '--publish 8080:80 --publish mode=host,published=8082,target=82';
+  const bindings = `8090=127.0.0.1,8091=127.0.0.1,8092=${two.ip},8093=eth0`;
+  const bound = `-p 8090:80 -p 8091:91 -p 8092:92 -p 8093:93 --label natswarm.publish.bind-ports=${bindings}`;
+  const ports = `--publish 8080:80 --publish mode=host,published=8082,target=82 ${bound}`;
   await Promise.all([
     docker(`${create} victim --network shop ${ports} --constraint node.role==manager ${WEB_1}`),
     docker(`${create} stranger --network blog --publish 8081:80 --mode global ${WEB_1}`),
@@ -62,7 +66,7 @@ beforeAll(async () => {
     'victim',
     'sh',
     '-c',
-    'echo secret > /tmp/index.html; for p in 82 5432; do httpd -p $p -h /tmp; done',
+    'echo secret > /tmp/index.html; for p in 82 91 92 93 5432; do httpd -p $p -h /tmp; done',
   );
 });
 afterAll(() => hosts?.down());
@@ -86,6 +90,56 @@ test.each([0, 1])(
     expect(withoutForcedIpv6(asFriend)).toEqual([expect.stringMatching(/^10\.8\.1\./)]);
   },
 );
+
+/** The targets of the ports that are bound to 127.0.0.1, to an address and to an interface. */
+const boundTargets = [91, 92, 93];
+
+async function expectBoundPortsPrivate(host: Host): Promise<void> {
+  expect(await on(host, 'curl -sS --max-time 10 http://127.0.0.1:8091/')).toBe('secret');
+  await untilPage(hosts, two, 8092, /secret/);
+  await untilPage(hosts, host, 8093, /secret/);
+  expect(await inside(two, 'stranger', ...page(`http://${two.ip}:8092/`))).toContain('secret');
+  const [asFriend = [], ...asStranger] = await Promise.all([
+    reached(host, 'friend', 91),
+    ...boundTargets.map((port) => reached(host, 'stranger', port)),
+  ]);
+  expect(asStranger).toEqual([[], [], []]);
+  expect(withoutForcedIpv6(asFriend)).toEqual([expect.stringMatching(/^10\.8\.1\./)]);
+}
+
+test.each([0, 1])(
+  'on host %i, a bound port is reached where it is bound and over a common network, but not by other tasks',
+  (i) => expectBoundPortsPrivate(hosts.all[i] as Host),
+);
+
+test('a port that is bound to an interface is reached over IPv6 through another node', async () => {
+  await on(two, 'ip address add fd00:9::2/64 dev eth0 nodad');
+  await hosts.outside([...BASH, 'ip address add fd00:9::1/64 dev fab0 nodad']);
+  const request = ['curl', '-sg', '--max-time', '10', 'http://[fd00:9::2]:8093/'];
+  expect(await hosts.outside(request)).toMatchObject({ stdout: 'secret\n' });
+});
+
+test('a neighbour that routes 127.0.0.1 to a node does not reach a port on that address', async () => {
+  const script = `echo 1 >/proc/sys/net/ipv4/conf/fab0/route_localnet
+    ip route add 127.0.0.1 via ${one.ip} dev fab0
+    curl -s --max-time 3 --interface fab0 http://127.0.0.1:8091/`;
+  expect(await hosts.outside([...BASH, script])).toMatchObject({ code: 28, stderr: '' });
+});
+
+test('a worker that runs 0.6 forwards bound ports, and its tasks do not reach their targets', async () => {
+  await two.stopDaemon();
+  const released = daemonOf(two, releasedProgram('5ab45661', hosts.dir));
+  await released.start();
+  try {
+    const hasOldRules = async (): Promise<boolean> =>
+      !(await on(two, 'nft --terse list ruleset')).includes('bound_targets');
+    await until(hasOldRules, 10_000, 'the rules of 0.6');
+    await expectBoundPortsPrivate(two);
+  } finally {
+    await released.signal('SIGTERM');
+  }
+  await two.startDaemon();
+});
 
 test('datagrams to an unpublished port do not arrive', async () => {
   const received = async (): Promise<number> =>

@@ -154,13 +154,10 @@ const hostRows: readonly Row[] = [
     protected: [true, false],
   },
   {
-    title: 'doctor warns that published ports bypass a rule in a default-deny forward chain',
-    probe: async (subject) => ({
-      isPublic: await subject.isPublic('open'),
-      warns: (await subject.warning('bypassed-nftables-rules')).includes('ip saddr'),
-    }),
-    unprotected: { isPublic: true, warns: false },
-    protected: { isPublic: true, warns: true },
+    title: 'a rule in a default-deny forward chain closes one port of the routing mesh',
+    probe: async (subject) => [await subject.isPublic('open'), await subject.isPublic('denied')],
+    unprotected: [true, true],
+    protected: [true, false],
   },
 ];
 

@@ -93,6 +93,19 @@ test('node upgrade lists all servers’ dormant rules and the published ports, a
   await expectNotUpgraded();
 });
 
+test('node upgrade lists a forward chain that drops by default, until the rule that it names is added', async () => {
+  const chain = 'inet own forward';
+  await on(withIptables, `nft 'add table inet own; add chain ${chain} { type filter hook forward priority 0; policy drop; }'`);
+  await untilAdmitted(stranger, publicPort);
+  const warning = async (): Promise<string> =>
+    (await hosts.laptop.run('natswarm', 'node', 'upgrade')).stderr;
+  const before = await warning();
+  expect(before).toContain(`root@${withIptables.name}: nft ${chain}: policy drop`);
+  await on(withIptables, `nft 'insert rule ${chain} ${/oifname .*/.exec(before)?.[0]}'`);
+  expect(await warning()).not.toContain(chain);
+  await expectNotUpgraded();
+});
+
 test('a declined prompt changes nothing', async () => {
   expect(await upgradeInTerminal('n')).toContain('not confirmed');
   await expectNotUpgraded();

@@ -10,7 +10,7 @@ import { must } from '../hosts/processes.ts';
 import type { SiteSwarm } from '../sites.ts';
 import { containerOf, said } from '../swarm-hosts.ts';
 
-const ports = { open: 0, mesh: 1, hostMode: 2, filtered: 3, unbound: 4 } as const;
+const ports = { open: 0, mesh: 1, hostMode: 2, filtered: 3, unbound: 4, denied: 5 } as const;
 type PortName = keyof typeof ports;
 
 const wget = (address: string): string => `busybox timeout 3 busybox wget -qO- http://${address}/`;
@@ -42,7 +42,7 @@ export class Subject {
     const services = {
       open: {
         ...web,
-        ports: [published('open'), published('filtered')],
+        ports: [published('open'), published('filtered'), published('denied')],
         labels: {
           'natswarm.http.host': `${this.stack}.example.org`,
           'natswarm.http.port': '80',
@@ -110,7 +110,8 @@ export class Subject {
       nft add chain inet restrict forward '{ type filter hook forward priority filter; policy drop; }'
       nft add rule inet restrict forward ct state established,related accept
       nft add rule inet restrict forward 'iifname "ns-*" accept'
-      nft add rule inet restrict forward ip saddr ${this.swarm.hosts.gateway} drop`;
+      nft add rule inet restrict forward meta l4proto tcp ct original proto-dst ${this.port('denied')} drop
+      nft add rule inet restrict forward 'oifname "ns-*" ct status dnat accept'`;
     await must([...engine.enter, 'sh', '-ec', script]);
     await engine.restart();
   }

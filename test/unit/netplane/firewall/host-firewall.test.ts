@@ -47,7 +47,7 @@ const toDaemon = [
   'iptables --wait -I INPUT -i ns-+ -p tcp -m tcp --dport 7949 -j ACCEPT',
 ];
 
-test('chains of the administrator that drop what is left let names and ports pass', async () => {
+test('chains of the administrator that drop what is left let names and the swarm’s own packets pass, but no client', async () => {
   const rules = table(
     'inet filter',
     '\tset known { # handle 4\n\t\ttype ipv4_addr\n\t}\n',
@@ -66,8 +66,11 @@ test('chains of the administrator that drop what is left let names and ports pas
     [
       'insert rule inet filter forward iifname "ns-*" oifname "ns-*" accept comment "natswarm"',
       'insert rule inet filter forward iifname "ns-*" ct status dnat accept comment "natswarm"',
-      'insert rule inet filter forward oifname "ns-*" ct status dnat accept comment "natswarm"',
+      'insert rule inet filter forward oifname "ns-*" ct direction reply ct status dnat accept comment "natswarm"',
     ].join('\n'),
+    ['udp dport 4790', 'icmp type destination-unreachable', 'tcp dport 9', 'tcp sport 9']
+      .map((match) => `insert rule inet filter output oifname "nsw0" ${match} accept comment "natswarm"`)
+      .join('\n'),
   ]);
 });
 
