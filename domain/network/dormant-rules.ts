@@ -31,7 +31,9 @@ export function dormantRulesWarning(
     'warning: the installed natswarm bypasses these firewall rules, and the upgrade puts them in force:',
     ...servers.flatMap(({ name, rules }) => rules.map((rule) => `  ${name}: ${rule}`)),
     ...(ports.length > 0 ? ['They may block clients of these published ports:', ...ports] : []),
-    ...(has(/^ip/) ? ['Those of iptables also apply between the subnets of an overlay network.'] : []),
+    ...(has(/^ip/)
+      ? ['Those of iptables also apply between the subnets of an overlay network.']
+      : []),
     ...(has(/^nft/) ? [nftablesRemedy] : []),
     'See docs/upgrades.md#dormant-firewall-rules.',
   ];

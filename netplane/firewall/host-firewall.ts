@@ -73,7 +73,9 @@ export class HostFirewall {
     // iptables cannot read its chains if nftables rules are added to them
     for (const chain of chains) {
       if (filter !== '' && /^ip filter [A-Z]+$/.test(nameOf(chain))) continue;
-      gates.push(...((await this.#inOtherTable(chain, devices)) ?? nftGate(chain, chains, devices)));
+      gates.push(
+        ...((await this.#inOtherTable(chain, devices)) ?? nftGate(chain, chains, devices)),
+      );
     }
     return [...gates, ...filterGates(filter.split('\n'), devices)];
   }

@@ -95,7 +95,10 @@ test('node upgrade lists all servers’ dormant rules and the published ports, a
 
 test('node upgrade lists a forward chain that drops by default, until the rule that it names is added', async () => {
   const chain = 'inet own forward';
-  await on(withIptables, `nft 'add table inet own; add chain ${chain} { type filter hook forward priority 0; policy drop; }'`);
+  await on(
+    withIptables,
+    `nft 'add table inet own; add chain ${chain} { type filter hook forward priority 0; policy drop; }'`,
+  );
   await untilAdmitted(stranger, publicPort);
   const warning = async (): Promise<string> =>
     (await hosts.laptop.run('natswarm', 'node', 'upgrade')).stderr;

@@ -60,14 +60,22 @@ test.each([
   ['a final reject', 'accept', [released, 'counter reject'], ['counter reject']],
   ['a ban and a jump', 'drop', [released, ban, 'jump other', admitsAll], [ban, 'jump other']],
   ['a rule that admits all clients first', 'drop', [admitsAll, released, ban], []],
-  ['rules as in firewalld', 'accept', [released, 'ct state invalid drop', 'ct status dnat accept', 'reject'], []],
+  [
+    'rules as in firewalld',
+    'accept',
+    [released, 'ct state invalid drop', 'ct status dnat accept', 'reject'],
+    [],
+  ],
   ['rules that are in force', 'drop', [ban, released, 'iifname "ns-*" drop', admitsAll], []],
   ['no rule of natswarm', 'drop', [ban], []],
-])('in an nftables forward chain with %s, what can close a port is reported', async (_, policy, rules, dormant) => {
-  expect(await dormantInChain(policy, rules)).toBe(
-    dormant.map((rule) => `nft inet own fw: ${rule}`).join('\n'),
-  );
-});
+])(
+  'in an nftables forward chain with %s, what can close a port is reported',
+  async (_, policy, rules, dormant) => {
+    expect(await dormantInChain(policy, rules)).toBe(
+      dormant.map((rule) => `nft inet own fw: ${rule}`).join('\n'),
+    );
+  },
+);
 
 test('the engine’s nftables chains are not reported', async () => {
   expect(await dormantInChain('drop', [released], 'ip docker-bridges')).toBe('');

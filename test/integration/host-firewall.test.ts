@@ -58,7 +58,10 @@ describe('output chains', () => {
       iptables -A OUTPUT -d 169.254.0.0/16 -j InstanceServices
       iptables -A InstanceServices -p udp -j REJECT`,
     ],
-    ['the same beside an engine', 'iptables -N DOCKER-FORWARD; iptables -A FORWARD -j DOCKER-FORWARD; iptables -A OUTPUT -d 169.254.0.0/16 -j DROP'],
+    [
+      'the same beside an engine',
+      'iptables -N DOCKER-FORWARD; iptables -A FORWARD -j DOCKER-FORWARD; iptables -A OUTPUT -d 169.254.0.0/16 -j DROP',
+    ],
     ['the policy DROP and no rule', 'iptables -P OUTPUT DROP'],
     ['a rule in the table raw', 'iptables -t raw -A OUTPUT -d 169.254.0.0/16 -j DROP'],
     ['a rule in the table mangle', 'iptables -t mangle -A OUTPUT -d 169.254.0.0/16 -j DROP'],
@@ -103,7 +106,9 @@ describe('output chains', () => {
 });
 
 describe('a table that its program owns', () => {
-  async function whileOwned(body: (tell: (line: string, sign: string) => Promise<void>) => Promise<void>): Promise<void> {
+  async function whileOwned(
+    body: (tell: (line: string, sign: string) => Promise<void>) => Promise<void>,
+  ): Promise<void> {
     const owner = spawn('ip', ['netns', 'exec', netns, 'nft', '--interactive'], {
       stdio: ['pipe', 'ignore', 'ignore'],
     });
@@ -164,8 +169,14 @@ describe('a forward chain that drops by default', () => {
   }
 
   test('the rule of 0.6 that admits all clients is removed, and the new rules then stay', async () => {
-    const released = ['iifname "ns-*" oifname "ns-*" accept', 'iifname "ns-*" ct status dnat accept', admitsAll];
-    await nft(table(chain('forward', 'drop', ...released.map((rule) => `${rule} comment "natswarm"`))));
+    const released = [
+      'iifname "ns-*" oifname "ns-*" accept',
+      'iifname "ns-*" ct status dnat accept',
+      admitsAll,
+    ];
+    await nft(
+      table(chain('forward', 'drop', ...released.map((rule) => `${rule} comment "natswarm"`))),
+    );
     await firewall.acceptPackets(names);
     const upgraded = await ruleset();
     expect(upgraded).not.toContain(admitsAll);
@@ -210,7 +221,9 @@ describe('a forward chain that drops by default', () => {
   test('iptables’ FORWARD still admits all clients', async () => {
     await sh('iptables -P FORWARD DROP');
     await firewall.acceptPackets(names);
-    expect(await sh('iptables -S FORWARD')).toContain('-o ns-+ -m conntrack --ctstate DNAT -j ACCEPT');
+    expect(await sh('iptables -S FORWARD')).toContain(
+      '-o ns-+ -m conntrack --ctstate DNAT -j ACCEPT',
+    );
     expect(await findings('published-ports')).toEqual([]);
   });
 });

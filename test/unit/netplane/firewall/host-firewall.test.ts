@@ -69,7 +69,10 @@ test('chains of the administrator that drop what is left let names and the swarm
       'insert rule inet filter forward oifname "ns-*" ct direction reply ct status dnat accept comment "natswarm"',
     ].join('\n'),
     ['udp dport 4790', 'icmp type destination-unreachable', 'tcp dport 9', 'tcp sport 9']
-      .map((match) => `insert rule inet filter output oifname "nsw0" ${match} accept comment "natswarm"`)
+      .map(
+        (match) =>
+          `insert rule inet filter output oifname "nsw0" ${match} accept comment "natswarm"`,
+      )
       .join('\n'),
   ]);
 });

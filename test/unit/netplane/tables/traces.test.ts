@@ -72,7 +72,12 @@ test.each([
 test('a target is open to other services only if one of its ports is published on all addresses', () => {
   const port = (PublishedPort: number, TargetPort: number, bind: string) =>
     ({ Protocol: 'tcp', PublishMode: 'ingress', PublishedPort, TargetPort, bind }) as const;
-  const boundPorts = [port(1, 80, '127.0.0.1'), port(2, 81, 'eth1'), port(3, 81, '192.0.2.7'), port(4, 82, '0.0.0.0')];
+  const boundPorts = [
+    port(1, 80, '127.0.0.1'),
+    port(2, 81, 'eth1'),
+    port(3, 81, '192.0.2.7'),
+    port(4, 82, '0.0.0.0'),
+  ];
   const table = tableWith({ isIngress: true }, service({ boundPorts }), task(1, 'n2', false));
   expect(elementsOf(tracesOf(table, 'service/web', self))).toEqual([
     'ip targets 10.0.1.11 . tcp . 80',
@@ -159,11 +164,7 @@ test('an ingress network with IPv6 publishes ports by both, unless they are for 
   const target = 'ip6 targets fd00::10b . tcp . 80';
   const bound = 'ip6 bound_targets fd00::10b . tcp . 80';
   expect(publish()).toEqual([target, backend, 'ip6 tcp_services 8080 = goto tcp_1']);
-  expect(publish('eth1')).toEqual([
-    bound,
-    backend,
-    'ip6 tcp_at_device "eth1" . 8080 = goto tcp_1',
-  ]);
+  expect(publish('eth1')).toEqual([bound, backend, 'ip6 tcp_at_device "eth1" . 8080 = goto tcp_1']);
   expect(publish('192.0.2.7')).toEqual([bound]);
 });
 
