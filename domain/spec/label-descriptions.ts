@@ -270,7 +270,7 @@ export const labelDescriptions = {
   },
   'natswarm.backup.verify.constraint': {
     value: 'placement constraint',
-    description: 'Restricts the nodes that receive a copy for a test.',
+    description: "Selects the nodes that may receive a copy for a test, in place of the services' constraints.",
   },
   'natswarm.satisfies': {
     value: 'constraints without spaces, separated by commas',

@@ -10,11 +10,14 @@ import {
   mayBeginVerification,
   nextVerification,
   verificationEnded,
-  verifiersOf,
   withVerification,
 } from '../../../../domain/recovery/verification.ts';
 import {
-  checkOf,
+  constraintAdvice,
+  verifierConstraints,
+  verifiersOf,
+} from '../../../../domain/recovery/verifiers.ts';
+import {
   type ChosenSnapshots,
   snapshotsToVerify,
   verificationBegun,
@@ -93,8 +96,7 @@ export class VolumeVerifier implements ClusterReconciler {
     if (!mayBeginVerification(view, asked)) return;
     const labels = new VolumeLabels(view, now(), nextRun);
     const spaces = await this.#spaces();
-    const hasCheck = checkOf(asked, labels) !== undefined;
-    const nodes = verifiersOf(view, asked, labels.of(asked.id), hasCheck, spaces);
+    const nodes = verifiersOf(view, asked, labels, spaces);
     const request = asked.verification?.request as VerifyRequest;
     const since = this.#waiting.get(request) ?? now();
     this.#waiting.set(request, since);
@@ -125,7 +127,9 @@ export class VolumeVerifier implements ClusterReconciler {
   ): Promise<ChosenSnapshots> {
     const { view } = this.#ports;
     const volumes = volumesToVerify(view, home, labels);
-    let reason = 'no active node can take the copy';
+    const isNamed = home.verification?.request?.nodeId !== undefined;
+    const advice = isNamed ? '' : constraintAdvice(verifierConstraints(view, home, labels));
+    let reason = `no active node can take the copy${advice}`;
     for (const nodeId of nodes)
       try {
         const lists = await Promise.all(
@@ -134,7 +138,7 @@ export class VolumeVerifier implements ClusterReconciler {
         const snapshots = snapshotsToVerify(view, volumes, lists);
         const bytes = snapshots.reduce((sum, [, one]) => sum + (one.bytes ?? 0), 0);
         if (hasRoom(spaces.get(nodeId) as DiskSpace, bytes)) return { nodeId, snapshots };
-        reason = `no node has room for a copy of ${Math.ceil(bytes / 1e6)} MB`;
+        reason = `no node has room for a copy of ${Math.ceil(bytes / 1e6)} MB${advice}`;
       } catch (error) {
         reason = `on node ${hostOfNode(view, nodeId)}: ${errorText(error)}`;
       }

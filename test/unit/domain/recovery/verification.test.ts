@@ -8,7 +8,6 @@ import {
   hasRoom,
   mayBeginVerification,
   nextVerification,
-  verifiersOf,
 } from '../../../../domain/recovery/verification.ts';
 import {
   snapshotsToVerify,
@@ -155,17 +154,6 @@ test('scheduled ones are weekly, and run one at a time', () => {
   expect(new Date(at).toUTCString()).toMatch(/^Sun.* 05:00:00/);
   world.run('home.verify', { id: 'wal' });
   expect(nextVerification(world.store, world.labels(), nextRun)).toBeUndefined();
-});
-
-test.each<[Labels, string[]]>([
-  [{}, ['n3', 'n2', 'n1']],
-  [{ 'natswarm.backup.verify.constraint': 'node.role==manager' }, ['n1']],
-])('with %j, the nodes are tried in the order %j', (labels, order) => {
-  const world = database(labels);
-  const spaces = new Map([1, 2, 3].map((n) => [`n${n}`, { free: n, size: 9 }]));
-  expect(
-    verifiersOf(world.store, world.home('data'), world.labels().of('data'), false, spaces),
-  ).toEqual(order);
 });
 
 test('a copy must not fill the disk', () => {
