@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto';
 import { existsSync, statSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
+import type { ApiService } from '../domain/model/docker-api.ts';
 import { backupLabels } from '../domain/spec/backup-labels.ts';
 import { directoriesLabel } from '../domain/spec/volume-labels.ts';
-import { directoriesIn, isWithin } from '../domain/volumes/directories.ts';
+import { directoriesIn, entryText, isWithin } from '../domain/volumes/directories.ts';
 import { mapped } from './kept-fields.ts';
 import { keepsProjectDir, type PinTarget } from './pin.ts';
 import {
@@ -21,12 +22,14 @@ import { deployedAs, hostPathsOf, isEverywhere } from './stateful.ts';
 
 /*
  * A remote swarm lacks the project directory. So a writable directory becomes a volume, and what is only read travels with the release.
- * A service that got such a volume keeps it when the project is deployed on a server.
+ * A service that got such a volume keeps it when the project is deployed on a server. No flag turns a converted mount into a bind mount.
  */
 
 export interface PortableTarget extends PinTarget {
   readonly stack: string;
   readonly isRemote: boolean;
+  /** The nodes have the client's paths, so a mount that is not deployed yet stays a bind mount. */
+  readonly keepsNewBinds?: boolean;
   /** The names of the swarm's tracked volumes. */
   readonly volumes: ReadonlySet<string>;
 }
@@ -74,6 +77,55 @@ function isMadeFor(path: string, { user = '' }: ComposeService): boolean {
   return uid === `${stats.uid}` || (stats.mode & writeBit) !== 0;
 }
 
+/** Returns what an earlier deploy has made of this mount, unless that is a bind mount or nothing. */
+function convertedForm(
+  deployed: ApiService | undefined,
+  mount: ComposeMount,
+  stack: string,
+): 'volume' | 'files' | undefined {
+  const { Mounts, Configs, Secrets } = deployed?.Spec.TaskTemplate.ContainerSpec ?? {};
+  const target = mount.target?.replaceAll('$$', '$');
+  const { Type, Source = '' } = Mounts?.find(({ Target }) => Target === target) ?? {};
+  if (Source.startsWith(`${stack}_${directoryVolumePrefix}`)) return 'volume';
+  const isFile = [...(Configs ?? []), ...(Secrets ?? [])].some(({ File }) => File?.Name === target);
+  return isFile || Type === 'tmpfs' ? 'files' : undefined;
+}
+
+/** A service's mount of a project path. */
+interface ProjectMount {
+  readonly mount: ComposeMount;
+  /** Relative to the project. */
+  readonly path: string;
+  /** The service has no bind mount of the project so far. */
+  readonly isFree: boolean;
+  readonly deployedForm: ReturnType<typeof convertedForm>;
+}
+
+function projectMountsOf(
+  project: ComposeProject,
+  name: string,
+  target: PortableTarget,
+): readonly ProjectMount[] {
+  const { projectDir, stack } = target;
+  const service = project.services?.[name] ?? {};
+  const deployed = deployedAs(target, name);
+  const hostPaths = hostPathsOf(project, projectDir);
+  const isPinned = keepsProjectDir({ name, service, deployed, hostPaths }, target);
+  const mounts = (service.volumes ?? []).flatMap((mount) => {
+    const path = pathWithin(projectDir, mount);
+    return path === undefined ? [] : { mount, path };
+  });
+  const isFree = !isPinned && !mounts.some(({ mount }) => isBound(deployed, mount, projectDir));
+  return mounts.map(({ mount, path }) => {
+    const form = convertedForm(deployed, mount, stack);
+    // the node of a pinned service has the files
+    return { mount, path, isFree, deployedForm: isPinned && form === 'files' ? undefined : form };
+  });
+}
+
+const mayUseVolume = ({ isFree, deployedForm }: ProjectMount): boolean =>
+  isFree || deployedForm === 'volume';
+
 export const withPortableMounts = (project: ComposeProject, target: PortableTarget): Portable =>
   new Conversion(project, target).result();
 
@@ -84,8 +136,8 @@ class Conversion {
   readonly #obstacles = new Map<string, string>();
   readonly #volumes = new Map<string, { readonly subpaths: Set<string>; method?: string }>();
   readonly #sent = new Map<string, number>();
-  /** The services to convert. */
-  readonly #names: readonly string[];
+  /** By the name of their service. */
+  readonly #mounts: Readonly<Record<string, readonly ProjectMount[]>>;
   /** The directories that become volumes, relative to the project. */
   readonly #written: readonly string[];
 
@@ -93,41 +145,28 @@ class Conversion {
     this.#project = project;
     this.#target = target;
     this.#contents = { configs: { ...project.configs }, secrets: { ...project.secrets } };
-    const services = Object.entries(project.services ?? {});
-    const hostPaths = hostPathsOf(project, target.projectDir);
-    const free = services.filter(([name, service]) => {
-      const deployed = deployedAs(target, name);
-      const isKept = keepsProjectDir({ name, service, deployed, hostPaths }, target);
-      return (
-        !isKept &&
-        !this.#mountsOf(service).some(({ mount }) => isBound(deployed, mount, target.projectDir))
-      );
-    });
-    const written = free
-      .flatMap(([, service]) => (isEverywhere(service) ? [] : this.#mountsOf(service)))
+    this.#mounts = mapped(project.services ?? {}, (_, name) =>
+      projectMountsOf(project, name, target),
+    );
+    const written = Object.entries(project.services ?? {})
+      .flatMap(([name, service]) => (isEverywhere(service) ? [] : this.#mountsOf(name)))
       .filter(
         ({ mount, path }) =>
           !mount.read_only && path !== '' && isDirectoryOrAbsent(pathOfMount(mount)),
       )
-      .map(({ path }) => path)
-      .filter((path) => target.isRemote || this.#exists(path));
+      .filter((one) => this.#cannotBind(one) || (mayUseVolume(one) && this.#exists(one.path)))
+      .map(({ path }) => path);
     // a directory that has its own volume keeps it when the one above it is mounted too
     this.#written = written.filter(
       (path) =>
         this.#exists(path) || !written.some((other) => other !== path && isWithin(path, other)),
     );
-    this.#names = free
-      .filter(
-        ([, service]) =>
-          target.isRemote || this.#mountsOf(service).some(({ path }) => this.#volumeOf(path)),
-      )
-      .map(([name]) => name);
   }
 
   result(): Portable {
     const { projectDir, stack } = this.#target;
     const services = mapped(this.#project.services ?? {}, (service, name) =>
-      this.#names.includes(name) ? this.#converted(name, service) : service,
+      this.#converted(name, service),
     );
     const added = [...this.#volumes].map(([path, { method }]) => [
       volumeKey(path),
@@ -137,10 +176,7 @@ class Conversion {
       ComposeProject['volumes']
     >;
     return {
-      project:
-        this.#names.length > 0
-          ? { ...this.#project, ...this.#contents, services, volumes }
-          : this.#project,
+      project: { ...this.#project, ...this.#contents, services, volumes },
       volumes: [...this.#volumes].map(([path, { subpaths, method }]) => {
         const dir = join(projectDir, path);
         const separate = this.#separateIn(dir);
@@ -163,11 +199,24 @@ class Conversion {
       .map((path) => relative(dir, path));
   }
 
-  #mountsOf({ volumes = [] }: ComposeService): readonly { mount: ComposeMount; path: string }[] {
-    return volumes.flatMap((mount) => {
-      const path = pathWithin(this.#target.projectDir, mount);
-      return path === undefined ? [] : { mount, path };
-    });
+  #mountsOf(name: string): readonly ProjectMount[] {
+    return this.#mounts[name] ?? [];
+  }
+
+  /** Whether the mount must be converted, because the nodes lack its path. */
+  #cannotBind({ isFree, deployedForm }: ProjectMount): boolean {
+    const { isRemote, keepsNewBinds } = this.#target;
+    return isRemote && (deployedForm !== undefined || (isFree && !keepsNewBinds));
+  }
+
+  /** Returns the service's mounts that are converted. A free service that uses a volume is converted entirely, so that it is not pinned. */
+  #selected(name: string): readonly ProjectMount[] {
+    const mounts = this.#mountsOf(name);
+    const inVolumes = mounts.filter((one) => mayUseVolume(one) && this.#volumeOf(one.path));
+    return mounts.filter(
+      (one) =>
+        this.#cannotBind(one) || inVolumes.includes(one) || (one.isFree && inVolumes.length > 0),
+    );
   }
 
   #exists(path: string): boolean {
@@ -181,9 +230,11 @@ class Conversion {
   }
 
   #converted(name: string, service: ComposeService): ComposeService {
+    const selected = this.#selected(name);
+    if (selected.length === 0) return service;
     const files: ProjectFile[] = [];
     const volumes = (service.volumes ?? []).flatMap((mount): readonly ComposeMount[] => {
-      const path = pathWithin(this.#target.projectDir, mount);
+      const { path, deployedForm } = selected.find((one) => one.mount === mount) ?? {};
       if (path === undefined) return [mount];
       const dir = this.#volumeOf(path);
       const isFile = !isDirectoryOrAbsent(pathOfMount(mount));
@@ -191,6 +242,10 @@ class Conversion {
         return [this.#asVolume(name, service, mount, dir, relative(dir, path))];
       const found = this.#filesOf(mount, isFile);
       if (typeof found === 'string') {
+        if (this.#target.isRemote && deployedForm !== undefined)
+          throw new Error(
+            `nothing was deployed, because ./${path} can no longer be sent to ${name}: ${found}`,
+          );
         this.#obstacles.set(pathOfMount(mount), found);
         return [mount];
       }
@@ -202,12 +257,8 @@ class Conversion {
       // a bind mount would hide the image's files in that directory
       return isFile ? [] : [{ type: 'tmpfs', target: mount.target ?? '', tmpfs: { size: '1m' } }];
     });
-    return withFiles(
-      { ...this.#withoutListed(service), volumes },
-      files,
-      this.#target,
-      this.#contents,
-    );
+    const converted = this.#withoutListed({ ...service, volumes });
+    return withFiles(converted, files, this.#target, this.#contents);
   }
 
   #asVolume(
@@ -254,9 +305,9 @@ class Conversion {
     // a change would replace the tasks
     if (deployed.length > 0) return deployed.some(({ VolumeOptions }) => VolumeOptions?.NoCopy);
     const path = join(projectDir, dir);
-    return Object.values(this.#project.services ?? {}).some(
-      (service) =>
-        this.#mountsOf(service).some((one) => one.path === dir) && isMadeFor(path, service),
+    return Object.entries(this.#project.services ?? {}).some(
+      ([name, service]) =>
+        this.#mountsOf(name).some((one) => one.path === dir) && isMadeFor(path, service),
     );
   }
 
@@ -279,14 +330,17 @@ class Conversion {
       : found;
   }
 
-  /** The project's paths are no bind mounts any more. */
+  /** Removes the project's paths that are no bind mounts any more from the label. */
   #withoutListed(service: ComposeService): ComposeService {
     const { [directoriesLabel]: list, ...labels } = service.deploy?.labels ?? {};
     if (list === undefined) return service;
     const { projectDir } = this.#target;
-    const kept = list
-      .split(',')
-      .filter((item) => !isWithin(resolve(projectDir, item.trim()), projectDir));
+    const bound = (service.volumes ?? []).filter(({ type }) => type === 'bind').map(pathOfMount);
+    const isKept = (dir: string): boolean =>
+      !isWithin(dir, projectDir) || bound.some((source) => isWithin(source, dir));
+    const kept = directoriesIn(service.deploy?.labels)
+      .filter(({ path }) => isKept(resolve(projectDir, path)))
+      .map(entryText);
     return {
       ...service,
       deploy: {

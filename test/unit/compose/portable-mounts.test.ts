@@ -140,3 +140,62 @@ test.each([
   ];
   expect(project.services).toEqual({ a: { user, volumes }, b: { volumes } });
 });
+
+/** The service `a`, as a remote deploy has made it of `sentMounts`. */
+function deployedWith(...more: readonly object[]): readonly ApiService[] {
+  const ContainerSpec = {
+    Mounts: [
+      { Type: 'volume', Source: 'shop_dir-data', Target: '/data' },
+      { Type: 'tmpfs', Target: '/etc/app' },
+      ...more,
+    ],
+    Configs: [{ File: { Name: '/init.sh' } }],
+    Secrets: [{ File: { Name: '/key' } }],
+  };
+  return [{ Spec: { Name: 'shop_a', TaskTemplate: { ContainerSpec } } }] as unknown as ApiService[];
+}
+const sentMounts = ['data:/data', 'conf:/etc/app:ro', 'init.sh:/init.sh', 'conf/key:/key:ro'];
+
+test.each(sentMounts)('--allow-unsafe does not change the deployed mount %s', (mount) => {
+  const project = { a: serviceWith(mount) };
+  const unsafe = converted(project, { services: deployedWith(), keepsNewBinds: true });
+  expect(unsafe).toEqual(converted(project));
+});
+
+test('with --allow-unsafe, a new mount stays a bind mount', () => {
+  const a = serviceWith('conf:/etc/app:ro', 'conf/sub:/new:ro');
+  const b = serviceWith('other:/data');
+  const { project } = converted({ a, b }, { services: deployedWith(), keepsNewBinds: true });
+  expect(project.services).toMatchObject({
+    a: { volumes: [{ type: 'tmpfs' }, { type: 'bind' }] },
+    b,
+  });
+});
+
+test.each([true, false])(
+  'a service that also has a bind mount keeps its volume, and that mount’s label (remote: %s)',
+  (isRemote) => {
+    const bind = { Type: 'bind', Source: join(projectDir, 'large'), Target: '/large' };
+    const deploy = { labels: { 'natswarm.directories': './data,./large=none' } };
+    const { project } = converted(
+      { a: { ...serviceWith('data:/data', 'large:/large'), deploy } },
+      {
+        isRemote,
+        keepsNewBinds: true,
+        services: deployedWith(bind),
+        volumes: new Set(['shop_dir-data']),
+      },
+    );
+    expect(project.services?.['a']).toMatchObject({
+      volumes: [{ type: 'volume', source: 'dir-data' }, { type: 'bind' }],
+      deploy: { labels: { 'natswarm.directories': expect.stringMatching(/^\W*large=none$/) } },
+    });
+  },
+);
+
+test('deployed files that can no longer be sent are refused even with --allow-unsafe', () => {
+  const target = { services: deployedWith(), keepsNewBinds: true };
+  expect(() => converted({ a: serviceWith('large:/etc/app:ro') }, target)).toThrow(
+    /\.\/large .*larger than 256 KiB/,
+  );
+});
