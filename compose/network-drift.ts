@@ -20,8 +20,8 @@ export interface DeclaredNetwork {
 
 export type DeclaredNetworks = Readonly<Record<string, DeclaredNetwork>>;
 
-interface DeployedStack {
-  readonly stack: string;
+/** The stack's present networks. */
+export interface DeployedNetworks {
   readonly networks: readonly ApiNetwork[];
   /** Whether the swarm encrypts all overlay networks. */
   readonly isTrafficEncrypted: boolean;
@@ -37,11 +37,19 @@ interface Setting {
 const encryptedField = 'driver_opts.encrypted';
 const unset = 'not set';
 
-/** Returns one warning, with its remedy, for each of the stack's networks that differs from its declaration. */
-export function networkDriftWarnings(
+export interface NetworkDrift {
+  /** Names the settings, and the remedy. */
+  readonly text: string;
+  /** The file declares isolation or encryption that the network's traffic would not get. */
+  readonly lacksProtection: boolean;
+}
+
+/** Describes each of the stack's networks that differs from its declaration. */
+export function networkDrifts(
+  stack: string,
   declarations: DeclaredNetworks,
-  { stack, networks, isTrafficEncrypted }: DeployedStack,
-): readonly string[] {
+  { networks, isTrafficEncrypted }: DeployedNetworks,
+): readonly NetworkDrift[] {
   return Object.entries(declarations).flatMap(([key, declaration]) => {
     const name = declaration.name ?? `${stack}_${key}`;
     const network = networks.find(({ Name, Scope }) => Name === name && Scope === 'swarm');
@@ -55,7 +63,8 @@ export function networkDriftWarnings(
     const lacksEncryption = differences.some(
       ({ field, deployed }) => field === encryptedField && deployed === unset,
     );
-    return [
+    const lacksIsolation = declaration.internal === true && network.Internal !== true;
+    const text = [
       `network ${name} already exists and cannot be changed, so these settings are not in force:`,
       ...differences.map(
         ({ field, declared, deployed }) =>
@@ -64,6 +73,7 @@ export function networkDriftWarnings(
       ...(lacksEncryption ? [encryptionAdvice(isTrafficEncrypted)] : []),
       ...replacementAdvice(key, declaration, network),
     ].join('\n  ');
+    return { text, lacksProtection: lacksIsolation || (lacksEncryption && !isTrafficEncrypted) };
   });
 }
 

@@ -139,7 +139,7 @@ function namesOfNoted(all: readonly Noted[]): string {
 }
 
 /** Compose writes the names that it gives by itself, which Docker's client derives from the name of the stack. */
-function withoutUsualNames(project: ComposeProject): ComposeProject {
+export function withoutUsualNames(project: ComposeProject): ComposeProject {
   const named = <T extends Named | null>(all: Readonly<Record<string, T>> = {}) =>
     mapped(all, (one, key) => {
       const { name, ...others } = one ?? {};
@@ -154,6 +154,10 @@ function withoutUsualNames(project: ComposeProject): ComposeProject {
     configs: named(configs),
   };
 }
+
+/** The project's networks, as its stack file will declare them. */
+export const stackNetworks = (project: ComposeProject): Fields =>
+  mapped(withoutUsualNames(project).networks ?? {}, (one) => stackNetwork(one, () => undefined));
 
 /** The first becomes the address of ports, and the second is checked as a protection. */
 const handledBridgeOption = /^com\.docker\.network\.bridge\.(?:host_binding_ipv4|enable_icc)$/;

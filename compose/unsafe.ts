@@ -22,7 +22,18 @@ const risks: Readonly<Record<string, Risk>> = {
     bridgeOption(service, project, 'enable_icc').some((value) => /^(?:0|f|false)$/i.test(value)),
 };
 
-export const risksIn = (project: ComposeProject, name: string): readonly string[] =>
-  Object.entries(risks).flatMap(([text, applies]) =>
-    applies(project.services?.[name] ?? {}, project) ? `${name}: ${text}` : [],
+export const risksIn = (project: ComposeProject): readonly string[] =>
+  Object.entries(project.services ?? {}).flatMap(([name, service]) =>
+    Object.entries(risks).flatMap(([text, applies]) =>
+      applies(service, project) ? `${name}: ${text}` : [],
+    ),
   );
+
+/** Throws if there are any. The way out comes last, for a user with an urgent change and a file that has had the field for long. */
+export function refuseRisks(refused: readonly string[]): void {
+  if (refused.length === 0) return;
+  const lines = refused.join('\n').replaceAll(/^/gm, '  ');
+  throw new Error(
+    `nothing was deployed, because these fields would not be in force:\n${lines}\nTo deploy without them, remove them from the file, or add --allow-unsafe.`,
+  );
+}

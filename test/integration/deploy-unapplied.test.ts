@@ -1,4 +1,4 @@
-// Edits of a Compose file that `natswarm deploy` does not apply: its warnings, and the remedies that they name.
+// Edits of a Compose file that `natswarm deploy` does not apply: its refusals and warnings, and the remedies that they name.
 
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -23,6 +23,7 @@ beforeAll(async () => {
   await loadImages(engine);
   daemon = await startDaemon(engine, { enter: () => engine.enter, runDir: '/run/natswarm' });
   await daemon.mustDocker('swarm', 'init', '--advertise-addr', '127.0.0.1');
+  expect(await daemon.natswarm({}, 'swarm', 'encrypt', '--off')).toMatchObject({ code: 0 });
 });
 afterAll(async () => {
   await daemon?.stop();
@@ -108,7 +109,7 @@ test('each changed setting of a network is named, and a new name applies them wi
     driver_opts: { encrypted: '', [mtuOption]: 1300 },
     ipam: { config: [{ subnet: '10.77.0.0/24' }] },
   };
-  const planned = await deploy('shop', shopOn(changed), '--dry-run');
+  const planned = await deploy('shop', shopOn(changed), '--dry-run', '--allow-unsafe');
   expect(planned.code).toBe(0);
   const warning = planned.stdout.slice(planned.stdout.indexOf('Warning: network shop_back '));
   for (const field of ['internal', 'attachable', 'encrypted', mtuOption, 'subnet'])
@@ -116,11 +117,14 @@ test('each changed setting of a network is named, and a new name applies them wi
   expect(warning).toContain('natswarm swarm encrypt');
   expect(warning).toContain('networks.back.name');
   for (const flags of [['--detach'], []]) {
-    const { code, stdout } = await deploy('shop', shopOn(changed), ...flags);
+    const { code, stdout } = await deploy('shop', shopOn(changed), '--allow-unsafe', ...flags);
     expect([code, stdout.slice(-warning.length)]).toEqual([0, warning]);
   }
   expect(await daemon.natswarm({}, 'swarm', 'encrypt')).toMatchObject({ code: 0 });
-  expect((await deploy('shop', shopOn(changed))).stdout).toContain('encrypted anyway');
+  expect(await deploy('shop', shopOn({ driver_opts: { encrypted: '' } }))).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('encrypted anyway'),
+  });
   expect(await daemon.natswarm({}, 'swarm', 'encrypt', '--off')).toMatchObject({ code: 0 });
   expect(await tasksOf('shop_db', 'shop_web')).toBe(tasks);
 
@@ -138,17 +142,79 @@ test('a network with a fixed subnet is changed by way of a temporary one', async
   expect(await deploy('fixed', shopOn({ ipam }))).toMatchObject(withoutWarning);
   await inside('fixed_db', writeData);
   const wanted = shopOn({ ipam, internal: true });
-  const warned = await deploy('fixed', wanted);
-  expect(warned.stdout).toContain('omit its "ipam"');
+  const refused = await deploy('fixed', wanted);
+  expect(refused).toMatchObject({ code: 1, stdout: expect.stringContaining('omit its "ipam"') });
 
   expect(await deploy('fixed', shopOn({ internal: true, name: 'temporary' }))).toMatchObject(
     withoutWarning,
   );
-  await runAdvisedCommand(warned);
+  await runAdvisedCommand(refused);
   expect(await deploy('fixed', wanted)).toMatchObject(withoutWarning);
   expect(await inside('fixed_web', readData)).toBe('one\ntwo');
   expect(await inside('fixed_db', 'ip route')).not.toContain('default');
   expect(await inside('fixed_db', 'ip address')).toContain('10.78.0.');
+});
+
+const onDevice = { driver_opts: { type: 'none', o: 'bind', device: '/run/vault' } };
+
+/** A service with a volume, and the protections that are given. */
+const vault = (version: number, { service = {}, network = {}, volume = {} } = {}): Project => ({
+  services: { db: { environment: { VERSION: version }, volumes: ['data:/data'], ...service } },
+  networks: { default: network },
+  volumes: { data: volume },
+});
+
+test('a protection that is added to a deployed stack, and would not be in force, deploys nothing', async () => {
+  expect(await deploy('vault', vault(1))).toMatchObject(withoutWarning);
+  await inside('vault_db', 'echo rows >/data/file');
+  const state = (): Promise<string> => daemon.mustDocker('service', 'inspect', 'vault_db');
+  const [before, tasks] = [await state(), await tasksOf('vault_db')];
+  const added = {
+    'internal: true': { network: { internal: true } },
+    'natswarm swarm encrypt': { network: { driver_opts: { encrypted: '' } } },
+    security_opt: { service: { security_opt: ['seccomp=strict.json'] } },
+    'volumes.data.name': { volume: onDevice },
+  };
+  for (const [named, protection] of Object.entries(added)) {
+    const refused = await deploy('vault', vault(2, protection));
+    expect(refused).toMatchObject({ code: 1, stdout: expect.stringContaining(named) });
+    expect(lastLine(refused)).toContain('--allow-unsafe');
+  }
+  expect(await state()).toBe(before);
+
+  const withDevice = vault(1, { volume: onDevice });
+  expect(await deploy('vault', withDevice, '--allow-unsafe')).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('Warning: volume vault_data '),
+  });
+  expect(await tasksOf('vault_db')).toBe(tasks);
+  expect(await deploy('vault', withDevice, '--dry-run')).toMatchObject({ code: 1 });
+
+  await daemon.mustDocker('service', 'scale', 'vault_db=0');
+  const volumeDir = ['volume', 'inspect', '--format={{.Mountpoint}}', 'vault_data'];
+  const copy = ['cp', '-a', await engine.mustDocker(...volumeDir), '/run/vault'];
+  expect(await run([...engine.enter, ...copy])).toMatchObject({ code: 0 });
+  const renamed = vault(1, { volume: { ...onDevice, name: 'vault_data2' } });
+  expect(await deploy('vault', renamed)).toMatchObject({ code: 0 });
+  await inside('vault_db', 'echo more >>/data/file');
+  expect((await run([...engine.enter, 'cat', '/run/vault/file'])).stdout).toBe('rows\nmore\n');
+});
+
+test('a stack whose protections the last release has ignored takes an urgent fix with --allow-unsafe', async () => {
+  const ignored = {
+    service: { security_opt: ['seccomp=strict.json'] },
+    network: { internal: true },
+    volume: onDevice,
+  };
+  const released = releasedProgram(latestRelease, dir);
+  for (const project of [vault(1), vault(1, ignored)]) {
+    const args = ['--file', await fileOf(project), 'earlier'];
+    expect(await deployWith(released, args)).toMatchObject({ code: 0 });
+  }
+  await inside('earlier_db', 'echo rows >/data/file');
+  expect(await deploy('earlier', vault(2, ignored))).toMatchObject({ code: 1 });
+  expect(await deploy('earlier', vault(2, ignored), '--allow-unsafe')).toMatchObject({ code: 0 });
+  expect(await inside('earlier_db', 'echo $VERSION; cat /data/file')).toBe('2\nrows');
 });
 
 test.each(['docker', latestRelease])(
@@ -240,7 +306,7 @@ test('a failed deploy prints the warnings, and still ends with its error', async
   expect(await deploy('moved', { services: { old: site } })).toMatchObject(withoutWarning);
   const failed = await deploy('moved', {
     services: { new: site },
-    networks: { default: { internal: true } },
+    networks: { default: { attachable: true } },
   });
   expect(failed.code).toBe(1);
   expect(failed.stdout).toContain('Warning: service moved_old ');

@@ -11,6 +11,7 @@ export interface Swarm {
   readonly deployed?: object | undefined;
   readonly networks?: ComposeProject['networks'];
   readonly configs?: ComposeProject['configs'];
+  readonly allowUnsafe?: boolean;
 }
 
 interface Result {
@@ -21,7 +22,7 @@ interface Result {
 
 /** The services as `docker stack deploy` receives them. */
 export async function deploy(given: ComposeServices, swarm: Swarm = {}): Promise<Result> {
-  const { deployed, networks = {}, configs = {} } = swarm;
+  const { deployed, networks = {}, configs = {}, allowUnsafe = false } = swarm;
   const present = deployed ? [{ Spec: { Name: 'app_web', TaskTemplate: {}, ...deployed } }] : [];
   const api = {
     stack: 'app',
@@ -46,7 +47,7 @@ export async function deploy(given: ComposeServices, swarm: Swarm = {}): Promise
       isLocal: false,
       clientDirs: [],
       tracked: [],
-      allowUnsafe: false,
+      allowUnsafe,
       holdsNothing,
       warn: (line) => warnings.push(line),
     },

@@ -188,9 +188,12 @@ test.each<[ComposeService, Swarm]>([
   [{ security_opt: ['seccomp=strict.json'] }, {}],
   [{ runtime: 'runsc' }, {}],
   [onBridge, bridge('enable_icc', 'false')],
-])('%j would lose a protection: it is refused unless it is deployed', async (web, swarm) => {
-  await expect(deploy({ web }, swarm)).rejects.toThrow('--allow-unsafe');
-  expect((await deploy({ web }, { ...swarm, deployed: {} })).warnings).toContain('Warning: web');
+])('%j would lose a protection: it needs --allow-unsafe, also if deployed', async (web, swarm) => {
+  for (const deployed of [undefined, {}]) {
+    await expect(deploy({ web }, { ...swarm, deployed })).rejects.toThrow('--allow-unsafe');
+    const { warnings } = await deploy({ web }, { ...swarm, deployed, allowUnsafe: true });
+    expect(warnings).toContain('Warning: web');
+  }
 });
 
 test.each<ComposeService>([

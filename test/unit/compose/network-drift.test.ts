@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { type DeclaredNetwork, networkDriftWarnings } from '../../../compose/network-drift.ts';
+import { type DeclaredNetwork, networkDrifts } from '../../../compose/network-drift.ts';
 import type { ApiNetwork } from '../../../domain/model/docker-api.ts';
 import { mtuOption, vniOption } from '../../../domain/model/network.ts';
 import { stackLabel } from '../../../domain/spec/stack-label.ts';
@@ -13,7 +13,7 @@ const having = (...subnets: string[]): Deployed => ({
   IPAM: { Config: subnets.map((Subnet) => ({ Subnet })) },
 });
 
-function warningFor(back: DeclaredNetwork, deployed: Deployed, isTrafficEncrypted = false): string {
+function driftOf(back: DeclaredNetwork, deployed: Deployed, isTrafficEncrypted = false) {
   const network: ApiNetwork = {
     Id: 'n1',
     Name: 'shop_back',
@@ -24,11 +24,10 @@ function warningFor(back: DeclaredNetwork, deployed: Deployed, isTrafficEncrypte
     ...having('10.0.1.0/24'),
     ...deployed,
   };
-  return networkDriftWarnings(
-    { back },
-    { stack: 'shop', networks: [network], isTrafficEncrypted },
-  ).join('\n');
+  return networkDrifts('shop', { back }, { networks: [network], isTrafficEncrypted })[0];
 }
+
+const warningFor = (...args: Parameters<typeof driftOf>): string => driftOf(...args)?.text ?? '';
 
 const encrypted: DeclaredNetwork = { driver_opts: { encrypted: '' } };
 
@@ -95,3 +94,17 @@ test('the remedy frees the old subnet first only if the declared one overlaps it
   expect(warningFor(declaring('10.0.0.0/16'), {})).toContain('omit its "ipam"');
   expect(warningFor(declaring('10.9.0.0/16'), {})).not.toContain('omit its "ipam"');
 });
+
+test.each<[DeclaredNetwork, Deployed, boolean, boolean]>([
+  [{ internal: true }, {}, false, true],
+  [{ internal: true, ...encrypted }, {}, true, true],
+  [encrypted, {}, false, true],
+  [encrypted, {}, true, false],
+  [{}, { Internal: true, Options: { encrypted: '' } }, false, false],
+  [{ internal: true, attachable: true }, { Internal: true }, false, false],
+])(
+  'the file has %j, the network %j, the swarm encrypts: %s. A protection is lacking: %s',
+  (declared, deployed, isTrafficEncrypted, lacksProtection) => {
+    expect(driftOf(declared, deployed, isTrafficEncrypted)).toMatchObject({ lacksProtection });
+  },
+);

@@ -1,0 +1,68 @@
+/** The engine ignores the options of a volume that exists. This module finds the declared devices that would therefore not be mounted. */
+import { groupBy } from '../domain/maps.ts';
+import type { ApiMount, ApiService } from '../domain/model/docker-api.ts';
+import { isTemplate } from '../domain/spec/template/template.ts';
+import { mapped } from './kept-fields.ts';
+import { escaped } from './project-files.ts';
+import type { StackApi } from './stack-api.ts';
+import { type ComposeProject, withoutUsualNames } from './stack-file.ts';
+
+/** A volume that the stack mounts with another device than its file declares, or with none. */
+export interface DeviceChange {
+  readonly key: string;
+  readonly name: string;
+  readonly declared: string;
+  readonly deployed: NonNullable<ApiMount['VolumeOptions']>['DriverConfig'];
+}
+
+/** Compares the file with the deployed services. A volume that no node has is left out, because the engine will create it as declared. */
+export async function deviceChanges(
+  api: Pick<StackApi, 'stack' | 'survey'>,
+  project: ComposeProject,
+  services: readonly ApiService[],
+): Promise<readonly DeviceChange[]> {
+  const mounts = groupBy(
+    services.flatMap(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.Mounts ?? []),
+    ({ Source }) => Source,
+  );
+  const { volumes = {} } = withoutUsualNames(project);
+  const changes = Object.entries(volumes).flatMap(([key, volume]) => {
+    const name = volume?.name ?? `${api.stack}_${key}`;
+    const declared = volume?.driver_opts?.['device']?.replaceAll('$$', '$');
+    const configs = mounts.get(name)?.map(({ VolumeOptions }) => VolumeOptions?.DriverConfig);
+    if (declared === undefined || configs === undefined) return [];
+    const isDeployed = configs.some((config) => config?.Options?.['device'] === declared);
+    return isDeployed ? [] : { key, name, declared, deployed: configs[0] };
+  });
+  const surveyed = await api.survey(changes.flatMap(({ name }) => (isTemplate(name) ? [] : name)));
+  return changes.filter(({ name }) => !surveyed.some(({ ID, Absent }) => Absent && ID === name));
+}
+
+export const deviceChangeText = ({ key, name, declared, deployed }: DeviceChange): string =>
+  [
+    `volume ${name} already exists and cannot be changed, so this setting is not in force:`,
+    `  driver_opts.device: ${declared} in the file, ${deployed?.Options?.['device'] ?? 'not set'} on the volume`,
+    `To apply it, stop the services that write to the volume, copy its data to the device, set volumes.${key}.name to an unused name, and deploy.`,
+  ].join('\n  ');
+
+/**
+ * Gives these volumes their deployed driver and options. The declared ones would replace the tasks, hide the difference from the next
+ * deploy, and make a local volume look like network storage, which is neither pinned nor backed up.
+ */
+export function withDeployedDevices(
+  project: ComposeProject,
+  changes: readonly DeviceChange[],
+): ComposeProject {
+  const volumes = mapped(project.volumes ?? {}, (volume, key) => {
+    const change = changes.find((one) => one.key === key);
+    if (change === undefined) return volume;
+    const { driver: _driver, driver_opts: _options, ...others } = volume ?? {};
+    const { Name, Options } = change.deployed ?? {};
+    return {
+      ...others,
+      ...(Name && { driver: Name }),
+      ...(Options && { driver_opts: mapped(Options, escaped) }),
+    };
+  });
+  return { ...project, volumes };
+}
