@@ -27,6 +27,7 @@ import { resticPath, systemFiles, withRoots } from './restic-files.ts';
 import { isHeldHere } from './restic-locks.ts';
 import {
   followRestore,
+  forbidden,
   hopeless,
   type ListedSnapshot,
   readable,
@@ -309,7 +310,7 @@ export class Repository {
         scope,
       ).catch((error: unknown) => {
         // an append-only server refuses each of them
-        throw /\b403\b/.test(errorText(error)) ? new Error('the server refuses deletions') : error;
+        throw forbidden.test(errorText(error)) ? new Error('the server refuses deletions') : error;
       });
   }
 
