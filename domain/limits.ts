@@ -410,6 +410,11 @@ export const limits = {
   /** Pending DNS queries of one node's containers to other name servers, and TCP connections at one address. */
   dnsQuestionsMax: 1_024,
   dnsConnectionsMax: 256,
+  /**
+   * The pause between repeated SSH logins, ms. `ufw limit` refuses the sixth connection in 30 s, and counts a refused one twice. So
+   * attempts every 10 s or less would never end a lockout.
+   */
+  sshRetryMs: 11_000,
 
   ...volumeLimits,
   alertTargetsMax: 10,

@@ -37,6 +37,7 @@ import {
   summaryOf,
   unwritable,
 } from './restic-output.ts';
+import { sharedLogin } from './restic-sftp.ts';
 import {
   type Access,
   attributeRefused,
@@ -388,13 +389,15 @@ export class Repository {
       ...(this.#roots ? ['sh', '-c', withRoots] : []),
       this.#remote?.path ?? resticPath(),
     ];
+    const sftp = sharedLogin(this.#env['RESTIC_REPOSITORY'] ?? '');
     const env = {
       ...this.#env,
+      ...sftp.env,
       ROOTS: this.#roots,
       RESTIC_PROGRESS_FPS: args[0] === '--quiet' ? '' : '2',
     };
     const cache = this.cache ? `--cache-dir=${this.cache}` : '--no-cache';
-    const restic = (this.#remote?.launch ?? launch)([...program, cache, ...args], {
+    const restic = (this.#remote?.launch ?? launch)([...program, cache, ...sftp.args, ...args], {
       cwd: '/',
       sandbox: maintaining,
       ...options,
