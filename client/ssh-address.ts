@@ -50,7 +50,10 @@ export function loginFailure(address: SshAddress, output: string): string {
   if (output.includes('Host key verification failed'))
     return `its host key is unknown. Run ${login}, verify the fingerprint and accept it, then try again`;
   const cause = output.trim().split('\n').slice(-3).join('; ').replace(/\.$/, '');
-  return output.includes('Permission denied (')
-    ? `${cause}. Check the user name, and authorize your key with ssh-copy-id`
-    : `${cause || 'the login failed'}. Check that ${login} works`;
+  if (output.includes('Permission denied ('))
+    return `${cause}. Check the user name, and authorize your key with ssh-copy-id`;
+  const check = `${cause || 'the login failed'}. Check that ${login} works`;
+  return output.includes('Connection refused')
+    ? `${check}. If the server limits connections, as with "ufw limit ssh", first wait for 30 s`
+    : check;
 }

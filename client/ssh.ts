@@ -6,6 +6,7 @@ import { finished, pipeline, Transform } from 'node:stream';
 import { errorText } from '../domain/errors.ts';
 import { entryIn } from '../domain/maps.ts';
 import { within } from '../lib/async.ts';
+import { pause, systemClock } from '../lib/clock.ts';
 import { type Child, outcomeOf as processOutcome, startProcess } from '../lib/process.ts';
 import { showWarning } from './progress.ts';
 import {
@@ -17,6 +18,7 @@ import {
   sshArguments,
 } from './ssh-address.ts';
 import { showNotices } from './ssh-notices.ts';
+import { LoginPace } from './ssh-pace.ts';
 
 export interface Outcome {
   readonly code: number;
@@ -112,9 +114,12 @@ export interface LoginOptions {
   /** Fails instead of prompting for a password, a passphrase or a host key. */
   readonly isBatch?: boolean;
   readonly signal?: AbortSignal;
+  /** Replaces the destination's connection, after the pause that repeated logins need. */
+  readonly isRetry?: boolean;
 }
 
 const connections = new Map<string, Promise<SshConnection>>();
+const pace = new LoginPace();
 
 /** A multiplexed OpenSSH connection that lasts as long as this process. */
 export class SshConnection {
@@ -128,6 +133,8 @@ export class SshConnection {
   #loginOutput = '';
   /** A further connection, for the sessions that this one cannot take. */
   #overflow: Promise<SshConnection> | undefined;
+  /** Wakes the requests that wait for a session of this connection or its further ones. */
+  readonly #waiting: (() => void)[] = [];
 
   private constructor(address: SshAddress, isBatch = false) {
     this.#address = address;
@@ -137,21 +144,21 @@ export class SshConnection {
   /** Logs in once per destination. A failed login may be tried again. */
   static to(address: SshAddress, options: LoginOptions = {}): Promise<SshConnection> {
     const destination = destinationOf(address);
+    if (options.isRetry) connections.delete(destination);
     return entryIn(connections, destination, () =>
-      new SshConnection(address, options.isBatch).#logIn(options.signal).catch((error: unknown) => {
+      new SshConnection(address, options.isBatch).#logIn(options).catch((error: unknown) => {
         connections.delete(destination);
         throw error;
       }),
     );
   }
 
-  /** The next login to this destination opens a new connection. */
-  static forget(address: SshAddress): void {
-    connections.delete(destinationOf(address));
-  }
-
-  async #logIn(signal?: AbortSignal): Promise<this> {
+  /** Every login comes through here, and waits for its turn. */
+  async #logIn({ signal, isRetry }: LoginOptions = {}): Promise<this> {
     const [address, isBatch] = [this.#address, this.#isBatch];
+    const server = destinationOf({ ...address, user: undefined });
+    const waitMs = pace.reserve(server, systemClock.now(), isRetry);
+    if (waitMs > 0) await pause(systemClock, waitMs, signal ?? new AbortController().signal);
     const guard = startProcess(['/bin/sh', '-c', cleanup, 'sh', this.#dir], {
       detached: true,
       stdio: ['pipe', 'ignore', 'ignore'],
@@ -220,22 +227,17 @@ export class SshConnection {
     return path;
   }
 
-  /** Resolves with a command that has started. sshd limits the sessions of a connection, so this logs in again if it must. */
-  async #session(start: (ssh: SshConnection) => Child, logins = 1): Promise<Child> {
-    if (this.#sessions < sessionsMax) {
-      const child = start(this);
-      this.#sessions += 1;
-      child.once('close', () => (this.#sessions -= 1));
-      const hasStarted = new Promise<boolean>((resolve) => {
-        child.stdout.once('marker', () => resolve(true));
-        child.once('close', () => resolve(false));
-      });
-      if (this.#hasForcedCommand || (await hasStarted)) return child;
-      const isRefused =
-        (await child.ended).code === sshFailed &&
-        (await outcomeOf(this.#client('-O', 'check', 'master'))).code === 0;
-      if (!isRefused) throw new Error('the SSH session has failed');
-    }
+  /**
+   * Resolves with a command that has started. sshd limits the sessions of a connection, so this logs in again if it must. That login may
+   * have to wait for its turn, and a session that ends meanwhile is used instead.
+   */
+  async #session(
+    start: (ssh: SshConnection) => Child,
+    first: SshConnection = this,
+    logins = 1,
+  ): Promise<Child> {
+    const child = this.#sessions < sessionsMax && (await this.#trySession(start));
+    if (child) return child.once('close', () => first.#waiting.splice(0).forEach((wake) => wake()));
     if (logins >= loginsMax) throw new Error('too many SSH sessions');
     this.#overflow ??= new SshConnection(this.#address, this.#isBatch)
       .#logIn()
@@ -245,7 +247,26 @@ export class SshConnection {
         );
         throw error;
       });
-    return (await this.#overflow).#session(start, logins + 1);
+    const sessionEnd = new Promise<void>((resolve) => first.#waiting.push(resolve));
+    const next = await Promise.race([this.#overflow, sessionEnd]);
+    return next ? next.#session(start, first, logins + 1) : first.#session(start);
+  }
+
+  /** Resolves with undefined if sshd refuses the session. */
+  async #trySession(start: (ssh: SshConnection) => Child): Promise<Child | undefined> {
+    const child = start(this);
+    this.#sessions += 1;
+    child.once('close', () => (this.#sessions -= 1));
+    const hasStarted = new Promise<boolean>((resolve) => {
+      child.stdout.once('marker', () => resolve(true));
+      child.once('close', () => resolve(false));
+    });
+    if (this.#hasForcedCommand || (await hasStarted)) return child;
+    const isRefused =
+      (await child.ended).code === sshFailed &&
+      (await outcomeOf(this.#client('-O', 'check', 'master'))).code === 0;
+    if (!isRefused) throw new Error('the SSH session has failed');
+    return undefined;
   }
 
   #newSocket(): string {
