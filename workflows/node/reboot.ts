@@ -1,6 +1,7 @@
 import { findHost } from '../../client/ask-daemon.ts';
-import { progress } from '../../client/progress.ts';
+import { progress, showStatus } from '../../client/progress.ts';
 import { outcomeOf, SshConnection, sshFailed } from '../../client/ssh.ts';
+import { userMessage } from '../../client/user-message.ts';
 import { waitFor } from '../../client/wait.ts';
 import { needsUpgrade } from '../../domain/model/reason.ts';
 import { rebootLabels } from '../../domain/spec/reboot-labels.ts';
@@ -167,15 +168,24 @@ async function restart(before: Server): Promise<Server> {
   const outcome = await outcomeOf(before.start(['systemctl', 'reboot']));
   if (outcome.code !== sshFailed) outputOf(outcome, 'systemctl reboot');
   const address = serverAddress(before.name);
+  const isBatch = !process.stdin.isTTY;
+  let last = '';
   const look = async (): Promise<Server | undefined> => {
-    const server = await Server.connect(address, !process.stdin.isTTY, () => undefined).catch(
-      () => undefined,
-    );
-    if (server && server.facts.boot !== before.facts.boot) return server;
-    SshConnection.forget(address);
+    try {
+      await SshConnection.to(address, { isBatch, isRetry: true });
+      const server = await Server.connect(address, isBatch, () => undefined);
+      if (server.facts.boot !== before.facts.boot) return server;
+      last = 'it has not shut down';
+    } catch (error) {
+      last = userMessage(error);
+      // without the remedy, because most errors pass when the server has booted
+      showStatus(`… ${last.replace(/\. [A-Z].*/s, '')}`);
+    }
     return undefined;
   };
-  return waitFor(`${before.name} to boot`, look, limitS.boot);
+  return waitFor(`${before.name} to boot`, look, limitS.boot).catch((error: unknown) => {
+    throw new Error(`${userMessage(error)}: ${last}`, { cause: error });
+  });
 }
 
 async function untilStarted(server: Server, key: object | undefined): Promise<void> {
