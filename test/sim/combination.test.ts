@@ -4,6 +4,7 @@ import { replicasOf } from '../../domain/orchestrate/sleep.ts';
 import { hasWholeSweeps, isFull, range, seedsToRun } from '../support/tier.ts';
 import { replicas, show } from '../unit/domain/orchestrate/world.ts';
 import { checkReleases } from './check/releases.ts';
+import { BackupTests } from './combination/backup-tests.ts';
 import { BuiltJobs } from './combination/built-jobs.ts';
 import { ClosedPort } from './combination/closed-port.ts';
 import { FullNodes } from './combination/full-nodes.ts';
@@ -35,13 +36,14 @@ interface Extras {
   readonly closedPort: ClosedPort | undefined;
   readonly database: ReplicatedDatabase | undefined;
   readonly fullNodes: FullNodes | undefined;
+  readonly backupTests: BackupTests | undefined;
 }
 
 async function disturb(
   scenario: Scenario,
   seed: number,
   history: string[],
-  { jobs, wiretap, built, closedPort, database, fullNodes }: Extras,
+  { jobs, wiretap, built, closedPort, database, fullNodes, backupTests }: Extras,
 ): Promise<void> {
   const { random, world, features } = scenario;
   // a subset for each seed, so that no operation hides what another would show
@@ -60,6 +62,7 @@ async function disturb(
     closedPort?.step();
     await attempt(() => database?.step(history));
     await attempt(() => fullNodes?.step(history));
+    await attempt(() => backupTests?.step());
     await attempt(() => wiretap?.step());
     if (jobs) history.push(...shutdowns.step());
     if (jobs && (seed + turn) % 10 === 0)
@@ -146,6 +149,9 @@ const hasFullNodes = (seed: number): boolean => [4, 21].includes(seed % 32);
 
 const hasOldNodes = (seed: number): boolean => seed % 8 === 6 && !regressions.includes(seed);
 
+const hasBackupTests = (seed: number, { features }: Scenario): boolean =>
+  seed % 8 === 1 && features.policy !== '' && !regressions.includes(seed);
+
 /** The features that a seed does not draw. Those in `regressions` keep the labels with which they have found bugs. */
 function givenFor(seed: number, hasDatabase: boolean): Partial<Scenario['features']> {
   if (hasDatabase || hasFullNodes(seed)) return { isGlobal: false, policy: 'pinned' };
@@ -171,6 +177,8 @@ test.each(
   const scenario = new Scenario(seed, givenFor(seed, hasDatabase));
   const { world, features } = scenario;
   await scenario.run(10_000);
+  const backupTests = hasBackupTests(seed, scenario) ? new BackupTests(scenario, seed) : undefined;
+  await backupTests?.start();
   const guarantees = new Guarantees(scenario);
   // even seeds keep the histories in which they have found bugs
   const jobs = seed % 2 === 1 ? new OneOffJobs(world, seed) : undefined;
@@ -180,6 +188,7 @@ test.each(
   const database = hasDatabase ? new ReplicatedDatabase(scenario, seed) : undefined;
   const fullNodes = hasFullNodes(seed) ? new FullNodes(scenario, seed) : undefined;
   world.onApplied = (applied) => {
+    backupTests?.observe(applied);
     fullNodes?.observe(applied);
     database?.observe(applied);
     closedPort?.observe(applied);
@@ -199,6 +208,7 @@ test.each(
       closedPort,
       database,
       fullNodes,
+      backupTests,
     });
     await recover(scenario);
     fullNodes?.conclude();

@@ -5,9 +5,12 @@ import {
   volumeSizesOf,
 } from '../../../actors/manager/leader/reconcile/volume-homes.ts';
 import { VolumeTransfers } from '../../../actors/manager/leader/reconcile/volume-transfers.ts';
+import { VolumeVerifier } from '../../../actors/manager/leader/reconcile/volume-verifier.ts';
+import { storageAskFrom } from '../../../bus/storage-bodies.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import { entryIn } from '../../../domain/maps.ts';
 import type { Task } from '../../../domain/model/objects.ts';
+import { verifyPlanOf } from '../../../domain/recovery/verify-plan.ts';
 import { backupPlanOf } from '../../../domain/spec/backup-labels.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { isNodeUp } from '../../../domain/store/lookups.ts';
@@ -32,11 +35,14 @@ export class Disks {
   readonly all = new Map<string, SimVolumes>();
   readonly repositories = new SimRepositories();
   readonly oracle: DataOracle;
+  /** Called when a node is asked to list a repository. */
+  onSecretSent: (nodeId: string) => void = () => {};
   readonly #world: World;
   readonly #handlers = new Map<string, StorageHandler>();
   readonly #fates = new Map<string, Fate | undefined>();
   #transfers!: ClusterReconciler;
   #sizes!: ClusterReconciler;
+  #verifier!: ClusterReconciler;
   #measureAt = 0;
   #writes = 0;
 
@@ -73,6 +79,7 @@ export class Disks {
     };
     this.#transfers = new VolumeTransfers(ports);
     this.#sizes = volumeSizesOf(ports);
+    this.#verifier = new VolumeVerifier(ports);
     this.#measureAt = 0;
   }
 
@@ -113,7 +120,8 @@ export class Disks {
             !disk.data.get(name) &&
             (!disk.data.has(name) || (dataId ?? disk.dataIdOf(name)) !== disk.dataIdOf(name)),
         );
-    const accepted = isBackup ? ({ runsMs: 0, ends: 'complete' } as const) : undefined;
+    const isJob = isBackup || verifyPlanOf(task.spec) !== undefined;
+    const accepted = isJob ? ({ runsMs: 0, ends: 'complete' } as const) : undefined;
     this.#fates.set(task.id, isRejected ? { fails: 'preparing' } : accepted);
     return this.#fates.get(task.id);
   }
@@ -133,6 +141,7 @@ export class Disks {
     for (const task of store.list('task'))
       if (task.status.state === 'running' && isNodeUp(store, task.nodeId)) this.#write(task);
     await this.#transfers.plan();
+    await this.#verifier.plan();
     if (now >= this.#measureAt) {
       this.#measureAt = now + 30_000;
       await this.#sizes.plan();
@@ -189,6 +198,7 @@ export class Disks {
     const { store } = this.#world;
     const node = [...store.list('node')].find(({ id }) => subjects.node(id, 'storage') === subject);
     if (node === undefined || !isNodeUp(store, node.id)) throw new Error('no response');
+    if (storageAskFrom(body)?.ask === 'snapshots') this.onSecretSent(node.id);
     const handler = entryIn(this.#handlers, node.id, () => {
       const storage = this.oracle.watched(node.id, this.on(node.id));
       const { signal: scope } = new AbortController();
