@@ -8,7 +8,7 @@ import { entryIn } from '../domain/maps.ts';
 import { within } from '../lib/async.ts';
 import { pause, systemClock } from '../lib/clock.ts';
 import { type Child, outcomeOf as processOutcome, startProcess } from '../lib/process.ts';
-import { showWarning } from './progress.ts';
+import { showStatus, showWarning } from './progress.ts';
 import {
   destinationOf,
   loginFailure,
@@ -158,6 +158,8 @@ export class SshConnection {
     const [address, isBatch] = [this.#address, this.#isBatch];
     const server = destinationOf({ ...address, user: undefined });
     const waitMs = pace.reserve(server, systemClock.now(), isRetry);
+    if (waitMs > 0 && !isRetry)
+      showStatus(`… delaying another login to ${server}, which may limit SSH connections`);
     if (waitMs > 0) await pause(systemClock, waitMs, signal ?? new AbortController().signal);
     const guard = startProcess(['/bin/sh', '-c', cleanup, 'sh', this.#dir], {
       detached: true,

@@ -34,6 +34,6 @@ export function refuseRisks(refused: readonly string[]): void {
   if (refused.length === 0) return;
   const lines = refused.join('\n').replaceAll(/^/gm, '  ');
   throw new Error(
-    `nothing was deployed, because these fields would not be in force:\n${lines}\nTo deploy without them, remove them from the file, or add --allow-unsafe.`,
+    `nothing was deployed, because these fields would not be in force:\n${lines}\nTo deploy without them, remove or revert them in the file, or add --allow-unsafe.`,
   );
 }

@@ -113,7 +113,10 @@ function addRestoreCommands(add: Add): void {
       '--check <COMMAND>',
       'start the service’s image on the copy, and run this command (default: the label natswarm.backup.check)',
     )
-    .option('--node <NODE>', 'the node for the copy (default: one that the service’s constraints allow)');
+    .option(
+      '--node <NODE>',
+      'the node for the copy (default: one that the service’s constraints allow)',
+    );
   add('snapshots', '<VOLUME>', 'list the backups in a volume’s repository')
     .option('-a, --all', 'include the inconsistent first passes of failed backups')
     .option(...secret)

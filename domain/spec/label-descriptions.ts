@@ -270,7 +270,8 @@ export const labelDescriptions = {
   },
   'natswarm.backup.verify.constraint': {
     value: 'placement constraint',
-    description: "Selects the nodes that may receive a copy for a test, in place of the services' constraints.",
+    description:
+      "Selects the nodes that may receive a copy for a test, in place of the services' constraints.",
   },
   'natswarm.satisfies': {
     value: 'constraints without spaces, separated by commas',

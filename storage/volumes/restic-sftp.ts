@@ -51,7 +51,7 @@ interface Login {
 }
 
 /** Reads `sftp:[USER@]HOST:PATH` and `sftp://[USER@]HOST[:PORT]/PATH`. A user name may contain `@`. */
-export function sftpLoginOf(location: string): Login | undefined {
+function sftpLoginOf(location: string): Login | undefined {
   if (!location.startsWith('sftp:')) return undefined;
   if (!location.startsWith('sftp://')) {
     const names = (location.split(':')[1] ?? '').split('@');

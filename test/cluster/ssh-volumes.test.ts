@@ -122,3 +122,26 @@ test('a deploy is refused if files that Git tracks have changed since they fille
   expect(await tryDeploy('./html:/html:ro')).toMatch(/exit 0$/);
   expect(await inApp('cat /html/*')).toBe('four');
 });
+
+test('--allow-unsafe deploys an added seccomp profile without changing a mount', async () => {
+  const volumes = ['./rows:/rows', './conf:/conf:ro', './key:/key:ro', './page:/page'];
+  const write = (more: object): Promise<void> => {
+    const app = { image: SLEEP, stop_grace_period: '0s', volumes, ...more };
+    // this one has no volume, which would have its other mounts converted too
+    const services = { app, reader: { ...app, volumes: volumes.slice(1) } };
+    return hosts.laptop.write('unsafe.yaml', JSON.stringify({ services }));
+  };
+  const command = 'natswarm deploy --resolve-image=never --file unsafe.yaml unsafe';
+  const containers = (): Promise<string> => onServer('docker ps -q --filter name=unsafe_');
+  await onLaptop(
+    'mkdir rows conf; for file in conf/a key page; do echo x >$file; done; chmod 600 key',
+  );
+  await write({});
+  await onLaptop(command);
+  const before = await containers();
+
+  await write({ security_opt: ['seccomp=strict.json'] });
+  await expect(onLaptop(command)).rejects.toThrow('--allow-unsafe');
+  expect(await onLaptop(`${command} --allow-unsafe 2>&1`)).toContain('Warning: app: security_opt');
+  expect([before.split('\n').length, await containers()]).toEqual([2, before]);
+});
