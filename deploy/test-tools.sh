@@ -28,6 +28,7 @@ has_tool() {
     smtp) /usr/bin/python3 -c 'import aiosmtpd' 2>/dev/null ;;
     musl) have musl-gcc ;;
     xfs) have mkfs.xfs ;;
+    qemu) have qemu-system-x86_64 && [ -f "$TOOLS/kernel/vmlinuz" ] ;;
     ssh) have ssh && have sshd && have sudo ;;
     python) have python3 ;;
     debian) false ;; # bare-root.sh has its own cache
@@ -46,6 +47,21 @@ build_nextjs() {
     NEXT_TELEMETRY_DISABLED=1 node_modules/.bin/next build &&
     cp -r .next/static .next/standalone/.next/
 }
+
+# Unpacks Debian's cloud kernel, with only the modules for WireGuard and veth. The kernel comes last: has_tool looks for it.
+unpack_kernel() (
+  local package modules
+  package=$(apt-cache depends linux-image-cloud-amd64 | grep -om1 'linux-image-[0-9].*') || die "apt has no Debian kernel for amd64"
+  work=$(mktemp -d)
+  trap 'rm -rf "$work"' EXIT
+  cd "$work" && apt_get -o APT::Sandbox::User=root download "$package" && dpkg-deb -x ./*.deb . || die "could not get $package"
+  [ -d lib ] || ln -s usr/lib lib
+  modules=$(echo lib/modules/*)
+  "$(static_busybox)" depmod -b . "${modules##*/}" && rm -rf "$TOOLS/kernel" && mkdir "$TOOLS/kernel" &&
+    { echo modules.dep && grep -E '/(wireguard|veth)\.ko[.a-z]*:' "$modules/modules.dep"; } | tr -d : |
+    xargs printf "$modules/%s\n" | sort -u | xargs cp --parents -t "$TOOLS/kernel" &&
+    cp boot/vmlinuz-* "$TOOLS/kernel/vmlinuz"
+)
 
 install_tool() (
   need_root
@@ -78,6 +94,7 @@ install_tool() (
     cp-8) from_conda coreutils coreutils=8.31 && ln -sf "$TOOLS/coreutils/bin/cp" "$NATSWARM_BIN/cp-8" ;;
     bsdtar) from_apt libarchive-tools ;;
     xfs) from_apt xfsprogs ;;
+    qemu) from_apt qemu-system-x86 && unpack_kernel ;;
     python) from_apt python3 ;;
     ssh) with_no_service_start from_apt openssh-client openssh-server sudo ;;
     pebble | openssl | sqlite3 | strace | tcpdump | ufw) from_apt "$1" ;;

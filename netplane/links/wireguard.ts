@@ -48,13 +48,21 @@ export const newWireguardKeys = (): WireguardKeys => keysOf(randomBytes(32).toSt
 /** The prefix of an X25519 private key in PKCS #8 (RFC 8410). */
 const keyHead = Buffer.from('302e020100300506032b656e04220420', 'hex');
 
+/**
+ * Returns the key pair with the private key clamped (RFC 7748, 5), which does not change the public key. The kernel stores the clamped
+ * form. It would take any other for a new key at each `wg syncconf`, and end the sessions with all peers.
+ */
 export function keysOf(privateKey: string): WireguardKeys {
-  const der = Buffer.concat([keyHead, Buffer.from(privateKey, 'base64')]);
+  const scalar = Buffer.from(privateKey, 'base64');
+  scalar[0] = scalar.readUInt8(0) & 0b1111_1000;
+  scalar[31] = (scalar.readUInt8(31) & 0b0111_1111) | 0b0100_0000;
+  const der = Buffer.concat([keyHead, scalar]);
   const key = createPrivateKey({ key: der, format: 'der', type: 'pkcs8' });
-  const { d = '' } = key.export({ format: 'jwk' });
   const { x = '' } = createPublicKey(key).export({ format: 'jwk' });
-  const base64 = (text: string): string => Buffer.from(text, 'base64url').toString('base64');
-  return { privateKey: base64(d), publicKey: base64(x) };
+  return {
+    privateKey: scalar.toString('base64'),
+    publicKey: Buffer.from(x, 'base64url').toString('base64'),
+  };
 }
 
 /** A node's address within the tunnel, by its index on the mesh, in `tunnelSubnet`. */
