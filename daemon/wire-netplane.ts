@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeNetplane, StandInNetworks } from '../actors/agent/ports/networks.ts';
 import { linuxMachine } from '../netplane/linux.ts';
@@ -22,7 +22,7 @@ export interface NetplaneWiring {
   readonly networks: StandInNetworks;
   readonly nameServer: NameServer;
   readonly logger: Logger;
-  readonly files: Pick<NodeFiles, 'path'>;
+  readonly files: Pick<NodeFiles, 'path' | 'tunnelKeys'>;
 }
 
 /** This machine's part of the cluster's networks, by node ID: one for the life of the daemon. */
@@ -42,6 +42,10 @@ function newNetplane(
   const hadNetworks = existsSync(dir);
   const tables = new TableStore(new TableFiles(join(dir, 'tables')), nameServer);
   const report = actorLog(logger, { actor: 'netplane', node: nodeId });
+  // The key of an earlier release names no node. It is adopted only if the tables beside it have this one.
+  const earlierKey = join(dir, 'wireguard.key');
+  if (![...tables.all()].some((table) => table.get('node', nodeId)))
+    rmSync(earlierKey, { force: true });
   return createNetplane({
     nodeId,
     tables,
@@ -56,7 +60,7 @@ function newNetplane(
     ...nameServer.dirs,
     hadNetworks,
     newTunnel: (options) => new Tunnel({ ...options, run }),
-    keyFile: join(dir, 'wireguard.key'),
+    keyStore: files.tunnelKeys.storeOf(nodeId, earlierKey),
     report,
   });
 }

@@ -25,6 +25,7 @@ import {
   wrap,
 } from '../../pki/mod.ts';
 import { version as ownVersion } from '../version.ts';
+import { TunnelKeyFile } from './tunnel-key-file.ts';
 
 /** Keys that a manager needs before it can read the log. */
 export interface ManagerKeys {
@@ -39,6 +40,7 @@ type StoredKeys = (ManagerKeys | { readonly locked: string }) & { readonly versi
 const isWrapped = (stored: StoredKeys): stored is { readonly locked: string } => 'locked' in stored;
 const lockPurpose = 'manager keys';
 
+const tunnelKeyFile = 'wireguard.key';
 const startsFile = 'starts.json';
 const managerFiles = [
   'keys.json',
@@ -71,9 +73,11 @@ export class NodeFiles implements NodeDisk, AgentFiles {
   #isLockNew = false;
   /** The keys, while they could not be written in the form of the newest lock. */
   #unwritten: ManagerKeys | undefined;
+  readonly tunnelKeys: TunnelKeyFile;
 
   constructor(stateDir: string) {
     this.#dir = stateDir;
+    this.tunnelKeys = new TunnelKeyFile(this.path(tunnelKeyFile), this);
   }
 
   readonly certificates = {
@@ -155,7 +159,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     }
     this.#unlockKey = key;
     this.#lockVersion = stored.version ?? 0;
-    this.#sealCertificateKeys();
+    this.#sealPrivateKeys();
     return true;
   }
   /**
@@ -226,7 +230,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     this.#onPeers.add(listener);
     return () => this.#onPeers.delete(listener);
   }
-  /** Applies the cluster's unlock key: first to the keys, then to the certificate's key, which one of them encrypts. */
+  /** Applies the cluster's unlock key: first to the keys, then to the certificate's and the tunnel's keys, which one of them encrypts. */
   writeKeys(keys: ManagerKeys): void {
     // before the lock: after a crash in between it begins again
     if (this.#isLockNew) this.#drawPendingKey(keys.dataKey);
@@ -238,7 +242,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
         ? { ...keys, ...(version > 0 && { version }) }
         : { locked: wrapKeys(keys, this.#unlockKey), version };
     this.#write('keys.json', stored);
-    this.#sealCertificateKeys();
+    this.#sealPrivateKeys();
   }
   /** No rename replaces both key and certificate, so they are first written to one file, and the next start completes it. */
   writeCertificates(pems: Certificates): void {
@@ -284,13 +288,14 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     writeFileAtomic.sync(file, this.#storedKey(key, dataKey), { mode: 0o600 });
     return key;
   }
-  #sealCertificateKeys(): void {
+  #sealPrivateKeys(): void {
     for (const file of [this.certificates.key(), this.certificates.pendingKey()]) {
       if (!existsSync(file)) continue;
       const isSealed = isSealedPem(readFileSync(file, 'utf8'));
       if (isSealed === (this.#unlockKey !== undefined)) continue;
       writeFileAtomic.sync(file, this.#storedKey(this.#openKey(file)), { mode: 0o600 });
     }
+    this.tunnelKeys.setLocked(this.locks());
   }
 
   #placeCertificates(pems: Certificates): void {
@@ -330,6 +335,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
       'renewal.json',
       'epoch.json',
       'ports.json',
+      tunnelKeyFile,
     ])
       rmSync(this.path(name), { recursive: true, force: true });
     this.#unlockKey = undefined;
@@ -341,6 +347,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
   /** Removes the files of a manager; the node stays in the swarm. Workers do not lock. */
   wipeManager(): void {
     const key = this.certificate('key');
+    this.tunnelKeys.setLocked(false);
     this.#unlockKey = undefined;
     this.#lockVersion = 0;
     this.#unwritten = undefined;

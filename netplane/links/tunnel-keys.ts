@@ -1,26 +1,38 @@
-import { readFile, rm, stat, writeFile } from 'node:fs/promises';
-import { ifMissing } from '../../lib/missing.ts';
+import type { Problems } from '../problems.ts';
 import { keysOf, newWireguardKeys, type WireguardKeys } from './wireguard.ts';
 
+/** A node's private keys, base64. */
+export interface StoredTunnelKeys {
+  readonly used: string;
+  /** Announced to the cluster, and used as soon as other nodes expect it. */
+  readonly next?: string;
+  /** When the newest key is replaced, ms since 1970. */
+  readonly renewAt: number;
+}
+
+/** Keeps a node's keys over reboots, because a peer whose daemon is stopped or locked cannot learn a new one. */
+export interface TunnelKeyStore {
+  /** Returns undefined if the node has no usable keys. */
+  read(): StoredTunnelKeys | undefined;
+  write(keys: StoredTunnelKeys): void;
+  remove(): void;
+}
+
 export interface TunnelKeysOptions {
-  /** File of this node's private key until the machine restarts, never on a disk. */
-  readonly keyFile: string;
+  readonly keyStore: TunnelKeyStore;
+  readonly problems: Problems;
 }
 
 /** Lifetime of a key, ms. WireGuard derives session keys from it, which change every two minutes. */
-const keyLifeMs = 30 * 24 * 3_600_000;
+export const keyLifeMs = 30 * 24 * 3_600_000;
 
-interface OwnKeys {
-  readonly used: WireguardKeys;
-  /** Announced to the cluster, and used as soon as other nodes expect it. */
-  readonly next: WireguardKeys | undefined;
-}
-
-/** Keeps and renews this node's keys for the tunnel. A machine without WireGuard has none. */
+/** Generates and renews this node's keys for the tunnel. A machine without WireGuard has none. */
 export class TunnelKeys {
   readonly #options: TunnelKeysOptions;
   readonly #findObstacle: () => Promise<string | undefined>;
-  #keys: Promise<OwnKeys | undefined> | undefined;
+  #probe: Promise<string | undefined> | undefined;
+  /** The first keys while they cannot be stored. A full disk must not cut the node off. */
+  #unsaved: StoredTunnelKeys | undefined;
   /** Why there are no keys. */
   obstacle: string | undefined;
 
@@ -31,61 +43,63 @@ export class TunnelKeys {
 
   /** The public key to announce. */
   async newest(): Promise<string | undefined> {
-    let keys = await this.#ownKeys();
-    if (keys === undefined) return undefined;
-    const mtimeMs = await stat(this.#options.keyFile).then(
-      (file) => file.mtimeMs,
-      () => undefined,
-    );
-    // the file was removed
-    if (mtimeMs === undefined) await this.#write(keys);
-    else if (keys.next === undefined && Date.now() - mtimeMs > keyLifeMs)
-      keys = await this.#write({ used: keys.used, next: newWireguardKeys() });
-    return (keys.next ?? keys.used).publicKey;
+    if (!(await this.#hasWireguard())) return undefined;
+    let keys = this.#load();
+    if (keys.next === undefined && Date.now() >= keys.renewAt) {
+      const next = newWireguardKeys().privateKey;
+      const renewed = { used: keys.used, next, renewAt: Date.now() + keyLifeMs };
+      if (this.#save(renewed)) keys = renewed;
+    }
+    return keysOf(keys.next ?? keys.used).publicKey;
   }
 
   /** Makes the next call look for WireGuard again. */
   retry(): void {
-    this.#keys = undefined;
+    this.#probe = undefined;
   }
 
-  async remove(): Promise<void> {
-    this.#keys = undefined;
-    await rm(this.#options.keyFile, { force: true });
+  remove(): void {
+    this.#unsaved = undefined;
+    this.#options.keyStore.remove();
   }
 
   /** The keys that other nodes expect. */
   async knownAs(publicKey: string | undefined): Promise<WireguardKeys | undefined> {
-    const keys = await this.#ownKeys();
-    if (keys?.next === undefined || keys.next.publicKey !== publicKey) return keys?.used;
-    return (await this.#write({ used: keys.next, next: undefined })).used;
+    if (!(await this.#hasWireguard())) return undefined;
+    const { used, next, renewAt } = this.#load();
+    if (next === undefined || keysOf(next).publicKey !== publicKey) return keysOf(used);
+    this.#save({ used: next, renewAt });
+    return keysOf(next);
   }
 
-  async #ownKeys(): Promise<OwnKeys | undefined> {
-    this.#keys ??= this.#readKeys();
-    try {
-      return await this.#keys;
-    } catch (error) {
-      // the next call tries again
-      this.#keys = undefined;
+  async #hasWireguard(): Promise<boolean> {
+    this.#probe ??= this.#findObstacle().catch((error: unknown) => {
+      this.retry();
       throw error;
-    }
+    });
+    this.obstacle = await this.#probe;
+    return this.obstacle === undefined;
   }
 
-  async #readKeys(): Promise<OwnKeys | undefined> {
-    this.obstacle = await this.#findObstacle();
-    if (this.obstacle !== undefined) return undefined;
-    const { keyFile } = this.#options;
-    const known = await readFile(keyFile, 'utf8').catch(ifMissing(undefined));
-    if (known === undefined) return this.#write({ used: newWireguardKeys(), next: undefined });
-    const [used = '', next] = known.split('\n');
-    return { used: keysOf(used), next: next === undefined ? undefined : keysOf(next) };
-  }
-
-  async #write(keys: OwnKeys): Promise<OwnKeys> {
-    const lines = [keys.used, keys.next].flatMap((each) => each?.privateKey ?? []);
-    await writeFile(this.#options.keyFile, lines.join('\n'), { mode: 0o600 });
-    this.#keys = Promise.resolve(keys);
+  /** Reads the store each time, because locking a manager makes its keys due for renewal. */
+  #load(): StoredTunnelKeys {
+    const stored = this.#options.keyStore.read();
+    const keys = stored ??
+      this.#unsaved ?? { used: newWireguardKeys().privateKey, renewAt: Date.now() + keyLifeMs };
+    this.#unsaved = stored !== undefined || this.#save(keys) ? undefined : keys;
     return keys;
+  }
+
+  /** Returns whether the keys were stored. After a failure, the next call of `newest` or `knownAs` tries again. */
+  #save(keys: StoredTunnelKeys): boolean {
+    const { keyStore, problems } = this.#options;
+    try {
+      keyStore.write(keys);
+    } catch (error) {
+      problems.report('key file', error);
+      return false;
+    }
+    problems.resolve('key file');
+    return true;
   }
 }

@@ -29,8 +29,8 @@ export interface TunnelOptions {
 }
 
 /**
- * Ubuntu's AppArmor profile lets `wg` read only files below /etc/wireguard, and the private key must not reach a disk. So the
- * settings are written to a tmpfs at that path, which only this process sees.
+ * Ubuntu's AppArmor profile lets `wg` read only files below /etc/wireguard, and the private key must not reach a disk in the
+ * clear. So the settings are written to a tmpfs at that path, which only this process sees.
  */
 const configureScript = `
 dir=/etc/wireguard

@@ -1,8 +1,8 @@
 // What an intruder may pass for: the nodes, the names and the network of a cluster.
 
-import { keysOf } from '../../netplane/links/wireguard.ts';
 import { WEB_1 } from '../support/engine.ts';
 import type { Host } from '../support/hosts.ts';
+import { on } from '../support/network-hosts.ts';
 import { nodeIdOf } from '../support/swarm-hosts.ts';
 
 /** The service whose containers must run on, and where it is found. */
@@ -37,9 +37,9 @@ export async function settle(own: readonly Host[], replicas: number): Promise<re
   await manager.mustDocker('network', 'create', ...network);
   const create = (name: string, ...args: string[]): Promise<string> =>
     manager.mustDocker('service', 'create', '--quiet', `--name=${name}`, ...args, WEB_1);
-  const on = `--network=name=${fabric},alias=${watchedAlias}`;
+  const attachment = `--network=name=${fabric},alias=${watchedAlias}`;
   // its node is chosen by what the others report of their load
-  await create(watched, `--replicas=${replicas}`, '--label=natswarm.placement=use', on);
+  await create(watched, `--replicas=${replicas}`, '--label=natswarm.placement=use', attachment);
   const { name, ip } = own.at(-1) as Host;
   const [byHostname, byAddress] = pinned;
   await create(byHostname, '--mode=global', `--constraint=node.hostname==${name}`);
@@ -52,7 +52,6 @@ export async function settle(own: readonly Host[], replicas: number): Promise<re
 }
 
 async function otherOf(host: Host, scaledId: string): Promise<Other> {
-  const { stdout } = await host.exec(['head', '-n1', '/run/natswarm/network/wireguard.key']);
-  const { publicKey: wireguardKey } = keysOf(stdout.trim());
+  const wireguardKey = await on(host, 'wg show nsw0 public-key');
   return { id: await nodeIdOf(host), hostname: host.name, addr: host.ip, wireguardKey, scaledId };
 }

@@ -11,7 +11,7 @@ import { TableFiles } from '../../../netplane/tables/table-files.ts';
 import { TableStore } from '../../../netplane/tables/tables.ts';
 import { settle } from '../../support/settle.ts';
 import { aNetworkRow } from '../domain/network/state.ts';
-import { Host } from './host.ts';
+import { Host, keysInMemory } from './host.ts';
 
 let dir: string;
 beforeEach(() => {
@@ -43,7 +43,7 @@ const planeOn = (host: Host): NodeNetplane =>
     newTunnel: () => {
       throw new Error('nothing is encrypted here');
     },
-    keyFile: join(dir, 'key'),
+    keyStore: keysInMemory(),
     report: () => undefined,
   });
 

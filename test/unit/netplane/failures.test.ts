@@ -9,7 +9,7 @@ import { createNetplane } from '../../../netplane/netplane.ts';
 import { TableFiles } from '../../../netplane/tables/table-files.ts';
 import { TableStore } from '../../../netplane/tables/tables.ts';
 import { aNetworkRow } from '../domain/network/state.ts';
-import { Host } from './host.ts';
+import { Host, keysInMemory } from './host.ts';
 
 let dir: string;
 beforeEach(() => {
@@ -86,7 +86,7 @@ test.each(['machine', 'engine', 'dns', 'tunnel'] as const)(
       ipInTask: () => Promise.resolve(undefined),
       hadNetworks: true,
       newTunnel: () => as('tunnel', tunnel),
-      keyFile: join(dir, 'key'),
+      keyStore: keysInMemory(),
       report: (event, fields) => {
         const { of } = fields as { readonly of: string };
         if (event === 'network_trouble') problems.add(of);

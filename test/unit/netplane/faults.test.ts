@@ -18,7 +18,7 @@ import { VirtualClock } from '../../../simulation/virtual-clock.ts';
 import { settle } from '../../support/settle.ts';
 import { range } from '../../support/tier.ts';
 import { aNetworkRow } from '../domain/network/state.ts';
-import { Host } from './host.ts';
+import { Host, keysInMemory } from './host.ts';
 
 let dir: string;
 let host: Host;
@@ -65,7 +65,7 @@ beforeEach(() => {
       resetEndpoint: async ({ endpoint }) => void resets.push(endpoint),
       close: done,
     }),
-    keyFile: join(dir, 'key'),
+    keyStore: keysInMemory(),
     report: () => undefined,
   });
 });

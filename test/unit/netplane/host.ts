@@ -1,5 +1,15 @@
 import type { StandInNetwork, StandInNetworks } from '../../../actors/agent/ports/networks.ts';
+import type { StoredTunnelKeys, TunnelKeyStore } from '../../../netplane/links/tunnel-keys.ts';
 import type { Machine, NetworkDevice } from '../../../netplane/ports.ts';
+
+export function keysInMemory(): TunnelKeyStore {
+  let stored: StoredTunnelKeys | undefined;
+  return {
+    read: () => stored,
+    write: (keys) => void (stored = keys),
+    remove: () => void (stored = undefined),
+  };
+}
 
 /** An engine and a machine with as much of networks as is looked at here. */
 export class Host {

@@ -10,6 +10,7 @@ import type { Machine } from '../../../netplane/ports.ts';
 import { TableFiles } from '../../../netplane/tables/table-files.ts';
 import { TableStore } from '../../../netplane/tables/tables.ts';
 import { aNetworkRow } from '../domain/network/state.ts';
+import { keysInMemory } from './host.ts';
 
 let dir: string;
 beforeEach(() => {
@@ -37,7 +38,7 @@ test('the file of a container that cannot be removed is reported', async () => {
       ipInTask: () => Promise.resolve(undefined),
       hadNetworks: false,
       newTunnel: never,
-      keyFile: '',
+      keyStore: keysInMemory(),
       report: (event) => resolve(event),
     });
     plane.detach('t1');

@@ -1,7 +1,4 @@
-import { mkdtempSync, rmSync, utimesSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { expect, test } from '@jest/globals';
 import type { NodeRow } from '../../../../domain/model/network-rows.ts';
 import { type EncryptedWay, Encryption } from '../../../../netplane/links/encryption.ts';
 import { DeviceNames } from '../../../../netplane/links/names.ts';
@@ -9,13 +6,7 @@ import { Presence } from '../../../../netplane/presence.ts';
 import { Problems } from '../../../../netplane/problems.ts';
 import { Table } from '../../../../netplane/tables/tables.ts';
 import { aNetworkRow } from '../../domain/network/state.ts';
-import { Host } from '../host.ts';
-
-let dir: string;
-beforeEach(() => {
-  dir = mkdtempSync(join(tmpdir(), 'encryption-'));
-});
-afterEach(() => rmSync(dir, { recursive: true }));
+import { Host, keysInMemory } from '../host.ts';
 
 /** A node with one encrypted network, and the keys that its tunnel was opened with. */
 function build() {
@@ -29,6 +20,7 @@ function build() {
     resetEndpoint: () => Promise.resolve(),
     close: () => Promise.resolve(),
   };
+  const keyStore = keysInMemory();
   const table = new Table('net');
   const encryption = (): Encryption =>
     new Encryption({
@@ -39,7 +31,7 @@ function build() {
       presences: new Map([['net', new Presence(table)]]),
       problems: new Problems(() => undefined),
       newTunnel: () => tunnel,
-      keyFile: join(dir, 'key'),
+      keyStore,
     });
   const tell = (wireguardKey = '', others: readonly NodeRow[] = []): void => {
     const mesh = { index: 1, address: '10.0.0.1' };
@@ -47,18 +39,18 @@ function build() {
     const network = aNetworkRow({ isEncrypted: true });
     table.apply({ networkId: 'net', isWhole: true, put: [network, node, ...others], remove: [] });
   };
-  return { opened, led, encryption, tell };
+  return { opened, led, encryption, tell, keyStore };
 }
 
 test('an old key is used until the cluster knows the next one, also over a restart', async () => {
-  const { opened, encryption, tell } = build();
+  const { opened, encryption, tell, keyStore } = build();
   const first = encryption();
   const old = await first.publicKey();
   tell(old);
   expect(await first.update()).toBeUndefined();
   expect(await first.publicKey()).toBe(old);
 
-  utimesSync(join(dir, 'key'), 0, 0);
+  keyStore.write({ used: keyStore.read()?.used ?? '', renewAt: Date.now() });
   const next = await first.publicKey();
   expect(next).not.toBe(old);
   const restarted = encryption();
