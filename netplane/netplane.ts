@@ -60,8 +60,7 @@ export interface NetplaneOptions extends ResolvDirs {
   /** Whether an earlier daemon had networks here since the machine's start. */
   readonly hadNetworks: boolean;
   readonly newTunnel: EncryptionOptions['newTunnel'];
-  /** File of this node's private key for encrypted networks. */
-  readonly keyFile: string;
+  readonly keyStore: EncryptionOptions['keyStore'];
   readonly report: Report;
   /** Prefix of device names, two characters. */
   readonly devicePrefix?: string;
@@ -118,8 +117,8 @@ class Plane implements NodeNetplane {
       hostPorts: this.#hostPorts,
       localBridges: () => this.#devices.localBridges,
     });
-    const { networks, dns, newTunnel, keyFile, tables } = options;
-    this.#encryption = new Encryption({ ...common, newTunnel, keyFile, tables });
+    const { networks, dns, newTunnel, keyStore, tables } = options;
+    this.#encryption = new Encryption({ ...common, newTunnel, keyStore, tables });
     this.#probes = new PathProbes({ ...common, encryption: this.#encryption });
     this.#replyRoutes = new ReplyRoutes({ ...options, ...common });
     const onGone = (presence: Presence): void => this.#drop(presence);

@@ -132,7 +132,7 @@ export class Encryption {
   /** Removes the key: the node gets a new identity when it joins again. */
   async forget(): Promise<void> {
     await this.close();
-    await this.#keys.remove();
+    this.#keys.remove();
   }
 
   async close(): Promise<void> {

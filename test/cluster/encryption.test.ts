@@ -147,7 +147,7 @@ test('traffic stays encrypted through swarm update, key rotations, a forced new 
     await docker('swarm ca --rotate --quiet');
     const keyOfTwo = (): Promise<string> => on(two, 'wg show nsw0 public-key');
     const oldKey = await keyOfTwo();
-    await on(two, `touch -d '40 days ago' ${two.daemon.runDir}/network/wireguard.key`);
+    await on(two, `sed -i 's/"renewAt":[0-9]*/"renewAt":0/' ${two.daemon.stateDir}/wireguard.key`);
     await until(async () => (await keyOfTwo()) !== oldKey, 30_000, 'a new WireGuard key');
     await swarm.untilReachable();
     await docker(`swarm init --force-new-cluster --advertise-addr=${one.ip}`);
