@@ -171,11 +171,27 @@ async function firewalls(): Promise<Finding> {
   return { ...check, verdict: 'warning', said, todo };
 }
 
+/** An open tunnel stays with wireguard-go even if the kernel has got its module since. */
+function usesKernelWireguard(): Promise<boolean> {
+  const found =
+    names.tunnel in networkInterfaces()
+      ? run(['ip', '-details', 'link', 'show', 'dev', names.tunnel]).then((shown) =>
+          shown.includes(' wireguard '),
+        )
+      : run([...apart, 'ip', 'link', 'add', 'dev', 'probe', 'type', 'wireguard']).then(() => true);
+  return found.catch(() => false);
+}
+
 async function encryption(): Promise<Finding> {
   const check = { id: 'encrypted-networks', of: 'encrypted networks' };
   const tunnel = new Tunnel({ device: 'none', port: 0, linkMtu: 0, run });
   const obstacle = await tunnel.obstacle();
-  if (obstacle === undefined) return { ...check, verdict: 'ok', said: 'WireGuard is available' };
+  if (obstacle === undefined) {
+    const said = (await usesKernelWireguard())
+      ? 'this node uses the kernel’s WireGuard'
+      : 'this node uses wireguard-go, which is much slower than the kernel’s WireGuard';
+    return { ...check, verdict: 'ok', said };
+  }
   if (process.getuid?.() !== 0) return unchecked(check.id, check.of)('permission denied');
   const todo =
     'install wireguard-tools, and wireguard-go, which needs /dev/net/tun, if the kernel has no WireGuard; if permission is denied, look for apparmor="DENIED" in the kernel log. Then restart natswarm';
