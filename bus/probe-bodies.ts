@@ -57,7 +57,6 @@ export const tunnelReportFrom = reader(
     error: v.exactOptional(cutLine(limits.statusTextLengthMax)),
     unreachable: nodeIds,
     isOutputBlocked: flag,
-    uplinkMtu: v.exactOptional(count),
   }),
 );
 

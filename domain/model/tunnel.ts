@@ -10,8 +10,6 @@ export interface TunnelReport {
   readonly unreachable: readonly string[];
   /** Its own firewall refuses to send packets into the tunnel. Absent before 0.6. */
   readonly isOutputBlocked?: boolean;
-  /** The MTU of the interface that carries the tunnel. Absent before 0.6. */
-  readonly uplinkMtu?: number;
 }
 
 /** Something that keeps a node, or a pair of nodes, from encrypting traffic. */

@@ -4,14 +4,12 @@ import type { StandInNetworks } from '../../actors/agent/ports/networks.ts';
 import { subnetsOf } from '../../domain/model/network.ts';
 import { ipv4Block, ipv4Number, isIn } from '../../domain/ipv4.ts';
 import { heldDns } from '../../domain/network/container-dns.ts';
-import { mtuMin, tunnelOverheadBytes } from '../../domain/network/encryption.ts';
 import { sealedPort } from '../../domain/network/swarm-ports.ts';
 import { Rounds } from '../../lib/async.ts';
 import type { Encryption } from './encryption.ts';
 import { isLocalBridge } from './names.ts';
 import {
   type LocalOverlay,
-  mtuOver,
   type ObservedNetworks,
   overlayOf,
   type OverlayStep,
@@ -19,7 +17,7 @@ import {
 } from './overlay.ts';
 import type { DnsListener, Firewall, Opening, PortMtu } from '../ports.ts';
 import { checkIpv6 } from './ipv6.ts';
-import { portsToResize } from './mtu.ts';
+import { containerMtu, portsToResize } from './mtu.ts';
 import { isNeeded, type PlaneParts, type Presence } from '../presence.ts';
 import { todoFor } from '../problems.ts';
 import { routingMarks, ruleLines } from './routing.ts';
@@ -396,17 +394,13 @@ export class Devices {
     const { self, names, machine } = this.#options;
     return here.flatMap((presence) => {
       const { table } = presence;
-      const isEncrypted = table.network?.isEncrypted === true;
+      const { network } = table;
+      if (network === undefined) return [];
       const addr = underlayAddress(table.get('node', self)?.addr ?? '') ?? '';
       const card = machine.uplink(addr);
-      const isOverIpv6 = isIPv6(addr) && !isEncrypted;
-      const hasIpv6 = presence.hasIpv6 || table.network?.overlay.ipv6 !== undefined;
-      // Below its minimum, devices lose IPv6 for good. Fragments are the lesser harm, and they always pass the tunnel.
-      const keepsIpv6 = hasIpv6 && (isEncrypted || links.has(names.bridge(presence.id)));
-      const pathMtu =
-        mtuOver(links.get(card ?? ''), isOverIpv6 ? 'ipv6' : 'ipv4') -
-        (isEncrypted ? tunnelOverheadBytes : 0);
-      const mtu = keepsIpv6 ? Math.max(mtuMin.ipv6, pathMtu) : pathMtu;
+      const isOverIpv6 = isIPv6(addr) && !network.isEncrypted;
+      const hasIpv6 = presence.hasIpv6 || network.overlay.ipv6 !== undefined;
+      const mtu = containerMtu(network, links.get(card ?? ''), { hasIpv6, isOverIpv6 });
       const any = isOverIpv6 ? '::' : undefined;
       const overlay = overlayOf(presence, self, names, mtu, card === undefined ? any : addr);
       return overlay === undefined ? [] : [[presence, overlay] as const];

@@ -1,21 +1,15 @@
 import { EngineError } from '../../actors/agent/ports/executor.ts';
 import type { StandInNetwork } from '../../actors/agent/ports/networks.ts';
 import { blocksOverlap, ipBlock } from '../../domain/ip.ts';
-import { mtuMin } from '../../domain/network/encryption.ts';
 import type { Way } from '../ports.ts';
 
 /**
  * Throws if this machine cannot have the network's IPv6 subnet: its route is in the main table, where it must not hide others.
  * @param ways this machine's routes
  */
-export function checkIpv6({ name, ipv6, bridge, mtu }: StandInNetwork, ways: readonly Way[]): void {
+export function checkIpv6({ name, ipv6, bridge }: StandInNetwork, ways: readonly Way[]): void {
   const own = ipBlock(ipv6?.subnet ?? '');
   if (ipv6 === undefined || own === undefined) return;
-  if (mtu < mtuMin.ipv6)
-    throw new EngineError(
-      `network ${name} has IPv6, which requires an MTU of ${mtuMin.ipv6}, but this node's interface allows only ${mtu}`,
-      false,
-    );
   const other = ways.find(({ to, device }) => {
     const range = ipBlock(to.includes('/') ? to : `${to}/128`);
     return device !== bridge && range !== undefined && blocksOverlap(range, own);

@@ -1,10 +1,46 @@
 import { readFile, readlink } from 'node:fs/promises';
 import { ipv4Block, ipv4Number, isIn } from '../../domain/ipv4.ts';
+import type { NetworkRow } from '../../domain/model/network-rows.ts';
+import { mtuMin, tunnelOverheadBytes, vxlanOverheadBytes } from '../../domain/network/encryption.ts';
 import { Queue } from '../../lib/async.ts';
 import { launchersMax } from '../launcher.ts';
 import type { NetworkDevice, PortMtu } from '../ports.ts';
 import type { RunProgram } from '../run.ts';
 import type { LocalOverlay } from './overlay.ts';
+
+/** The MTU that is assumed for the path between nodes. Interfaces with jumbo frames often lead to paths without them. */
+export const ethernetMtu = 1_500;
+
+const encryptedOverheadBytes = vxlanOverheadBytes.ipv4 + tunnelOverheadBytes;
+
+type SizedNetwork = Pick<NetworkRow, 'mtu' | 'isEncrypted'>;
+type Uplink = Pick<NetworkDevice, 'mtu'> | undefined;
+
+/**
+ * Returns the MTU of the path below the tunnel. It exceeds Ethernet's only for a network whose explicit MTU needs that, because
+ * WireGuard pads packets up to its device's MTU, which would make full ones too large for an ordinary path.
+ */
+export function mtuBelowTunnel(uplink: Uplink, networks: readonly SizedNetwork[]): number {
+  const needed = networks.map(({ mtu = 0, isEncrypted }) =>
+    isEncrypted ? mtu + encryptedOverheadBytes : 0,
+  );
+  return Math.min(uplink?.mtu ?? ethernetMtu, Math.max(ethernetMtu, ...needed));
+}
+
+/** Returns the MTU of a network's containers: the explicit one, or the largest that reaches another node in one piece. */
+export function containerMtu(
+  network: SizedNetwork,
+  uplink: Uplink,
+  { hasIpv6, isOverIpv6 }: { readonly hasIpv6: boolean; readonly isOverIpv6: boolean },
+): number {
+  if (!network.isEncrypted && network.mtu !== undefined) return network.mtu;
+  const fitting = network.isEncrypted
+    ? mtuBelowTunnel(uplink, [network]) - encryptedOverheadBytes
+    : Math.min(uplink?.mtu ?? ethernetMtu, ethernetMtu) -
+      vxlanOverheadBytes[isOverIpv6 ? 'ipv6' : 'ipv4'];
+  // below its minimum, devices lose IPv6 for good, so larger packets are sent in fragments
+  return Math.min(network.mtu ?? Infinity, Math.max(fitting, hasIpv6 ? mtuMin.ipv6 : 0));
+}
 
 /*
  * The engine gives each container the MTU with which its network was created. That is wrong after the uplink's MTU has changed, and

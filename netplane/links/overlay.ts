@@ -3,7 +3,6 @@ import type { StandInNetwork } from '../../actors/agent/ports/networks.ts';
 import { addressText } from '../../domain/address.ts';
 import { subnetsOf } from '../../domain/model/network.ts';
 import { ipv6Of } from '../../domain/network/dual-stack.ts';
-import { vxlanOverheadBytes } from '../../domain/network/encryption.ts';
 import type { DeviceNames } from './names.ts';
 import type { Firewall, NetworkDevice, Opening, Routing } from '../ports.ts';
 import type { Presence } from '../presence.ts';
@@ -49,12 +48,6 @@ export type OverlayStep =
   /** Marks connections that containers began before natswarm's rules existed. */
   | { readonly do: 'adopt'; readonly subnet: string };
 
-export const mtuMax = 1_500;
-
-/** The largest packet of a container that reaches another node in one piece. Larger ones would be lost. */
-export const mtuOver = (uplink: NetworkDevice | undefined, family: 'ipv4' | 'ipv6'): number =>
-  Math.min(uplink?.mtu ?? mtuMax, mtuMax) - vxlanOverheadBytes[family];
-
 /** Undefined while this node's address on the network is unknown. */
 export function overlayOf(
   presence: Pick<Presence, 'id' | 'table' | 'subnet'>,
@@ -84,8 +77,7 @@ export function overlayOf(
     vni: overlay.vni,
     port: isEncrypted ? sealedPort : dataPort,
     local: isEncrypted ? undefined : local,
-    // the tunnel carries no larger packets
-    mtu: isEncrypted ? Math.min(network.mtu ?? mtu, mtu) : (network.mtu ?? mtu),
+    mtu,
     isInternal,
     isAttachable,
     isIngress,

@@ -56,6 +56,7 @@ test('a node without WireGuard gets no proxy, even as its only node, until encry
 test.each([
   [{ Options: {} }, undefined],
   [{ Options: { [mtuOption]: '1400' } }, 1_320],
+  [{ Options: { [mtuOption]: '8950' } }, 8_870],
   [{ Options: { [mtuOption]: '1300' }, EnableIPv6: true }, 1_280],
   [{ Options: { [mtuOption]: '1300', encrypted: '' } }, 1_300],
 ] as const)('in an encrypted swarm, the network %j has the MTU %s', (spec, mtu) => {
@@ -114,23 +115,6 @@ test('a node that "node add" has left paused becomes a problem, unlike one that 
   expect(names()).toEqual(['n2']);
   world.node('n2', { spec: { Availability: 'active' } });
   expect(names()).toEqual([]);
-});
-
-test('a small uplink is an obstacle only with an IPv6 network that would enter the tunnel', () => {
-  const world = withProxy();
-  const messages = (uplinkMtu: number): readonly string[] =>
-    probeProblems(world.store, new Map([['n1', { unreachable: [], uplinkMtu }]])).map(
-      ({ Message }) => Message,
-    );
-  const create = (Name: string, Options = {}): unknown =>
-    world.send('network.create', { spec: { Name, Driver: 'overlay', EnableIPv6: true, Options } });
-  create('private', { encrypted: '' });
-  expect(messages(1_400)).toEqual([]);
-  create('six');
-  expect(messages(1_410)).toEqual([]);
-  expect(messages(1_409)).toEqual([
-    'n1 has an MTU of 1409, which is too small for IPv6 on network six',
-  ]);
 });
 
 test('a node that blocks its own output is named in place of its paths', () => {

@@ -13,10 +13,7 @@ const network: StandInNetwork = {
   isInternal: false,
   isAttachable: false,
 };
-const check =
-  (to: string, more: Partial<StandInNetwork> = {}) =>
-  () =>
-    checkIpv6({ ...network, ...more }, [{ to, device: 'eth0' }]);
+const check = (to: string) => () => checkIpv6(network, [{ to, device: 'eth0' }]);
 
 test.each(['fd00:1::/64', 'fd00::/16', 'fd00:1::7', 'fd00:1:0:0:1::/80'])(
   'a subnet behind which the node has %s is refused',
@@ -27,11 +24,8 @@ test.each(['fd00:1::/64', 'fd00::/16', 'fd00:1::7', 'fd00:1:0:0:1::/80'])(
   },
 );
 
-test('a subnet that is nowhere else is accepted, if its packets fit', () => {
+test('a subnet that is nowhere else is accepted', () => {
   for (const to of ['fd00:2::/64', 'fe80::/64', 'nonsense']) expect(check(to)).not.toThrow();
   const own = [{ to: 'fd00:1::/64', device: 'ns-net' }];
   expect(() => checkIpv6(network, own)).not.toThrow();
-  expect(check('fe80::/64', { mtu: 1_279 })).toThrow(
-    "requires an MTU of 1280, but this node's interface allows only 1279",
-  );
 });
