@@ -11,7 +11,7 @@ import type { Traffic } from './traffic.ts';
 
 export interface TunnelParts extends Pick<PlaneParts, 'self' | 'machine' | 'presences'> {
   readonly tables: Pick<TableStore, 'all' | 'nodes'>;
-  readonly encryption: Pick<Encryption, 'hold' | 'error' | 'uplinkMtu'>;
+  readonly encryption: Pick<Encryption, 'hold' | 'error'>;
   readonly devices: Pick<Devices, 'check' | 'repair' | 'hasWrongMtus'>;
   readonly traffic: Pick<Traffic, 'direct'>;
 }
@@ -48,11 +48,9 @@ export async function probePeers(
   const results = await Promise.all(
     peerIds.map((id) => sleep(id < self ? staggerMs : 0, id).then(probe)),
   );
-  const { uplinkMtu } = encryption;
   return {
     unreachable: peerIds.filter((_, i) => results[i] !== 'answered'),
     ...(results.includes('blocked') && { isOutputBlocked: true }),
-    ...(uplinkMtu !== undefined && { uplinkMtu }),
   };
 }
 

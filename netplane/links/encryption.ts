@@ -3,7 +3,7 @@ import { joinHostPort } from '../../domain/endpoint.ts';
 import type { NodeRow } from '../../domain/model/network-rows.ts';
 import { guardTunnel, unguardTunnel } from '../firewall/tunnel-guard.ts';
 import type { Table, TableStore } from '../tables/tables.ts';
-import { mtuMax } from './overlay.ts';
+import { ethernetMtu, mtuBelowTunnel } from './mtu.ts';
 import type { Machine } from '../ports.ts';
 import type { PlaneParts } from '../presence.ts';
 import { TunnelKeys, type TunnelKeysOptions } from './tunnel-keys.ts';
@@ -59,17 +59,12 @@ export class Encryption {
 
   constructor(options: EncryptionOptions) {
     this.#options = options;
-    this.#keys = new TunnelKeys(options, () => this.#tunnelOver(mtuMax).obstacle());
+    this.#keys = new TunnelKeys(options, () => this.#tunnelOver(ethernetMtu).obstacle());
   }
 
   /** Whether `update` has anything to do. */
   get isInUse(): boolean {
     return this.#wasOpened || this.#tables().length > 0;
-  }
-
-  /** The MTU of the interface below the tunnel; undefined until it was opened. */
-  get uplinkMtu(): number | undefined {
-    return this.#linkMtu;
   }
 
   /**
@@ -144,7 +139,7 @@ export class Encryption {
   }
 
   async #closeDevice(): Promise<void> {
-    if (this.#told !== closed) await (this.#tunnel ?? this.#tunnelOver(mtuMax)).close();
+    if (this.#told !== closed) await (this.#tunnel ?? this.#tunnelOver(ethernetMtu)).close();
     this.#tunnel = undefined;
     this.#told = closed;
   }
@@ -206,9 +201,10 @@ export class Encryption {
   }
 
   async #mtuOfLink(addr: string): Promise<number> {
-    const { machine } = this.#options;
+    const { machine, presences } = this.#options;
     const uplink = (await machine.links()).get(machine.uplink(addr) ?? '');
-    return Math.min(uplink?.mtu ?? mtuMax, mtuMax);
+    const networks = [...presences.values()].flatMap(({ table }) => table.network ?? []);
+    return mtuBelowTunnel(uplink, networks);
   }
 
   #tunnelOver(linkMtu: number): EncryptedWay {
