@@ -48,7 +48,14 @@ export const todoFor = (reason: string): string | undefined =>
   advice.find(([words]) => words.test(reason))?.[1];
 
 /** Problems that no check can end. */
-const lasting = new Set(['clients', 'connections', 'encryption key', 'key file', 'probes', 'tunnel output']);
+const lasting = new Set([
+  'clients',
+  'connections',
+  'encryption key',
+  'key file',
+  'probes',
+  'tunnel output',
+]);
 
 /** How long a failure must last before the swarm is told, ms. */
 const failingMs = shortenedInTests(60_000);

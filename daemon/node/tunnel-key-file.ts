@@ -41,7 +41,8 @@ export class TunnelKeyFile {
    */
   storeOf(nodeId: string, runFile: string): TunnelKeyStore {
     const write = (keys: StoredTunnelKeys): void => {
-      if (this.#owner.identity()?.nodeId !== nodeId) throw new Error('this node is not in the swarm');
+      if (this.#owner.identity()?.nodeId !== nodeId)
+        throw new Error('this node is not in the swarm');
       this.#write({ nodeId, keys }, this.#owner.locks());
       rmSync(runFile, { force: true });
     };

@@ -3,6 +3,7 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { run, SLEEP, until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
+import { on } from '../support/network-hosts.ts';
 import { containerOf, join, swarmOfManagers } from '../support/swarm-hosts.ts';
 
 let hosts: Hosts;
@@ -41,6 +42,8 @@ test('the original keeps its identity and its task; the clone can leave and join
   expect(await manager.mustDocker('node', 'ls', '--format={{.Hostname}} {{.Status}}')).toBe(
     'h1 Ready\nh2 Ready\nh3 Ready',
   );
+  const peers = (): Promise<string> => on(manager, 'wg show nsw0 peers | wc -l');
+  await until(async () => (await peers()) === '2', 20_000, 'a WireGuard key for each worker');
   expect(await containerOf(original, 'db')).toBe(container);
   expect(await clone.engine.mustDocker('ps', '--all', '--quiet')).toBe('');
 });

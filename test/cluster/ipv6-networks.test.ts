@@ -11,7 +11,6 @@ import {
   containerOf,
   enterNetworkOf,
   join,
-  said,
   swarmOfManagers,
 } from '../support/swarm-hosts.ts';
 
@@ -43,8 +42,9 @@ async function addressOf(
 async function expectIpv6(
   [from, client]: [Host, string],
   [to, server]: [Host, string],
+  network = 'six',
 ): Promise<void> {
-  const address = await addressOf(to, server, 'six');
+  const address = await addressOf(to, server, network);
   const script = `ping -6 -c1 -W2 -s3000 ${address} >&2 && ${page(`http://[${address}]/bin`).join(' ')} | cmp - /bin/busybox`;
   await inside(to, server, 'cp', '/bin/busybox', '/www/bin');
   const passes = (): Promise<boolean> =>
@@ -138,28 +138,19 @@ test('a bridge that was set down gets its IPv6 address again', async () => {
   await until(isServed, 15_000, 'the virtual IPv6 address to answer');
 });
 
-test('encryption is refused before any change if an uplink is too small for IPv6', async () => {
+test('encryption keeps IPv6 working on uplinks that are too small for its packets', async () => {
   await setMtus([one, two], 1_400);
-  const refusal = await one.daemon.natswarm({}, 'swarm', 'encrypt');
-  expect(refusal.code).toBe(1);
-  expect(said(refusal)).toMatch(
-    /h2 has an MTU of 1400, which is too small for IPv6 on networks other and six\n.*MTU of 1410/,
-  );
-  expect((await one.daemon.api('GET', '/swarm')).body).not.toHaveProperty('TrafficEncrypted');
-  await setMtus([one, two], 1_410);
   expect(await one.daemon.natswarm({}, 'swarm', 'encrypt')).toMatchObject({ code: 0 });
   await expectIpv6([one, 'client'], [two, 'inner']);
 });
 
-test('a node with such an uplink that joins later is named, and carries IPv6 and published ports', async () => {
+test('a node with such an uplink that joins later carries IPv6 and published ports', async () => {
   await setUplinkMtu(late, 1_400);
   await join(late, one, 'worker');
   await start(late, 'far', '--network=six');
   await expectIpv6([one, 'client'], [late, 'far']);
   await expectIpv6([late, 'far'], [one, 'client']);
   await untilPage(hosts, late, 8080, /natswarm-web/);
-  const { text } = await one.daemon.api('GET', '/natswarm/encryption/check?node=h3');
-  expect(text).toContain('h3 has an MTU of 1400');
 });
 
 test('tasks keep IPv6 when the uplink shrinks later, and when encryption is turned off', async () => {
@@ -175,4 +166,12 @@ test('tasks keep IPv6 when the uplink shrinks later, and when encryption is turn
   await setMtus(hosts.all, 1_400);
   expect(await one.daemon.natswarm({}, 'swarm', 'encrypt', '--off')).toMatchObject({ code: 0 });
   await expectIpv6([two, 'inner'], [late, 'far']);
+});
+
+test('a new IPv6 network works without encryption on uplinks of 1280 bytes, as in a VPN', async () => {
+  await setMtus(hosts.all, 1_280);
+  await docker('network create --driver=overlay --ipv6 narrow');
+  await start(one, 'near', '--network=narrow');
+  await start(two, 'distant', '--network=narrow');
+  await expectIpv6([one, 'near'], [two, 'distant'], 'narrow');
 });

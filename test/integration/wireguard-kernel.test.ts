@@ -58,7 +58,10 @@ beforeAll(async () => {
   const link = 'link add eth0 netns n1 type veth peer name eth0 netns n2';
   await guest.run(['ip', '-batch', '-'], `netns add n1\nnetns add n2\n${link}\n`);
   for (const [i, { run }] of [one, two].entries())
-    await run(['ip', '-batch', '-'], `link set eth0 up\naddress add 10.99.0.${i + 1}/24 dev eth0\n`);
+    await run(
+      ['ip', '-batch', '-'],
+      `link set eth0 up\naddress add 10.99.0.${i + 1}/24 dev eth0\n`,
+    );
   await one.configure([two.peer]);
   await two.configure([one.peer]);
 });
