@@ -29,7 +29,7 @@ export const encryptionOperations = {
         v.object({
           NodeID: v.string(),
           Hostname: v.string(),
-          /** `unsupported`: its version is below 0.5.0. `unknown`: it did not respond. */
+          /** `unsupported`: a manager of 0.6 reports that for a node below 0.5.0. `unknown`: it did not respond. */
           Mode: v.picklist([...trafficModes, 'down', 'unsupported', 'unknown']),
         }),
       ),
