@@ -78,6 +78,8 @@ const swarmOf = ({ nodeId, manager, taskLogs = unsupported }: SimulatedFront): L
     realUse: () => manager.realUse,
     // no node has directories
     locate: async () => [],
+    // no path is blocked
+    probeTunnel: async () => ({ unreachable: [] }),
     // all images come from a registry
     imagesMeant: async () => ({ images: [], silent: [] }),
     images: async (ids) => ids.map((id) => ({ nodeId: id, images: [], left: 0 })),

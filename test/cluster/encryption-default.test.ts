@@ -30,7 +30,7 @@ async function run(host: Host, name: string, ...flags: readonly string[]): Promi
 
 /** Requests a page of the service from the task on h1, and returns the markers that a tap has read. */
 function readable(service: string): Promise<readonly string[]> {
-  const ask = `wget -T2 -qO- ${service}/?MARKER-request- || true`;
+  const ask = `timeout 2 wget -qO- ${service}/?MARKER-request- || true`;
   const responds = async (): Promise<boolean> =>
     (await inside(one, 'app', 'sh', '-c', ask)).includes('version 1');
   const addresses = hosts.all.map(({ ip }) => ip);

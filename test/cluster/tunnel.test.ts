@@ -65,9 +65,9 @@ test('an upgrade adopts the keys, and encrypts that of the manager', async () =>
   for (const host of hosts.all) await until(() => isStored(host), 30_000, 'the key file');
   expect(await manager.daemon.natswarm({}, 'swarm', 'encrypt')).toMatchObject({ code: 0 });
   expect(await publicKeys()).toEqual(firstKeys);
-  const isInClear = async (host: Host): Promise<boolean> =>
-    (await on(host, `cat ${keyFileOf(host)}`)).includes(await on(host, 'wg show nsw0 private-key'));
-  expect(await Promise.all(hosts.all.map(isInClear))).toEqual([false, true, true]);
+  const keyInClear = (host: Host): Promise<string> =>
+    on(host, `grep -Po '"used":"\\K[^"]*' ${keyFileOf(host)} | wg pubkey 2>/dev/null || true`);
+  expect(await Promise.all(hosts.all.map(keyInClear))).toEqual(['', ...firstKeys.slice(1)]);
 });
 
 test('rebooted nodes reach a peer whose daemon is stopped, a locked manager after its unlock', async () => {
@@ -101,7 +101,8 @@ test('an MTU for jumbo frames is honoured less 80 bytes, and other networks keep
   expect(mtus).toBe('1370\n8870');
   expect(await on(manager, 'cat /sys/class/net/nsw0/mtu')).toBe('8920');
   await inside(manager, 'client', 'ping', '-4', '-c1', '-W30', '-s8842', 'tasks.server');
-  const fragments = "awk '/^Ip: [0-9]/ { print $NF }' /proc/net/snmp";
+  // the column FragCreates
+  const fragments = "awk '/^Ip: [0-9]/ { print $20 }' /proc/net/snmp";
   expect([
     await on(manager, fragments),
     await inside(manager, 'client', 'sh', '-c', fragments),

@@ -20,7 +20,6 @@ const repository = btoa('RESTIC_REPOSITORY=s3:https://s3.example.org/b\nRESTIC_P
 
 /** These need something that the testing swarm never has: WireGuard, a restore, a login or a certificate order. */
 const refused: Readonly<Record<string, string>> = {
-  'encryption.set': 'InvalidArgument',
   'recovery.finish': 'InvalidArgument',
   'registry.logout': 'NotFound',
   'proxy.retry': 'NotFound',
