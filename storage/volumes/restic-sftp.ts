@@ -14,7 +14,8 @@ const idleS = 60;
 
 /**
  * Each command locks a free slot, whose number selects its connection. One command at a time may log in. After a failure, the others
- * repeat its error for a while instead of connecting. If the server refuses a shared session, ssh logs in separately.
+ * repeat its error for a while instead of connecting. If the server refuses a shared session, ssh logs in separately. restic quits as soon
+ * as this script does, so the script leaves it a moment to print the error.
  */
 const script = `
 dir=/run/natswarm-sftp/$SFTP_KEY
@@ -37,8 +38,8 @@ log_in() {
 }
 {
   flock 9
-  ssh -S "$control" -O check "$@" 2>/dev/null || { ! has_just_failed && log_in "$@"; } || { cat "$dir/error" >&2; exit 255; }
-} 9>"$dir/lock"
+  ssh -S "$control" -O check "$@" 2>/dev/null || { ! has_just_failed && log_in "$@"; } || ! cat "$dir/error" >&2
+} 9>"$dir/lock" || { sleep 0.2; exit 255; }
 ssh -S "$control" -oControlMaster=no -s "$@" sftp`;
 
 /** restic reads this option as CSV, so it has neither commas nor double quotes. */

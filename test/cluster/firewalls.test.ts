@@ -85,12 +85,10 @@ test('a forward chain that admits one client keeps the others out, until doctorâ
     expect(await hosts.outside(request)).toMatchObject({ code: 28 });
     const { code, stdout } = await host.doctor();
     expect(code).toBe(1);
-    expect(stdout.match(/^BAD.*/gm)).toEqual([
-      expect.stringMatching(/published ports +nft inet filter forward/),
-    ]);
+    expect(stdout).toMatch(/^BAD +published ports +nft inet filter forward/m);
     await on(host, /run: (nft .*?')\./.exec(stdout)?.[1] ?? 'false');
     await untilPage(hosts, host, 8080, /natswarm-web/);
-    expect(await host.doctor()).toMatchObject({ code: 0 });
+    expect((await host.doctor()).stdout).not.toMatch(/^\w+ +published ports/m);
   }
 });
 

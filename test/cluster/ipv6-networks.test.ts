@@ -7,12 +7,7 @@ import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { createOn, untilState } from '../support/images.ts';
 import { fetchFrom, inside, on, setUplinkMtu, untilPage } from '../support/network-hosts.ts';
 import { page } from '../support/page.ts';
-import {
-  containerOf,
-  enterNetworkOf,
-  join,
-  swarmOfManagers,
-} from '../support/swarm-hosts.ts';
+import { containerOf, enterNetworkOf, join, swarmOfManagers } from '../support/swarm-hosts.ts';
 
 let hosts: Hosts;
 let versions: HostVersions;

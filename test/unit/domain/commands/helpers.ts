@@ -16,6 +16,7 @@ export const clusterDraft: Draft<'cluster'> = {
   defaultAddrPool: ['10.0.0.0/8'],
   subnetSize: 24,
   dataPathPort: 4789,
+  encryptsTraffic: false,
   featureLevel: newestLevel,
 };
 

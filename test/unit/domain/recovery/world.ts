@@ -30,7 +30,6 @@ export class RecoveryWorld extends World {
   constructor() {
     super();
     this.ctx = { ...this.ctx, nextRun };
-    this.run('encryption.set', { off: true });
     for (const n of [1, 2, 3]) this.addNode(n, n === 1 ? 'manager' : 'worker');
     this.run('secret.create', { spec: { Name: 'restic', Data: btoa(restic) } });
   }

@@ -46,7 +46,9 @@ test('shows the order of nodes, and what stands still when', () => {
     '  db: node.hostname==h2',
     '',
     'Otherwise than before:',
-    ...['7947/tcp', 'ingress network', 'join tokens'].map((text) => expect.stringContaining(text)),
+    ...['7947/tcp', '--no-encrypt', 'ingress network', 'join tokens'].map((text) =>
+      expect.stringContaining(text),
+    ),
   ]);
 });
 
