@@ -32,7 +32,7 @@ beforeAll(async () => {
   hosts = await startSshHosts(4);
   bucket = new Bucket(hosts);
   await Promise.all([bucket.start(), hosts.loadImage()]);
-  await must(`natswarm node add root@s1 --init
+  await must(`natswarm node add root@s1 --init --no-encrypt
     docker service create --quiet --no-resolve-image --name=web --publish=8080:80 --mount=src=data,dst=/www/data ${WEB_1}`);
   await hosts.host(1).must(...BASH, `echo 7 >${ordersFile}`);
   const settings = Object.entries(bucket.settings).map((entry) => entry.join('='));
@@ -58,17 +58,15 @@ test('the state is backed up as soon as encryption is turned on, so that a resto
   await hosts.host(1).stop();
 });
 
-test('a drill without WireGuard restores the data, and its remedy starts the services', async () => {
+test('a drill on one server needs no WireGuard, and keeps the setting', async () => {
   const server = hosts.host(2);
   await server.must('sh', '-ec', breakWg);
-  const drill = await run('natswarm recovery restore --drill --force recovery.json root@s2');
-  const remedy = 'natswarm -H ssh://root@s2 swarm encrypt --off';
-  expect(drill.code).toBe(1);
-  expect(said(drill)).toContain('s2 has no WireGuard');
-  expect(said(drill)).toContain(remedy);
+  await must('natswarm recovery restore --drill --force recovery.json root@s2');
   expect(await server.must(...BASH, `cat ${ordersFile}`)).toBe('7');
-  await must(remedy);
   await untilServed(server);
+  expect(said(await server.exec(['natswarm', 'doctor']))).toMatch(
+    /traffic between nodes +encrypted/,
+  );
   await server.stop();
 });
 
