@@ -63,7 +63,9 @@ test('an upgrade adopts the keys, and encrypts that of the manager', async () =>
   const isStored = async (host: Host): Promise<boolean> =>
     (await host.exec(['test', '-e', keyFileOf(host)])).code === 0;
   for (const host of hosts.all) await until(() => isStored(host), 30_000, 'the key file');
-  expect(await manager.daemon.natswarm({}, 'swarm', 'encrypt')).toMatchObject({ code: 0 });
+  const isConfirmed = async (): Promise<boolean> =>
+    (await manager.daemon.natswarm({}, 'swarm', 'encrypt')).code === 0;
+  await until(isConfirmed, 30_000, 'the workers to reconnect to the unlocked manager');
   expect(await publicKeys()).toEqual(firstKeys);
   const keyInClear = (host: Host): Promise<string> =>
     on(host, `grep -Po '"used":"\\K[^"]*' ${keyFileOf(host)} | wg pubkey 2>/dev/null || true`);

@@ -87,7 +87,7 @@ export class SshHost extends SystemdMachine {
 
   /** Resolves with the number of SSH logins so far. */
   async logins(): Promise<number> {
-    const count = 'journalctl --sync; journalctl -t sshd -t sshd-session | grep -c Accepted';
+    const count = 'journalctl --sync; journalctl -t sshd -t sshd-session | grep Accepted | wc -l';
     return Number(await this.must(...BASH, count));
   }
 
