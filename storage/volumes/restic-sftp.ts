@@ -19,7 +19,7 @@ const idleS = 60;
  */
 const script = `
 dir=/run/natswarm-sftp/$SFTP_KEY
-set -- -oClearAllForwardings=yes -oForwardAgent=no \${SFTP_PORT:+-p "$SFTP_PORT"} \${SFTP_USER:+-l "$SFTP_USER"} -- "$SFTP_HOST"
+set -- -oClearAllForwardings=yes -oForwardAgent=no \${SFTP_PORT:+"-p$SFTP_PORT"} \${SFTP_USER:+"-l$SFTP_USER"} -- "$SFTP_HOST"
 umask 077
 cd /
 mkdir -p "$dir" 2>/dev/null && [ -w "$dir" ] || exec ssh -s "$@" sftp
