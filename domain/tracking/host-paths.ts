@@ -1,6 +1,7 @@
 import { levelOf, safeDefaultsLevel } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import type { HostPath, PathStorage } from '../model/host-path.ts';
+import { isOutdated } from '../model/node-state.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { sameData } from '../same-data.ts';
 import { compact } from '../spec/compact.ts';
@@ -17,7 +18,8 @@ import { overlaps, writtenPathsOf } from '../volumes/host-paths.ts';
 /*
  * Keeps the records of host paths in line with where the replicas run. The rules:
  *
- * 1. A path is recorded once its task has started, and its node has reported a local disk.
+ * 1. A path is recorded once its task has started, and its node has reported a local disk. An outdated node cannot report, so its paths
+ *    count as local until it does: an update that waits for its upgrade would otherwise move the replica before the report.
  * 2. It must be that replica's own. Replicas that mount the same path are interchangeable, unless they are members of a database.
  * 3. The record follows the replica under every policy, so that it is never outdated when a label changes.
  * 4. A tracked directory has its home instead, which commands can move.
@@ -111,15 +113,12 @@ function nextPaths(
     );
   const isTracked = (Source: string): boolean =>
     directoryNamesOf(service?.spec.Labels, [{ Type: 'bind', Source }]).length > 0;
+  const storageFor = (task: Task, path: string): PathStorage => {
+    if (isTracked(path)) return 'other';
+    return isOutdated(view.node(task.nodeId)) ? 'local' : storageOf(task, path);
+  };
   for (const { task, paths } of uses)
-    for (const path of paths)
-      records = withUse(
-        view,
-        records,
-        task,
-        path,
-        isTracked(path) ? 'other' : storageOf(task, path),
-      );
+    for (const path of paths) records = withUse(view, records, task, path, storageFor(task, path));
   return bounded(records, uses);
 }
 
@@ -131,11 +130,11 @@ function withUse(
   storage: PathStorage,
 ): HostPath[] {
   const isSame = (one: HostPath): boolean => one.slot === slot && one.path === path;
-  const isOutdated = (one: HostPath): boolean =>
+  const isSuperseded = (one: HostPath): boolean =>
     one.nodeId === nodeId
       ? isSame(one) && storage === 'other'
       : one.slot === slot && overlaps(one.path, path);
-  const kept = records.filter((one) => !isOutdated(one));
+  const kept = records.filter((one) => !isSuperseded(one));
   if (storage !== 'local' || kept.some(isSame)) return kept;
   return [...kept, { slot, path, nodeId, hostname: hostOfNode(view, nodeId) }];
 }

@@ -1,4 +1,6 @@
 import type { HostPath } from '../model/host-path.ts';
+import { isOutdated } from '../model/node-state.ts';
+import { needsUpgrade } from '../model/reason.ts';
 import { directoriesLabel, volumeLabels } from '../spec/volume-labels.ts';
 import type { Draft } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
@@ -84,6 +86,8 @@ export const waysToUnpin = ({ source, serviceName }: PinnedPath): string =>
 /** Explains why a task cannot run where its files are, and the ways out. */
 export function pathProblem(view: View, pin: PinnedPath, refusal?: string): string {
   const node = view.node(pin.nodeId);
+  if (isOutdated(node))
+    return `${pin.path} is on node ${hostOfCopy(view, pin)}, which ${needsUpgrade}`;
   const state = {
     removed: 'was removed',
     down: 'is down: bring it back',

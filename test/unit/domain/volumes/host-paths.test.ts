@@ -2,9 +2,11 @@
 
 import { describe, expect, test } from '@jest/globals';
 import { eventOf } from '../../../../api/events/event.ts';
+import { nodeOutdated } from '../../../../domain/assign/outdated-node.ts';
 import { safeDefaultsLevel } from '../../../../domain/format/levels.ts';
 import { limits } from '../../../../domain/limits.ts';
 import { pinnedPathsOn, tenantsOf } from '../../../../domain/maintenance/dependents.ts';
+import type { NodeDescription } from '../../../../domain/model/objects.ts';
 import { sidecarLabel } from '../../../../domain/spec/compose-labels.ts';
 import { planHostPaths } from '../../../../domain/tracking/host-paths.ts';
 import { range } from '../../../support/tier.ts';
@@ -66,6 +68,29 @@ describe('a bind mount', () => {
       expect(pinnedPathsOn(world.store, 'n1')).toEqual(paths);
     }
   });
+
+  test.each([
+    ['local', ['/srv/pg']],
+    ['other', []],
+  ] as const)(
+    'on an outdated node stays there in an update, until it reports %s',
+    (storage, paths) => {
+      world.storageOf = () => 'unknown';
+      create([bind('/srv/pg')]);
+      const description = world.store.node('n1')?.description as NodeDescription;
+      world.apply(nodeOutdated(world.store, 'n1', description, world.now));
+      world.request('db', { image: 'app:2' });
+      world.run(1_000);
+      world.back('n1');
+      world.run(30_000);
+      expect(wanted()).toMatchObject([
+        { nodeId: 'n1', spec: { ContainerSpec: { Image: 'app:2' } } },
+      ]);
+      world.storageOf = () => storage;
+      world.run(0);
+      expect(pinnedPathsOn(world.store, 'n1')).toEqual(paths);
+    },
+  );
 
   test.each<[string, string, SpecPatch]>([
     ['a path for each slot', '/srv/db-{{.Task.Slot}}', {}],
