@@ -11,19 +11,20 @@ import type { RunProgram } from '../../netplane/run.ts';
 import { tools } from './real-apps.ts';
 
 const kernelDir = join(tools, 'kernel');
+const silenceMaxMs = 180_000;
 
-/** The shell reads its commands from a pipe, because it would prompt and echo on a terminal. */
+/** The shell reads its commands from a pipe, because it would prompt and echo on a terminal. `cat` would lock that pipe while it waits. */
 const init = `#!/bin/busybox sh
 /bin/busybox --install -s /bin
 export PATH=/sbin:/bin
 mount -t proc proc /proc; mount -t sysfs sysfs /sys; mount -t devtmpfs devtmpfs /dev
 stty raw -echo
 echo; echo "exit code 0"
-cat | sh`;
+dd bs=4096 | sh`;
 
 const packInitramfs = String.raw`
 mkdir root && cd root
-mkdir -p bin sbin dev proc sys tmp var/run etc/wireguard
+mkdir -p bin sbin dev proc sys tmp run var/run etc/wireguard
 printf '%s\n' "$1" >init && chmod +x init
 cp -r "$2/lib" .
 cp "$(command -v busybox)" bin/
@@ -80,7 +81,9 @@ export class QemuGuest {
   async #output(of: string): Promise<string> {
     const lines: string[] = [];
     for (;;) {
+      const watchdog = setTimeout(() => this.#qemu.kill('SIGKILL'), silenceMaxMs);
       const { value: line } = await this.#console.next();
+      clearTimeout(watchdog);
       if (line === 'exit code 0') return lines.join('\n');
       if (line === undefined) lines.push((await this.#qemu.ended).stderr);
       if (line === undefined || line.startsWith('exit code '))
