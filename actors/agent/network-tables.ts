@@ -37,6 +37,8 @@ export class NetworkTables {
   #isListDue = false;
   /** Whether a leader responds: there is a session, or a message about a table came since the last one. */
   #isLed = false;
+  /** Until then, this machine may be a clone, which would take the original's traffic with the same WireGuard key. */
+  #hadSession = false;
   /** Runs until the timeout of a request, otherwise until the next comparison. */
   #timer: number | undefined;
   #isAsking = false;
@@ -67,6 +69,7 @@ export class NetworkTables {
   /** Begins with a request to the new leader. */
   setSession(isOpen: boolean): void {
     this.#isLed = isOpen;
+    this.#hadSession ||= isOpen;
     this.#failures = 0;
     if (isOpen) this.#isListDue = true;
     this.#ask();
@@ -75,8 +78,8 @@ export class NetworkTables {
   #hear(body: unknown): void {
     const news = networkNewsFrom(body);
     if (news === undefined) return this.#ports.log('tables_not_understood', {}, 'warn');
-    if (this.#ports.gate.isStale(news)) return;
-    // A session needs the log, tables do not: other nodes wait until this one has them.
+    if (!this.#hadSession || this.#ports.gate.isStale(news)) return;
+    // A new session needs the log, tables do not: other nodes wait until this one has them.
     this.#isLed = true;
     switch (news.about) {
       case 'tables':

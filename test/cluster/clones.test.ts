@@ -27,11 +27,19 @@ test('the original keeps its identity and its task; the clone can leave and join
     SLEEP,
   );
   const container = await containerOf(original, 'db');
+  await manager.mustDocker('service', 'create', '--detach', '--name=idle', '--replicas=0', SLEEP);
 
   await run(['cp', '-aT', original.daemon.stateDir, clone.daemon.stateDir]);
   await clone.startDaemon();
   const error = (): Promise<string> => clone.mustDocker('info', '--format={{.Swarm.Error}}');
-  await until(async () => (await error()) !== '', 20_000, 'the refusal');
+  let changes = 0;
+  const isRefusedAmidChanges = async (): Promise<boolean> => {
+    const change = ++changes % 2 === 1 ? '--publish-add=8080:80' : '--publish-rm=80';
+    await manager.mustDocker('service', 'update', '--detach', change, 'idle');
+    return (await error()) !== '';
+  };
+  await until(isRefusedAmidChanges, 20_000, 'the refusal');
+  expect(await on(clone, 'ip link show')).not.toContain('nsw0');
   expect(await error()).toMatch(new RegExp(`${clone.ip} .* ${original.ip}`));
   expect(manager.daemon.log()).toContain('clone_refused');
 
