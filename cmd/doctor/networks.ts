@@ -178,7 +178,7 @@ async function encryption(): Promise<Finding> {
   return {
     ...check,
     verdict: 'warning',
-    said: `no WireGuard: this node gets no tasks on encrypted networks; ${obstacle}`,
+    said: `no WireGuard: this node gets no tasks on encrypted networks, unless it is the only one; ${obstacle}`,
     todo,
   };
 }

@@ -169,7 +169,13 @@ export async function networkChecks(
   const routes = await linuxMachine(tablesDir).routes();
   const exposure = exposureFinding([...(tables.nodes()?.all('node') ?? [])], self);
   const findings = [...rangeFindings(networks, routes), exposure];
-  return { findings, peers: await Promise.all(all) };
+  return { findings, peers: withoutFormerNodes(await Promise.all(all)) };
+}
+
+/** A server that has joined again leaves a node with its address, which responds to no probe. */
+function withoutFormerNodes(peers: readonly PeerChecks[]): readonly PeerChecks[] {
+  const sound = peers.filter(({ findings }) => findings.every(({ verdict }) => verdict !== 'bad'));
+  return peers.filter((one) => sound.includes(one) || !sound.some(({ name }) => name === one.name));
 }
 
 /** A node need not serve images to others. */

@@ -78,6 +78,7 @@ export function tunnelAddress(index: number): string {
 export class Tunnel {
   readonly #options: TunnelOptions;
   #privateKey = '';
+  #peers: readonly TunnelPeer[] = [];
 
   constructor(options: TunnelOptions) {
     this.#options = options;
@@ -101,9 +102,13 @@ export class Tunnel {
     return obstacle;
   }
 
-  /** Whether the device exists and is up: it may have been removed or set down by hand. */
+  /** Whether the device exists, is up, and has its peers' routes. Another program may have changed that. */
   async isUp(): Promise<boolean> {
-    return /[<,]UP[,>]/.test((await this.#show()) ?? '');
+    const { device, run } = this.#options;
+    const commands = `link show dev ${device}\nroute show dev ${device}\n`;
+    const shown = await run(['ip', '-batch', '-'], commands).catch(() => '');
+    const hasRoute = ({ address }: TunnelPeer): boolean => shown.includes(`\n${address} `);
+    return /[<,]UP[,>]/.test(shown) && this.#peers.every(hasRoute);
   }
 
   /** Creates the device; `setPeers` applies the key. Rejects with instructions if neither the kernel nor a program has WireGuard. */
@@ -128,6 +133,7 @@ export class Tunnel {
   async setPeers(peers: readonly TunnelPeer[]): Promise<void> {
     const { device, run } = this.#options;
     await this.#configure(peers);
+    this.#peers = peers;
     const routes = peers.map(({ address }) => `route replace ${address}/32 dev ${device}\n`);
     await run(['ip', '-batch', '-'], routes.join(''));
   }

@@ -89,6 +89,15 @@ test('a node that joins again gets a new key', async () => {
   expect(firstKeys).not.toContain(await publicKeyOf(two));
 });
 
+test('doctor does not blame the firewall for the node that it was before', async () => {
+  expect(said(await three.doctor())).not.toContain('no response to probes');
+});
+
+test('routes that another program has deleted are restored', async () => {
+  await on(two, 'ip route flush dev nsw0');
+  await untilReaches(two, three);
+});
+
 test('an MTU for jumbo frames is honoured less 80 bytes, and other networks keep theirs', async () => {
   const widen =
     'for port in $(ip -o link show type veth | grep -o " [^ ]*@" | tr -d @); do ip link set $port mtu 9000; done';
