@@ -62,19 +62,29 @@ function outboundFinding(gates: readonly Gate[]): Finding {
 const blocksClients = ({ program, kind, others }: Gate): boolean =>
   program === 'nft' && kind === 'forward' && !others.some(admitsClients);
 
-/**
- * Whether a rule accepts new connections to published ports. One that names natswarm's bridges counts even if it admits only some
- * clients or ports, because its author has decided who may connect.
- */
-function admitsClients(rule: string): boolean {
-  const bare = rule.replace(/ comment ".*/, '').replace(/counter packets \d+ bytes \d+ /, '');
+/** Returns the matches of a rule that accepts new connections from outside, without its comment, counter and log statement. */
+function acceptedBy(rule: string): string | undefined {
+  const bare = rule
+    .replace(/ comment ".*/, '')
+    .replace(/counter packets \d+ bytes \d+ /, '')
+    .replace(/\blog .*?(?=accept$)/, '');
   const isForReplies = /ct direction reply|ct state (?!.*\bnew\b)/.test(bare);
   const isForContainers = /iifname "(?:ns-|docker0")/.test(bare);
-  if (!bare.endsWith('accept') || isForReplies || isForContainers) return false;
-  const namesBridges = /oifname (?:\{[^}]*)?"ns-/.test(bare);
-  const acceptsAllTranslated = /^(?:iif(?:name)? \S+ )?(?:ct state \S+ )?ct status dnat accept$/;
-  return namesBridges || acceptsAllTranslated.test(bare);
+  return bare.endsWith('accept') && !isForReplies && !isForContainers ? bare : undefined;
 }
+
+/** A rule that names natswarm's bridges counts even if it admits only some clients or ports, because its author has decided who may connect. */
+function admitsClients(rule: string): boolean {
+  const namesBridges = /oifname (?:\{[^}]*)?"ns-/;
+  const acceptsAllTranslated = /^(?:iif(?:name)? \S+ )?(?:ct state \S+ )?ct status dnat accept$/;
+  return [namesBridges, acceptsAllTranslated].some((one) => one.test(acceptedBy(rule) ?? ''));
+}
+
+/** Whether a rule admits every client to certain destinations, which may be the published ports. */
+const mayAdmitClients = (rule: string): boolean =>
+  /^(?!.*\b(?:saddr|oif|oifname)\b).*\b(?:dport|proto-dst|daddr|dnat)\b/.test(
+    acceptedBy(rule) ?? '',
+  );
 
 /** Whether this node forwards a port to a container on an overlay network, other than at a loopback address. */
 async function publishesPorts(run: RunProgram): Promise<boolean> {
@@ -92,7 +102,7 @@ function clientsFinding(gate: Gate, hasPorts: boolean): Finding {
   return {
     id: 'published-ports',
     of: 'published ports',
-    verdict: hasPorts ? 'bad' : 'warning',
+    verdict: hasPorts && !gate.others.some(mayAdmitClients) ? 'bad' : 'warning',
     said: hasPorts ? said : `${said}; this node publishes none yet`,
     todo: `to admit all clients, run: nft insert rule ${gate.chain} '${clientsRule(names)}'. To admit only some, put "ip saddr ADDRESS" at the start of that rule. Save it in the firewall's configuration too. See docs/network.md#firewall-rules`,
   };

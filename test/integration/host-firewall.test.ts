@@ -201,9 +201,18 @@ describe('a forward chain that drops by default', () => {
     'oifname { "docker0", "ns-*" } accept',
     'ct status dnat counter accept comment "containers"',
     'iifname "eth0" ct status dnat accept',
+    'ct status dnat counter log prefix "in: " accept',
     'jump other',
   ])('doctor passes with the rule %s', async (rule) => {
     expect(await verdictsWith(rule)).toEqual([]);
+  });
+
+  test.each([
+    'meta l4proto tcp ct original proto-dst { 8080, 8090 } accept',
+    'iifname "eth0" tcp dport { 80, 443 } accept',
+    'ip daddr 10.0.0.0/8 accept',
+  ])('doctor only warns with the rule %s, which may admit the clients', async (rule) => {
+    expect(await verdictsWith(rule)).toEqual(['warning']);
   });
 
   test.each([
