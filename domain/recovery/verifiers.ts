@@ -16,8 +16,8 @@ import type { VolumeLabels } from './volume-settings.ts';
  *
  * 1. the node that the command names; or else
  * 2. one that the volume's label `natswarm.backup.verify.constraint` allows; or else
- * 3. one that the constraints of all services with that data allow. `node.hostname` is ignored: nodes report their own hostnames, so it
- *    places a service, but protects nothing.
+ * 3. one that the constraints of all services with that data allow. `node.hostname==` is ignored, because it keeps a service with its
+ *    data, and would leave no other node.
  */
 
 /** Each node that is tried receives the secret, and may need a minute to report that it cannot reach the repository. */
@@ -66,7 +66,7 @@ export function verifierConstraints(
     .flatMap((volume) => servicesWith(view, volume, labels))
     .flatMap(({ spec }) => spec.TaskTemplate.Placement?.Constraints ?? []);
   return parseConstraints([...new Set(expressions)]).filter(
-    ({ key }) => key.toLowerCase() !== 'node.hostname',
+    ({ key, operator }) => key.toLowerCase() !== 'node.hostname' || operator === '!=',
   );
 }
 

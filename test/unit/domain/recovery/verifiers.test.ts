@@ -40,7 +40,7 @@ test.each<[string[], Labels, string[]]>([
   [['engine.labels.disk==d2'], {}, ['n2']],
   [['node.labels.absent==1'], {}, []],
   [['Node.Hostname == h1'], {}, ['n3', 'n2', 'n1']],
-  [['node.hostname!=h3'], {}, ['n2', 'n3', 'n1']],
+  [['node.hostname!=h3'], {}, ['n2', 'n1']],
   [['node.hostname==h1', trusted], {}, ['n2', 'n1']],
   [[], { [label]: 'node.role==manager' }, ['n1']],
   [[trusted], { [label]: 'node.hostname==h3' }, ['n3']],
