@@ -178,7 +178,7 @@ test.each(['reboot s2', 'retire s2 --force'])(
   async (command) => {
     const id = await holdJobOn('s2');
     // A terminal sends the signal to the command's SSH connections too.
-    const log = await must(`set -m; natswarm node ${command} >log 2>&1 &
+    const log = await must(`set -m; : >log; natswarm node ${command} >log 2>&1 &
       until grep -q 'takes no new jobs' log; do kill -0 $! || { cat log; exit 1; }; sleep 0.1; done
       docker node inspect --format '{{.Spec.Availability}}' s2
       kill -INT -- -$!; wait $!; echo "exit $?"; cat log`);
