@@ -21,6 +21,7 @@ import type { RealUse } from '../domain/schedule/real-use.ts';
 import type { Applied } from '../domain/store/changes.ts';
 import type { View } from '../domain/store/view.ts';
 import type { NodePath, PathReports } from '../domain/tracking/directory-checks.ts';
+import type { DeviceReports } from '../domain/tracking/devices.ts';
 import type { Inventories } from '../domain/tracking/tracking.ts';
 
 export type { LocalState };
@@ -85,6 +86,7 @@ export interface LocalSwarm {
   ): Promise<readonly PushOfNode[]>;
   /** The volumes that each node has now. */
   inventories(wanted?: readonly string[]): Promise<Inventories>;
+  volumeDevices(view: View): Promise<DeviceReports>;
   /** What is at these paths now, on the nodes that respond. */
   locate(view: View, paths: readonly NodePath[]): Promise<PathReports>;
   /** Of the nodes that report theirs now. */

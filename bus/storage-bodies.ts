@@ -122,7 +122,9 @@ export const storageAskFrom = reader(storageAsk);
 const disk = v.object({ free: count, size: count, inodes: count, freeInodes: count });
 
 export const storageReplies = {
-  list: v.object({ volumes: perVolume(v.tuple([shortText(255), v.boolean()])) }),
+  list: v.object({
+    volumes: perVolume(v.tuple([shortText(255), v.boolean(), v.optional(cutLine(1_024))])),
+  }),
   space: v.object({ ...disk.entries, imageStore: v.exactOptional(disk) }),
   usage: v.object({ images: count, buildCache: count, logs: count, volumes: count }),
   measure: v.object({

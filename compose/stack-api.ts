@@ -34,9 +34,9 @@ export class StackApi extends Client {
   }
 
   /** Asks the nodes about these volumes and directories. The result is empty if the daemon is too old for that. */
-  async survey(names: readonly string[]): Promise<ResponseOf<'volume.survey'>> {
+  async survey(names: readonly string[], devices = false): Promise<ResponseOf<'volume.survey'>> {
     if (names.length === 0) return [];
-    return (await this.call('volume.survey', { names }).catch(unlessTooOld)) ?? [];
+    return (await this.call('volume.survey', { names, devices }).catch(unlessTooOld)) ?? [];
   }
 
   /** The newest log lines across these tasks of a service. */

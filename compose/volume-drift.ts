@@ -1,4 +1,5 @@
 /** The engine ignores the options of a volume that exists. This module finds the declared devices that would therefore not be mounted. */
+import { relative } from 'node:path';
 import { groupBy } from '../domain/maps.ts';
 import type { ApiMount, ApiService } from '../domain/model/docker-api.ts';
 import { isTemplate } from '../domain/spec/template/template.ts';
@@ -7,15 +8,17 @@ import { escaped } from './project-files.ts';
 import type { StackApi } from './stack-api.ts';
 import { type ComposeProject, withoutUsualNames } from './stack-file.ts';
 
-/** A volume that the stack mounts with another device than its file declares, or with none. */
+/** A volume that exists with another device than its file declares, or with none. */
 export interface DeviceChange {
   readonly key: string;
   readonly name: string;
   readonly declared: string;
+  /** Empty for none. */
+  readonly actual: string;
   readonly deployed: NonNullable<ApiMount['VolumeOptions']>['DriverConfig'];
 }
 
-/** Compares the file with the deployed services. A volume that no node has is left out, because the engine will create it as declared. */
+/** Compares the file with the nodes' volumes, or with the deployed services if a node has not reported. */
 export async function deviceChanges(
   api: Pick<StackApi, 'stack' | 'survey'>,
   project: ComposeProject,
@@ -25,23 +28,29 @@ export async function deviceChanges(
     services.flatMap(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.Mounts ?? []),
     ({ Source }) => Source,
   );
-  const { volumes = {} } = withoutUsualNames(project);
-  const changes = Object.entries(volumes).flatMap(([key, volume]) => {
-    const name = volume?.name ?? `${api.stack}_${key}`;
-    const declared = volume?.driver_opts?.['device']?.replaceAll('$$', '$');
-    const configs = mounts.get(name)?.map(({ VolumeOptions }) => VolumeOptions?.DriverConfig);
-    if (declared === undefined || configs === undefined) return [];
-    const isDeployed = configs.some((config) => config?.Options?.['device'] === declared);
-    return isDeployed ? [] : { key, name, declared, deployed: configs[0] };
+  const volumes = Object.entries(withoutUsualNames(project).volumes ?? {}).flatMap(
+    ([key, volume]) => {
+      const declared = volume?.driver_opts?.['device']?.replaceAll('$$', '$');
+      const name = volume?.name ?? `${api.stack}_${key}`;
+      return declared === undefined ? [] : { key, name, declared };
+    },
+  );
+  const names = volumes.flatMap(({ name }) => (isTemplate(name) ? [] : name));
+  const surveyed = await api.survey(names, true);
+  return volumes.flatMap((volume) => {
+    const configs = mounts.get(volume.name)?.map((one) => one.VolumeOptions?.DriverConfig) ?? [];
+    const { Devices = configs.map((config) => config?.Options?.['device'] ?? '') } =
+      surveyed.find(({ ID }) => ID === volume.name) ?? {};
+    const [actual] = Devices;
+    const isInForce = Devices.some((one) => one !== '' && relative(one, volume.declared) === '');
+    return actual === undefined || isInForce ? [] : { ...volume, actual, deployed: configs[0] };
   });
-  const surveyed = await api.survey(changes.flatMap(({ name }) => (isTemplate(name) ? [] : name)));
-  return changes.filter(({ name }) => !surveyed.some(({ ID, Absent }) => Absent && ID === name));
 }
 
-export const deviceChangeText = ({ key, name, declared, deployed }: DeviceChange): string =>
+export const deviceChangeText = ({ key, name, declared, actual }: DeviceChange): string =>
   [
     `volume ${name} already exists and cannot be changed, so this setting is not in force:`,
-    `  driver_opts.device: ${declared} in the file, ${deployed?.Options?.['device'] ?? 'not set'} on the volume`,
+    `  driver_opts.device: ${declared} in the file, ${actual || 'not set'} on the volume`,
     `To apply it, stop the services that write to the volume, copy its data to the device, set volumes.${key}.name to an unused name, and deploy.`,
   ].join('\n  ');
 

@@ -32,7 +32,13 @@ import {
   pruneImages,
   pushImage,
 } from '../manager/remote/images.ts';
-import { disksOf, inventoriesOf, locatePaths, snapshotsOn } from '../manager/remote/storage.ts';
+import {
+  disksOf,
+  inventoriesOf,
+  locatePaths,
+  snapshotsOn,
+  volumeDevicesOf,
+} from '../manager/remote/storage.ts';
 import { type LogReading, type LogItem, TaskLogs } from '../manager/remote/task-logs.ts';
 import { type NodeTree, treesOf, treesOfClients } from '../manager/remote/trees.ts';
 import { openTunnel } from '../manager/remote/tunnel.ts';
@@ -339,6 +345,7 @@ export class SwarmNode {
     const found = await findImage(this.#reach, nodesWithImages(view), image, { pins });
     return pushImage(this.#reach.bus, view, image, found, nodeIds, pins);
   }
+  readonly volumeDevices = (view: View) => volumeDevicesOf(this.#reach.bus, view);
   readonly inventories = async (wanted?: readonly string[]) =>
     inventoriesOf(this.#reach.bus, await this.read(), wanted);
   readonly locate = (view: View, paths: readonly NodePath[]) =>

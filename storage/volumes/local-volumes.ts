@@ -106,7 +106,10 @@ export class LocalVolumes implements VolumeStorage {
     await this.#spares.recover();
     return (await listVolumes(this.#engine))
       .filter(({ Name }) => isVolumeName(Name) && !/^[0-9a-f]{64}$/.test(Name))
-      .map(({ Name, Driver, Options }) => [Name, !isNodeLocal(Driver, Options)]);
+      .map(({ Name, Driver, Options }) => {
+        const [isShared, device] = [!isNodeLocal(Driver, Options), Options?.['device']];
+        return device === undefined ? [Name, isShared] : [Name, isShared, device];
+      });
   }
 
   /** The engine is asked for its directories rarely, because that is expensive. */

@@ -229,7 +229,7 @@ test('an existing volume is adopted; other options and start-first get warnings'
   await writeFile(
     pathTo(manager.dir, 'app/compose.yaml'),
     `services: { db: { image: ${SLEEP}, volumes: ["data:/data"], deploy: { update_config: { order: start-first } } } }
-volumes: { data: { driver_opts: { type: none, o: bind, device: /srv } } }`,
+volumes: { data: { driver_opts: { o: noexec } } }`,
   );
   expect(said(await deploy('old'))).toMatch(
     /already exists with other options[^]*start-first is ignored/,

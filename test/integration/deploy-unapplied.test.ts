@@ -191,6 +191,8 @@ test('a protection that is added to a deployed stack, and would not be in force,
   expect(await deploy('vault', withDevice, '--dry-run')).toMatchObject({ code: 1 });
 
   await daemon.mustDocker('service', 'scale', 'vault_db=0');
+  await daemon.mustDocker('service', 'rm', 'vault_db');
+  expect(await deploy('vault', withDevice)).toMatchObject({ code: 1 });
   const volumeDir = ['volume', 'inspect', '--format={{.Mountpoint}}', 'vault_data'];
   const copy = ['cp', '-a', await engine.mustDocker(...volumeDir), '/run/vault'];
   expect(await run([...engine.enter, ...copy])).toMatchObject({ code: 0 });

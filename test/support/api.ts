@@ -157,6 +157,7 @@ const aRow: TreeRow = {
 export class FakeSwarm implements LocalSwarm {
   readonly locate = async () => [];
   readonly inventories = async () => new Map();
+  readonly volumeDevices = async () => [];
   readonly trafficMode = async () => undefined;
   readonly probeTunnel = async () => undefined;
   readonly disks = async () => new Map<string, never>();
