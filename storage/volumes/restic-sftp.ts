@@ -39,8 +39,7 @@ log_in() {
 {
   flock 9
   ssh -S "$control" -O check "$@" 2>/dev/null || { ! has_just_failed && log_in "$@"; } || ! cat "$dir/error" >&2
-} 9>"$dir/lock" || { sleep 0.2; exit 255; }
-ssh -S "$control" -oControlMaster=no -s "$@" sftp`;
+} 9>"$dir/lock" && ssh -S "$control" -oControlMaster=no -s "$@" sftp || { sleep 0.2; exit 255; }`;
 
 /** restic reads this option as CSV, so it has neither commas nor double quotes. */
 const option = "--option=sftp.command=sh -c 'IFS=; set -f; eval $SFTP_SCRIPT'";

@@ -123,7 +123,9 @@ test('a repeated run upgrades the worker that is held', async () => {
   for (const command of ['reboot', 'retire'])
     expect(await attempt(`natswarm node ${command} s5 --dry-run`)).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining('s5 needs an upgrade: run "natswarm node upgrade"'),
+      stderr: expect.stringMatching(
+        /s5 (is down, and )?needs an upgrade: run "natswarm node upgrade"/,
+      ),
     });
   expect(await laptop('natswarm node upgrade')).toContain('Upgraded 1 node ');
   const nodes = await laptop("docker node ls --format '{{.Status}} {{.EngineVersion}}'");

@@ -20,6 +20,7 @@ AuthorizedKeysFile /etc/ssh/test_authorized
 PasswordAuthentication no
 KbdInteractiveAuthentication no
 StrictModes no
+Subsystem sftp internal-sftp
 KexAlgorithms curve25519-sha256
 `;
 
