@@ -169,13 +169,14 @@ export async function networkChecks(
   const routes = await linuxMachine(tablesDir).routes();
   const exposure = exposureFinding([...(tables.nodes()?.all('node') ?? [])], self);
   const findings = [...rangeFindings(networks, routes), exposure];
-  return { findings, peers: withoutFormerNodes(await Promise.all(all)) };
+  return { findings, peers: withoutFormerNodes(await Promise.all(all), ownAddr) };
 }
 
 /** A server that has joined again leaves a node with its address, which responds to no probe. */
-function withoutFormerNodes(peers: readonly PeerChecks[]): readonly PeerChecks[] {
+function withoutFormerNodes(peers: readonly PeerChecks[], ownAddr = ''): readonly PeerChecks[] {
   const sound = peers.filter(({ findings }) => findings.every(({ verdict }) => verdict !== 'bad'));
-  return peers.filter((one) => sound.includes(one) || !sound.some(({ name }) => name === one.name));
+  const inUse = new Set([ownAddr, ...sound.map(({ name }) => name)]);
+  return peers.filter((one) => sound.includes(one) || !inUse.has(one.name));
 }
 
 /** A node need not serve images to others. */

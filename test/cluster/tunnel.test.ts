@@ -90,7 +90,8 @@ test('a node that joins again gets a new key', async () => {
 });
 
 test('doctor does not blame the firewall for the node that it was before', async () => {
-  expect(said(await three.doctor())).not.toContain('no response to probes');
+  for (const host of [two, three])
+    expect(said(await host.doctor())).not.toContain('no response to probes');
 });
 
 test('routes that another program has deleted are restored', async () => {
