@@ -62,8 +62,9 @@ test('backups to an SFTP server share one login, and a failed login reports the 
   expect(await storage.logins()).toBe(logins + 1);
 
   // more than the ten sessions that sshd allows for one connection
-  const lists = await Promise.all(Array.from({ length: 16 }, () => onServer(`${list} --quiet`)));
-  expect([...new Set(lists)]).toEqual([expect.stringMatching(/^\w+$/)]);
+  const lists = await Promise.all(Array.from({ length: 16 }, () => onServer(list)));
+  const ids = new Set(lists.map((text) => /^[0-9a-f]{8}/m.exec(text)?.[0]));
+  expect([...ids]).toEqual([expect.any(String)]);
   expect(await storage.logins()).toBeLessThanOrEqual(logins + 2);
   await onServer('docker service rm db data-backup');
 });
