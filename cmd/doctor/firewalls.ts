@@ -29,8 +29,10 @@ const nameOf = ({ program, chain }: Gate): string => `${program} ${chain}`;
 /** Whether natswarm could not add its rules for the tunnel, and the administrator has added none either. */
 function blocksTunnel({ kind, own, wanted, others }: Gate): boolean {
   if (kind !== 'input' && kind !== 'output') return false;
-  const namesTunnel = new RegExp(`\\b(?:${names.tunnel}|${sealedPort})\\b`);
-  return own.length < wanted.length && !others.some((rule) => namesTunnel.test(rule));
+  const words = others.flatMap((rule) => rule.split(/\W/));
+  return (
+    own.length < wanted.length && !words.includes(names.tunnel) && !words.includes(`${sealedPort}`)
+  );
 }
 
 function tunnelFinding(gate: Gate): Finding {

@@ -5,18 +5,13 @@ import type { Launched } from './programs.ts';
 /** restic retries for 15 minutes, even if the bucket does not exist or the login is wrong. Opening gives up when it pauses for 6 s. */
 export const hopeless = /bucket does not exist|retrying after ([6-9]|\d\d)[\d.]*s: .*\n/;
 
-/** A pattern for these HTTP statuses. It does not match a part of a duration, an address or a name, nor a size. */
-const status = (codes: string): string => `(?<=[ (])(?:${codes})(?![^\\s:,)]| bytes)`;
-
 /**
  * Retries do not help if the storage is full or forbids writes. SeaweedFS calls its quota an internal error, which restic's S3 client
- * reports only after ten attempts. Other errors may pass.
+ * reports only after ten attempts. Other errors may pass. An HTTP status is no part of a duration, an address or a name, nor a size.
  */
-export const unwritable = new RegExp(
-  `Save\\(.*(?:read-only|no space left|quota|cap exceeded|insufficient storage|storage.*full|free drive threshold|an internal error|access ?denied|${status('403|507')}).*\\n`,
-  'i',
-);
-export const forbidden = new RegExp(status('403'));
+export const unwritable =
+  /Save\(.*(?:read-only|no space left|quota|cap exceeded|insufficient storage|storage.*full|free drive threshold|an internal error|access ?denied|[ (](?:403|507)(?![^\s:,)]| bytes)).*\n/i;
+export const forbidden = /[ (]403(?![^\s:,)]| bytes)/;
 
 export interface ListedSnapshot {
   readonly id: string;

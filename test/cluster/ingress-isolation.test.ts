@@ -99,7 +99,7 @@ async function expectBoundPortsPrivate(host: Host): Promise<void> {
   await untilPage(hosts, two, 8092, /secret/);
   await untilPage(hosts, host, 8093, /secret/);
   expect(await inside(two, 'stranger', ...page(`http://${two.ip}:8092/`))).toContain('secret');
-  const [asFriend = [], ...asStranger] = await Promise.all([
+  const [asFriend, ...asStranger] = await Promise.all([
     reached(host, 'friend', 91),
     ...boundTargets.map((port) => reached(host, 'stranger', port)),
   ]);

@@ -32,7 +32,11 @@ async function setting(): Promise<'on' | 'off' | 'no choice'> {
 async function withClosedPort(body: () => Promise<void>): Promise<void> {
   const rule = 'INPUT -p udp --dport 7946 -j DROP';
   await on(s2, `iptables -I ${rule}`);
-  await body().finally(() => on(s2, `iptables -D ${rule}`));
+  try {
+    await body();
+  } finally {
+    await on(s2, `iptables -D ${rule}`);
+  }
 }
 
 beforeAll(async () => {

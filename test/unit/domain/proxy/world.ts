@@ -5,7 +5,8 @@ import { patchNode } from '../../../../domain/store/changes.ts';
 import { clusterOf, specOf, type SpecPatch, type World } from '../orchestrate/world.ts';
 
 export function removeWireguard(world: World, id: string): void {
-  const { wireguardKey: _, ...description } = world.store.node(id)?.description as NodeDescription;
+  const before = world.store.node(id)?.description as NodeDescription;
+  const { wireguardKey: _, ...description } = before;
   world.apply([patchNode(id, { description })]);
 }
 
