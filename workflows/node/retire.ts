@@ -64,18 +64,7 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
     await abandonPaths(swarm, node, options);
     return remove(swarm, node);
   }
-  const { Warnings = [] } = dependents;
-  const restore =
-    Warnings.length > 0
-      ? `${Warnings.join(' ')} Then restore any other`
-      : 'If it is lost, restore its';
-  const cause = runsOldVersion(node)
-    ? `is down, and ${needsUpgrade}`
-    : 'is down, so nothing can be moved. Start it';
-  if (isDown)
-    throw new Error(
-      `node ${name} ${cause}. ${restore} volumes with "natswarm volume restore --from ${name}", and run "docker node rm --force ${name}"`,
-    );
+  if (isDown) throw new Error(downText(name, node, dependents));
   if (dependents.LacksMember) throw new Error(`${dependents.Obstacle}\n${unchanged}`);
   // a demoted node cannot remove itself
   const successor = node.ID === (await swarm.ownNodeId()) ? others[0] : undefined;
@@ -113,6 +102,17 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
   return [await remove(swarm, node, isMember), isMember && localStep, heir && advice]
     .filter(Boolean)
     .join('\n');
+}
+
+function downText(name: string, node: Member, { Warnings = [] }: Dependents): string {
+  const restore =
+    Warnings.length > 0
+      ? `${Warnings.join(' ')} Then restore any other`
+      : 'If it is lost, restore its';
+  const cause = runsOldVersion(node)
+    ? `is down, and ${needsUpgrade}`
+    : 'is down, so nothing can be moved. Start it';
+  return `node ${name} ${cause}. ${restore} volumes with "natswarm volume restore --from ${name}", and run "docker node rm --force ${name}"`;
 }
 
 function requireDispensable(dependents: Dependents, { abandon = [] }: RetireOptions): void {
