@@ -3,7 +3,6 @@ import type { Server as NetServer, Socket } from 'node:net';
 import { join } from 'node:path';
 import { EngineClient } from '../engine/engine-client.ts';
 import { limits } from '../domain/limits.ts';
-import { sharedScope } from '../lib/scopes.ts';
 import type { Deps, Routes } from './call.ts';
 import { Recorder } from './events/recorder.ts';
 import { CutStreams } from './proxy/cut-streams.ts';
@@ -73,7 +72,7 @@ const engineAt = (path: string): EngineClient =>
 
 export function createApi(options: ApiOptions): Api {
   const { swarm, runDir, signClient, wallNow, log, metrics, open = [] } = options;
-  const closing = sharedScope();
+  const closing = new AbortController();
   const deps: Deps = {
     swarm,
     engine: engineAt(options.engineSocket),
@@ -212,7 +211,7 @@ interface Parsed {
   readonly parser?: { onIncoming: (req: IncomingMessage, keepAlive: boolean) => number };
 }
 
-/** From version 26 on, Node reads the body of an upgrade itself; hijacked connections need it unread, as before. */
+/** Node.js reads the body of an upgrade itself, but hijacked connections need it unread. */
 function leaveBodiesOfUpgrades(socket: Socket): void {
   const { parser } = socket as unknown as Parsed;
   if (parser === undefined) return;

@@ -1,7 +1,6 @@
 /* Decides which of a project's builds are the same, and which need the image of another. */
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { groupBy } from '../domain/maps.ts';
 import { shortImageName } from '../domain/spec/image.ts';
 import { builtServices } from './images.ts';
 import type { ComposeBuild } from './printed-forms.ts';
@@ -20,7 +19,7 @@ export interface BuildTarget {
 export function buildTargets(project: ComposeProject): readonly BuildTarget[] {
   const built = builtServices(project);
   const images = [...new Set(built.map(([, { image }]) => shortImageName(image)))];
-  const groups = groupBy(built, ([, { image, build, platform }]) =>
+  const groups = Map.groupBy(built, ([, { image, build, platform }]) =>
     JSON.stringify([shortImageName(image), build, platform]),
   );
   return [...groups.values()].map((group) => {

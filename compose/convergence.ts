@@ -1,5 +1,4 @@
 import { poll } from '../client/wait.ts';
-import { groupBy } from '../domain/maps.ts';
 import type { ApiNode, ApiService, ApiTask } from '../domain/model/docker-api.ts';
 import { drainLimitOf } from '../domain/spec/drain-label.ts';
 import { progressOf } from '../domain/stacks/progress.ts';
@@ -68,7 +67,7 @@ async function progress(
         : [],
     );
     const context = { isRollback, now: Date.now() };
-    const own = groupBy(tasks, ({ ServiceID }) => ServiceID);
+    const own = Map.groupBy(tasks, ({ ServiceID }) => ServiceID);
     const all = services
       .filter(({ ID }) => !ignored.some((one) => one.ID === ID))
       .map((one): Named => [one.Spec.Name, progressOf(one, own.get(one.ID) ?? [], context)])

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { entryIn, groupBy } from '../domain/maps.ts';
+import { entryIn } from '../domain/maps.ts';
 import type { Labels } from '../domain/model/spec.ts';
 import { isRecord } from '../domain/same-data.ts';
 import { type Fields, filledOnly, keptFields, mapped, type Note } from './kept-fields.ts';
@@ -127,8 +127,8 @@ interface Noted {
 
 /** `web, db: cpu_shares; cache: cpuset` */
 function namesOfNoted(all: readonly Noted[]): string {
-  const fields = [...groupBy(all, ({ field }) => field)];
-  const byObjects = groupBy(fields, ([, noted]) =>
+  const fields = [...Map.groupBy(all, ({ field }) => field)];
+  const byObjects = Map.groupBy(fields, ([, noted]) =>
     [...new Set(noted.map(({ object }) => object))].join(', '),
   );
   return [...byObjects]

@@ -1,5 +1,4 @@
 /** Compose allows names such as `wazuh.indexer`, which the services and networks of a swarm cannot have. */
-import { groupBy } from '../domain/maps.ts';
 import { itemsOf, startLabel } from '../domain/spec/labels.ts';
 import { jobBeforeLabel } from '../domain/spec/gate-labels.ts';
 import { volumeLabels } from '../domain/spec/volume-labels.ts';
@@ -53,7 +52,7 @@ function requireDistinct(
   keys: readonly string[],
   nameOf: (key: string) => string,
 ): void {
-  for (const [name, twins] of groupBy(keys, nameOf))
+  for (const [name, twins] of Map.groupBy(keys, nameOf))
     if (twins.length > 1)
       throw new Error(
         `the ${noun} ${twins[0]} and ${twins[1]} would both be named ${name}: rename one of them`,

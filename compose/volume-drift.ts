@@ -1,6 +1,5 @@
 /** The engine ignores the options of a volume that exists. This module finds the declared devices that would therefore not be mounted. */
 import { relative } from 'node:path';
-import { groupBy } from '../domain/maps.ts';
 import type { ApiMount, ApiService } from '../domain/model/docker-api.ts';
 import { isTemplate } from '../domain/spec/template/template.ts';
 import { mapped } from './kept-fields.ts';
@@ -24,7 +23,7 @@ export async function deviceChanges(
   project: ComposeProject,
   services: readonly ApiService[],
 ): Promise<readonly DeviceChange[]> {
-  const mounts = groupBy(
+  const mounts = Map.groupBy(
     services.flatMap(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.Mounts ?? []),
     ({ Source }) => Source,
   );

@@ -6,7 +6,6 @@ import { dockerNetworks } from '../engine/docker-networks.ts';
 import { SwarmNode } from '../actors/node/swarm-node.ts';
 import { errorText } from '../domain/errors.ts';
 import { aborted, systemClock } from '../lib/clock.ts';
-import { sharedScope } from '../lib/scopes.ts';
 import { StorageTasks } from '../storage/volumes/storage-tasks.ts';
 import { EngineClient } from '../engine/engine-client.ts';
 import { Registry } from '../supervisors/registry.ts';
@@ -57,7 +56,7 @@ export async function runDaemon(config: Config, parts: DaemonParts = {}): Promis
   } catch {
     // a container may lack the permission: the daemon runs with the normal priority
   }
-  const scope = sharedScope();
+  const scope = new AbortController();
   const stop = (signal: NodeJS.Signals): void => {
     logger.info({ signal }, 'stopping');
     scope.abort();

@@ -9,9 +9,10 @@ import {
 import { parseTraceParent, setGlobalErrorHandler } from '@opentelemetry/core';
 import { OTLPTraceExporter } from '@opentelemetry/exporter-trace-otlp-http';
 import { detectResources, envDetector, resourceFromAttributes } from '@opentelemetry/resources';
-import { BasicTracerProvider, BatchSpanProcessor } from '@opentelemetry/sdk-trace-base';
+import { BatchSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace';
 import { errorText } from '../domain/errors.ts';
 import type { SpanFields, SpanSource } from '../lib/tracer.ts';
+import { batchingFromEnv, samplerFromEnv } from './span-settings.ts';
 
 export interface ExporterOptions {
   /** Where the collector takes traces, such as `http://collector:4318/v1/traces`. */
@@ -40,10 +41,13 @@ export function spanExporter(options: ExporterOptions): SpanSource & { stop(): P
   const { url, version, hostname, onError } = options;
   setGlobalErrorHandler(onError);
   const own = { 'service.name': 'natswarm', 'service.version': version, 'host.name': hostname };
-  const provider = new BasicTracerProvider({
+  const provider = new TracerProvider({
+    sampler: samplerFromEnv(),
     resource: resourceFromAttributes(own).merge(detectResources({ detectors: [envDetector] })),
     spanLimits: { attributeValueLengthLimit: textMax },
-    spanProcessors: [new BatchSpanProcessor(new OTLPTraceExporter({ url }))],
+    spanProcessors: [
+      new BatchSpanProcessor({ exporter: new OTLPTraceExporter({ url }), ...batchingFromEnv() }),
+    ],
   });
   const spans = provider.getTracer('natswarm', version);
   return {

@@ -15,7 +15,7 @@ const { metafile } = await build({
   bundle: true,
   minify: true,
   format: 'iife',
-  target: ['chrome120', 'firefox121', 'safari17'],
+  target: ['chrome120', 'firefox121', 'safari17.4'],
   jsx: 'automatic',
   jsxImportSource: 'preact',
   metafile: true,

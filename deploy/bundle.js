@@ -15,7 +15,6 @@ import { build } from 'esbuild';
 import { bundledSources } from './bundle-notices.js';
 import { bundleSdk } from './bundle-sdk.js';
 import { commit } from './commit.js';
-import { sharedShapes } from './shared-shapes.js';
 
 /**
  * dockerode brings clients for SSH and gRPC and loads them at every start. natswarm reaches its engine by a socket and never
@@ -88,7 +87,7 @@ const common = {
   allowOverwrite: true,
   bundle: true,
   platform: 'node',
-  target: 'node20',
+  target: 'node26',
   format: 'esm',
   logLevel: 'warning',
   sourcemap: true,
@@ -106,7 +105,7 @@ const __filename = new URL(import.meta.url).pathname;`,
   mainFields: ['module', 'main'],
   // a binding that msgpackr uses where it is installed
   external: ['msgpackr-extract'],
-  plugins: [unused, sharedShapes, inlineThread],
+  plugins: [unused, inlineThread],
   define: { NATSWARM_VERSION: JSON.stringify([version, commit].filter(Boolean).join('+')) },
 };
 

@@ -11,9 +11,8 @@ OWN_LEVEL=29
 # The oldest release that it works beside, and that release's feature level.
 FLOOR_VERSION=0.6
 FLOOR_LEVEL=28
-NODE_MIN=20
-# The oldest release that still gets security fixes.
-NODE_SUPPORTED=22
+# Also the release that the installer downloads, and that the Debian package and the image contain.
+NODE_MIN=26
 DOCKER_MIN=28
 NATS_MIN=2.15.1
 RESTIC_MIN=0.19.1
@@ -21,8 +20,6 @@ RESTIC_MIN=0.19.1
 SUITE=forky
 SUITE_PACKAGES='docker.io docker-cli containerd tini-static nats-server'
 
-# The LTS release in the Debian package and the image.
-NODE_LTS=24
 # mirror NAME DEFAULT: sudo does not pass on the variables of /etc/environment, so that file is read here.
 mirror() {
   local url=${!1:-$(sed -nE "s/^\s*(export )?$1=[\"']?([^\"' ]*).*/\2/p" /etc/environment 2>/dev/null | tail -n 1)}
@@ -83,9 +80,8 @@ need_node() {
   cat >&2 <<TEXT
 natswarm needs Node.js $NODE_MIN or newer with npm; found: ${found:-none}$(have npm || printf ', and no npm').
 Get it in one of these ways, then run this again:
-  - Debian 13 and newer:  apt-get install nodejs npm
-  - any Linux:            https://nodejs.org/en/download (unpack the archive, add its bin/ to the PATH)
-  - with a version manager:  nvm install $NODE_LTS
+  - any Linux:               https://nodejs.org/en/download (unpack the archive, add its bin/ to the PATH)
+  - with a version manager:  nvm install $NODE_MIN
 TEXT
   exit 1
 }
@@ -469,29 +465,39 @@ fetch_restic() {
   install_binary restic "$RESTIC_MIN" "$RESTIC_RELEASES" "restic_${RESTIC_MIN}_linux_$(dpkg --print-architecture).bz2"
 }
 
-# Prints the path of a Node.js of the release NODE_LTS: the running one, the upstream release, or conda-forge's.
+# licence_of_node PROGRAM: prints the licence, from where the archives and packages of Node.js have it.
+licence_of_node() {
+  local file
+  for file in "${1%/bin/node}"/{LICENSE,share/doc/nodejs/LICENSE,share/doc/nodejs/copyright}; do
+    if [ -f "$file" ]; then cat "$file" && return; fi
+  done
+  return 1
+}
+
+# Prints the path of a Node.js of the release NODE_MIN that a package can include: the running one, the upstream release, or conda-forge's.
 lts_node() {
-  local dir=${XDG_CACHE_HOME:-$HOME/.cache}/natswarm/node-$NODE_LTS
-  if [ "$(node -p 'process.config.variables.node_shared ? 0 : parseInt(process.versions.node)')" = "$NODE_LTS" ]; then
-    node -p 'require("fs").realpathSync(process.execPath)'
+  local running dir=${XDG_CACHE_HOME:-$HOME/.cache}/natswarm/node-$NODE_MIN
+  running=$(node -p 'require("fs").realpathSync(process.execPath)')
+  if [ "$(node -p 'process.config.variables.node_shared ? 0 : parseInt(process.versions.node)')" = "$NODE_MIN" ] && licence_of_node "$running" >/dev/null; then
+    printf '%s\n' "$running"
     return
   fi
   # fetched again after a week, for its security fixes
   if [ -z "$(find "$dir/complete" -mtime -7 2>/dev/null)" ]; then
     rm -rf "$dir" && mkdir -p "$dir"
-    unpack_release "$NODE_RELEASES/latest-v$NODE_LTS.x" SHASUMS256.txt "node-v[0-9.]+-linux-$(node -p process.arch).tar.gz" "$dir" ||
-      { rm -rf "$dir" && have micromamba && micromamba create -y -q -p "$dir" -c conda-forge "nodejs=$NODE_LTS" >&2; } ||
-      die "could not download Node.js $NODE_LTS: install it, and run this with it"
+    unpack_release "$NODE_RELEASES/latest-v$NODE_MIN.x" SHASUMS256.txt "node-v[0-9.]+-linux-$(node -p process.arch).tar.gz" "$dir" ||
+      { rm -rf "$dir" && have micromamba && micromamba create -y -q -p "$dir" -c conda-forge "nodejs=$NODE_MIN" >&2; } ||
+      die "could not download Node.js $NODE_MIN: install it with its licence, and run this with it"
     touch "$dir/complete"
   fi
   printf '%s\n' "$dir/bin/node"
 }
 
-have_node() { at_least "$(version_of node --version)" "$1"; }
+have_node() { at_least "$(version_of node --version)" "$NODE_MIN"; }
 
-# node_from_apt MINIMUM: a Node.js that is already there is left to the programs that use it.
+# A Node.js that is already there is left to the programs that use it.
 node_from_apt() {
-  ! have node && apt_get update && at_least "$(apt_candidate nodejs)" "$1" &&
+  ! have node && apt_get update && at_least "$(apt_candidate nodejs)" "$NODE_MIN" &&
     apt_get install --no-install-recommends --no-remove nodejs ca-certificates
 }
 
@@ -499,7 +505,9 @@ node_from_apt() {
 # is at least as new. The copy is replaced in one step, and only by a release that matches its checksum and runs on this system.
 node_from_upstream() (
   major=$1 current=${2:-}
-  [ -s /etc/ssl/certs/ca-certificates.crt ] || { apt_get update && apt_get install --no-install-recommends ca-certificates; }
+  # Minimal systems lack libatomic, which the release is linked with.
+  { [ -s /etc/ssl/certs/ca-certificates.crt ] && compgen -G '/usr/lib/*/libatomic.so.1' >/dev/null; } ||
+    { apt_get update && apt_get install --no-install-recommends --no-remove ca-certificates libatomic1; }
   work=$(mktemp -d) || exit
   cpu=$(dpkg --print-architecture)
   releases=$NODE_RELEASES/latest-v$major.x
@@ -508,7 +516,7 @@ node_from_upstream() (
   trial=$NATSWARM_BIN/node.trial
   trap 'rm -rf "$work" "$trial" "$trial.new"' EXIT
   # A slow mirror must not hold up a server that can continue with the Node.js that it has.
-  if have_node "$NODE_MIN"; then
+  if have_node; then
     [[ $NODE_UPDATE_SECONDS =~ ^[1-9][0-9]*$ ]] || die "NODE_UPDATE_SECONDS must be a positive whole number, not $NODE_UPDATE_SECONDS"
     download_deadline=$((SECONDS + NODE_UPDATE_SECONDS))
   fi
@@ -539,19 +547,16 @@ update_private_node() {
   say "warning: could not update Node.js $current, so it may lack security fixes: $cause. To retry, run \"natswarm node upgrade --reinstall\""
 }
 
-# Puts a supported Node.js on the PATH: an installed one, apt's, or the upstream release. If there is none, an older one still works.
+# Puts a supported Node.js on the PATH: an installed one, apt's, or the upstream release.
 install_node() {
-  local failure="could not download Node.js $NODE_LTS from $NODE_RELEASES, or the file was damaged or does not run here"
   PATH=$NATSWARM_BIN:$PATH
-  if have_node "$NODE_SUPPORTED"; then
+  if have_node; then
     update_private_node
     return
   fi
-  step 'installing Node.js'
-  if ! node_from_apt "$NODE_SUPPORTED" && ! node_from_upstream "$NODE_LTS"; then
-    have_node "$NODE_MIN" || node_from_apt "$NODE_MIN" || die "$failure; install Node.js >= $NODE_SUPPORTED yourself, then run this again"
-    say "warning: $failure, so natswarm uses Node.js $(version_of node --version), which gets no more security fixes from its maintainers"
-  fi
+  step "installing Node.js $NODE_MIN"
+  node_from_apt || node_from_upstream "$NODE_MIN" ||
+    die "could not download Node.js $NODE_MIN from $NODE_RELEASES, or the file was damaged or does not run here. Install Node.js $NODE_MIN or newer as $NATSWARM_BIN/node, or set NODE_RELEASES in /etc/environment to a mirror, then run this again"
   hash -r
 }
 

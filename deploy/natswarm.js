@@ -9,8 +9,8 @@ function cannot(why) {
   process.stderr.write(`natswarm: ${why}\n`);
   process.exit(1);
 }
-if (Number.parseInt(process.versions.node, 10) < 20)
-  cannot(`needs Node.js 20 or newer; this is ${process.versions.node} (${process.execPath})`);
+if (Number.parseInt(process.versions.node, 10) < 26)
+  cannot(`needs Node.js 26 or newer; this is ${process.versions.node} (${process.execPath})`);
 if (!existsSync(program))
   cannot(
     'this package was made without its program, because npm was to ignore scripts; ' +

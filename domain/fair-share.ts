@@ -1,4 +1,3 @@
-import { groupBy } from './maps.ts';
 import { parseAddress } from './address.ts';
 
 /** A connection that is not authenticated yet. */
@@ -20,7 +19,7 @@ export interface Shares {
  */
 export function surplus(open: readonly Unauthenticated[], shares: Shares): readonly number[] {
   if (open.length <= shares.max) return [];
-  const held = [...groupBy(open, ({ address }) => holderOf(address)).values()];
+  const held = [...Map.groupBy(open, ({ address }) => holderOf(address)).values()];
   const share = shareOf(
     held.map(({ length }) => length),
     shares,
@@ -33,7 +32,7 @@ export function loser<S extends Pick<Unauthenticated, 'address'>>(
   open: Iterable<S>,
 ): S | undefined {
   let most: readonly S[] = [];
-  for (const held of groupBy(open, ({ address }) => holderOf(address)).values())
+  for (const held of Map.groupBy(open, ({ address }) => holderOf(address)).values())
     if (held.length > most.length) most = held;
   return most[0];
 }

@@ -9,12 +9,6 @@ export function entryIn<K, V>(
   return value;
 }
 
-export function groupBy<K, T>(items: Iterable<T>, keyOf: (item: T) => K): Map<K, T[]> {
-  const groups = new Map<K, T[]>();
-  for (const item of items) entryIn(groups, keyOf(item), () => []).push(item);
-  return groups;
-}
-
 /** Stores the value as the newest entry, and drops the oldest one if there are more than `sizeMax`. */
 export function setNewest<K, V>(map: Map<K, V>, key: K, value: V, sizeMax: number): void {
   map.delete(key);

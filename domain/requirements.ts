@@ -10,7 +10,7 @@ export interface Requirement {
 }
 
 export const requirements = {
-  node: { id: 'node', name: 'Node.js', oldest: '20', todo: 'install Node.js 20 or newer' },
+  node: { id: 'node', name: 'Node.js', oldest: '26', todo: 'install Node.js 26 or newer' },
   engine: {
     id: 'docker',
     name: 'Docker Engine',

@@ -288,7 +288,7 @@ export class DockerController implements Controller {
     tolerates = onlyHealthy,
   ): Promise<T> {
     const { events } = this.#shared;
-    for (let isStale = false; ; ) {
+    for (let isStale = false; ;) {
       const seen = this.#seen;
       const isValid: boolean =
         !isStale && seen !== undefined && events.isUnchanged(seen.facts.id, seen.at);

@@ -54,17 +54,9 @@ export function aborted(scope: AbortSignal): Promise<undefined> {
   });
 }
 
-/**
- * Aborts after `ms`, as `AbortSignal.timeout` does, and is safe in libraries that use `AbortSignal.any`. Node 20 forgets a timeout
- * that only `AbortSignal.any` refers to at the next garbage collection, and then it never aborts (nodejs/node#57736).
- */
-export function timeoutSignal(ms: number): AbortSignal {
-  const end = new AbortController();
-  const expire = (): void =>
-    end.abort(new DOMException('The operation was aborted due to timeout', 'TimeoutError'));
-  setTimeout(expire, Math.min(ms, timerMsMax)).unref();
-  return end.signal;
-}
+/** Like `AbortSignal.timeout`, but takes any number, such as the time that is left until a deadline. */
+export const timeoutSignal = (ms: number): AbortSignal =>
+  AbortSignal.timeout(Math.min(Math.max(Math.ceil(ms), 0), timerMsMax));
 
 export function timeoutOn(clock: Pick<Clock, 'setTimeout'>, ms: number): AbortSignal {
   const end = new AbortController();

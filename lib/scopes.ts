@@ -1,15 +1,7 @@
-// In place of `AbortSignal.any`: in Node.js 20 its sources keep 60 bytes for each signal that was ever made of them
-// (nodejs/node#55351), and a daemon's scopes last for months.
+// In place of `AbortSignal.any`: its sources keep each combined signal that has a listener until they abort, and a daemon's scopes last
+// for months.
 
-/** A long-lived scope on which many operations wait at once. Node.js 20 would report its eleventh listener as a leak. */
-export function sharedScope(): AbortController {
-  const scope = new AbortController();
-  // not imported, because the SDK also runs in browsers
-  globalThis.process?.getBuiltinModule?.('node:events').setMaxListeners(0, scope.signal);
-  return scope;
-}
-
-/** One listener for each scope, however many scopes lie inside: Node warns of more than ten. */
+/** One listener for each scope, however many scopes lie inside. */
 const innerScopes = new WeakMap<AbortSignal, Set<() => void>>();
 
 function innerOf(scope: AbortSignal): Set<() => void> {

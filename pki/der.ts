@@ -150,7 +150,7 @@ export function readDer(bytes: Uint8Array): Der {
 export function readChildren(der: Der, tag: number): readonly Der[] {
   expectTag(der, tag);
   const children: Der[] = [];
-  for (let at = 0; at < der.content.length; ) {
+  for (let at = 0; at < der.content.length;) {
     const { element, end } = readAt(der.content, at);
     children.push(element);
     at = end;

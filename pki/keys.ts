@@ -17,8 +17,8 @@ const rsaExponentMin = 65537n;
 const rsaExponentMax = 0xffff_ffffn;
 
 /**
- * A fresh P-256 key pair, the kind Swarm uses for nodes and roots. Not by `generateKeyPairSync`: Node.js 20 can deadlock if the garbage
- * collector frees that call's job while the key is read.
+ * A fresh P-256 key pair, the kind Swarm uses for nodes and roots. Not by `generateKeyPairSync`: Node.js has deadlocked when the garbage
+ * collector freed that call's job while the key was read.
  */
 export function generateKeys(): { readonly publicKey: KeyObject; readonly privateKey: KeyObject } {
   const pair = createECDH('prime256v1');

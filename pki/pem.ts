@@ -21,7 +21,7 @@ export function pemDecode(label: string, text: string): readonly Buffer[] {
   const begin = `-----BEGIN ${label}-----`;
   const end = `-----END ${label}-----`;
   const blocks: Buffer[] = [];
-  for (let at = text.indexOf(begin); at !== -1; ) {
+  for (let at = text.indexOf(begin); at !== -1;) {
     const bodyStart = at + begin.length;
     const bodyEnd = text.indexOf(end, bodyStart);
     if (bodyEnd === -1) throw new PkiError('bad-pem', `${label} without an end`);

@@ -192,7 +192,7 @@ export class OwnActors {
     { lease, scope, decided }: { lease: Lease; scope: AbortSignal; decided: () => void },
   ): Promise<void> {
     if (!(await lease.decided(scope))) decided();
-    for (let tenure; (tenure = await lease.acquire(scope)); ) {
+    for (let tenure; (tenure = await lease.acquire(scope));) {
       const { signal, isHeld } = tenure;
       const fence = { holder: lease.holder, signal };
       const isDue = (): boolean => isHeld() && !scope.aborted;

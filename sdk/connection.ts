@@ -1,7 +1,6 @@
 import { backoffMs, ChangeSignal } from '../lib/async.ts';
 import { type Clock, pause } from '../lib/clock.ts';
 import { background } from '../lib/report.ts';
-import { sharedScope } from '../lib/scopes.ts';
 import type { SwarmError } from './errors.ts';
 
 export interface ConnectionState {
@@ -50,8 +49,10 @@ export class ConnectionMonitor implements Connection {
     return this.#state;
   }
 
-  async *follow(signal: AbortSignal = sharedScope().signal): AsyncGenerator<ConnectionState, void> {
-    for (let last: ConnectionState | undefined; !signal.aborted && last?.status !== 'closed'; )
+  async *follow(
+    signal: AbortSignal = new AbortController().signal,
+  ): AsyncGenerator<ConnectionState, void> {
+    for (let last: ConnectionState | undefined; !signal.aborted && last?.status !== 'closed';)
       if (last === this.#state) await this.#changes.next(signal);
       else yield (last = this.#state);
   }

@@ -5,7 +5,7 @@ import { gap } from '../domain/model/event-id.ts';
 import { limits } from '../domain/limits.ts';
 import { backoffMs } from '../lib/async.ts';
 import { pause } from '../lib/clock.ts';
-import { inScope, sharedScope, untilDone } from '../lib/scopes.ts';
+import { inScope, untilDone } from '../lib/scopes.ts';
 import { SwarmError } from './errors.ts';
 import { type ChangeEvent, changeEventOf, type EventOptions } from './events.ts';
 import { warnOfFilter } from './filter-check.ts';
@@ -90,7 +90,7 @@ export class Consumer {
         if (!scope.aborted) onRole?.('standby');
       }
     } finally {
-      await untilDone(sharedScope().signal, (last) =>
+      await untilDone(new AbortController().signal, (last) =>
         Promise.race([this.#acknowledge(last), pause(this.#link.clock, lastAckMs, last)]),
       ).catch(() => {
         // the next holder repeats these events

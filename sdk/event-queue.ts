@@ -33,7 +33,7 @@ export class EventQueue<T> implements AsyncIterable<T> {
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<T, void> {
-    for (let workedMs = 0; !this.#isEnded; ) {
+    for (let workedMs = 0; !this.#isEnded;) {
       const next = this.#waiting.shift();
       if (next === undefined) {
         await new Promise<void>((resolve) => (this.#wake = resolve));

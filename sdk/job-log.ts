@@ -46,7 +46,7 @@ export class JobLog {
   }
 
   async #readToEnd(signal: AbortSignal): Promise<boolean> {
-    for (let heardAt = systemClock.now(); systemClock.now() - heardAt < silenceMs; ) {
+    for (let heardAt = systemClock.now(); systemClock.now() - heardAt < silenceMs;) {
       const page = await this.#readPage();
       if (page === undefined) return false;
       const { lines, isMore, omitted = [] } = page;

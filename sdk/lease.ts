@@ -1,7 +1,6 @@
 import { limits } from '../domain/limits.ts';
 import { ChangeSignal } from '../lib/async.ts';
 import { pause } from '../lib/clock.ts';
-import { sharedScope } from '../lib/scopes.ts';
 import { hasCode, isOutage } from './errors.ts';
 import type { ClientLink } from './link.ts';
 
@@ -34,7 +33,7 @@ export class Lease {
   readonly #noun: 'consumer' | 'actor';
   readonly #request: { readonly id: string; readonly holder: string; readonly leaseMs: number };
   readonly #changes = new ChangeSignal();
-  readonly #end = sharedScope();
+  readonly #end = new AbortController();
   readonly #polling: Promise<void>;
   #tenure: AbortController | undefined;
   #validUntil = 0;
@@ -139,7 +138,7 @@ export class Lease {
     const { clock } = this.#link;
     // after a lapse, another copy may have come and gone
     if (!this.#isHeld()) this.#lose();
-    this.#tenure ??= sharedScope();
+    this.#tenure ??= new AbortController();
     this.#validUntil = validUntil;
     clock.clearTimeout(this.#expiry);
     this.#expiry = clock.setTimeout(() => this.#lose(), validUntil - clock.now());

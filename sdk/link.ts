@@ -218,7 +218,7 @@ export class ClientLink {
     patienceMs = Number.POSITIVE_INFINITY,
   ): Promise<BusAnswer> {
     const end = this.clock.now() + patienceMs;
-    for (let mayBeApplied = false; ; ) {
+    for (let mayBeApplied = false; ;) {
       signal.throwIfAborted();
       try {
         return await inScope([signal], (scope) => within(scope, request(scope)));

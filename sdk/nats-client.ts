@@ -8,10 +8,10 @@ import {
   NatsConnectionImpl,
   ProtocolHandler,
 } from '@nats-io/nats-core/internal';
-import { NodeTransport } from 'nats/lib/node_transport.js';
 import { pause, systemClock } from '../lib/clock.ts';
 import { background } from '../lib/report.ts';
 import type { Dialer } from './dialer.ts';
+import { clientLibrary, SocketTransport } from './socket-transport.ts';
 
 /** Prevents a busy loop if dialing fails at once, as it does without any address. */
 const roundPauseMs = 100;
@@ -41,14 +41,14 @@ class DialingProtocol extends ProtocolHandler {
 
   /** Dials, and leaves the client in the same state as its own `dial` does. */
   async open(signal: AbortSignal): Promise<void> {
-    const transport = new NodeTransport();
-    const hello = new Connect(transport, this.options);
+    const hello = new Connect(clientLibrary, this.options);
     Object.assign(hello, { headers: true, no_responders: true });
     const { socket, received } = await this.#dialer.dial(
       `CONNECT ${JSON.stringify(hello)}`,
       signal,
     );
-    this.transport = Object.assign(transport, { socket, options: this.options, connected: true });
+    const transport = new SocketTransport(socket);
+    this.transport = transport;
     this.resetOutbound();
     // Otherwise the client would respond to the greeting with a second CONNECT.
     this.infoReceived = true;
@@ -59,8 +59,6 @@ class DialingProtocol extends ProtocolHandler {
       socket.destroy();
       throw error;
     }
-    transport.setupHandlers();
-    socket.resume();
     this.connected = true;
     this.sendSubscriptions();
     this.heartbeats.start();
@@ -68,11 +66,11 @@ class DialingProtocol extends ProtocolHandler {
     background(this.#reconnectAfter(transport), () => undefined, 'not_reconnected');
   }
 
-  async #read(transport: NodeTransport): Promise<void> {
+  async #read(transport: SocketTransport): Promise<void> {
     for await (const chunk of transport) this.parser.parse(chunk);
   }
 
-  async #reconnectAfter(transport: NodeTransport): Promise<void> {
+  async #reconnectAfter(transport: SocketTransport): Promise<void> {
     await transport.closed();
     this.connected = false;
     this.heartbeats.cancel();

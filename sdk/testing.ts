@@ -7,7 +7,6 @@ import type { Client } from '../domain/model/client.ts';
 import type { Task } from '../domain/model/objects.ts';
 import { isWanted } from '../domain/task-state.ts';
 import { pause, systemClock } from '../lib/clock.ts';
-import { sharedScope } from '../lib/scopes.ts';
 import { type SimulatedNode, SimulatedSwarm } from '../simulation/swarm.ts';
 import { printOutput } from '../simulation/task-output.ts';
 import { SwarmError } from './errors.ts';
@@ -44,7 +43,7 @@ export class TestSwarm {
   readonly #manager: Manager;
   readonly #connections: Swarm[] = [];
   readonly #clients = new Map<string, Promise<Client>>();
-  readonly #closed = sharedScope();
+  readonly #closed = new AbortController();
 
   private constructor(swarm: SimulatedSwarm, manager: Manager) {
     this.#swarm = swarm;

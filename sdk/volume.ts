@@ -56,7 +56,7 @@ export class Volume {
     options: OptionsOf<'volume.verify'> = {},
   ): Promise<NonNullable<LocalVolume['LastVerification']>> {
     const { ID } = await this.#call('volume.verify', { ...options, id: this.name });
-    for (const volumes = poll(() => this.get(options), pollMs, options.signal); ; ) {
+    for (const volumes = poll(() => this.get(options), pollMs, options.signal); ;) {
       const result = passedVerification((await volumes.next()).value, ID);
       if (result !== undefined) return result;
     }

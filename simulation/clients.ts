@@ -10,7 +10,6 @@ import { Turns } from '../api/turns.ts';
 import type { Bus, Unsubscribe } from '../bus/ports.ts';
 import { Fault } from '../domain/errors.ts';
 import type { Runtime } from '../lib/runtime.ts';
-import { sharedScope } from '../lib/scopes.ts';
 import type { MemoryArchive } from './archive.ts';
 import { withHeaders } from './client-connection.ts';
 
@@ -25,7 +24,7 @@ export interface SimulatedFront extends Pick<Runtime, 'clock' | 'wallNow' | 'rep
 /** Serves bus clients with the real handlers, without an engine or certificates. Call it before the manager starts. */
 export function serveSimulatedClients(front: SimulatedFront): Unsubscribe {
   const { nodeId, manager, bus, clock, wallNow, report: log } = front;
-  const closing = sharedScope();
+  const closing = new AbortController();
   const api: Partial<Deps> = {
     swarm: swarmOf(front),
     engine: partly<Deps['engine']>({

@@ -87,7 +87,7 @@ class SimulatedExecutor implements Executor {
       const tail = options.tail === 'all' ? container.log.length : Number(options.tail);
       const first = container.log.slice(Math.max(0, container.log.length - tail));
       for (const chunk of first) if (wanted(chunk)) yield toFrames([chunk]);
-      for (let at = container.log.length; options.follow; ) {
+      for (let at = container.log.length; options.follow;) {
         for (; at < container.log.length; at += 1) {
           const chunk = container.log[at];
           if (chunk !== undefined && wanted(chunk)) yield toFrames([chunk]);

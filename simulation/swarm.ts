@@ -12,7 +12,6 @@ import { clusterSpecForInit } from '../domain/spec/cluster.ts';
 import type { Change } from '../domain/store/changes.ts';
 import { isNodeUp } from '../domain/store/lookups.ts';
 import { background } from '../lib/report.ts';
-import { sharedScope } from '../lib/scopes.ts';
 import { Registry } from '../supervisors/registry.ts';
 import { MemoryArchive } from './archive.ts';
 import { connectionOn } from './client-connection.ts';
@@ -52,7 +51,7 @@ export class SimulatedSwarm {
     latencyMinMs: 0.1,
     latencyMaxMs: 0.3,
   });
-  readonly #end = sharedScope();
+  readonly #end = new AbortController();
   readonly #startedAt = Date.now();
   #unserve = (): void => undefined;
   /** The first error of the manager, an agent or a timer. */

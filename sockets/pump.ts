@@ -64,7 +64,7 @@ export function batchingPump(
 /** Data that arrived before there was a reader. */
 export function unread(socket: Socket): Buffer {
   const pieces: Buffer[] = [];
-  for (let piece; (piece = socket.read() as Buffer | null) !== null; ) pieces.push(piece);
+  for (let piece; (piece = socket.read() as Buffer | null) !== null;) pieces.push(piece);
   return Buffer.concat(pieces);
 }
 
@@ -85,7 +85,7 @@ export function reread(socket: Socket, onread: OnReadOpts): Socket {
   handle?.readStop();
   if (handle !== null) handle.reading = false;
   const options = { handle, onread, allowHalfOpen: true, highWaterMark: limits.streamBufferBytes };
-  const bare = new Socket(options as SocketConstructorOpts);
+  const bare = new Socket(options as unknown as SocketConstructorOpts);
   bare.on('close', () => socket.destroy());
   socket.on('close', () => bare.destroy());
   return bare;

@@ -1,6 +1,5 @@
 import { type Actor, type AnyActorLogic, createActor } from 'xstate';
 import { type Clock, scopeOver } from '../lib/clock.ts';
-import { sharedScope } from '../lib/scopes.ts';
 import type { ChildActor, Registry } from './registry.ts';
 import { background, type Report } from '../lib/report.ts';
 import type { ChildExit } from './restart-policy.ts';
@@ -44,7 +43,7 @@ export class ActorChild<T extends AnyActorLogic = AnyActorLogic> {
   readonly #address: string;
   readonly #ports: ChildPorts;
   readonly #spec: ActorSpec<T>;
-  readonly #scope = sharedScope();
+  readonly #scope = new AbortController();
   readonly #closing: Promise<unknown>[] = [];
   #over = false;
 

@@ -22,8 +22,7 @@ jobs:
         part: ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request') && '["default"]' || '["1/4", "2/4", "3/4", "4/4", "extended"]') }}
     # The tests install Debian's packages, and start engines, whose data cannot be on the container's overlay file system.
     container:
-      # The default tier uses the oldest supported Node.js, and the full tier the version that servers run.
-      image: node:${{ matrix.part == 'default' && '20' || '24' }}-bookworm
+      image: node:26-bookworm
       options: --privileged --init --cgroupns=host
       volumes: [/tmp, '/lib/modules:/lib/modules:ro']
     steps:
@@ -51,7 +50,7 @@ jobs:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
     timeout-minutes: 120
-    container: node:24-bookworm
+    container: node:26-bookworm
     steps:
       - uses: actions/checkout@v5
         with:

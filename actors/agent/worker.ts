@@ -339,7 +339,7 @@ export class Worker {
     run: (scope: AbortSignal) => Promise<void>,
   ): Promise<boolean> {
     const { clock, log, scope } = this.#ports;
-    for (let tries = 0; tries < limits.containerRemoveTriesMax && !scope.aborted; ) {
+    for (let tries = 0; tries < limits.containerRemoveTriesMax && !scope.aborted;) {
       try {
         await inScope([scope], run);
         return true;

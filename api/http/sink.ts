@@ -1,5 +1,4 @@
 import type { ServerResponse } from 'node:http';
-import { sharedScope } from '../../lib/scopes.ts';
 import type { Readers } from './readers.ts';
 
 /** Merges several sources into one answer, at the client's pace. */
@@ -31,7 +30,7 @@ export class Sink {
 
 /** Aborts when the client disconnects, or when `others` aborts. */
 export function hangUp(res: ServerResponse, others: AbortSignal): AbortSignal {
-  const gone = sharedScope();
+  const gone = new AbortController();
   const abort = (): void => {
     others.removeEventListener('abort', abort);
     gone.abort();

@@ -1,4 +1,3 @@
-import { groupBy } from '../../domain/maps.ts';
 import type { LocalState } from '../../domain/members/local-state.ts';
 import type { NodeFigures } from './ports.ts';
 import type { Counts, countState } from './state.ts';
@@ -127,7 +126,7 @@ export const gauges: Readonly<Record<string, GaugeRow>> = {
     of: ({ state }) =>
       (state?.volumes ?? []).flatMap(({ ID, Copies }) =>
         // a node may have several sets of replaced files
-        [...groupBy(Copies, ({ Hostname, State }) => `${Hostname} ${State}`).values()].flatMap(
+        [...Map.groupBy(Copies, ({ Hostname, State }) => `${Hostname} ${State}`).values()].flatMap(
           (same): Series => {
             const sizes = same.flatMap(({ Size }) => Size ?? []);
             const { Hostname: node = '', State: own = '', Users = [] } = same[0] ?? {};

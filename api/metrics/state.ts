@@ -1,5 +1,4 @@
 import { nextRun } from '../../actors/manager/leader/next-run.ts';
-import { groupBy } from '../../domain/maps.ts';
 import { isJob } from '../../domain/model/mode.ts';
 import { domainsOf } from '../../domain/proxy/status.ts';
 import type { View } from '../../domain/store/view.ts';
@@ -22,7 +21,7 @@ function countBy<T>(
   items: Iterable<T>,
   wordOf: (item: T) => string | undefined,
 ): Counts {
-  const groups = groupBy(items, wordOf);
+  const groups = Map.groupBy(items, wordOf);
   return Object.fromEntries(words.map((word) => [word, groups.get(word)?.length ?? 0]));
 }
 

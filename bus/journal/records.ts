@@ -17,7 +17,7 @@ export function encodeRecords(records: readonly LogRecord[]): Buffer {
 
 /** The records share the payload's memory. `file` is for the message of the `JournalError`. */
 export function* decodeRecords(payload: Buffer, file: string): Generator<LogRecord, void> {
-  for (let at = 0; at < payload.length; ) {
+  for (let at = 0; at < payload.length;) {
     const end = at + headBytes > payload.length ? 0 : at + headBytes + payload.readUInt32BE(at + 8);
     if (end === 0 || end > payload.length)
       throw new JournalError(`${file} contains a malformed frame`);

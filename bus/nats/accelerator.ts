@@ -182,7 +182,7 @@ export function accelerateElections(
   let group: string | undefined;
   let untested: string | undefined;
   const learn = async (): Promise<void> => {
-    for (let dueAt = 0; !scope.aborted; ) {
+    for (let dueAt = 0; !scope.aborted;) {
       const leftMs = lookUpMs.stalled - stalledForMs();
       if (leftMs > 0 && clock.now() < dueAt) {
         await tick(clock, leftMs, scope);

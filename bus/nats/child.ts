@@ -36,7 +36,7 @@ export async function clearStale(recordFile: string, configFile: string): Promis
       `another natswarm daemon (process ${record.daemon.pid}) is using the same run directory`,
     );
   kill(record.server.pid);
-  for (const deadline = Date.now() + 5_000; await isOurs(record.server, configFile); ) {
+  for (const deadline = Date.now() + 5_000; await isOurs(record.server, configFile);) {
     if (Date.now() > deadline)
       throw new ServerError(
         'in-use',

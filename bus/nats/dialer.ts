@@ -88,7 +88,7 @@ export class Dialer {
   async connect(signal: AbortSignal, pauseFirst: boolean): Promise<NatsConnection> {
     if (pauseFirst) await pause(systemClock, this.#pace.next(), signal);
     else this.#pace.start();
-    for (let silent = false; ; ) {
+    for (let silent = false; ;) {
       signal.throwIfAborted();
       try {
         const connection = await this.#attempt(silent, signal);
@@ -218,7 +218,7 @@ export function socketOf(connection: NatsConnection): Socket {
 /** The library removes its listeners before it closes a socket, and an unhandled 'error' would end the process. */
 function keepErrorsHeard(socket: Socket): void {
   const removeAllListeners = socket.removeAllListeners.bind(socket);
-  socket.removeAllListeners = (event) => {
+  socket.removeAllListeners = (event?: string | symbol) => {
     removeAllListeners(event);
     // the library notices the failure when it reads, or by its heartbeat
     return socket.on('error', () => {});

@@ -3,7 +3,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { NatsConnection } from 'nats';
 import { searchMs } from '../../domain/assign/leader-search.ts';
 import { systemClock, untilTick } from '../../lib/clock.ts';
-import { sharedScope } from '../../lib/scopes.ts';
 
 /** How often the server gets a ping, and how long it may stay silent, ms. */
 const askEveryMs = 500;
@@ -45,7 +44,7 @@ export async function firstGreeting(
   servers: () => readonly string[],
   over: Promise<unknown>,
 ): Promise<string | undefined> {
-  const end = sharedScope();
+  const end = new AbortController();
   let greeted = (_server: string): void => undefined;
   const greeting = new Promise<string>((resolve) => {
     greeted = resolve;

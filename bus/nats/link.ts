@@ -1,5 +1,4 @@
 import type { Msg, MsgHdrs, NatsConnection, Subscription } from 'nats';
-import { sharedScope } from '../../lib/scopes.ts';
 import { BusError, type Unsubscribe } from '../ports.ts';
 import { Dialer, type DialOptions } from './dialer.ts';
 import { toBusError } from './errors.ts';
@@ -21,7 +20,7 @@ export class NatsLink {
   readonly closed: Promise<void>;
   readonly #dialer: Dialer;
   readonly #onError: (error: Error) => void;
-  readonly #end = sharedScope();
+  readonly #end = new AbortController();
   readonly #listeners = new Set<(connected: boolean) => void>();
   readonly #interests = new Set<Interest>();
   #connection: NatsConnection | undefined;
@@ -121,7 +120,7 @@ export class NatsLink {
   async #live(first: NatsConnection): Promise<void> {
     const { signal } = this.#end;
     this.#begin(first);
-    for (let connection = first; ; ) {
+    for (let connection = first; ;) {
       const error = await connection.closed();
       this.#connection = undefined;
       this.#tell(false);

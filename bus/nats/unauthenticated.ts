@@ -1,6 +1,5 @@
 import { type Shares, surplus, type Unauthenticated } from '../../domain/fair-share.ts';
 import { limits } from '../../domain/limits.ts';
-import { groupBy } from '../../domain/maps.ts';
 import { type Clock, tick } from '../../lib/clock.ts';
 import type { NatsLink } from './link.ts';
 import { connectionsOf, kickMany } from './server-requests.ts';
@@ -69,7 +68,7 @@ export class UnauthenticatedConnections {
 
 /** The addresses with most connections, for the log. */
 function busiest(strangers: readonly Unauthenticated[]): readonly object[] {
-  return [...groupBy(strangers, ({ address }) => address)]
+  return [...Map.groupBy(strangers, ({ address }) => address)]
     .map(([address, { length }]) => ({ address, connections: length }))
     .sort((a, b) => b.connections - a.connections)
     .slice(0, shown);

@@ -99,7 +99,7 @@ async function* pages(host: string | undefined, since: Date, until: Date): Async
   const begunAt = Date.parse(CreatedAt) + beginMs;
   const from = String(Math.max(0, since.getTime()));
   let hasGap = false;
-  for (let after = '', isMore = true; isMore; ) {
+  for (let after = '', isMore = true; isMore;) {
     const query = new URLSearchParams({ since: from, after, only });
     const page = await getJson<PastPage>(host, `/natswarm/events?${query.toString()}`);
     const events = page.events.filter(({ time }) => Date.parse(time) <= until.getTime());

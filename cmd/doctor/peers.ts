@@ -1,4 +1,3 @@
-import { groupBy } from '../../domain/maps.ts';
 import type { Finding } from '../../domain/model/finding.ts';
 
 /** The result of some checks of another node. */
@@ -14,7 +13,7 @@ export interface PeerChecks {
 
 /** Returns the findings by node. A node that responds to nothing gets only one, because advice about single ports would mislead. */
 export const peerFindings = (all: readonly PeerChecks[]): readonly Finding[] =>
-  [...groupBy(all, ({ node }) => node).values()].flatMap((checks): readonly Finding[] => {
+  [...Map.groupBy(all, ({ node }) => node).values()].flatMap((checks): readonly Finding[] => {
     const findings = checks.flatMap((one) => one.findings);
     const failed = checks.find((one) => one.findings.some(({ verdict }) => verdict === 'bad'));
     if (!failed || !checks.every(({ isSilent }) => isSilent)) return findings;

@@ -27,7 +27,7 @@ export async function programFindings(
     run(command).catch((error: unknown) => (isInconclusive(error) ? '' : undefined));
   const server = natsServerFinding(await saidBy(natsServer, '--version'));
   return [
-    nodeFinding(process.version),
+    programFinding(of.node, process.version),
     programFinding(of.engine, engine ?? (await saidBy('dockerd', '--version'))),
     server.verdict === 'bad' && isWorker ? { ...server, verdict: 'warning' } : server,
     programFinding(of.nftables, await saidBy('nft', '--version')),
@@ -36,22 +36,6 @@ export async function programFindings(
     resticFinding(await saidBy(bundledProgram('restic'), 'version')),
     rsyncFinding(await saidBy('rsync', '--version')),
   ];
-}
-
-/** The oldest release of Node.js that still gets security fixes. */
-export const supportedNode = '22';
-
-/** A release whose support has ended still works, so it is only a warning. */
-export function nodeFinding(output: string): Finding {
-  const finding = programFinding(requirements.node, output);
-  const version = versionIn(output) ?? '';
-  if (finding.verdict !== 'ok' || !isOlder(version, supportedNode)) return finding;
-  return {
-    ...finding,
-    verdict: 'warning',
-    said: `${version} works, but gets no more security fixes from its maintainers`,
-    todo: `run "natswarm node upgrade --reinstall", or install Node.js ${supportedNode} or newer and run deploy/install again`,
-  };
 }
 
 /** An untested version works, so it is only a warning. */

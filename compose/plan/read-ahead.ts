@@ -2,7 +2,6 @@
  * `docker stack deploy` sends its reads one after the other: one for each image, secret and config, and more. Each costs a round trip, so
  * they are predicted from the stack file, and sent together. A wrong prediction only costs time.
  */
-import { groupBy } from '../../domain/maps.ts';
 import { registryHostOf, shortImageName } from '../../domain/spec/image.ts';
 import { stackLabel } from '../../domain/spec/stack-label.ts';
 
@@ -50,7 +49,7 @@ export function expectedReads(stack: string, content: Content, resolveImage: str
   const resolved = resolveImage === 'always' ? Object.values(content.services ?? {}) : [];
   const images = resolved.flatMap(({ image }) => (image ? shortImageName(image) : []));
   // each registry has its own credential
-  const lookups = Array.from(groupBy(images, registryHostOf).values(), (names) =>
+  const lookups = Array.from(Map.groupBy(images, registryHostOf).values(), (names) =>
     names.map((image) => `/distribution/${image}/json`),
   );
   return [objects, ...lookups];

@@ -26,9 +26,7 @@ export interface ThreadCall {
 }
 
 export type ThreadMessage =
-  | { readonly apply: TableChange }
-  | { readonly forget: string }
-  | ThreadCall;
+  { readonly apply: TableChange } | { readonly forget: string } | ThreadCall;
 
 const daemon = parentPort as MessagePort;
 const { resolvDir, standaloneDir, held, tables } = workerData as ThreadData;

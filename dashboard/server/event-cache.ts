@@ -62,7 +62,7 @@ export class EventCache {
     if (isUseful && this.#now() - last.readAt < freshMs) return last;
     const from = isUseful ? last : { since, events: [], next: '', hasGap: false };
     let { events, next, hasGap } = from;
-    for (let isMore = true; isMore; ) {
+    for (let isMore = true; isMore;) {
       const query = new URLSearchParams({ since: String(since), after: next, only });
       const page = await this.#daemon.get<PastPage>(`/natswarm/events?${query.toString()}`);
       const all = [...events, ...withoutDispatchedJobs(page.events)];

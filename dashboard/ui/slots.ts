@@ -1,6 +1,5 @@
 /** The table of a service's tasks: a row for each slot with its earlier tasks, failing slots first. */
 
-import { groupBy } from '../../domain/maps.ts';
 import { cellState, type ServiceDetails, type PageTask } from '../model/protocol.ts';
 import type { State } from '../model/state.ts';
 import { cellsOf, doesRun, shortName } from '../model/tally.ts';
@@ -66,7 +65,7 @@ export function slotRows(
 /** By slot, or by node for global services; newest first. */
 function tasksBySlot(tasks: readonly PageTask[]): ReadonlyMap<string, readonly PageTask[]> {
   const sorted = tasks.toSorted((a, b) => b.createdAt - a.createdAt);
-  return groupBy(sorted, ({ slot, node = '' }) => (slot > 0 ? String(slot) : node));
+  return Map.groupBy(sorted, ({ slot, node = '' }) => (slot > 0 ? String(slot) : node));
 }
 
 function previous({ state, exitCode, error }: PageTask): Previous {

@@ -210,13 +210,7 @@ function stoppedUntil(view: View, node: Node, now: number): number | undefined {
 
 /** The phase of a node, as `natswarm tree` shows it. */
 export type NodePhase =
-  | 'unknown'
-  | 'ready'
-  | 'silent'
-  | 'down'
-  | 'resting'
-  | 'draining'
-  | 'drained';
+  'unknown' | 'ready' | 'silent' | 'down' | 'resting' | 'draining' | 'drained';
 
 /** @param isSilent heartbeats of the node are overdue */
 export function nodePhase(view: View, id: string, isSilent: boolean): NodePhase {

@@ -1,4 +1,3 @@
-import { groupBy } from '../maps.ts';
 import type { BackupTerms } from '../model/backup-terms.ts';
 import { textDigest } from '../network/table-digest.ts';
 import { sizeText } from '../volumes/overwrite.ts';
@@ -60,7 +59,7 @@ const claimsOf = ({ tags }: StoredSnapshot): readonly string[] =>
 
 /** The oldest first. */
 export function completeSnapshots(stored: readonly StoredSnapshot[]): readonly Snapshot[] {
-  const runs = groupBy(stored, (one) => tagOf(one, 'run') ?? one.id);
+  const runs = Map.groupBy(stored, (one) => tagOf(one, 'run') ?? one.id);
   const complete = [...runs.values()].flatMap((parts) => {
     const tagged = parts.find((one) => hasTag(one, snapshotTags.complete));
     const receipt = parts.find((one) => hasTag(one, snapshotTags.receipt));
@@ -190,7 +189,7 @@ export function expiredSnapshots(
   const latest = all.find((one) => tagOf(one, 'run') === run);
   if (latest === undefined) return [];
   const own = all.filter(({ history }) => history === latest.history);
-  const groups = [...groupBy(own, kindOf).values()];
+  const groups = [...Map.groupBy(own, kindOf).values()];
   const kept = [
     latest,
     ...own.filter(({ id }) => id === verified),

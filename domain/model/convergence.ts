@@ -39,12 +39,7 @@ export const serviceReasonCodes = [
 export type ServiceReason = (typeof serviceReasonCodes)[number];
 
 export type Convergence =
-  | 'converging'
-  | 'converged'
-  | 'updating'
-  | 'paused'
-  | 'rolling back'
-  | 'rolled back';
+  'converging' | 'converged' | 'updating' | 'paused' | 'rolling back' | 'rolled back';
 
 /** @param update the state of the service's last update */
 export function convergenceOf(update: string | undefined, hasAllTasks: boolean): Convergence {

@@ -81,14 +81,7 @@ export interface VerifyResult {
  * `domain/volumes/lifecycle.ts` has the transitions.
  */
 export type CopyState =
-  | 'live'
-  | 'missing'
-  | 'found'
-  | 'abandoned'
-  | 'replaced'
-  | 'moved'
-  | 'partial'
-  | 'staged';
+  'live' | 'missing' | 'found' | 'abandoned' | 'replaced' | 'moved' | 'partial' | 'staged';
 
 /** What must be confirmed before a copy is erased: a home that continues its data, any home, or nothing. */
 export type ErasureProof = 'newer' | 'home' | 'none';

@@ -38,10 +38,7 @@ export interface VolumeInfo {
  * A volume that no task uses leaves the node first, and then the controller detaches it.
  */
 export type PublishState =
-  | 'pending-publish'
-  | 'published'
-  | 'pending-node-unpublish'
-  | 'pending-controller-unpublish';
+  'pending-publish' | 'published' | 'pending-node-unpublish' | 'pending-controller-unpublish';
 
 export interface VolumePublication {
   readonly nodeId: string;

@@ -8,8 +8,7 @@ import { blockSize, ipBlock, type IpBlock, ipNumber, ipText, isWithin } from '..
 
 /** The subnets of an overlay network, or those of any network as a list. */
 type Subnets =
-  | (AddressRange & { readonly more?: readonly AddressRange[] })
-  | readonly AddressRange[];
+  (AddressRange & { readonly more?: readonly AddressRange[] }) | readonly AddressRange[];
 type Ranges = readonly [ipv4: IpBlock, ipv6: IpBlock];
 
 /** Networks never change, and tables have thousands of addresses. */

@@ -3,7 +3,6 @@
  * a program that listens on its hostname gets only one of them. Rules in the task's network namespace forward the others to it.
  */
 import { limits } from '../limits.ts';
-import { groupBy } from '../maps.ts';
 import type { Task } from '../model/objects.ts';
 import { stackOf } from '../spec/stack-label.ts';
 
@@ -49,7 +48,7 @@ export function portForwards(
     ({ networkId }) => !spec.Networks?.some(({ Target }) => Target === networkId),
   )?.address;
   const published = publishedKeys(task);
-  const forwards = [...groupBy(listeners, ({ key }) => key)]
+  const forwards = [...Map.groupBy(listeners, ({ key }) => key)]
     .sort(([a], [b]) => Number(published.has(b)) - Number(published.has(a)) || (a < b ? -1 : 1))
     .flatMap(([key, group]) => {
       const bound = new Set(group.map(({ address }) => address));

@@ -1,6 +1,5 @@
 import { absenceOf, isDown } from '../model/node-state.ts';
 import { isRebooting } from '../spec/reboot-labels.ts';
-import { groupBy } from '../maps.ts';
 import { isGlobal } from '../model/mode.ts';
 import type { Node, Service } from '../model/objects.ts';
 import { isUnhealthy } from '../model/task-status.ts';
@@ -140,14 +139,14 @@ function causeOf(view: View, slot: Slot, places: PlaceSearch): Cause {
 }
 
 function mostFrequent(causes: readonly Cause[]): readonly [Cause, number] {
-  const groups = [...groupBy(causes, ({ many }) => many).values()];
+  const groups = [...Map.groupBy(causes, ({ many }) => many).values()];
   const [most = []] = groups.sort((a, b) => b.length - a.length);
   return [most[0] ?? isHow('missing'), most.length];
 }
 
 /** One line for each cause, however many services it concerns. */
 export function shortageProblems(shortages: readonly Shortage[]): readonly Found[] {
-  return [...groupBy(shortages, ({ cause }) => cause.many).values()].map(problemOf);
+  return [...Map.groupBy(shortages, ({ cause }) => cause.many).values()].map(problemOf);
 }
 
 function problemOf(group: readonly Shortage[]): Found {

@@ -1,6 +1,5 @@
 /** Interprets the listeners in the network namespace of a routed task. */
 import { limits } from '../limits.ts';
-import { groupBy } from '../maps.ts';
 import type { Task } from '../model/objects.ts';
 import type { TaskSockets } from '../model/sockets.ts';
 import { ipv4Number } from '../ipv4.ts';
@@ -47,7 +46,7 @@ export function reachOf(
 ): Reach {
   const [open, unreachable, forwards]: [number[], string[], string[]] = [[], [], []];
   const own = listeners.filter(({ address }) => address !== engineResolver);
-  const ports = [...groupBy(own, ({ port }) => port)]
+  const ports = [...Map.groupBy(own, ({ port }) => port)]
     .sort(([a], [b]) => Number(wanted.includes(b)) - Number(wanted.includes(a)) || a - b)
     .slice(0, limits.taskSocketsMax);
   for (const [port, all] of ports) {

@@ -1,5 +1,4 @@
 import { type Objects, ofKinds } from '../kinds/table.ts';
-import { groupBy } from '../maps.ts';
 import { isGlobal, isJob, jobEndOf, jobRunOf } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
 import type { Recovery, SavedImage } from '../model/recovery.ts';
@@ -81,7 +80,7 @@ function dropsRun(view: View, service: Service): boolean {
 
 function keptTasks(view: View, service: Service): readonly Task[] {
   if (isGlobal(service) || dropsRun(view, service)) return [];
-  const slots = groupBy([...view.tasksOfService(service.id)], ({ slot }) => slot);
+  const slots = Map.groupBy([...view.tasksOfService(service.id)], ({ slot }) => slot);
   return [...slots.values()].flatMap((tasks) => {
     const ended = tasks.filter(({ status }) => isTerminal(status.state));
     // a slot with a failed task and without its pending successor would count as failed for good

@@ -1,5 +1,4 @@
 import { compareText } from '../ids.ts';
-import { groupBy } from '../maps.ts';
 import type { Node, Task } from '../model/objects.ts';
 import type { Placement } from '../model/spec.ts';
 import { quorumOfTask, servicesOfQuorum } from '../replicas/quorum.ts';
@@ -242,7 +241,7 @@ function branch(
   const load = hosts.reduce((sum, host) => sum + ofService(host, ranking), 0);
   if (label === undefined) return { load, order, picker: inOrder(hosts, ranking) };
   // nodes without the label form one group
-  const byValue = groupBy(hosts, ({ node }) => label(node));
+  const byValue = Map.groupBy(hosts, ({ node }) => label(node));
   const groups = [...byValue].sort(([a], [b]) => compareText(a, b));
   const children = groups.map(([, group], i) => branch(group, rest, ranking, i));
   const heap = new Heap(children, (a, b) => a.load - b.load || a.order - b.order);

@@ -1,6 +1,5 @@
 // What a stack's users see after a failed release. It reads API objects, so it works with managers of every version.
 
-import { groupBy } from '../maps.ts';
 import type { ApiDomain } from '../model/api-domain.ts';
 import type { ApiService, ApiTask } from '../model/docker-api.ts';
 import { plainFields, sameData } from '../same-data.ts';
@@ -41,7 +40,7 @@ interface Entry {
 
 /** Returns a line for each state that a service or site is in. Jobs, and services that need no task, are left out. */
 export function impactLines(stack: ObservedStack): readonly string[] {
-  const tasks = groupBy(stack.tasks, ({ ServiceID }) => ServiceID);
+  const tasks = Map.groupBy(stack.tasks, ({ ServiceID }) => ServiceID);
   const entries = stack.services.flatMap((service) => {
     const own = serviceEntry(service, tasks.get(service.ID) ?? [], stack);
     return own ? [own, ...siteEntries(service, own, stack)] : [];

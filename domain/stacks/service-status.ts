@@ -1,7 +1,6 @@
 // A service's status, from the health of its replicas. It reads Docker's API objects, so clients can apply it to managers that lack `service.status`.
 
 import { compareText } from '../ids.ts';
-import { groupBy } from '../maps.ts';
 import {
   isUpdatePaused,
   type ServiceReason,
@@ -202,7 +201,7 @@ export function slotsOf(service: ApiService, tasks: readonly ApiTask[]): readonl
   const sorted = tasks
     .filter((task) => task.DesiredState !== 'remove' && runOf(task) === runOf(service.JobStatus))
     .sort((a, b) => compareText(b.CreatedAt, a.CreatedAt));
-  const slots = groupBy(sorted, (task) => ((Global ?? GlobalJob) ? task.NodeID : task.Slot));
+  const slots = Map.groupBy(sorted, (task) => ((Global ?? GlobalJob) ? task.NodeID : task.Slot));
   // a global service needs no task on a node that is down
   return [...slots.values()].filter(([latest]) => !(Global && isStranded(latest)));
 }

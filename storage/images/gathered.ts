@@ -11,7 +11,7 @@ export async function* gathered(
   const part = Buffer.allocUnsafe(partBytes);
   let size = 0;
   for await (const chunk of source) {
-    for (let taken = 0; taken < chunk.length; ) {
+    for (let taken = 0; taken < chunk.length;) {
       const copied = chunk.copy(part, size, taken);
       taken += copied;
       size += copied;
@@ -25,6 +25,6 @@ export async function* gathered(
 
 /** Writes all bytes: a disk that fills up takes a part without an error. */
 export async function writeAt(file: FileHandle, bytes: Buffer, position: number): Promise<void> {
-  for (let done = 0; done < bytes.length; )
+  for (let done = 0; done < bytes.length;)
     done += (await file.write(bytes, done, bytes.length - done, position + done)).bytesWritten;
 }

@@ -1,4 +1,5 @@
 import { createReadStream } from 'node:fs';
+import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { pack } from 'tar-stream';
 import type { EngineClient } from '../../engine/engine-client.ts';
@@ -15,6 +16,11 @@ export async function loadLayers(
   signal: AbortSignal,
 ): Promise<void> {
   const archive = pack();
+  // Each entry needs a pipeline, because it emits the archive's error.
+  const addJson = (file: string, value: object): Promise<void> => {
+    const json = Buffer.from(JSON.stringify(value));
+    return pipeline(Readable.from(json), archive.entry({ name: file, size: json.length }));
+  };
   const write = async (): Promise<void> => {
     for (const layer of layers) {
       const header = { name: `blobs/${layer.digest.replace(':', '/')}`, size: layer.size };
@@ -26,9 +32,9 @@ export async function loadLayers(
       size: bytes.length,
       annotations: { 'io.containerd.image.name': name },
     };
-    archive.entry({ name: 'index.json' }, JSON.stringify({ schemaVersion: 2, manifests: [root] }));
-    archive.entry({ name: 'oci-layout' }, JSON.stringify({ imageLayoutVersion: '1.0.0' }));
+    await addJson('index.json', { schemaVersion: 2, manifests: [root] });
+    await addJson('oci-layout', { imageLayoutVersion: '1.0.0' });
     archive.finalize();
   };
-  await Promise.all([loadImage(engine, archive, signal), write()]);
+  await Promise.all([loadImage(engine, Readable.from(archive, { objectMode: false }), signal), write()]);
 }

@@ -1,9 +1,7 @@
 import { writeFile } from 'node:fs/promises';
-import type { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
-import { callbackify } from 'node:util';
-import { extract, type Headers } from 'tar-stream';
+import { extract } from 'tar-stream';
 import { EngineError } from '../../actors/agent/ports/executor.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import { mayBeOfRegistry } from '../../domain/images/offer.ts';
@@ -41,18 +39,24 @@ export async function packImage(
   const digests = new Set<string>();
   let index: Buffer | undefined;
   const unpacked = extract();
-  const take = async ({ name, size = 0 }: Headers, entry: Readable): Promise<void> => {
-    const [, hex] = blobName.exec(name) ?? [];
-    if (hex !== undefined) {
-      digests.add(`sha256:${hex}`);
-      await putBlob(store, `sha256:${hex}`, size, entry);
-    } else if (name === 'index.json' && size <= limits.imageManifestBytesMax)
-      index = await buffer(entry);
-    else await drain(entry);
+  const takeAll = async (): Promise<void> => {
+    for await (const source of unpacked) {
+      const { name, size } = source.header;
+      const entry = source as AsyncIterable<Buffer>;
+      const [, hex] = blobName.exec(name) ?? [];
+      if (hex !== undefined) {
+        digests.add(`sha256:${hex}`);
+        await putBlob(store, `sha256:${hex}`, size, entry);
+      } else if (name === 'index.json' && size <= limits.imageManifestBytesMax)
+        index = await buffer(entry);
+      else await drain(entry);
+    }
   };
-  // tar-stream's callback takes an error, or nothing
-  unpacked.on('entry', callbackify(take));
-  await pipeline(archive, unpacked, { signal: scope });
+  // Whichever fails ends the other, but only the error of `takeAll` always names the cause.
+  const piped = Promise.allSettled([pipeline(archive, unpacked, { signal: scope })]);
+  await takeAll();
+  const [result] = await piped;
+  if (result.status === 'rejected') throw result.reason;
   const image = exportedFrom(index ?? Buffer.alloc(0));
   if (image === undefined || !digests.has(image.digest))
     throw new EngineError('the engine exports no OCI layout: it is older than 25.0', false);
@@ -65,7 +69,7 @@ async function putBlob(
   store: BlobStore,
   digest: string,
   size: number,
-  entry: Readable,
+  entry: AsyncIterable<Buffer>,
 ): Promise<void> {
   const blob = await store.hold(digest, size);
   try {
@@ -78,6 +82,6 @@ async function putBlob(
   }
 }
 
-async function drain(entry: Readable): Promise<void> {
+async function drain(entry: AsyncIterable<Buffer>): Promise<void> {
   for await (const _ of entry);
 }

@@ -25,7 +25,6 @@ import type { EngineClient } from '../../engine/engine-client.ts';
 import { engineRootDir } from '../../engine/engine-facts.ts';
 import { Queue, within } from '../../lib/async.ts';
 import { systemClock, timeoutSignal } from '../../lib/clock.ts';
-import { sharedScope } from '../../lib/scopes.ts';
 import { engineUsage } from '../../engine/engine-usage.ts';
 import { disksAt } from '../disk-space.ts';
 import { runImageJob } from '../recovery/image-jobs.ts';
@@ -90,7 +89,7 @@ export class LocalVolumes implements VolumeStorage {
   readonly #imports = new Map<string, ByteStream>();
   /** Targets of moves that no restart of this machine has interrupted. */
   readonly #intact = new Set<string>();
-  readonly #forever = sharedScope().signal;
+  readonly #forever = new AbortController().signal;
   #root: { readonly dirs: EngineDirs; readonly until: number } | undefined;
   #usage: Promise<DiskUsage> | undefined;
 

@@ -8,7 +8,6 @@ import { isDirectory } from '../../domain/volumes/directories.ts';
 import { directoryAt, singleFile } from '../../engine/directories.ts';
 import type { EngineVolume } from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
-import { sharedScope } from '../../lib/scopes.ts';
 import {
   eraseVolume,
   plainVolume,
@@ -49,7 +48,7 @@ interface Intent {
 export class Spares {
   readonly #engine: EngineClient;
   /** An exchange that has begun is never abandoned. */
-  readonly #forever = sharedScope().signal;
+  readonly #forever = new AbortController().signal;
   #recovered: Promise<void> | undefined;
 
   constructor(engine: EngineClient) {

@@ -130,7 +130,7 @@ async function arrange(hosts: Hosts, together: boolean): Promise<Leaders> {
   const swarm = await untilManagers(hosts.all);
   const ids = new Map<string, Host>();
   for (const host of hosts.all) ids.set(await nodeIdOf(host), host);
-  for (const end = performance.now() + arrangeLimitMs; performance.now() < end; ) {
+  for (const end = performance.now() + arrangeLimitMs; performance.now() < end;) {
     const log = ids.get(await logLeaderOf(swarm));
     if (log !== undefined && (log === swarm) === together) return { swarm, log };
     if (together) await leadLogFrom(swarm, await nodeIdOf(swarm));

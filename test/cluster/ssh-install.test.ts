@@ -48,16 +48,16 @@ test('a server without Node.js gets the release, through sudo with a password', 
     `echo 'ops ALL=(ALL) ALL' >/etc/sudoers.d/ops
     echo 'Defaults env_file=/etc/environment' >>/etc/sudoers.d/ops
     echo NODE_RELEASES=copy:/srv >/etc/environment
-    mkdir -p /srv/latest-v24.x/node/bin && cd /srv/latest-v24.x
+    mkdir -p /srv/latest-v26.x/node/bin && cd /srv/latest-v26.x
     cp /usr/local/bin/node node/bin
-    tar -c node | gzip -1 >node-v24.0.0-linux-${process.arch}.tar.gz
+    tar -c node | gzip -1 >node-v26.0.0-linux-${process.arch}.tar.gz
     rm -f /usr/{,local/}bin/node
     sed -i '/^Package: nodejs$/,/^$/d' /var/lib/dpkg/status`,
   );
   const add = 'natswarm node add ops@s1 --init';
   expect(await withPassword(add, 'wrong')).toContain('cannot become root');
   expect(await withPassword(add, password)).toMatch(/failed: .*could not download Node.js/);
-  await on(1, 'cd /srv/latest-v24.x; sha256sum *.gz >SHASUMS256.txt');
+  await on(1, 'cd /srv/latest-v26.x; sha256sum *.gz >SHASUMS256.txt');
   const shown = await withPassword(add, password);
   expect(shown).toContain('The swarm has 1 manager');
   expect(shown + (await on(1, 'journalctl'))).not.toContain('$ecret');

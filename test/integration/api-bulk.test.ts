@@ -44,7 +44,7 @@ class Sender {
 
   /** Nobody reads: it comes to a standstill before much of it has gone. */
   async standsStill(): Promise<void> {
-    for (let last = -1; last !== this.#sent; ) {
+    for (let last = -1; last !== this.#sent;) {
       last = this.#sent;
       await new Promise((resolve) => setTimeout(resolve, 50));
     }

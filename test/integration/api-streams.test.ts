@@ -291,7 +291,7 @@ test('a slow client holds the reading back', async () => {
   const req = request({ socketPath: front.socket, path: '/services/web/logs?stdout=1' }).end();
   const [res] = (await once(req, 'response')) as [IncomingMessage];
   res.pause();
-  for (let last = -1; last !== sent; ) {
+  for (let last = -1; last !== sent;) {
     last = sent;
     await new Promise((resolve) => setTimeout(resolve, 100));
   }

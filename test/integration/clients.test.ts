@@ -384,7 +384,7 @@ test('all that was told until now is as the managers describe it', async () => {
   };
   const ajv = new Ajv({ strict: false });
   const kinds = new Set<string>();
-  for (let place: object = { after: 0 }, isMore = true; isMore; ) {
+  for (let place: object = { after: 0 }, isMore = true; isMore;) {
     const missed = (await admin.request('event.missed', place)) as {
       readonly isMore: boolean;
       readonly next: object;

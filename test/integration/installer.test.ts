@@ -66,7 +66,7 @@ async function archive(
     await pack(name, Package, docker, programs, postinst);
   await pack(name, 'restic', '0.14.0');
   await pack(name, 'nodejs', node, ['node']);
-  await pack(name, 'ca-certificates', '1', []);
+  for (const library of ['ca-certificates', 'libatomic1']) await pack(name, library, '1', []);
   await publish(name, '.', ['jammy', 'noble', 'bookworm', 'trixie']);
 }
 
@@ -136,7 +136,7 @@ async function release(name: string, damage = ''): Promise<void> {
   }
 }
 
-async function nodeRelease(name: string, program: string, damage = '', major = 24): Promise<void> {
+async function nodeRelease(name: string, program: string, damage = '', major = 26): Promise<void> {
   const tarball = `www/${name}/latest-v${major}.x/node-v${major}.1.0-linux-x64.tar.gz`;
   put('node/bin/node', program);
   put(tarball, '');
@@ -150,16 +150,16 @@ beforeAll(async () => {
   await addForky('current');
   await archive('outdated', '24.0.7', '18.19.0');
   await pack('future', 'nats-server', '9.0.0');
-  await archive('future', '28.2.2', '22.1.0');
+  await archive('future', '28.2.2', '28.1.0');
   await archive('broken', '28.2.2', undefined, 'false');
   await release('releases');
   await release('tampered', 'x');
-  await nodeRelease('releases', printing('v24.1.0'));
-  await nodeRelease('tampered', printing('v24.1.0'), 'x');
-  await nodeRelease('releases', printing('v22.1.0'), '', 22);
-  await nodeRelease('slow', printing('v24.1.0'));
-  await nodeRelease('mislabelled', printing('v22.1.0'));
-  put('www/empty/latest-v24.x/SHASUMS256.txt', 'Not a list of checksums');
+  await nodeRelease('releases', printing('v26.1.0'));
+  await nodeRelease('tampered', printing('v26.1.0'), 'x');
+  await nodeRelease('releases', printing('v28.1.0'), '', 28);
+  await nodeRelease('slow', printing('v26.1.0'));
+  await nodeRelease('mislabelled', printing('v28.1.0'));
+  put('www/empty/latest-v26.x/SHASUMS256.txt', 'Not a list of checksums');
   await nodeRelease('unusable', '#!/missing/loader\n');
 });
 afterAll(() => {
@@ -372,46 +372,62 @@ test.each([
   });
 });
 
-test.each([
-  { installed: '', packages: 'current', releases: 'releases', used: '24.1.0' },
-  { installed: '', packages: 'future', releases: 'releases', used: '22.1.0' },
-  { installed: '', packages: 'current', releases: 'missing', used: '20.19.2' },
-  { installed: '22.0.0', packages: 'current', releases: 'releases', used: '22.0.0' },
-  { installed: '20.1.0', packages: 'future', releases: 'releases', used: '24.1.0' },
-  { installed: '20.1.0', packages: 'current', releases: 'missing', used: '20.1.0' },
-  { installed: '20.1.0', packages: 'current', releases: 'tampered', used: '20.1.0' },
-  { installed: '20.1.0', packages: 'current', releases: 'unusable', used: '20.1.0' },
-])(
-  'a server with Node.js "$installed", $packages packages and the mirror "$releases" uses Node.js $used',
-  async ({ installed, used, ...sources }) => {
-    const files = installed ? { 'usr/bin/node': printing(installed) } : {};
-    const command = 'install_node; node';
-    const { code, stdout } = await install('debian trixie amd64', { ...sources, files, command });
-    expect(code).toBe(0);
-    expect(stdout.trim().split('\n').at(-1)).toContain(used);
-    expect(stdout.includes('warning: could not download Node.js')).toBe(used.startsWith('20'));
-  },
-);
-
 const privateNode = 'usr/local/lib/natswarm/bin/node';
 
 test.each([
-  { installed: 'v24.0.9', releases: 'releases', used: 'v24.1.0', warnings: [] },
-  { installed: 'v22.0.0', releases: 'releases', used: 'v22.1.0', warnings: [] },
-  { installed: 'v24.10.0', releases: 'releases', used: 'v24.10.0', warnings: [] },
+  { path: '', installed: '', packages: 'current', used: '26.1.0' },
+  { path: '', installed: '', packages: 'future', used: '28.1.0' },
+  { path: 'usr/bin/node', installed: '26.0.0', packages: 'current', used: '26.0.0' },
+  { path: 'usr/bin/node', installed: '20.1.0', packages: 'future', used: '26.1.0' },
+  { path: privateNode, installed: '24.9.0', packages: 'future', used: '26.1.0' },
+])(
+  'a server with Node.js "$installed" and $packages packages uses Node.js $used',
+  async ({ path, installed, packages, used }) => {
+    const files = installed ? { [path]: printing(installed) } : {};
+    const command = 'install_node; node';
+    const { code, stdout } = await install('debian trixie amd64', { packages, files, command });
+    expect(code).toBe(0);
+    expect(stdout.trim().split('\n').at(-1)).toContain(used);
+  },
+);
+
+test('a minimal server gets the library that the release of Node.js needs', async () => {
+  const result = await install('debian trixie amd64', {
+    files: { 'etc/ssl/certs/ca-certificates.crt': 'present' },
+    before: 'dpkg --purge libatomic1',
+    command: 'install_node; dpkg --status libatomic1',
+  });
+  expect(result).toMatchObject({ code: 0, stdout: expect.stringContaining('ok installed') });
+});
+
+test.each(['missing', 'tampered', 'unusable'])(
+  'with the mirror "%s", the installation fails, and the running release keeps its older Node.js',
+  async (releases) => {
+    const files = { [privateNode]: printing('v24.9.0') };
+    const sources = { releases, files, command: 'install_node' };
+    const { inside, ...result } = await install('debian trixie amd64', sources);
+    expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining('set NODE_RELEASES') });
+    expect((await inside(`/${privateNode}`)).stdout).toBe('v24.9.0\n');
+  },
+);
+
+test.each([
+  { installed: 'v26.0.9', releases: 'releases', used: 'v26.1.0', warnings: [] },
+  { installed: 'v28.0.0', releases: 'releases', used: 'v28.1.0', warnings: [] },
+  { installed: 'v26.10.0', releases: 'releases', used: 'v26.10.0', warnings: [] },
   // The archive of the installed version is not downloaded, so its damage goes unnoticed.
-  { installed: 'v24.1.0', releases: 'tampered', used: 'v24.1.0', warnings: [] },
+  { installed: 'v26.1.0', releases: 'tampered', used: 'v26.1.0', warnings: [] },
   ...Object.entries({
     missing: 'Failed to fetch',
-    empty: 'lists no Node.js 24',
+    empty: 'lists no Node.js 26',
     tampered: 'does not match its checksum',
     unusable: 'does not run on this system',
-    mislabelled: 'the archive of Node.js 24.1.0 contains',
+    mislabelled: 'the archive of Node.js 26.1.0 contains',
     slow: 'did not finish within 2 s',
   }).map(([releases, cause]) => ({
-    installed: 'v24.0.9',
+    installed: 'v26.0.9',
     releases,
-    used: 'v24.0.9',
+    used: 'v26.0.9',
     warnings: [expect.stringContaining(cause)],
   })),
 ])(
@@ -419,7 +435,7 @@ test.each([
   async ({ installed, releases, used, warnings }) => {
     const files = {
       [privateNode]: printing(installed),
-      'usr/bin/node': printing('v22.0.0'),
+      'usr/bin/node': printing('v28.0.0'),
       'etc/ssl/certs/ca-certificates.crt': 'present',
       'etc/environment': releases === 'slow' ? 'NODE_UPDATE_SECONDS=2\n' : '',
     };
@@ -429,17 +445,17 @@ test.each([
     expect(stdout).toMatch(/^==> checking for a Node.js update/);
     expect(stdout.match(/^warning: could not update Node.js.*/gm) ?? []).toEqual(warnings);
     const after = await inside(`/${privateNode}; /usr/bin/node; ls /${dirname(privateNode)}`);
-    expect(after.stdout).toBe(`${used}\nv22.0.0\nnode\n`);
+    expect(after.stdout).toBe(`${used}\nv28.0.0\nnode\n`);
   },
 );
 
 test('a link in place of the private Node.js is not updated', async () => {
   const result = await install('debian trixie amd64', {
-    files: { 'usr/bin/node': printing('v24.0.9') },
+    files: { 'usr/bin/node': printing('v26.0.9') },
     before: 'mkdir -p "$NATSWARM_BIN"; ln -s /usr/bin/node "$NATSWARM_BIN"',
     command: 'install_node; node',
   });
-  expect(result).toMatchObject({ code: 0, stdout: 'v24.0.9\n' });
+  expect(result).toMatchObject({ code: 0, stdout: 'v26.0.9\n' });
 });
 
 test('the installation fails if no source has a Node.js that works', async () => {

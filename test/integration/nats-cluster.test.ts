@@ -109,7 +109,7 @@ async function retried<T>(ask: () => Promise<T>, what: string): Promise<T> {
 /** Every record from `first` on says its own number, on this server's copy or another's. */
 async function expectRecords({ stateLog }: Member, first: number, last: number): Promise<void> {
   expect(await stateLog.bounds()).toEqual({ first, last });
-  for (let next = first; next <= last; )
+  for (let next = first; next <= last;)
     for (const { seq, data } of await stateLog.read(next, 500)) {
       expect(seq).toBe(next++);
       expect(Buffer.from(data).toString()).toBe(`record ${seq}`);

@@ -4,11 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import {
   natsServerFinding,
-  nodeFinding,
   restic,
   resticFinding,
   rsyncFinding,
-  supportedNode,
 } from '../../cmd/doctor/programs.ts';
 import type { Finding } from '../../domain/model/finding.ts';
 import { requirements } from '../../domain/requirements.ts';
@@ -41,7 +39,6 @@ test('the manual, the installer and natswarm itself want the same versions', () 
   const { node, engine, natsServer } = requirements;
   const installer = [
     ['NODE_MIN', node],
-    ['NODE_SUPPORTED', { oldest: supportedNode }],
     ['DOCKER_MIN', engine],
     ['NATS_MIN', natsServer],
     ['RESTIC_MIN', restic],
@@ -53,15 +50,13 @@ test('the manual, the installer and natswarm itself want the same versions', () 
 test.each([
   [natsServerFinding(`v${requirements.natsServer.oldest}`), 'ok', requirements.natsServer.oldest],
   [natsServerFinding('nats-server: v2.15.2'), 'warning', 'fast elections are disabled'],
-  [nodeFinding('v22.0.0'), 'ok', '22.0.0'],
-  [nodeFinding('v20.19.2'), 'warning', '20.19.2 works'],
   [resticFinding('restic 0.19.1 compiled with go1.26.4 on linux/amd64'), 'ok', '0.19.1'],
   [resticFinding('restic 0.14.0 compiled with go1.19.8 on linux/amd64'), 'warning', '0.14.0'],
   [resticFinding(undefined), 'warning', 'volume backup'],
   [rsyncFinding('rsync  version 3.2.7  protocol version 32'), 'ok', '3.2.7'],
   [rsyncFinding(undefined), 'warning', 'volume move'],
 ])(
-  'a missing or old restic or rsync, an old Node.js or an untested nats-server is only a warning, with a remedy: %#',
+  'a missing or old restic or rsync, or an untested nats-server is only a warning, with a remedy: %#',
   (finding, verdict, text) => {
     expect(finding).toMatchObject({ verdict, said: expect.stringContaining(text) });
     expect(finding.todo !== undefined).toBe(verdict === 'warning');

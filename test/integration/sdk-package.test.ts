@@ -102,7 +102,7 @@ describe('a CommonJS project with the tools of NestJS, and no xstate of its own'
   const tool = (name: string): string => join(project, 'node_modules/.bin', name);
   beforeAll(async () => {
     project = await projectWith({
-      '@types/node': '20.19.43',
+      '@types/node': '26.6.13',
       jest: '30.5.2',
       'ts-jest': '29.4.16',
       typescript: '5.9.3',

@@ -8,7 +8,7 @@
 set -euo pipefail
 . "$(dirname "$0")/../../deploy/lib.sh"
 
-packages=systemd,conntrack,iproute2,iptables,kmod,nftables,passwd,wireguard-tools,wireguard-go,libstdc++6
+packages=systemd,conntrack,iproute2,iptables,kmod,nftables,passwd,wireguard-tools,wireguard-go,libstdc++6,libatomic1
 root=$1/natswarm-debian-$(sha256sum "$0" | head -c 8)
 printf '%s\n' "$root"
 

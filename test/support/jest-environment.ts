@@ -8,7 +8,7 @@ import { basename, dirname, join, relative } from 'node:path';
 import { runInContext } from 'node:vm';
 import { TestEnvironment } from 'jest-environment-node';
 import { troublesOf } from './daemon-logs.ts';
-import { disableAsyncStorages } from './jest-process.ts';
+import './jest-process.ts';
 import { isFull } from './tier.ts';
 
 const hasLowPriority = getPriority() === 19;
@@ -65,7 +65,6 @@ export default class PatientEnvironment extends TestEnvironment {
   override async teardown(): Promise<void> {
     if (!this.#keepsLogs) await rm(this.#logs, { recursive: true, force: true });
     await this.#recordCpuTime();
-    disableAsyncStorages();
     await super.teardown();
   }
 

@@ -1,6 +1,5 @@
-// Removes two costs of running hundreds of test files in one process. Each file still has its own globals and module instances.
+// Removes a cost of running hundreds of test files in one process. Each file still has its own globals and module instances.
 
-import { AsyncLocalStorage } from 'node:async_hooks';
 import vm from 'node:vm';
 
 const scripts = new Map<string, { readonly source: string; readonly script: vm.Script }>();
@@ -19,17 +18,3 @@ vm.compileFunction = (source, parameters = [], options = {}) => {
   }
   return known.script.runInContext(parsingContext) as ReturnType<typeof compileFunction>;
 };
-
-const storages = new Set<AsyncLocalStorage<unknown>>();
-const run = Reflect.get(AsyncLocalStorage.prototype, 'run');
-
-AsyncLocalStorage.prototype.run = function (this: AsyncLocalStorage<unknown>, ...args: unknown[]) {
-  storages.add(this);
-  return Reflect.apply(run, this, args) as unknown;
-};
-
-/** Jest leaves one storage enabled for each finished file, and Node.js 20 copies all of them to every later promise. */
-export function disableAsyncStorages(): void {
-  for (const storage of storages) storage.disable();
-  storages.clear();
-}

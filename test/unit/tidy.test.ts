@@ -69,24 +69,12 @@ test('nobody writes to the console: logs go through daemon/log.ts', () => {
   expect(linesWith(sources.filter(isProduct), call)).toEqual([]);
 });
 
-test('no timeout gets lost in AbortSignal.any: lib/clock.ts has one that does not', () => {
-  const folders =
-    /^(?:supervisors|bus|actors|client|cmd|compose|daemon|dashboard|engine|lib|sdk|sockets|storage|workflows)\//;
-  const lossy = /AbortSignal\.timeout\(/;
-  expect(
-    linesWith(
-      sources.filter((file) => folders.test(file)),
-      lossy,
-    ),
-  ).toEqual([]);
-});
-
-test('no daemon calls AbortSignal.any, whose sources never forget a signal: lib/scopes.ts does', () => {
+test('no daemon calls AbortSignal.any, whose sources keep each signal that has a listener', () => {
   const inDaemons = sources.filter((file) => isProduct(file) && !file.startsWith('dashboard/ui/'));
   expect(linesWith(inDaemons, /AbortSignal\.any\(/)).toEqual([]);
 });
 
-test('no key comes from generateKeyPair: reading it can deadlock Node.js 20', () => {
+test('no key comes from generateKeyPair: reading such a key has deadlocked Node.js', () => {
   expect(linesWith(sources.filter(isProduct), /generateKeyPair(Sync)?\(/)).toEqual([]);
 });
 

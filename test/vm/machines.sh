@@ -83,11 +83,11 @@ END
 }
 
 start_servers() {
-  mkdir -p "$work"/{www/latest-v"$NODE_LTS".x,node/bin,traefik,restic}
+  mkdir -p "$work"/{www/latest-v"$NODE_MIN".x,node/bin,traefik,restic}
   # The installer takes one file from a release, but conda-forge's Node.js needs its libraries. So the release starts a copy in /opt.
   printf '#!/bin/sh\nexec /opt/node/bin/node "$@"\n' >"$work/node/bin/node"
   chmod +x "$work/node/bin/node"
-  (cd "$work/www/latest-v$NODE_LTS.x" && tar -czf "node-v$NODE_LTS.0.0-linux-x64.tar.gz" -C "$work" node && sha256sum node-* >SHASUMS256.txt)
+  (cd "$work/www/latest-v$NODE_MIN.x" && tar -czf "node-v$NODE_MIN.0.0-linux-x64.tar.gz" -C "$work" node && sha256sum node-* >SHASUMS256.txt)
   strip -o "$work/traefik/traefik" "$TOOLS/traefik/bin/traefik"
   tar -chf "$work/www/traefik.tar" -C "$work/traefik" traefik -C / lib64/ld-linux-x86-64.so.2
   spawn web node "$here/server.mjs" "${port[web]}" "$work/www"

@@ -42,7 +42,7 @@ step_install() {
     natswarm install --take-socket --yes' <"$package" >"$work/package.log" 2>&1 &
   natswarm node add root@vm1 --init --advertise-addr eth1
   wait $! || die "$(cat "$work/package.log")"
-  prints "^v$NODE_LTS\." on 1 '/proc/$(systemctl show --value --property MainPID natswarm)/exe --version'
+  prints "^v$NODE_MIN\." on 1 '/proc/$(systemctl show --value --property MainPID natswarm)/exe --version'
   # emulated machines are too slow for the default heartbeat
   docker swarm update --dispatcher-heartbeat 60s
   natswarm node add root@vm2 --advertise-addr eth1

@@ -16,7 +16,6 @@ import { Store } from '../../domain/store/store.ts';
 import { repositorySecret, secretOfBackups } from '../../domain/backups/backup.ts';
 import { completeSnapshots, tagOf } from '../../domain/backups/snapshots.ts';
 import { Queue } from '../../lib/async.ts';
-import { sharedScope } from '../../lib/scopes.ts';
 import { readSnapshot } from '../../storage/recovery/state-store.ts';
 import { isAbsentRepository, type RemoteRestic, Repository } from '../../storage/volumes/restic.ts';
 import { requireRestorable } from './state-backup.ts';
@@ -31,7 +30,7 @@ export interface SavedState {
   readonly settings: string;
 }
 
-const scope = sharedScope().signal;
+const scope = new AbortController().signal;
 /** sshd allows ten sessions for each connection. */
 const sessionsMax = 4;
 const statesReadMax = 32;

@@ -8,7 +8,6 @@ import { isWanted } from '../../../domain/task-state.ts';
 import { ChangeSignal, Rounds, within } from '../../../lib/async.ts';
 import { pause } from '../../../lib/clock.ts';
 import { background } from '../../../lib/report.ts';
-import { sharedScope } from '../../../lib/scopes.ts';
 import type { UplinkPorts } from '../ports/agent.ts';
 import { abortedError } from '../ports/executor.ts';
 import type { ContainerHost, ContainerParts, TaskHook } from '../ports/hooks.ts';
@@ -76,7 +75,7 @@ export class ProxyHook implements TaskHook {
   /** Starts the checks again, because the leader may have lost their results. */
   async started({ id }: Task): Promise<void> {
     if (!this.#tasks.has(id)) return;
-    const scope = sharedScope();
+    const scope = new AbortController();
     this.#checks.get(id)?.abort();
     this.#checks.set(id, scope);
     const sites = (): readonly Site[] => this.#written;

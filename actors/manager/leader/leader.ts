@@ -5,7 +5,6 @@ import { subjects } from '../../../bus/subjects.ts';
 import type { RealUse } from '../../../domain/schedule/real-use.ts';
 import type { ActorSpec } from '../../../supervisors/child.ts';
 import { aborted } from '../../../lib/clock.ts';
-import { sharedScope } from '../../../lib/scopes.ts';
 import { asyncChild } from '../../../supervisors/run.ts';
 import {
   type Restarts,
@@ -77,8 +76,7 @@ export interface LeaderPorts
   readonly emit: (event: LeaderEvent) => void;
 }
 export type LeaderEvent =
-  | Exclude<LeaseChange, { readonly type: 'heartbeat' | 'silent' }>
-  | LogServersEvent;
+  Exclude<LeaseChange, { readonly type: 'heartbeat' | 'silent' }> | LogServersEvent;
 
 const storageReconcilers = (ports: RecoveryStatePorts): readonly ClusterReconciler[] => [
   volumeHomesOf(ports),
@@ -106,7 +104,7 @@ export class Leader {
   readonly #parts: Supervisor;
   readonly #subscriptions: Unsubscribe[] = [];
   /** Ends with the term. */
-  readonly #scope = sharedScope();
+  readonly #scope = new AbortController();
   /** Undefined between two incarnations. */
   #dispatcher: Dispatcher | undefined;
   #isServing = false;

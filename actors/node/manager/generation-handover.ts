@@ -25,7 +25,7 @@ export async function untilCopied(
   scope: AbortSignal,
   onWaiting: (why: string) => void = () => undefined,
 ): Promise<void> {
-  for (const began = clock.now(); ; ) {
+  for (const began = clock.now(); ;) {
     const why = await group.survey().then(
       (survey) => lacksCopy(survey, nodeId),
       () => 'the state log servers are not responding',

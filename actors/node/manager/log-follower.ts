@@ -86,7 +86,7 @@ export class LogFollower {
   async fetchState(scope: AbortSignal): Promise<void> {
     const { files, client, clock } = this.#own.ports;
     const { nodeId, generation } = this.#own.membership;
-    for (const began = clock.now(); ; ) {
+    for (const began = clock.now(); ;) {
       scope.throwIfAborted();
       for (const { addr } of otherManagers(files, nodeId))
         try {
@@ -120,7 +120,7 @@ export class LogFollower {
    * manager that gets the request admits this one's own key; where the state lacks it, this manager has it recorded.
    */
   async watch(manager: Pick<Manager, 'view' | 'leaderId'>, scope: AbortSignal): Promise<void> {
-    for (let known = 0; !scope.aborted; ) {
+    for (let known = 0; !scope.aborted;) {
       if (this.#isAmiss(manager))
         for (const found of await this.#offers(scope)) {
           const { offer } = found;

@@ -3,7 +3,7 @@ import { levelOf, requireLevel, tooLow } from '../../../domain/format/levels.ts'
 import { isVoter } from '../../../domain/members/form.ts';
 import { aborted, timeoutOn } from '../../../lib/clock.ts';
 import { background, type Report } from '../../../lib/report.ts';
-import { firstToEnd, sharedScope } from '../../../lib/scopes.ts';
+import { firstToEnd } from '../../../lib/scopes.ts';
 import type { Manager } from '../../manager/manager.ts';
 import type { ManagerEvent, ManagerOptions } from '../../manager/ports.ts';
 import { announceAddresses, announceStart, followState, keepMarks, watchDisk } from './duties.ts';
@@ -29,7 +29,7 @@ export class LogRun {
   readonly #follower: LogFollower;
   /** The run before this one had ended by then. */
   readonly #createdAt: number;
-  readonly #end = sharedScope();
+  readonly #end = new AbortController();
   /** Aborts when the managers that join the generation that begins here are lost before one of them counts. */
   readonly #joinersLost = new AbortController();
   #opening: Promise<void> | undefined;

@@ -1,7 +1,5 @@
 /** The layout of the map depends on the rows and the number of their cells, but not on states. */
 
-import { groupBy } from '../../../domain/maps.ts';
-
 /** The size of a row, and its group (a zone): each group begins a column. */
 export interface RowSize {
   readonly count: number;
@@ -196,7 +194,7 @@ function bestColumns(
 
 /** Several columns, with names if they are readable. Each group (zone) begins a column. */
 function columns(rows: readonly RowSize[], width: number, height: number): Layout | undefined {
-  const byGroup = groupBy(rows.keys(), (i) => rows[i]?.group ?? '');
+  const byGroup = Map.groupBy(rows.keys(), (i) => rows[i]?.group ?? '');
   const isGrouped = byGroup.size > 1 && byGroup.size <= 24;
   const groups = isGrouped ? byGroup : new Map([['', rows.map((_, i) => i)]]);
   const head = isGrouped ? 20 : 0;

@@ -9,7 +9,7 @@ import { endpointOf, type System } from '../../support/outages/systems.ts';
 
 /** Polls at a twentieth of the time waited, so that neither the error nor the load is large. */
 export async function poll(isDone: () => Promise<boolean>): Promise<void> {
-  for (const began = performance.now(); !(await isDone()); ) {
+  for (const began = performance.now(); !(await isDone());) {
     const waited = performance.now() - began;
     if (waited > 120_000) throw new Error(`timed out: ${String(isDone)}`);
     await sleep(Math.min(100, Math.max(10, waited / 20)));

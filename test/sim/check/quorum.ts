@@ -1,5 +1,4 @@
 import { strict as assert } from 'node:assert';
-import { groupBy } from '../../../domain/maps.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import type { View } from '../../../domain/store/view.ts';
@@ -30,7 +29,7 @@ export function checkQuorum(view: View, applied: readonly Applied[]): void {
         tasks.findLast(({ nodeId }) => nodeId !== '')?.nodeId !== id;
       const down = services
         .flatMap((service) => [
-          ...groupBy([...view.tasksOfService(service.id)], ({ slot }) => slot).values(),
+          ...Map.groupBy([...view.tasksOfService(service.id)], ({ slot }) => slot).values(),
         ])
         .filter((tasks) => tasks.at(-1)?.desired !== 'remove' && isElsewhere(tasks))
         .filter((tasks) => !tasks.some((task) => serving().includes(task)));

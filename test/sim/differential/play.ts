@@ -86,7 +86,7 @@ class Player {
     const { jobs } = this.#user;
     const limitS = stuckS + Math.max(0, ...jobs.map(({ runS }) => runS));
     const left = (): number => this.#observer.unfinished(jobs).length;
-    for (let idleS = 0; left() > 0 && idleS < limitS; ) {
+    for (let idleS = 0; left() > 0 && idleS < limitS;) {
       const before = left();
       await this.#user.sleep(1);
       idleS = left() < before ? 0 : idleS + 1;

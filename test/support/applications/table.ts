@@ -17,13 +17,7 @@ import {
 
 /** The step `alert` waits for an alert about version 2. The step `badDeploy` deploys a version 3 that cannot be pulled. */
 export type StepName =
-  | 'history'
-  | 'deploy'
-  | 'idle'
-  | 'update'
-  | 'alert'
-  | 'badDeploy'
-  | 'rollback';
+  'history' | 'deploy' | 'idle' | 'update' | 'alert' | 'badDeploy' | 'rollback';
 
 export type PullFault = 'missing-tag' | 'refused-login' | 'slow';
 

@@ -202,7 +202,7 @@ export function anySwarm(nodeCount: number, taskCount: number, seed = 1): Draft 
     return nodeRow(name, i, zone === undefined ? {} : { zone });
   });
   const services: PageService[] = [];
-  for (let left = taskCount; left > 0; ) {
+  for (let left = taskCount; left > 0;) {
     const wanted = Math.min(left, 1 + Math.floor(random() ** 3 * 190));
     services.push(serviceRow(['all', `s${services.length}`, wanted, '1.0'], services.length));
     left -= wanted;

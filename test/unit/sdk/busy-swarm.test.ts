@@ -3,14 +3,13 @@
 import type { NatsConnection } from '@nats-io/nats-core';
 import { expect, test } from '@jest/globals';
 import { pause, systemClock } from '../../../lib/clock.ts';
-import { sharedScope } from '../../../lib/scopes.ts';
 import { EventQueue } from '../../../sdk/event-queue.ts';
 import { Lease } from '../../../sdk/lease.ts';
 import { ClientLink } from '../../../sdk/link.ts';
 import { runUntil } from '../../../simulation/drive.ts';
 import { VirtualClock } from '../../../simulation/virtual-clock.ts';
 
-const { signal: never } = sharedScope();
+const { signal: never } = new AbortController();
 
 test.each([
   [1_400, false],

@@ -9,7 +9,7 @@ import { EventQueue } from '../../../sdk/event-queue.ts';
 import { type ChangeEvent, type EventOptions, gap } from '../../../sdk/events.ts';
 import { VirtualClock } from '../../../simulation/virtual-clock.ts';
 
-const settle = (): Promise<void> => new Promise(setImmediate);
+const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 function connection() {
   const streams: (EventOptions & { readonly queue: EventQueue<ChangeEvent> })[] = [];

@@ -3,7 +3,6 @@
 import type { NatsConnection } from '@nats-io/nats-core';
 import { describe, expect, test } from '@jest/globals';
 import { lostLeadershipText, noLeaderText } from '../../../domain/errors.ts';
-import { sharedScope } from '../../../lib/scopes.ts';
 import { Lease } from '../../../sdk/lease.ts';
 import { ClientLink } from '../../../sdk/link.ts';
 import { AnySwarm } from '../../../sdk/swarm.ts';
@@ -59,7 +58,9 @@ describe.each<[string, Record<string, string>]>([
   test('a lease warns, and is acquired after the election', async () => {
     const { link, warnings, duringElection } = leaderless(error);
     const lease = new Lease(link, 'consumer', { id: 'tickets' });
-    expect((await duringElection(() => lease.acquire(sharedScope().signal)))?.isHeld()).toBe(true);
+    expect(
+      (await duringElection(() => lease.acquire(new AbortController().signal)))?.isHeld(),
+    ).toBe(true);
     expect(warnings).toEqual([expect.stringContaining('no leader')]);
     await lease.release();
   });

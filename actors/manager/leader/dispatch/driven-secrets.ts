@@ -3,7 +3,7 @@ import { errorText, Fault } from '../../../../domain/errors.ts';
 import { limits } from '../../../../domain/limits.ts';
 import { KeyedQueue, within } from '../../../../lib/async.ts';
 import { timeoutOn } from '../../../../lib/clock.ts';
-import { firstToEnd, sharedScope } from '../../../../lib/scopes.ts';
+import { firstToEnd } from '../../../../lib/scopes.ts';
 import type { SecretDrivers } from '../../ports.ts';
 import type { TermPorts } from '../ports.ts';
 
@@ -20,7 +20,7 @@ export class DrivenSecrets {
   readonly #ports: DrivenSecretsPorts;
   readonly #calls = new Map<string, Promise<string>>();
   readonly #queues = new KeyedQueue(limits.secretCallsMax);
-  readonly #scope = sharedScope();
+  readonly #scope = new AbortController();
 
   constructor(ports: DrivenSecretsPorts) {
     this.#ports = ports;

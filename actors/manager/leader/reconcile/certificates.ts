@@ -99,7 +99,7 @@ export class Certificates implements ClusterReconciler {
     await propose((state) => ({ changes: challengeBegun(state, order, token), result: undefined }));
     const isKnown = (): boolean => areLoaded(view, [order.host]);
     const unended = new AbortController().signal;
-    for (const end = clock.now() + tokenMs.limit; !isKnown() && clock.now() < end; )
+    for (const end = clock.now() + tokenMs.limit; !isKnown() && clock.now() < end;)
       await pause(clock, tokenMs.look, unended);
   }
 

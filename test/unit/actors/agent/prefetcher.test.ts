@@ -4,7 +4,6 @@ import { Prefetcher } from '../../../../actors/agent/prefetcher.ts';
 import { fetchReportFrom } from '../../../../bus/image-bodies.ts';
 import { limits } from '../../../../domain/limits.ts';
 import { aborted, pause } from '../../../../lib/clock.ts';
-import { sharedScope } from '../../../../lib/scopes.ts';
 import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 import { range } from '../../../support/tier.ts';
 import { settleOn } from '../../../support/virtual-time.ts';
@@ -22,7 +21,7 @@ const source = {
   name: 'n2',
   addr: '10.0.0.2',
 };
-const { signal: scope } = sharedScope();
+const { signal: scope } = new AbortController();
 
 let clock: VirtualClock;
 let steps: Partial<ImagePull>;

@@ -251,7 +251,7 @@ async function follow(
   const reasons: string[] = [];
   let asked = start;
   for (const a of states) {
-    for (let isMore = true; isMore; ) {
+    for (let isMore = true; isMore;) {
       const { source, tasks } = new Logs({ a });
       const page = await readLogPage(source, tasks, asked);
       texts.push(...page.lines.map(({ text }) => text.trim()));

@@ -34,7 +34,7 @@ function fill(archive: FileArchive<Item>, from: number, to: number, text = 'plai
 /** All that can be read behind the place, as `index.part`, with `?` where something is missing. */
 async function readAll(archive: FileArchive<Item>, from: RecordPlace, max = 7) {
   const read: string[] = [];
-  for (let place = from; ; ) {
+  for (let place = from; ;) {
     const page = await archive.read(place, max);
     if (page === undefined) return read;
     expect(page.items.length).toBeLessThanOrEqual(max);

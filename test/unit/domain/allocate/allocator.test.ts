@@ -182,7 +182,7 @@ test('a pass has as many changes as one may have, and says that there are more',
   const id = world.serve('web', { on: ['a'], replicas: 5 });
   world.plan(id);
   const sizes: number[] = [];
-  for (let more = true; more; ) {
+  for (let more = true; more;) {
     const pass = world.allocator.pass(world.store, world.ctx(), 3);
     world.apply(pass.changes);
     sizes.push(pass.changes.length);
@@ -227,7 +227,7 @@ test('with 10,000 services a pass looks at none but those that wait', () => {
   });
   for (let i = 0; i < services; i++) changes.push(service(i));
   world.apply(changes);
-  for (let more = true; more; ) {
+  for (let more = true; more;) {
     const pass = world.allocator.pass(world.store, world.ctx());
     world.apply(pass.changes);
     more = pass.more;

@@ -143,7 +143,7 @@ test('an update that was rolled back long ago does not speak against moving, nor
   world.update('web', { image: 'broken' });
   /** Goes on for so long, as a leader does that finds out windows, too. */
   const run = (ms: number): void => {
-    for (const end = world.now + ms; world.now < end; ) {
+    for (const end = world.now + ms; world.now < end;) {
       world.apply(schedules.plan(world.store, 'web', world.ctx()).changes);
       world.run(500);
     }

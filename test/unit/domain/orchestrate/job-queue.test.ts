@@ -183,7 +183,7 @@ test('a dispatched job accepts a new deadline, but no update that would run it a
 test('unfinished and retained jobs have limits, at which callers can still attach', () => {
   const world = withTemplate();
   const full = expect.objectContaining({ code: 'ResourceExhausted', reason: 'too-many-jobs' });
-  for (let count = 0; count < limits.templateJobsMax; ) {
+  for (let count = 0; count < limits.templateJobsMax;) {
     for (let i = 0; i < limits.unfinishedJobsMax; i++) dispatch(world, `job-${count++}`);
     expect(() => dispatch(world, 'more')).toThrow(full);
     const jobs = [...world.store.where('service', 'unfinished', 'render')];

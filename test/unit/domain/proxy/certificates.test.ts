@@ -37,7 +37,7 @@ function ordersIn(
   resultAt: (now: number) => OrderResult | undefined,
 ): readonly number[] {
   const times: number[] = [];
-  for (const start = world.now; world.now < start + ms; ) {
+  for (const start = world.now; world.now < start + ms;) {
     const { orders, changes, wakeAt } = planCertificates(world.store, new Set(), world.now);
     world.apply(changes);
     for (const order of orders) {

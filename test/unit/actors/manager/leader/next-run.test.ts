@@ -4,7 +4,7 @@ import { nextRun } from '../../../../../actors/manager/leader/next-run.ts';
 /** The next days on which a schedule runs after noon of 1 January 2026, a Thursday. */
 function daysOf(pattern: string, count = 5): readonly string[] {
   const days: string[] = [];
-  for (let at = Date.UTC(2026, 0, 1, 12); days.length < count; ) {
+  for (let at = Date.UTC(2026, 0, 1, 12); days.length < count;) {
     at = nextRun({ pattern, timezone: 'UTC' }, at) ?? Number.NaN;
     days.push(new Date(at).toISOString().slice(2, 10));
   }
