@@ -185,7 +185,8 @@ export class Traffic {
     const here = [...presences.values()].filter(({ device }) => device !== undefined);
     const read = () => (here.every(({ isKnown }) => isKnown) ? undefined : machine.peers());
     if (this.#withWrongPeers.size === 0) {
-      const [all] = await Promise.allSettled([this.#sendPeers(here, await read())]);
+      const present = await read();
+      const [all] = await Promise.allSettled([this.#sendPeers(here, present)]);
       if (all.status === 'fulfilled') return;
     }
     const found = await read();

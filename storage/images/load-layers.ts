@@ -36,5 +36,8 @@ export async function loadLayers(
     await addJson('oci-layout', { imageLayoutVersion: '1.0.0' });
     archive.finalize();
   };
-  await Promise.all([loadImage(engine, Readable.from(archive, { objectMode: false }), signal), write()]);
+  await Promise.all([
+    loadImage(engine, Readable.from(archive, { objectMode: false }), signal),
+    write(),
+  ]);
 }

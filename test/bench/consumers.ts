@@ -36,7 +36,9 @@ async function startProgram(
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   await once(child.stdout, 'data');
-  return async () => void (await (child.kill('SIGKILL') && once(child, 'exit')));
+  return async () => {
+    if (child.kill('SIGKILL')) await once(child, 'exit');
+  };
 }
 
 /** Three managers, and three plain JetStream servers with a stream of three replicas. */
@@ -73,7 +75,9 @@ async function takeover(swarm: Swarm, identity: string): Promise<number> {
   for (let round = 0; round < rounds; round++) {
     const kill = await startProgram(identity, ['takeover']);
     const end = new AbortController();
-    const onRole = (role: string): void => void (role === 'holder' && end.abort());
+    const onRole = (role: string): void => {
+      if (role === 'holder') end.abort();
+    };
     const standby = swarm.consume('takeover', { onRole, signal: end.signal }, () => undefined);
     // each round kills at another moment between two renewals
     await sleep(1_000 + (round * 1_000) / rounds);
@@ -160,7 +164,10 @@ async function throughput(swarm: Swarm, { bus }: PlainNats): Promise<Record<stri
     const consumer = await stream.consumers.get('EVENTS', durable_name);
     for await (const message of await consumer.consume({ max_messages: 500 })) {
       message.json();
-      if (--left === 0) return void (await message.ackAck());
+      if (--left === 0) {
+        await message.ackAck();
+        return;
+      }
       message.ack();
     }
   };

@@ -43,8 +43,9 @@ export async function measureRules(progress: (line: string) => void): Promise<Ru
       peers: async () => new Map(),
       // asked before the first load only, when the namespace is new
       tables: async () => [],
-      nft: async (text: string) =>
-        void (await run(['ip', 'netns', 'exec', netns, 'nft', '-f', '-'], text)),
+      nft: async (text: string) => {
+        await run(['ip', 'netns', 'exec', netns, 'nft', '-f', '-'], text);
+      },
     };
     const traffic = new Traffic({
       self,

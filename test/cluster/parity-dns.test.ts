@@ -84,9 +84,10 @@ test('127.0.0.11 gives the same answers as resolv.conf, which a task can edit', 
 });
 
 test('--dns can name a container on this node or another', async () => {
+  const [near, far] = await Promise.all([addressOf('near', s1), addressOf('far', s2)]);
   await Promise.all([
-    startService('by-near', `--network net --dns ${await addressOf('near', s1)} ${SLEEP}`),
-    startService('by-far', `--network net --dns ${await addressOf('far', s2)} ${SLEEP}`),
+    startService('by-near', `--network net --dns ${near} ${SLEEP}`),
+    startService('by-far', `--network net --dns ${far} ${SLEEP}`),
   ]);
   expectParity('container as server', {
     near: await resolved(containerOf('by-near'), names),

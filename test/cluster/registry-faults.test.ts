@@ -50,8 +50,10 @@ async function startFront(socketPath: string): Promise<string> {
   const server = createServer((req, res) => {
     if (fault === 'disconnect') return void res.destroy();
     if (fault === 'token') return failTokens(req.url, res);
-    if (fault && req.url !== '/v2/')
-      return void (fault === 'silence' || res.writeHead(fault).end('try again later'));
+    if (fault && req.url !== '/v2/') {
+      if (fault !== 'silence') res.writeHead(fault).end('try again later');
+      return;
+    }
     const headers = { ...req.headers, ...(isPublic && { authorization }) };
     const upstream = request(
       { socketPath, method: req.method, path: req.url, headers },

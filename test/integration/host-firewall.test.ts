@@ -21,7 +21,9 @@ const names = new DeviceNames('ns');
 const run: RunProgram = (command, input) =>
   runHere(['ip', 'netns', 'exec', netns, ...command], input);
 const sh = (script: string): Promise<string> => run([...BASH, `set -e; ${script}`]);
-const nft = async (text: string): Promise<void> => void (await run(['nft', '-f', '-'], text));
+const nft = async (text: string): Promise<void> => {
+  await run(['nft', '-f', '-'], text);
+};
 const ruleset = (): Promise<string> => sh('nft --stateless --handle list ruleset');
 const firewall = new HostFirewall(run);
 

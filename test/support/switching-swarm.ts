@@ -116,8 +116,9 @@ export class SwitchingSwarm {
 
   /** Sends a query by the virtual IP and a request through the mesh of `entry`, each with a marker. Resolves with their errors. */
   async sendMarkers(entry: Host = this.hosts.host(3)): Promise<readonly string[]> {
+    const db = await this.#virtualIpOf('db');
     const results = await Promise.all([
-      this.#inApp(`timeout 5 ${psql(`-h ${await this.#virtualIpOf('db')}`)} -c "${query}"`),
+      this.#inApp(`timeout 5 ${psql(`-h ${db}`)} -c "${query}"`),
       this.hosts.outside(['curl', '-fsSm5', `http://${entry.ip}:8080/?MARKER-mesh-`]),
     ]);
     return results
@@ -152,8 +153,9 @@ export class SwitchingSwarm {
     const inOrder = `awk '$0 == "end" { done = 1; next } $0 + 0 != NR { exit } END { exit !done }'`;
     await shell(web, 'cd /www/cgi-bin; rm -f /tmp/*; echo "$0" >file; chmod +x file', download);
     const patient = { timeoutMs: 300_000 };
+    const db = await this.#virtualIpOf('db');
     const running = Promise.all([
-      this.#inApp(session(await this.#virtualIpOf('db'))),
+      this.#inApp(session(db)),
       hosts.outside([...BASH, session(entry.ip)], patient),
       hosts.outside([...BASH, `curl -sS ${entry.ip}:8080/cgi-bin/file | ${inOrder}`], patient),
     ]);

@@ -86,11 +86,15 @@ export class SimNetplane implements Netplane {
     return {
       networks: () => this.networks(),
       apply: (change) => process.guard(process.alive ? this.apply(change) : Promise.resolve()),
-      forget: (networkId) => void (process.alive && this.forget(networkId)),
+      forget: (networkId) => {
+        if (process.alive) this.forget(networkId);
+      },
       attach: (task, scope) => process.guardWork(scope, (own) => this.attach(task, own)),
       routeReplies: () => this.routeReplies(),
       quarantine: () => this.quarantine(),
-      detach: (taskId) => void (process.alive && this.detach(taskId)),
+      detach: (taskId) => {
+        if (process.alive) this.detach(taskId);
+      },
     };
   }
 

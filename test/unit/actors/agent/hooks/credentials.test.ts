@@ -79,7 +79,8 @@ function build() {
       return tools.sign(cluster, name, 'client', tools.request(request));
     },
   };
-  void new NodeMessages(leader, new NodeRecords(leader), unused);
+  // oxlint-disable-next-line no-new -- it subscribes by itself
+  new NodeMessages(leader, new NodeRecords(leader), unused);
   const bus = hub.connect();
   const dir = mkdtempSync(join(folder, 'run-'));
   const notes: string[] = [];

@@ -33,7 +33,9 @@ async function buildCommitter() {
     generation: 1,
     isNewest: () => newest.value,
     patienceMs: () => 15_000,
-    onDeposed: () => void deposed.count++,
+    onDeposed: () => {
+      deposed.count++;
+    },
     onCrash: (error) => void crashes.push(error),
   });
   const go = (ms: number): Promise<void> => runUntil(clock, clock.now() + ms);
