@@ -4,24 +4,7 @@
 //   dist/package/commonjs/   the same three as CommonJS, and the only copy of the types: ES modules can import the types of CommonJS,
 //                            but not the reverse, and two copies of a class with private fields would be incompatible.
 import { writeFileSync } from 'node:fs';
-import { isBuiltin } from 'node:module';
 import { build } from 'esbuild';
-
-/**
- * The NATS client is CommonJS, and its `require` of Node.js modules fails in an application that is bundled as an ES module. This turns
- * them into imports. `createRequire(import.meta.url)` would instead fail in an application that is bundled as CommonJS.
- */
-const importBuiltins = {
-  name: 'import-builtins',
-  setup({ onResolve, onLoad }) {
-    onResolve({ filter: /^[^.]/ }, ({ path, kind }) =>
-      kind === 'require-call' && isBuiltin(path) ? { path: path.replace(/^(node:)?/, 'node:'), namespace: 'builtin' } : undefined,
-    );
-    onLoad({ filter: /./, namespace: 'builtin' }, ({ path }) => ({
-      contents: `export * from '${path}'; export { default } from '${path}';`,
-    }));
-  },
-};
 
 /** The API's routes import dockerode, but the testing swarm has no engine. */
 const withoutEngine = {
@@ -42,7 +25,7 @@ export async function bundleSdk(common, unused) {
     chunkNames: 'shared',
     keepNames: true,
     metafile: true,
-    plugins: [unused, withoutEngine, importBuiltins],
+    plugins: [unused, withoutEngine],
     external: [...common.external, 'valibot', 'xstate'],
   });
   await build({

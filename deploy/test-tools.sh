@@ -1,6 +1,8 @@
 # shellcheck shell=bash
 # Finds and installs what the NEEDS column of test/suites.txt names. Sourced by deploy/test, after lib.sh.
 
+. "$REPO/deploy/packaged-node.sh"
+
 TOOLS=${NATSWARM_BIN%/bin}
 
 has_tool() {

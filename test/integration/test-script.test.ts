@@ -24,7 +24,13 @@ test('${name}', () => { if (fs.existsSync('${name}.log')) eval(fs.readFileSync('
 const names = ['a', 'b', 'c', 'd', 'e', 'f'];
 
 beforeAll(async () => {
-  const copied = ['deploy/test', 'deploy/lib.sh', 'deploy/test-tools.sh', '.gitignore'];
+  const copied = [
+    'deploy/test',
+    'deploy/lib.sh',
+    'deploy/test-tools.sh',
+    'deploy/packaged-node.sh',
+    '.gitignore',
+  ];
   const support = ['summary', 'jest-reporter', 'jest-pacer', 'test-files', 'test-times'];
   for (const path of [...copied, ...support.map((name) => `test/support/${name}.mjs`)])
     cpSync(join(projectRoot, path), join(dir, path));

@@ -5,8 +5,8 @@
 // an ES module, which jest cannot load.
 import { resolve } from 'node:path';
 import process from 'node:process';
-import { isTypeReferenceNode } from 'typescript/unstable/ast/is';
-import { API, SignatureKind, SymbolFlags } from 'typescript/unstable/sync';
+import { isTypeReferenceNode } from 'typescript/ast/is';
+import { API, SignatureKind, SymbolFlags } from 'typescript/sync';
 
 /** Parameters of constructors that only the SDK calls. */
 const internal = new Set(['ClientLink', 'ClientCertificate']);
