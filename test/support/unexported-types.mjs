@@ -13,7 +13,7 @@ const internal = new Set(['ClientLink', 'ClientCertificate']);
 
 const [config, ...entries] = process.argv.slice(2).map((file) => resolve(file));
 const api = new API({ cwd: process.cwd() });
-const { program, checker } = api.updateSnapshot({ openProject: config }).getProject(config);
+const { program, checker } = api.createSnapshot({ openProjects: [config] }).getConfiguredProject(config);
 
 const unaliased = (symbol) => (symbol.flags & SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol);
 const exported = new Set(
