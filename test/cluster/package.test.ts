@@ -45,7 +45,7 @@ test('the package starts nothing by itself, and gives a swarm', async () => {
     'wireguard-tools',
   );
   expect(await packaged.in('ls', '/usr/lib/natswarm/page')).toContain('page.js');
-  expect(await packaged.in('/usr/lib/natswarm/node', '--version')).toMatch(/^v24\./);
+  expect(await packaged.in('/usr/lib/natswarm/node', '--version')).toMatch(/^v26\./);
   await packaged.in('systemd-analyze', 'verify', 'natswarm.service', 'natswarm.socket');
   await packaged.start();
   const { stdout } = await packaged.host.exec([
