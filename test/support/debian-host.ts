@@ -41,7 +41,9 @@ export class DebianHost {
     const engine =
       'mount --make-shared /run; touch /run/docker.sock; mount --bind "$1" /run/docker.sock';
     await this.run('sh', '-ec', engine, 'engine', this.host.engine.socket);
-    const system = 'for one in proc sys dev run; do mount --rbind /$one "$1/$one"; done';
+    // As on a real host, the root is a mount point: otherwise no mount namespace can be created inside.
+    const system =
+      'mount --bind "$1" "$1"; for one in proc sys dev run; do mount --rbind /$one "$1/$one"; done';
     if (this.#root !== '/') await this.run('sh', '-ec', system, 'system', this.#root);
   }
 
