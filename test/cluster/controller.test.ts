@@ -44,7 +44,7 @@ beforeAll(async () => {
   hosts = await startHosts(5);
   project = join(hosts.dir, 'project');
   await installSdk(project);
-  const clients = ['@nats-io/jetstream@3.4.0', '@nats-io/transport-node@3.4.0'];
+  const clients = ['@nats-io/jetstream@3.5.0', '@nats-io/transport-node@3.5.0'];
   await npmInstall('--prefix', project, ...clients);
   await copyFile(join(projectRoot, 'deploy/examples/relay/relay.js'), join(project, 'relay.js'));
   await writeFile(join(project, 'tickets.js'), program);

@@ -46,7 +46,7 @@ const availabilityOf = (name: string): Promise<string> =>
 async function deploy(): Promise<void> {
   await hosts.loadImage();
   // Node.js comes from the servers, because there is no registry.
-  await onAll(`docker tag ${SLEEP} node:22-slim`);
+  await onAll(`docker tag ${SLEEP} node:26-slim`);
   await must('natswarm deploy -f compose.yaml -f test.json');
 }
 
@@ -110,8 +110,8 @@ beforeAll(async () => {
   await npmInstall(
     '--prefix',
     project,
-    '@nats-io/jetstream@3.4.0',
-    '@nats-io/transport-node@3.4.0',
+    '@nats-io/jetstream@3.5.0',
+    '@nats-io/transport-node@3.5.0',
   );
   await cp(join(projectRoot, 'deploy/examples/jobs'), project, { recursive: true });
   const command = [

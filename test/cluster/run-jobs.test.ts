@@ -95,8 +95,8 @@ beforeAll(async () => {
   await npmInstall(
     '--prefix',
     project,
-    '@nats-io/jetstream@3.4.0',
-    '@nats-io/transport-node@3.4.0',
+    '@nats-io/jetstream@3.5.0',
+    '@nats-io/transport-node@3.5.0',
   );
   await cp(join(projectRoot, 'deploy/examples/jobs'), project, { recursive: true });
   await writeFile(join(project, 'render.js'), renderWithRunJob);
@@ -317,7 +317,7 @@ describe('the guide’s stack', () => {
   beforeAll(async () => {
     await cp(join(projectRoot, 'deploy/examples/jobs'), stackFile(), { recursive: true });
     // Node.js and the packages come from this machine, because there is no registry.
-    await hosts.host(1).engine.mustDocker('tag', SLEEP, 'node:22-slim');
+    await hosts.host(1).engine.mustDocker('tag', SLEEP, 'node:26-slim');
     const volumes = [
       `${process.execPath}:/bin/node:ro`,
       '/lib:/lib:ro',
