@@ -2,6 +2,7 @@
 
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import writeFileAtomic from 'write-file-atomic';
 import type { LocalVolume, VolumeSnapshot } from '../../domain/operations/local-volume.ts';
 import { directoryName } from '../../domain/volumes/directories.ts';
 import { builtEntry, type Daemon, startDaemon } from './daemon.ts';
@@ -87,7 +88,8 @@ export class BackupNode {
   hold(condition: string): () => Promise<void> {
     const held = join(this.engine.dir, 'held');
     rmSync(held, { force: true });
-    writeFileSync(join(this.engine.dir, 'hold'), condition);
+    // A held program reads the file at any time, and a mix of two conditions would be a syntax error.
+    writeFileAtomic.sync(join(this.engine.dir, 'hold'), condition);
     // a program that the previous condition holds may write the file once more
     const isHeld = (): boolean => existsSync(held) && readFileSync(held, 'utf8') === condition;
     return () => until(isHeld, 120_000, 'the step to hold');
