@@ -126,7 +126,9 @@ export class Repository {
             failure ??= error;
           }
         }
-        if (!mayCreate) throw failure;
+        // Two creations at once damage a repository for good, and the successor of a cancelled backup may be at it already.
+        if (!mayCreate || own.aborted) throw failure;
+        if (creations.has(this.#location)) return this.open(own, true);
         this.#env = this.#readings[0];
         await this.#create(failure);
         return [];

@@ -16,6 +16,7 @@ let bucket: Bucket;
 
 /** Holds the requests that create the bucket until each backup has sent one, and then forwards them one by one. */
 const held: (() => Promise<unknown>)[] = [];
+const written: string[] = [];
 const proxy = createServer((incoming, outgoing) => {
   const { method, url: path, headers } = incoming;
   const forward = (): Promise<unknown> => {
@@ -26,6 +27,7 @@ const proxy = createServer((incoming, outgoing) => {
     incoming.pipe(upstream).on('error', () => outgoing.destroy());
     return once(outgoing, 'close');
   };
+  if (method === 'PUT') written.push(path ?? '');
   if (method !== 'PUT' || path !== '/backups/') void forward();
   else if (held.push(forward) === volumes.length) void forwardHeld();
 });
@@ -68,4 +70,21 @@ test('backups that race to create their bucket all succeed, and can be read', as
     volumes.map((value) => ({ status: 'fulfilled', value })),
   );
   expect(held).toHaveLength(volumes.length);
+});
+
+const keysOf = (volume: string): string[] =>
+  written.filter((path) => path.includes(`/${volume}/keys/`));
+
+test('a cancelled backup creates no repository, because its successor may be creating it', async () => {
+  const cancelled = new AbortController();
+  const opened = repositoryOf('cancelled').open(cancelled.signal, true);
+  cancelled.abort();
+  await expect(opened).rejects.toMatchObject({ name: 'AbortError' });
+  expect(keysOf('cancelled')).toEqual([]);
+});
+
+test('two backups that open one new repository create it once', async () => {
+  const opened = [1, 2].map(() => repositoryOf('shared').open(scope, true));
+  expect(await Promise.all(opened)).toEqual([[], []]);
+  expect(keysOf('shared')).toHaveLength(1);
 });
