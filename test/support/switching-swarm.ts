@@ -153,9 +153,9 @@ export class SwitchingSwarm {
     const inOrder = `awk '$0 == "end" { done = 1; next } $0 + 0 != NR { exit } END { exit !done }'`;
     await shell(web, 'cd /www/cgi-bin; rm -f /tmp/*; echo "$0" >file; chmod +x file', download);
     const patient = { timeoutMs: 300_000 };
-    const db = await this.#virtualIpOf('db');
+    const dbIp = await this.#virtualIpOf('db');
     const running = Promise.all([
-      this.#inApp(session(db)),
+      this.#inApp(session(dbIp)),
       hosts.outside([...BASH, session(entry.ip)], patient),
       hosts.outside([...BASH, `curl -sS ${entry.ip}:8080/cgi-bin/file | ${inOrder}`], patient),
     ]);
