@@ -23,6 +23,7 @@ import type { View } from '../domain/store/view.ts';
 import type { NodePath, PathReports } from '../domain/tracking/directory-checks.ts';
 import type { DeviceReports } from '../domain/tracking/devices.ts';
 import type { Inventories } from '../domain/tracking/tracking.ts';
+import type { Used } from '../domain/usage/overview.ts';
 
 export type { LocalState };
 
@@ -95,6 +96,8 @@ export interface LocalSwarm {
   trafficMode(nodeId: string): Promise<TrafficMode | undefined>;
   /** Has a node open its WireGuard tunnel and probe these peers; undefined if it does not respond. */
   probeTunnel(nodeId: string, peerIds: readonly string[]): Promise<TunnelReport | undefined>;
+  /** What a node's tasks use now, by task ID; undefined if it does not respond. */
+  usageOn(nodeId: string): Promise<ReadonlyMap<string, Used> | undefined>;
   /** The backups of a volume, as that node reads them from the repository. */
   snapshots(nodeId: string, request: SnapshotsRequest): Promise<readonly ListedSnapshot[]>;
   /** Every committed change, in order; for /events. Subscriptions survive leave and init. */

@@ -31,6 +31,7 @@ import { swarmRoutes } from './routes/swarm.ts';
 import { meetEngine, systemRoutes } from './routes/system.ts';
 import { taskActions } from './routes/task.ts';
 import { treeRoutes } from './routes/tree.ts';
+import { usageRoutes } from './routes/usage.ts';
 import { volumeRoutes } from './routes/volume.ts';
 import { volumeArchiveRoutes } from './routes/volume-archive.ts';
 import { watchRoutes } from './routes/watch.ts';
@@ -147,6 +148,7 @@ function routesOf(deps: Deps, metrics: MetricsPorts | undefined): Routes {
     ...logRoutes(deps),
     ...stateLogRoutes(deps),
     ...treeRoutes(deps),
+    ...usageRoutes(deps),
     ...imageTagRoutes(deps),
     ...watchRoutes(deps, metrics),
     ...systemRoutes(deps),

@@ -60,6 +60,22 @@ export const tunnelReportFrom = reader(
   }),
 );
 
+/** A manager asks what the node's tasks use. */
+const usageRequest = v.object({ measure: v.literal('usage') });
+export type UsageRequest = Readonly<v.InferOutput<typeof usageRequest>>;
+export const usageRequestFrom = reader(usageRequest);
+
+/** More than any machine has. The bound keeps sums finite. */
+const coresMax = 100_000;
+const taskUsage = v.object({
+  id: name(limits.descriptionNameMax),
+  cpu: v.pipe(v.number(), v.minValue(0), v.maxValue(coresMax)),
+  memory: count,
+});
+export const usageReplyFrom = reader(
+  v.object({ tasks: cutList(taskUsage, limits.taskUsagesAnsweredMax) }),
+);
+
 /** A manager's reply to `present`. */
 export const presenceFrom = reader(
   v.object({ writeError: v.exactOptional(cutLine(limits.statusTextLengthMax)) }),

@@ -14,8 +14,9 @@ export async function nodeFigures(stateDir: string, files: NodeFiles): Promise<N
   const leaderChanges = await readings.leaderChanges.now();
   const busConnections = await readings.busConnections.now();
   const writeError = await readings.writeError.now();
+  const services = await readings.serviceUsage.now();
   return {
-    ...compact({ disk, certificates, leaderChanges, busConnections, writeError }),
+    ...compact({ disk, certificates, leaderChanges, busConnections, writeError, services }),
     queues: {
       commands: (await readings.commandsQueued.now()) ?? 0,
       statuses: (await readings.statusesQueued.now()) ?? 0,

@@ -202,6 +202,12 @@ export const settings = {
     shown: 'none',
     parse: hostPort,
   }),
+  serviceMetrics: setting({
+    flag: 'service-metrics [BOOL]',
+    help: 'add the CPU and memory usage of each service on this node to the Prometheus metrics',
+    fallback: false,
+    parse: truth,
+  }),
   traceEndpoint: setting({
     flag: 'trace-endpoint <URL>',
     help: 'OTLP/HTTP endpoint for traces, such as http://collector:4318',

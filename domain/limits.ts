@@ -289,6 +289,11 @@ export const limits = {
   nodeHelloMessages: 50,
   /** Tasks in one report of what they use. */
   taskUsagesSentMax: 256,
+  /** Tasks in a node's response to `natswarm top`; the usage of further ones is unknown. */
+  taskUsagesAnsweredMax: 5_000,
+  /** Services with their own series in a node's metrics, and the length of their label values. */
+  serviceSeriesMax: 500,
+  serviceSeriesNameMax: 63,
   /** Services in one report of their connections, and connections of one at a node: a kernel follows fewer. */
   servicesCountedMax: 256,
   connectionsMax: 10_000_000,

@@ -116,7 +116,7 @@ export function foundOf(facts: Facts | undefined): FoundContainer {
 
 export const createdOf = (id: string): ContainerStatus => ({ id, pid: 0, exitCode: 0 });
 
-/** Memory without the caches that the kernel can drop, as `docker stats` shows it. */
+/** Memory without the caches that the kernel can drop. */
 export function usageOf({
   read,
   cpu_stats: cpu,
@@ -126,10 +126,15 @@ export function usageOf({
   const { inactive_file, total_inactive_file } = memory.stats as Partial<
     Record<'inactive_file' | 'total_inactive_file', number>
   >;
+  const memoryBytes = memory.usage - (inactive_file ?? total_inactive_file ?? 0);
+  // On cgroup v1, `docker stats` also subtracts the cache of child cgroups. It ignores a cache that exceeds the usage.
+  const cache = [total_inactive_file, inactive_file].find((size = Infinity) => size < memory.usage);
+  const statsMemoryBytes = memory.usage - (cache ?? 0);
   return {
     at: Date.parse(read),
     cpuMs: cpu.cpu_usage.total_usage / 1e6,
-    memoryBytes: memory.usage - (inactive_file ?? total_inactive_file ?? 0),
+    memoryBytes,
+    ...(statsMemoryBytes !== memoryBytes && { statsMemoryBytes }),
   };
 }
 

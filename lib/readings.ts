@@ -31,4 +31,13 @@ export const readings = {
   statusesQueued: new Reading(),
   /** Why this manager's nats-server has stopped writing. */
   writeError: new Reading<{ readonly nodeId: string; readonly error: string }>(),
+  /** What the tasks of each service use on this node. */
+  serviceUsage: new Reading<
+    readonly {
+      readonly name: string;
+      readonly stack: string;
+      readonly tasks: number;
+      readonly used: { readonly cpu: number; readonly memory: number };
+    }[]
+  >(),
 } as const;

@@ -251,6 +251,10 @@ export class Agent {
     return this.#worker?.tasks() ?? [];
   }
 
+  startedTasks(): readonly Task[] {
+    return this.#worker?.started() ?? [];
+  }
+
   mayUseVolume(id: string): boolean {
     return this.#worker?.mayUseVolume(id) ?? true;
   }

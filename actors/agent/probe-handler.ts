@@ -4,12 +4,14 @@ import {
   type ProbeAsk,
   probeAskFrom,
   tunnelRequestFrom,
+  usageRequestFrom,
 } from '../../bus/probe-bodies.ts';
 import { respond } from '../../bus/wire-fault.ts';
 import { Fault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import { type ProbeUrl, probeUrlIn } from '../../domain/spec/probe-url.ts';
 import type { HostListeners, NodeTunnel } from './ports/networks.ts';
+import type { UsageMeter } from './usage-meter.ts';
 
 export interface ProbeAnswer {
   readonly status: number;
@@ -28,16 +30,22 @@ export type Probe = (
 
 const runningMax = { urls: limits.probesMax, routes: limits.routeProbesMax } as const;
 
-/** Answers managers that check an address during an update, ports before they are published, or the tunnel. */
+/** Answers managers that check an address during an update, ports before they are published, the tunnel, or the tasks' usage. */
 export class ProbeHandler {
   readonly #probe: Probe;
   readonly #host: (HostListeners & NodeTunnel) | undefined;
+  readonly #meter: Pick<UsageMeter, 'measure'> | undefined;
   /** Counted apart, so that tasks that hang behind the proxy cannot fail the checks of an update. */
   readonly #running = { urls: 0, routes: 0 };
 
-  constructor(probe: Probe, host?: HostListeners & NodeTunnel) {
+  constructor(
+    probe: Probe,
+    host?: HostListeners & NodeTunnel,
+    meter?: Pick<UsageMeter, 'measure'>,
+  ) {
     this.#probe = probe;
     this.#host = host;
+    this.#meter = meter;
   }
 
   /** Never rejects. */
@@ -45,6 +53,10 @@ export class ProbeHandler {
     return respond(reply, async () => {
       const { ports } = portsAskFrom(body) ?? {};
       if (ports !== undefined) return { held: (await this.#host?.heldPorts(ports)) ?? [] };
+      if (usageRequestFrom(body) !== undefined && this.#meter !== undefined) {
+        const measured = await this.#meter.measure();
+        return { tasks: measured.map(({ task, used }) => ({ id: task.id, ...used })) };
+      }
       const request = tunnelRequestFrom(body);
       if (request !== undefined && this.#host !== undefined)
         return request.tunnel === 'probe'

@@ -93,7 +93,7 @@ function* reportsOf({ tasks, connections }: UsageReport): Generator<UsageReport>
 const isRead = (labels: Labels): boolean => isMeasured(labels) || placementOf(labels) === 'use';
 
 /** Processors in use on average between two readings, and memory in use at the second. */
-const between = (last: ContainerUsage, { at, cpuMs, memoryBytes }: ContainerUsage) => ({
+export const between = (last: ContainerUsage, { at, cpuMs, memoryBytes }: ContainerUsage) => ({
   cpu: at > last.at ? Math.max(0, cpuMs - last.cpuMs) / (at - last.at) : 0,
   memory: memoryBytes,
 });

@@ -5,6 +5,7 @@ import { type Task, taskName, type TaskStatus } from '../../domain/model/objects
 import { isUnhealthy } from '../../domain/model/task-status.ts';
 import { taskFrom } from '../../domain/model/template.ts';
 import { isAdvance, isTerminal, type TaskState, taskStateRank } from '../../domain/task-state.ts';
+import { isStarted } from '../../domain/usage/overview.ts';
 import { Queue } from '../../lib/async.ts';
 import { pause } from '../../lib/clock.ts';
 import { background } from '../../lib/report.ts';
@@ -132,8 +133,13 @@ export class Worker {
   }
 
   running(): readonly Task[] {
+    return this.started().filter(({ status }) => status.state === 'running');
+  }
+
+  /** The running tasks, and those that wait for their first health check. */
+  started(): readonly Task[] {
     return [...this.#entries.values()]
-      .filter(({ status }) => status.state === 'running')
+      .filter(isStarted)
       .map(({ task, status }) => ({ ...task, status }));
   }
 

@@ -42,6 +42,7 @@ import {
 import { type LogReading, type LogItem, TaskLogs } from '../manager/remote/task-logs.ts';
 import { type NodeTree, treesOf, treesOfClients } from '../manager/remote/trees.ts';
 import { openTunnel } from '../manager/remote/tunnel.ts';
+import { usageOn } from '../manager/remote/usage.ts';
 import { packBackup } from '../manager/replica/backup.ts';
 import { isManager } from './identity.ts';
 import { renewalAddress } from './membership/certificate/renewal.machine.ts';
@@ -353,6 +354,7 @@ export class SwarmNode {
   readonly trafficMode = (nodeId: string) => trafficModeOn(this.#reach.bus, nodeId);
   readonly probeTunnel = (nodeId: string, peerIds: readonly string[]) =>
     probeTunnelOn(this.#reach.bus, nodeId, peerIds);
+  readonly usageOn = (nodeId: string) => usageOn(this.#reach.bus, nodeId);
   readonly disks = async () => disksOf(this.#reach.bus, await this.read());
   readonly snapshots = (id: string, ask: SnapshotsRequest) => snapshotsOn(this.#reach.bus, id, ask);
 

@@ -1,4 +1,5 @@
 import type { LocalState } from '../../domain/members/local-state.ts';
+import type { ServiceSum } from '../../domain/usage/node-sums.ts';
 import type { NodeFigures } from './ports.ts';
 import type { Counts, countState } from './state.ts';
 
@@ -25,6 +26,8 @@ const one = (value: number | boolean | undefined): Series =>
 const seconds = (ms: number | undefined): Series => one(ms === undefined ? ms : ms / 1_000);
 const by = (label: string, counts: Counts | undefined): Series =>
   Object.entries(counts ?? {}).map(([word, count]) => [count, { [label]: word }]);
+const byService = ({ services = [] }: NodeFigures, of: (sum: ServiceSum) => number): Series =>
+  services.map((sum) => [of(sum), { service: sum.name, stack: sum.stack }]);
 
 /** One row for each gauge. Names with `swarm_` are dockerd's, so that existing dashboards and rules work. */
 export const gauges: Readonly<Record<string, GaugeRow>> = {
@@ -64,6 +67,18 @@ export const gauges: Readonly<Record<string, GaugeRow>> = {
   natswarm_disk_size_bytes: {
     help: 'Size of the disk with the state directory',
     of: ({ figures }) => one(figures.disk?.size),
+  },
+  natswarm_service_cpu_cores: {
+    help: "CPU cores that a service's tasks use on this node",
+    of: ({ figures }) => byService(figures, ({ used }) => used.cpu),
+  },
+  natswarm_service_memory_bytes: {
+    help: "Memory that a service's tasks use on this node, without reclaimable cache",
+    of: ({ figures }) => byService(figures, ({ used }) => used.memory),
+  },
+  natswarm_service_measured_tasks: {
+    help: "Number of tasks in a service's CPU and memory sums on this node",
+    of: ({ figures }) => byService(figures, ({ tasks }) => tasks),
   },
   swarm_manager_leader: {
     help: 'Whether this manager is the leader',

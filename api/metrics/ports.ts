@@ -1,5 +1,6 @@
 import type { DiskSpace } from '../../domain/disk-room.ts';
 import type { CertificateTimes, WriteError } from '../../domain/problems/problem.ts';
+import type { ServiceSum } from '../../domain/usage/node-sums.ts';
 
 /** Metrics of this node that are not in the swarm's state. */
 export interface NodeFigures {
@@ -10,6 +11,8 @@ export interface NodeFigures {
   readonly writeError?: WriteError;
   readonly leaderChanges?: number;
   readonly busConnections?: number;
+  /** Absent without the setting `service-metrics`. */
+  readonly services?: readonly ServiceSum[];
   /** Lengths of the queues, by name. */
   readonly queues?: Readonly<Record<string, number>>;
 }

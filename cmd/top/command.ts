@@ -9,15 +9,20 @@ import { reporting } from '../reporting.ts';
 import { draw, type Seen } from './draw.ts';
 import { firstLook, press } from './look.ts';
 import { Screen } from './screen.ts';
+import { followUsage, readUsage } from './usage.ts';
 
 /** Nodes publish their load every 10 s; a table waits as long for it, ms. */
 const loadMsMax = 12_000;
 
 export function addTopCommand(program: Command): void {
-  daemonCommand(program, 'top', 'show live node and service resource usage (manager only)')
+  daemonCommand(
+    program,
+    'top',
+    'show the live resource usage of nodes, services and tasks (manager only)',
+  )
     .addHelpText(
       'after',
-      '\nKeys: s changes the sort column, / filters by name, Esc clears the filter, q quits.\nWithout a terminal, prints one table after waiting up to 12 s for node metrics. NO_COLOR=1 disables colors.',
+      '\nKeys: s changes the sort column, t switches between services and tasks, / filters by name, Esc clears the filter, q quits.\nWithout a terminal, prints all tables once, after waiting up to 12 s for node metrics. NO_COLOR=1 disables colors.',
     )
     .action(({ host }: { readonly host?: string }) =>
       reporting(async () => {
@@ -51,10 +56,11 @@ function follow(
   return () => relay.close();
 }
 
-/** Resolves with one table. */
+/** Resolves with the tables. */
 async function once(daemon: DashboardSource): Promise<string> {
   let close = (): void => undefined;
   let timer: NodeJS.Timeout | undefined;
+  const usage = readUsage(daemon);
   try {
     const seen = await new Promise<Seen>((resolve, reject) => {
       let last: Seen | undefined;
@@ -66,7 +72,7 @@ async function once(daemon: DashboardSource): Promise<string> {
       close = follow(daemon, onSeen, reject);
     });
     const size = { columns: Number.POSITIVE_INFINITY, rows: Number.POSITIVE_INFINITY };
-    return draw(seen, size, { hasColours: false }).join('\n');
+    return draw({ ...seen, usage: await usage }, size, { hasColours: false }).join('\n');
   } finally {
     clearTimeout(timer);
     close();
@@ -79,15 +85,17 @@ const isMeasured = ({ nodes, load }: State): boolean =>
 /** Draws until the user quits. */
 async function live(daemon: DashboardSource): Promise<undefined> {
   const screen = new Screen();
+  const end = new AbortController();
   let close = (): void => undefined;
   try {
     await new Promise<void>((resolve, reject) => {
       let look = firstLook;
       let seen: Seen | undefined;
+      let usage: Seen['usage'];
       const redraw = (): void => {
         if (seen === undefined) return;
         const hasColours = process.stdout.hasColors();
-        screen.draw(draw(seen, screen.size, { look, hasColours }));
+        screen.draw(draw({ ...seen, usage }, screen.size, { look, hasColours }));
       };
       const onKey: Parameters<Screen['open']>[0] = (key) => {
         const next = press(look, key);
@@ -104,9 +112,15 @@ async function live(daemon: DashboardSource): Promise<undefined> {
           reject(error as Error);
         }
       };
+      const onUsage = (now: Seen['usage']): void => {
+        usage = now;
+        redraw();
+      };
       close = follow(daemon, onSeen, reject);
+      followUsage(daemon, onUsage, end.signal).catch(reject);
     });
   } finally {
+    end.abort();
     close();
     screen.close();
   }

@@ -1,14 +1,26 @@
 import type { State } from '../../dashboard/model/state.ts';
 import { compare } from '../../dashboard/model/tally.ts';
+import { silentNodesNote } from '../../dashboard/model/usage-words.ts';
 import { type Connection, verdictOf } from '../../dashboard/model/verdict.ts';
 import { duration } from '../../dashboard/model/words.ts';
 import type { Look } from './look.ts';
-import { nodeRows, nodeTitles, type Row, serviceRows, serviceTitles } from './rows.ts';
+import {
+  nodeRows,
+  nodeTitles,
+  type Row,
+  serviceRows,
+  serviceTitles,
+  taskRows,
+  taskTitles,
+} from './rows.ts';
 import { clean, clip, inColumn, widthOf } from './text.ts';
+import type { SeenUsage } from './usage.ts';
 
 export interface Seen {
   readonly state: State;
   readonly connection: Connection;
+  /** Absent until the first response. */
+  readonly usage?: SeenUsage | undefined;
 }
 
 /** In characters; `Infinity` without a terminal. */
@@ -31,7 +43,7 @@ const nameWidthMin = 12;
 const lastWidthMax = 20;
 const empty: Line = { text: '' };
 
-/** The lines of the screen: troubles, nodes, services, and with `look` the keys. */
+/** The lines of the screen: troubles, nodes, services or tasks, and the keys. Without `look`, tasks follow the services. */
 export function draw(
   seen: Seen,
   size: Size,
@@ -40,18 +52,24 @@ export function draw(
   const { state } = seen;
   const keys = look === undefined ? [] : [keysOf(look)];
   const room = Math.max(0, size.rows - keys.length);
-  const top = [verdictLine(seen), ...troubleLines(state, Math.floor(room / 3))];
+  const top = [verdictLine(seen), ...troubleLines(state, Math.floor(room / 3)), ...usageNote(seen)];
   const nodes = chosen(nodeRows(state), look);
-  const services = chosen(serviceRows(state), look);
+  // the usage of a lost connection is outdated
+  const usage = seen.connection.kind === 'live' ? seen.usage?.overview : undefined;
+  const [titles, rows] = look?.showsTasks
+    ? [taskTitles, chosen(taskRows(usage), look)]
+    : [serviceTitles, chosen(serviceRows(state, usage), look)];
+  const tasks = look === undefined ? taskRows(usage) : [];
   // two empty lines and two lines of titles
   const rest = Math.max(0, room - top.length - 4);
-  const forNodes = Math.min(nodes.length, Math.max(Math.ceil(rest / 2), rest - services.length));
+  const forNodes = Math.min(nodes.length, Math.max(Math.ceil(rest / 2), rest - rows.length));
   const lines = [
     ...top,
     empty,
     ...table(nodeTitles, nodes, forNodes, size.columns),
     empty,
-    ...table(serviceTitles, services, rest - forNodes, size.columns),
+    ...table(titles, rows, rest - forNodes, size.columns),
+    ...(tasks.length === 0 ? [] : [empty, ...table(taskTitles, tasks, rest, size.columns)]),
   ].slice(0, room);
   // the keys stay at the bottom
   if (keys.length > 0) while (lines.length < room) lines.push(empty);
@@ -66,6 +84,15 @@ function verdictLine({ state, connection }: Seen): Line {
   const isWrong = tone === 'wrong';
   const text = `${isWrong ? '✕' : '■'} ${title}${more === '' ? '' : `. ${more}`}`;
   return { text: clean(text), colour: isWrong ? 'red' : 'green' };
+}
+
+/** Explains why usage is missing. */
+function usageNote({ usage, connection }: Seen): readonly Line[] {
+  if (usage === undefined || connection.kind !== 'live') return [];
+  const text = usage.overview
+    ? silentNodesNote(usage.overview)
+    : `Usage is unknown: ${usage.error}`;
+  return text === '' ? [] : [{ text: clean(text), colour: 'dim' }];
 }
 
 /** Two lines for each trouble, as many as fit into `room`. */
@@ -103,7 +130,9 @@ function table(
 ): readonly Line[] {
   const shown = rows.length <= room ? rows : rows.slice(0, Math.max(0, room - 1));
   const cells = [titles, ...shown.map((row) => row.cells)];
-  const widths = titles.map((_, i) => Math.max(...cells.map((row) => widthOf(row[i] ?? ''))));
+  const widths = titles.map((_, i) =>
+    cells.reduce((most, row) => Math.max(most, widthOf(row[i] ?? '')), 0),
+  );
   const [first = 0, ...others] = widths;
   const excess = Math.max(0, (others.at(-1) ?? 0) - lastWidthMax);
   const needed = others.reduce((sum, width) => sum + gap.length + width, 0) - excess;
@@ -120,8 +149,11 @@ function table(
 
 const isNumber = (title = ''): boolean => ['CPU', 'MEMORY', 'DISK', 'TASKS'].includes(title);
 
-function keysOf({ sort, search, isTyping }: Look): Line {
+function keysOf({ sort, search, isTyping, showsTasks }: Look): Line {
   if (isTyping) return { text: `/${search}_   Enter apply   Esc show all` };
   const narrow = search === '' ? '/ search' : `/ search: ${search}   Esc show all`;
-  return { text: `q quit   s sort: ${sort}   ${narrow}`, colour: 'dim' };
+  return {
+    text: `q quit   s sort: ${sort}   t ${showsTasks ? 'services' : 'tasks'}   ${narrow}`,
+    colour: 'dim',
+  };
 }

@@ -8,12 +8,14 @@ export type Sort = (typeof sorts)[number];
 /** The user's selection. */
 export interface Look {
   readonly sort: Sort;
-  /** Only nodes and services with this in their names are listed. */
+  /** Only rows with this in their names are listed. */
   readonly search: string;
   /** Keys are appended to `search`. */
   readonly isTyping: boolean;
+  /** Tasks are listed instead of services. */
+  readonly showsTasks: boolean;
 }
-export const firstLook: Look = { sort: 'name', search: '', isTyping: false };
+export const firstLook: Look = { sort: 'name', search: '', isTyping: false, showsTasks: false };
 
 const searchLengthMax = 60;
 
@@ -24,6 +26,7 @@ export function press(look: Look, { name, sequence = '', ctrl, meta }: Key): Loo
   if (look.isTyping) return type(look, { name, text: ctrl || meta ? '' : sequence });
   if (sequence === 'q') return undefined;
   if (sequence === '/') return { ...look, isTyping: true };
+  if (sequence === 't') return { ...look, showsTasks: !look.showsTasks };
   if (sequence !== 's') return look;
   return { ...look, sort: sorts[(sorts.indexOf(look.sort) + 1) % sorts.length] ?? 'name' };
 }

@@ -6,8 +6,10 @@ import {
   isUpdating,
   templateTitle,
 } from '../../dashboard/model/tally.ts';
+import { usageWords } from '../../dashboard/model/usage-words.ts';
 import { bytes, jobCountWords, percent, tagOf } from '../../dashboard/model/words.ts';
 import { cellState, type PageNode, type PageService } from '../../dashboard/model/protocol.ts';
+import type { ServiceUsage, UsageOverview } from '../../domain/usage/overview.ts';
 import type { Sort } from './look.ts';
 import { clean } from './text.ts';
 
@@ -25,6 +27,7 @@ interface Tasks {
 }
 
 const unknown = '-';
+const unknownUsage = [unknown, unknown] as const;
 
 export const nodeTitles = ['NODE', 'STATE', 'CPU', 'MEMORY', 'DISK', 'TASKS'] as const;
 
@@ -68,10 +71,19 @@ function stateOf({ state, availability, manager }: PageNode, isLeader: boolean):
   return [state, availability, role].filter(Boolean).join(', ');
 }
 
-export const serviceTitles = ['SERVICE', 'TASKS', 'RESERVED', 'VERSION', 'STATE'] as const;
+export const serviceTitles = [
+  'SERVICE',
+  'TASKS',
+  'CPU',
+  'MEMORY',
+  'RESERVED',
+  'VERSION',
+  'STATE',
+] as const;
 
-/** Each service with its running and desired tasks, and their reserved resources. */
-export function serviceRows({ services, cells }: State): readonly Row[] {
+/** Each service with its running and desired tasks, and their used and reserved resources. */
+export function serviceRows({ services, cells }: State, usage?: UsageOverview): readonly Row[] {
+  const sums = new Map(usage?.services.map((sum) => [sum.name, sum]));
   const running = countRunning(cells);
   const placed = services.map(() => 0);
   cells.service.forEach((service, cell) => {
@@ -84,19 +96,30 @@ export function serviceRows({ services, cells }: State): readonly Row[] {
     const own = running[number] ?? 0;
     const cpu = (service.reservedCpus ?? 0) * (placed[number] ?? 0);
     const memory = (service.reservedMemory ?? 0) * (placed[number] ?? 0);
+    const sum: Partial<ServiceUsage> = sums.get(service.name) ?? {};
     return {
       cells: [
         clean(service.name),
         `${own}/${service.wanted}`,
+        ...(usageWords(sum) ?? unknownUsage),
         reserved(cpu, memory),
         clean(tagOf(service.image)),
         progressOf(service),
       ],
       isWrong: !isJob(service) && !isUpdating(service) && own < service.wanted,
-      amounts: { cpu, memory, tasks: own },
+      amounts: { ...sum.used, tasks: own },
     };
   });
 }
+
+export const taskTitles = ['TASK', 'NODE', 'CPU', 'MEMORY'] as const;
+
+export const taskRows = (usage: UsageOverview | undefined): readonly Row[] =>
+  (usage?.tasks ?? []).map((task) => ({
+    cells: [clean(task.name), clean(task.node), ...(usageWords(task) ?? unknownUsage)],
+    isWrong: false,
+    amounts: { ...task.used },
+  }));
 
 function reserved(cpu: number, memory: number): string {
   const parts = [cpu > 0 && `${Math.round(cpu * 100) / 100} CPUs`, memory > 0 && bytes(memory)];

@@ -148,6 +148,7 @@ function agentPorts(wiring: NodeWiring): AgentPorts {
     ownServer: (identity) => busAddress(config, identity),
     movedAddresses: (before) => movedAddresses(config, engineSubnets, before),
     load: loadReader(config.stateDir),
+    hasServiceMetrics: config.serviceMetrics,
     settings: {
       engineGraceMs: config.engineGraceMs,
       featureLevel: config.featureLevel,

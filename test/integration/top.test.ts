@@ -4,14 +4,16 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
-import { aNode, aService, FakeSwarm, startFront } from '../support/api.ts';
+import { aNode, aService, FakeSwarm, nodeId, startFront, taskId } from '../support/api.ts';
 import { until } from '../support/engine.ts';
 import { projectRoot } from '../support/project-files.ts';
 
 const program = join(projectRoot, 'dist/cmd/cli.js');
 
 test('it draws the swarm in a terminal, follows its size, and leaves it as it was; in a pipe it prints one table', async () => {
-  const front = await startFront(new FakeSwarm({ node: [aNode()], service: [aService()] }));
+  const swarm = new FakeSwarm({ node: [aNode()], service: [aService()] });
+  swarm.usages.set(nodeId, new Map([[taskId, { cpu: 0.5, memory: 2 ** 26 }]]));
+  const front = await startFront(swarm);
   const top = `"${process.execPath}" "${program}" top --host "unix://${front.socket}"`;
   try {
     const piped = spawn('sh', ['-c', `${top} | cat`], { stdio: ['ignore', 'pipe', 'inherit'] });
@@ -19,7 +21,8 @@ test('it draws the swarm in a terminal, follows its size, and leaves it as it wa
     piped.stdout.on('data', (data: Buffer) => (table += data.toString()));
     await once(piped, 'close');
     expect(table).toMatch(/^NODE .*\nhost1 +ready/m);
-    expect(table).toMatch(/^web +1\/1 /m);
+    expect(table).toMatch(/^web +1\/1 +50\.0% +64 MiB /m);
+    expect(table).toMatch(/^web\.1 +host1 +50\.0% +64 MiB$/m);
     expect(table).not.toContain('\x1b');
 
     const command = `tty; stty rows 24 cols 80; stty -g; ${top}; echo "code $?"; stty -g`;
@@ -33,6 +36,9 @@ test('it draws the swarm in a terminal, follows its size, and leaves it as it wa
       until(() => Promise.resolve(screen.includes(text)), 30_000, text);
     await shows('host1');
     expect(screen).toContain('\x1b[?1049h');
+    await shows('64 MiB');
+    terminal.stdin.write('t');
+    await shows('web.1');
     terminal.stdin.write('s');
     await shows('sort: cpu');
     const device = /\/dev\/pts\/\d+/.exec(screen)?.[0] ?? '';

@@ -29,6 +29,7 @@ import { convertServiceSpec } from '../../domain/spec/service.ts';
 import type { Applied, Change } from '../../domain/store/changes.ts';
 import { Store } from '../../domain/store/store.ts';
 import type { View } from '../../domain/store/view.ts';
+import type { Used } from '../../domain/usage/overview.ts';
 
 export const wall = Date.UTC(2026, 10, 23, 17, 59, 48, 120);
 export const nodeId = 'node1'.padEnd(25, '0');
@@ -285,6 +286,11 @@ export class FakeSwarm implements LocalSwarm {
   watchLoad(listener: (nodeId: string, load: NodeLoad) => void): () => void {
     this.loads.add(listener);
     return () => this.loads.delete(listener);
+  }
+  /** What the nodes respond, by their IDs. */
+  readonly usages = new Map<string, ReadonlyMap<string, Used>>();
+  async usageOn(nodeId: string): Promise<ReadonlyMap<string, Used> | undefined> {
+    return this.usages.get(nodeId);
   }
   realUse(): RealUse {
     return unknownUse;

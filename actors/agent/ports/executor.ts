@@ -87,6 +87,8 @@ export interface ContainerUsage {
   /** Time of all processors together since the container's start. */
   readonly cpuMs: number;
   readonly memoryBytes: number;
+  /** Set where `docker stats` shows another amount than `memoryBytes`, which autoscaling uses. */
+  readonly statsMemoryBytes?: number;
 }
 
 /** The steps in which an image is got from its registry. */

@@ -11,7 +11,9 @@ import type { ManagerAddress } from '../../../domain/ca/membership.ts';
 import { errorText } from '../../../domain/errors.ts';
 import type { NodeDescription, NodeTls } from '../../../domain/model/objects.ts';
 import type { NodeRole } from '../../../domain/model/spec.ts';
+import { sumsByService } from '../../../domain/usage/node-sums.ts';
 import { aborted, tick } from '../../../lib/clock.ts';
+import { readings } from '../../../lib/readings.ts';
 import { background, type Report } from '../../../lib/report.ts';
 import { asyncChild } from '../../../supervisors/run.ts';
 import { Agent, type AgentOptions } from '../../agent/agent.ts';
@@ -25,6 +27,7 @@ import type { NodeVolumes } from '../../agent/ports/volumes.ts';
 import { Prefetcher } from '../../agent/prefetcher.ts';
 import { type Probe, ProbeHandler } from '../../agent/probe-handler.ts';
 import { StorageHandler } from '../../agent/storage-handler.ts';
+import { UsageMeter } from '../../agent/usage-meter.ts';
 import { unmountVolume } from '../../agent/volume-handler.ts';
 import { isManager, type NodeIdentity, type OwnAddresses } from '../identity.ts';
 import { renewalAddress } from '../membership/certificate/renewal.machine.ts';
@@ -80,6 +83,8 @@ export interface AgentPorts {
   readonly movedAddresses: (before: OwnAddresses) => Promise<OwnAddresses | undefined>;
   /** The load of this machine; absent where it is unknown. */
   readonly load?: () => Promise<NodeLoad>;
+  /** Whether the node's metrics have the usage of its services. */
+  readonly hasServiceMetrics?: boolean;
   readonly settings: Pick<
     AgentOptions,
     | 'engineGraceMs'
@@ -185,7 +190,6 @@ export async function runAgent(options: AgentPartOptions, scope: AbortSignal): P
   const { handler, imageParts } = images
     ? shareImages(images, prefetcher, { bus, nodeId }, scope)
     : {};
-  const prober = ports.probe && new ProbeHandler(ports.probe, netplane);
   const volumes = ports.volumes?.(report);
   const storage = new StorageHandler({ storage: ports.storage, clock, terms: files.terms, scope });
   const agent = new Agent({
@@ -213,6 +217,8 @@ export async function runAgent(options: AgentPartOptions, scope: AbortSignal): P
     onCloned: (reason) => giveUp(new ClonedNode(reason)),
   });
   onAgent(agent);
+  const prober =
+    ports.probe && new ProbeHandler(ports.probe, netplane, meterOf(options, agent, scope));
   background(publishLoad(ports, { bus, nodeId, clock }, scope), report, 'load_not_known');
   const ends = [
     bus.subscribe(subjects.node(nodeId, 'membership'), ({ body }) => {
@@ -235,6 +241,22 @@ export async function runAgent(options: AgentPartOptions, scope: AbortSignal): P
     await agent.stop();
     await Promise.all([bus.close(), images?.close()]);
   }
+}
+
+/** Returns the meter of the agent's tasks. It is idle between requests, unless the node's metrics need it. */
+function meterOf(
+  { ports, runtime: { clock }, report }: AgentPartOptions,
+  agent: Agent,
+  scope: AbortSignal,
+): UsageMeter | undefined {
+  const usage = ports.executor.usage?.bind(ports.executor);
+  if (usage === undefined) return undefined;
+  const meter = new UsageMeter({ clock, usage, tasks: () => agent.startedTasks(), scope });
+  if (ports.hasServiceMetrics === true) {
+    readings.serviceUsage.from(() => (scope.aborted ? [] : sumsByService(meter.latest())));
+    background(meter.measureContinuously(), report, 'load_not_known');
+  }
+  return meter;
 }
 
 /** Ends where the load cannot be read: that does not change. */

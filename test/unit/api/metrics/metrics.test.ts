@@ -104,3 +104,18 @@ test('dispatched jobs appear in no label, and queued or failed ones raise no met
   expect(state).toMatchObject({ shortServices: 0, tasks: { pending: 0, running: 2, failed: 1 } });
   expect(Object.entries(state.troubles).filter(([, count]) => count > 0)).toEqual([]);
 });
+
+test('a node has usage series only for the services that it has measured', async () => {
+  const usageIn = async (figures: GaugeInput['figures']): Promise<readonly string[]> =>
+    (await linesOf(shown({ figures }))).filter((line) =>
+      /_cores|_memory_bytes\{|_measured/.test(line),
+    );
+  const sum = { name: 'web', stack: 'a"}\nb', tasks: 2, used: { cpu: 0.5, memory: 100 } };
+  const labels = String.raw`{service="web",stack="a\"}\nb"}`;
+  expect(await usageIn({ services: [sum] })).toEqual([
+    `natswarm_service_cpu_cores${labels} 0.5`,
+    `natswarm_service_memory_bytes${labels} 100`,
+    `natswarm_service_measured_tasks${labels} 2`,
+  ]);
+  expect(await usageIn({})).toEqual([]);
+});

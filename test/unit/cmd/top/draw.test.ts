@@ -5,6 +5,7 @@ import { cellState, type TroubleRow } from '../../../../dashboard/model/protocol
 import { draw, type Seen, type Size } from '../../../../cmd/top/draw.ts';
 import { firstLook, type Look } from '../../../../cmd/top/look.ts';
 import { widthOf } from '../../../../cmd/top/text.ts';
+import type { UsageOverview } from '../../../../domain/usage/overview.ts';
 import {
   anySwarm,
   type Draft,
@@ -77,10 +78,60 @@ test('a pipe gets one table: what is wrong, nodes with their load, services with
     'beta   ready, drain   90%     10%   20%    1/1',
     'gamma  down             -       -     -    0/0',
     '',
-    'SERVICE   TASKS  RESERVED          VERSION  STATE',
-    'shop_api    1/1  -                 1.0',
-    'shop_web    1/2  0.25 CPUs, 1 GiB  2.4.0',
+    'SERVICE   TASKS  CPU  MEMORY  RESERVED          VERSION  STATE',
+    'shop_api    1/1    -       -  -                 1.0',
+    'shop_web    1/2    -       -  0.25 CPUs, 1 GiB  2.4.0',
   ]);
+});
+
+const small = { cpu: 1.5, memory: GiB / 4 };
+const large = { cpu: 0.004, memory: 3 * GiB };
+const overview: UsageOverview = {
+  services: [
+    { name: 'shop_api', used: large, unknownTasks: 0 },
+    { name: 'shop_web', used: small, unknownTasks: 1 },
+  ],
+  tasks: [
+    { id: 'a', name: 'shop_api.1', service: 'shop_api', node: 'beta', used: large },
+    { id: 'b', name: 'shop_web.1', service: 'shop_web', node: 'alpha', used: small },
+    { id: 'c', name: 'shop_web.2', service: 'shop_web', node: 'gam\x1b[2Jma' },
+  ],
+  silentNodes: ['gam\x1b[2Jma'],
+};
+const measured = (size: Size, look?: Partial<Look>, more?: Partial<Seen>): readonly string[] =>
+  draw({ ...seen(shop()), usage: { overview }, ...more }, size, {
+    hasColours: false,
+    ...(look && { look: { ...firstLook, ...look } }),
+  });
+
+test('a pipe gets the usage of services and tasks, and unknown usage is not shown as zero', () => {
+  const lines = measured(pipe);
+  expect(lines[3]).toMatch(/^Usage is unknown on gamma:/);
+  expect(lines.slice(-8)).toEqual([
+    'SERVICE   TASKS      CPU    MEMORY  RESERVED          VERSION  STATE',
+    'shop_api    1/1     0.4%     3 GiB  -                 1.0',
+    'shop_web    1/2  ≥150.0%  ≥256 MiB  0.25 CPUs, 1 GiB  2.4.0',
+    '',
+    'TASK        NODE      CPU   MEMORY',
+    'shop_api.1  beta     0.4%    3 GiB',
+    'shop_web.1  alpha  150.0%  256 MiB',
+    'shop_web.2  gamma       -        -',
+  ]);
+});
+
+test.each([
+  [{ sort: 'cpu' }, ['shop_web', 'shop_api']],
+  [{ sort: 'memory' }, ['shop_api', 'shop_web']],
+  [{ sort: 'cpu', showsTasks: true }, ['shop_web.1', 'shop_api.1', 'shop_web.2']],
+  [{ search: 'web', showsTasks: true }, ['shop_web.1', 'shop_web.2']],
+] as const)('a terminal with %j lists by usage, not by reservation', (look, names) => {
+  expect(measured(terminal, look).flatMap((line) => /^shop_\S+/.exec(line) ?? [])).toEqual(names);
+});
+
+test('usage is unknown after a failed request, which is explained', () => {
+  const lines = measured(pipe, undefined, { usage: { error: 'no leader' } });
+  expect(lines).toContain('Usage is unknown: no leader');
+  expect(lines.at(-1)).toMatch(/^shop_web +1\/2 +- +- /);
 });
 
 test.each([
@@ -88,7 +139,7 @@ test.each([
   ['cpu', ['beta', 'alpha', 'gamma'], ['shop_web', 'shop_api']],
   ['disk', ['alpha', 'beta', 'gamma'], ['shop_api', 'shop_web']],
 ] as const)('sorted by %s', (sort, nodes, services) => {
-  const lines = linesOf(shop(), terminal, { sort });
+  const lines = measured(terminal, { sort });
   const names = lines.map((line) => /^\w+/.exec(line)?.[0]);
   expect(names.filter((name) => /^(alpha|beta|gamma)$/.test(name ?? ''))).toEqual(nodes);
   expect(names.filter((name) => name?.startsWith('shop_'))).toEqual(services);

@@ -1,0 +1,35 @@
+import { entryIn } from '../../domain/maps.ts';
+import {
+  type NodeUsages,
+  startedTasks,
+  type UsageOverview,
+  usageOverview,
+} from '../../domain/usage/overview.ts';
+import { type Deps, ok, type Routes } from '../call.ts';
+import { getNode } from '../resolve.ts';
+
+/** The CPU and memory of services and tasks, for `natswarm top` and the dashboard. Nodes measure only when they are asked. */
+export function usageRoutes({ swarm }: Pick<Deps, 'swarm'>): Routes {
+  /** Concurrent clients share the request to a node. */
+  const pending = new Map<string, ReturnType<typeof swarm.usageOn>>();
+  const askNode = (id: string): ReturnType<typeof swarm.usageOn> =>
+    entryIn(pending, id, () => swarm.usageOn(id).finally(() => pending.delete(id)));
+  const askNodes = async (ids: readonly string[]): Promise<NodeUsages> => {
+    const replies = await Promise.all(ids.map(async (id) => ({ id, tasks: await askNode(id) })));
+    return new Map(replies.flatMap(({ id, tasks }) => (tasks ? [[id, tasks] as const] : [])));
+  };
+  return {
+    'GET /natswarm/usage': async ({ query }) => {
+      const view = await swarm.read();
+      const node = query.get('node');
+      const started = startedTasks(view, {
+        service: query.get('service') || undefined,
+        nodeId: node === '' ? undefined : getNode(view, node).id,
+      });
+      const nodeIds = [...new Set(started.map(({ nodeId }) => nodeId))];
+      const ready = nodeIds.filter((id) => view.node(id)?.status.state === 'ready');
+      const overview = usageOverview(view, started, await askNodes(ready));
+      return ok({ ...overview, ...(query.flag('sums') && { tasks: [] }) } satisfies UsageOverview);
+    },
+  };
+}
