@@ -77,7 +77,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     'client rm deployer',
     'send ./deployer service.scale id=web replicas=5',
     'watch ./deployer web',
-    'events ./deployer --since 2h',
+    'events --since 2h',
   ],
   'Set up': [
     'daemon --metrics-addr 127.0.0.1:9323',

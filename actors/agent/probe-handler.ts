@@ -10,8 +10,8 @@ import { respond } from '../../bus/wire-fault.ts';
 import { Fault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import { type ProbeUrl, probeUrlIn } from '../../domain/spec/probe-url.ts';
+import type { MeasuredTask } from '../../domain/usage/node-sums.ts';
 import type { HostListeners, NodeTunnel } from './ports/networks.ts';
-import type { UsageMeter } from './usage-meter.ts';
 
 export interface ProbeAnswer {
   readonly status: number;
@@ -28,21 +28,21 @@ export type Probe = (
   route?: ProbeAsk['route'],
 ) => Promise<ProbeAnswer>;
 
+interface Meter {
+  measure(): Promise<readonly MeasuredTask[]>;
+}
+
 const runningMax = { urls: limits.probesMax, routes: limits.routeProbesMax } as const;
 
 /** Answers managers that check an address during an update, ports before they are published, the tunnel, or the tasks' usage. */
 export class ProbeHandler {
   readonly #probe: Probe;
   readonly #host: (HostListeners & NodeTunnel) | undefined;
-  readonly #meter: Pick<UsageMeter, 'measure'> | undefined;
+  readonly #meter: Meter | undefined;
   /** Counted apart, so that tasks that hang behind the proxy cannot fail the checks of an update. */
   readonly #running = { urls: 0, routes: 0 };
 
-  constructor(
-    probe: Probe,
-    host?: HostListeners & NodeTunnel,
-    meter?: Pick<UsageMeter, 'measure'>,
-  ) {
+  constructor(probe: Probe, host?: HostListeners & NodeTunnel, meter?: Meter) {
     this.#probe = probe;
     this.#host = host;
     this.#meter = meter;

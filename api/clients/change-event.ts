@@ -2,14 +2,18 @@ import { isDown, isNewlyLost } from '../../domain/model/node-state.ts';
 import type { ActionOf, DataOf, EventKind } from '../../domain/events/schemas.ts';
 import { compareText } from '../../domain/ids.ts';
 import { limits } from '../../domain/limits.ts';
+import { isJob, jobEndOf, jobRunOf } from '../../domain/model/mode.ts';
 import type { Node, Service, Task } from '../../domain/model/objects.ts';
 import { shownExitCode } from '../../domain/model/task-status.ts';
 import { compact } from '../../domain/spec/compact.ts';
+import { scheduleOf } from '../../domain/spec/schedule-labels.ts';
 import { stackOf } from '../../domain/spec/stack-label.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 import type { View } from '../../domain/store/view.ts';
 import { isTerminal } from '../../domain/task-state.ts';
 import { copyOn } from '../../domain/volumes/copies.ts';
+import { listed } from '../../domain/words.ts';
+import { changedFields } from './changed-fields.ts';
 
 export interface BusEvent {
   readonly kind: EventKind;
@@ -130,7 +134,10 @@ function serviceEvent(change: AppliedTo<'service'>, isCommanded: boolean): BusEv
   const { id, before, after } = change;
   const service = after ?? before;
   if (service === undefined) return undefined;
-  if (!isCommanded && before && after && isNote(before, after)) return undefined;
+  const run = before && after && runOf(before, after);
+  if (!isCommanded && !run && before && after && isNote(before, after)) return undefined;
+  // Releases and rollbacks change specs without a command.
+  const changed = [...changedFields(change)];
   const { Name, Labels, Mode, TaskTemplate } = service.spec;
   return {
     kind: 'service',
@@ -146,6 +153,8 @@ function serviceEvent(change: AppliedTo<'service'>, isCommanded: boolean): BusEv
       mode: Mode,
       ...(service.updateStatus !== undefined && { update: service.updateStatus }),
       ...(before !== undefined && after !== undefined && previousOf(before, after)),
+      ...(changed.length > 0 && { changed }),
+      ...run,
     } satisfies DataOf<'service'>,
   };
 }
@@ -158,6 +167,18 @@ function previousOf({ spec: before }: Service, { spec: after }: Service): object
     ...(Image !== after.TaskTemplate.ContainerSpec.Image && { previousImage: Image }),
     ...(replicas !== after.Mode.Replicated?.Replicas && { previousReplicas: replicas }),
   };
+}
+
+/** The start of a job's run, or the end of a scheduled one. Its cause is left out, because it may quote a task. */
+function runOf(
+  before: Service,
+  after: Service,
+): Pick<DataOf<'service'>, 'run' | 'exitCode'> | undefined {
+  if (!isJob(after)) return undefined;
+  if (jobRunOf(after) > jobRunOf(before)) return { run: 'started' };
+  const end = jobEndOf(after);
+  if (end === undefined || jobEndOf(before) || !scheduleOf(after.spec)) return undefined;
+  return { run: end.outcome, ...(end.exitCode !== undefined && { exitCode: end.exitCode }) };
 }
 
 const isNote = (before: Service, after: Service): boolean =>
@@ -180,6 +201,8 @@ function nodeEvent(change: AppliedTo<'node'>, isCommanded: boolean): BusEvent | 
     state: node.status.state,
     availability: node.spec.Availability,
     ...(before !== undefined && { previousState: before.status.state }),
+    ...(before && before.role !== node.role && { previousRole: before.role }),
+    ...(before && before.spec.Role !== node.spec.Role && { desiredRole: node.spec.Role }),
   };
   const isMoved = before !== undefined && before.status.state !== after?.status.state;
   const action = after !== undefined && isMoved ? after.status.state : lifecycle(change);
@@ -236,8 +259,14 @@ function volumeEvent(
 /** Its action is the release's outcome. */
 function releaseEvent({ id, before, after }: AppliedTo<'release'>): BusEvent | undefined {
   if (after === undefined || after.outcome === before?.outcome) return undefined;
-  const { stack, number, outcome, restores, isRepeat } = after;
-  const data = compact({ id, name: stack, number, restores, isRepeat });
+  const { stack, number, outcome, restores, isRepeat, failure } = after;
+  // without the services' own texts, which may quote their output
+  const error =
+    failure &&
+    `${listed(failure.services.map(({ name }) => name))} ${failure.what}`
+      .trim()
+      .slice(0, limits.clientEventTextMax);
+  const data = compact({ id, name: stack, number, restores, isRepeat, error });
   return { kind: 'release', action: outcome, stack, name: stack, data };
 }
 

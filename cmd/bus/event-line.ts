@@ -1,3 +1,4 @@
+import { changeWords } from '../../api/watch/change-words.ts';
 import type { EventData } from '../../domain/events/schemas.ts';
 import type { ChangeEvent } from '../../sdk/mod.ts';
 
@@ -13,22 +14,26 @@ export function printedEvent(
   hostnames: ReadonlyMap<string, string>,
 ): string {
   if (type === 'natswarm.gap') return '(earlier events are no longer kept)';
-  const [, kind, action] = type.split('.');
+  const [, kind = '', action = ''] = type.split('.');
   const data: EventData = given;
   if (kind === 'task') {
     const host = hostnames.get(data.node ?? '') || data.node;
     return `${time}  task ${taskText(data, host, action)}`;
   }
-  const { id, name, hostname, by = '' } = data;
+  const { id = '', name, hostname, by = '' } = data;
   const [what, who = ''] = by.split(' ');
-  const from = by === '' ? '' : ` by ${what} ${hostnames.get(who) ?? who}`;
-  return `${time}  ${kind} ${name || hostname || id} ${action}${from}`;
+  const from = by === '' ? '' : ` by ${what} ${hostnames.get(who) || who}`;
+  const needsDetail =
+    action === 'updated' || kind === 'release' || type === 'natswarm.node.created';
+  const words = needsDetail ? changeWords(kind, action, data) : action;
+  const detail = words === action ? '' : `: ${words}`;
+  return `${time}  ${kind} ${name || hostname || hostnames.get(id) || id} ${action}${from}${detail}`;
 }
 
 function taskText(
   { service, slot, exitCode, error, state, desiredState, isNewState }: EventData,
   host: string | undefined,
-  action = '',
+  action: string,
 ): string {
   const name = `${service?.name}.${slot || host || ''}`;
   const place = host === undefined ? '' : ` on node ${host}`;

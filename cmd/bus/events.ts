@@ -1,14 +1,22 @@
+import { once } from 'node:events';
 import { type Command, InvalidArgumentError } from 'commander';
+import { Client } from '../../client/client.ts';
+import { daemonCommand } from '../../client/host.ts';
+import type { EventData } from '../../domain/events/schemas.ts';
+import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { isEventId } from '../../domain/model/event-id.ts';
 import { kinds as objectKinds } from '../../domain/kinds/table.ts';
 import { meant } from '../../domain/nearest.ts';
-import type { ChangeEvent, Swarm } from '../../sdk/mod.ts';
+import { printableJson, printableLine } from '../../domain/printable.ts';
+import type { ChangeEvent } from '../../sdk/mod.ts';
 import { reporting } from '../reporting.ts';
 import { timeFlag } from '../time-flag.ts';
 import { eventKind, printedEvent } from './event-line.ts';
 import { withSwarm } from './send-watch.ts';
 
 interface Flags {
+  readonly host?: string;
+  readonly context?: string;
   readonly since?: Date;
   readonly after?: number | string;
   readonly kind?: readonly string[];
@@ -16,11 +24,13 @@ interface Flags {
   readonly json?: boolean;
 }
 
-/** `natswarm events`. DIR is what `natswarm client create` made. */
+/** `natswarm events`. With DIR, which `natswarm client create` made, it uses the bus instead of the daemon's API. */
 export function addEventsCommand(program: Command): void {
-  program
-    .command('events <DIR>')
-    .description('stream swarm events, using the client credentials in DIR')
+  daemonCommand(
+    program,
+    'events [DIR]',
+    'stream swarm events from a manager, or with the client credentials in DIR',
+  )
     .option(
       '--since <TIME>',
       'show events since a relative time (2h, 3d) or timestamp (2026-12-24T18:00)',
@@ -38,7 +48,7 @@ export function addEventsCommand(program: Command): void {
     )
     .option('--no-follow', 'exit after the last event instead of waiting for new ones')
     .option('--json', 'print one JSON object per line')
-    .action((dir: string, flags: Flags) => reporting(() => showEvents(dir, flags)));
+    .action((dir: string | undefined, flags: Flags) => reporting(() => showEvents(dir, flags)));
 }
 
 /** Kinds of objects that have events. */
@@ -63,34 +73,43 @@ function position(text: string): number | string {
   );
 }
 
-async function showEvents(
-  dir: string,
-  { since, after, kind, follow: isFollowing, json: isJson = false }: Flags,
-): Promise<undefined> {
+async function showEvents(dir: string | undefined, flags: Flags): Promise<undefined> {
+  const { since, after, follow: isFollowing, host, context } = flags;
   const begin = since !== undefined ? { since } : after !== undefined ? { after } : {};
-  const isWanted = ({ type }: ChangeEvent): boolean =>
-    kind === undefined || type === 'natswarm.gap' || kind.includes(eventKind(type));
+  const options = { ...begin, isFollowing };
+  if (dir === undefined) {
+    const { daemonEvents } = await import('./daemon-events.ts');
+    const client = await Client.at(host);
+    const nodes = await client.get<readonly ApiNode[]>('/nodes');
+    const warn = (text: string): boolean => process.stderr.write(`natswarm: ${text}\n`);
+    return print(daemonEvents(client, options, warn), nodes, flags);
+  }
+  if (host !== undefined || context !== undefined)
+    throw new Error('DIR names its own managers: use either DIR, or --host or --context');
   await withSwarm(dir, async (swarm) => {
-    const hostnames = await hostnamesIn(swarm);
-    for await (const event of swarm.events({ ...begin, isFollowing })) {
-      if (eventKind(event.type) === 'node') keepHostname(hostnames, event);
-      if (isWanted(event))
-        process.stdout.write(
-          `${isJson ? JSON.stringify(event) : printedEvent(event, hostnames)}\n`,
-        );
-    }
+    // a client without the permission to read nodes sees their IDs
+    const { items } = await swarm.list('node').catch(() => ({ items: [] }));
+    await print(swarm.events(options), items, flags);
   });
   if (isFollowing) throw new Error('the connection was closed');
   return undefined;
 }
 
-/** Empty for a client without the right to read nodes: it sees their IDs. */
-async function hostnamesIn(swarm: Swarm): Promise<Map<string, string>> {
-  const nodes = await swarm.list('node').catch(() => ({ items: [] }));
-  return new Map(nodes.items.map(({ ID, Description }) => [ID, Description.Hostname ?? '']));
-}
-
-function keepHostname(hostnames: Map<string, string>, { data }: ChangeEvent): void {
-  const { id, hostname } = data as { readonly id: string; readonly hostname: string };
-  hostnames.set(id, hostname);
+async function print(
+  events: AsyncIterable<ChangeEvent>,
+  nodes: readonly { readonly ID: string; readonly Description?: { readonly Hostname?: string } }[],
+  { kind: wanted, json: isJson = false }: Flags,
+): Promise<undefined> {
+  const hostnames = new Map(nodes.map(({ ID, Description }) => [ID, Description?.Hostname ?? '']));
+  for await (const event of events) {
+    const kind = eventKind(event.type);
+    const { id = '', hostname }: EventData = event.data;
+    // a node that joins has no hostname yet
+    if (kind === 'node' && hostname) hostnames.set(id, hostname);
+    if (wanted !== undefined && kind !== 'gap' && !wanted.includes(kind)) continue;
+    const line = isJson
+      ? printableJson(JSON.stringify(event))
+      : printableLine(printedEvent(event, hostnames));
+    if (!process.stdout.write(`${line}\n`)) await once(process.stdout, 'drain');
+  }
 }

@@ -1,9 +1,8 @@
 import type { EventData } from '../../domain/events/schemas.ts';
 import type { ToldEvent } from '../../api/clients/event-feed.ts';
-import { imageName } from '../../api/watch/row-of.ts';
 import { printableLine } from '../../domain/printable.ts';
+import { changeWords } from '../../api/watch/change-words.ts';
 import { senderText, wordsOf } from '../../dashboard/model/sender-text.ts';
-import { counted } from '../../domain/words.ts';
 
 /** One change of the swarm, as `natswarm audit --json` prints it. It has no values of specs, since these may be secret. */
 export interface AuditEntry {
@@ -32,51 +31,8 @@ export function auditEntry({ id, type, time, data: given }: ToldEvent): AuditEnt
     kind,
     name: kind === 'cluster' ? 'swarm' : data.name || data.hostname || data.id || '',
     objectId: data.id ?? '',
-    change: phraseOf(kind, action, data),
+    change: changeWords(kind, action, data),
   };
-}
-
-function phraseOf(kind: string, action: string, data: EventData): string {
-  if (action === 'removed') return action;
-  const parts = kind === 'service' ? serviceParts(action, data) : nodeParts(kind, data);
-  if (action === 'created') return [action, ...parts].join(', ');
-  if (data.command === 'service.move') return 'tasks moved';
-  const shown = [
-    ...(data.previousImage === undefined ? [] : ['Image']),
-    ...(data.previousReplicas === undefined ? [] : ['Mode']),
-    ...(kind === 'node' ? ['Availability'] : []),
-  ];
-  const others = (data.changed ?? []).filter((name) => !shown.includes(name));
-  const phrase = [...parts, ...(others.length > 0 ? [`changed ${others.join(' ')}`] : [])];
-  return phrase.join(', ') || 'updated';
-}
-
-function serviceParts(action: string, data: EventData): readonly string[] {
-  const { image = '', previousImage, previousReplicas, update, by } = data;
-  const replicas = data.mode?.Replicated?.Replicas;
-  if (action === 'created')
-    return [imageName(image), ...(replicas === undefined ? [] : [counted(replicas, 'replica')])];
-  const parts: string[] = [];
-  if (previousImage !== undefined) parts.push(`${imageName(previousImage)} → ${imageName(image)}`);
-  if (previousReplicas !== undefined)
-    parts.push(`replicas ${previousReplicas} → ${replicas ?? 'none'}`);
-  if (by === undefined && update?.state !== undefined)
-    parts.push(
-      update.state === 'updating'
-        ? 'update started'
-        : `update: ${update.state.replaceAll('_', ' ')}`,
-    );
-  return parts;
-}
-
-function nodeParts(kind: string, data: EventData): readonly string[] {
-  const { state, previousState, availability, changed } = data;
-  if (kind !== 'node') return [];
-  const parts: string[] = [];
-  if (previousState !== undefined && previousState !== state)
-    parts.push(`${previousState} → ${state}`);
-  if (changed?.includes('Availability') === true) parts.push(`availability ${availability}`);
-  return parts;
 }
 
 export interface AuditFilter {

@@ -1,4 +1,5 @@
 import * as v from 'valibot';
+import { jobOutcomes } from '../model/job-end.ts';
 import type { UpdateStatus } from '../model/objects.ts';
 import { outcomes } from '../model/release.ts';
 import { needs, objectOf, takes, whole } from '../operations/definition.ts';
@@ -47,6 +48,11 @@ export const eventKinds = {
     update: takes(objectOf<UpdateStatus>(), '`state` and `message` of the latest update'),
     previousImage: takes(text, 'set if the image changed'),
     previousReplicas: takes(whole, 'set if the replica count changed'),
+    run: takes(
+      v.picklist(['started', ...jobOutcomes]),
+      '`started` if a job runs again, or the outcome with which a scheduled job’s run has ended',
+    ),
+    exitCode: takes(v.pipe(v.number(), v.integer()), 'exit code of the run that has ended'),
   }),
   task: kind([...taskStates, 'lost', 'removed'], {
     id,
@@ -72,6 +78,8 @@ export const eventKinds = {
     state: needs(v.picklist(nodeStates), 'the node’s state'),
     availability: needs(text, '`active`, `pause` or `drain`'),
     previousState: takes(v.picklist(nodeStates), 'the state before this event'),
+    previousRole: takes(text, 'set if `role` changed'),
+    desiredRole: takes(text, 'set if the node was promoted or demoted; `role` may follow later'),
   }),
   volume: kind(['updated', 'transferred', 'failed', 'abandoned'], {
     ...named,
@@ -87,6 +95,7 @@ export const eventKinds = {
     number: needs(whole, 'the release number'),
     restores: takes(whole, 'the release that a rollback restores'),
     isRepeat: takes(v.boolean(), 'an unchanged deploy, which adds no release'),
+    error: takes(text, 'the services that have failed, and how'),
   }),
   network: kind(lifecycle, named),
   secret: kind(lifecycle, named),
@@ -112,6 +121,7 @@ export const eventTypes = Object.entries(eventKinds).flatMap(([name, { actions }
 /** For readers that treat all kinds alike: an event has some of these fields. */
 export type EventData = Partial<
   Omit<DataOf<'service'> & DataOf<'task'>, 'state' | 'previousState'> &
-    Pick<DataOf<'node'>, 'hostname' | 'availability'> &
+    Pick<DataOf<'node'>, 'hostname' | 'availability' | 'role' | 'previousRole' | 'desiredRole'> &
+    Pick<DataOf<'release'>, 'number' | 'restores' | 'isRepeat'> &
     Readonly<Record<'state' | 'previousState', string>>
 >;

@@ -132,6 +132,7 @@ async function expectDaemonTimeouts(): Promise<void> {
     'rebalance',
     'top',
     'audit',
+    'events',
     'port-forward web 18080:80',
     `backup ${dir}/backup`,
     'swarm label',

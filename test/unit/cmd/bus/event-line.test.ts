@@ -15,6 +15,19 @@ test('a shutdown request and a lost task do not read as a start', () => {
   expect(line('natswarm.task.lost', task)).toBe(`${time}  task web.3 lost on node h1`);
 });
 
+test('an update, a join and a release say what happened', () => {
+  const drain = { hostname: 'h2', by: 'node n1', availability: 'drain', changed: ['Availability'] };
+  expect(line('natswarm.node.updated', drain)).toBe(
+    `${time}  node h2 updated by node h1: availability drain`,
+  );
+  expect(line('natswarm.node.created', { id: 'n1', hostname: '', role: 'worker' })).toBe(
+    `${time}  node h1 created: joined as a worker`,
+  );
+  expect(line('natswarm.release.failed', { name: 'shop', number: 2, error: 'web failed' })).toBe(
+    `${time}  release shop failed: release 2 failed: web failed`,
+  );
+});
+
 test('events as people read them', () => {
   const task = { service: { id: 's1', name: 'web' }, slot: 3, state: 'failed' };
   expect(line('natswarm.task.failed', { ...task, node: 'n1', exitCode: 1, error: 'bang' })).toBe(

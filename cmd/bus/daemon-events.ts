@@ -1,0 +1,49 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { PastPage } from '../../api/watch/past.ts';
+import type { Client } from '../../client/client.ts';
+import { isUnavailable, retry } from '../../client/wait.ts';
+import { placeText } from '../../dashboard/server/event-cache.ts';
+import { errorText } from '../../domain/errors.ts';
+import { generationOf } from '../../domain/model/event-id.ts';
+import type { RecordPlace } from '../../domain/record-place.ts';
+import { type ChangeEvent, type EventOptions, missed, placeOf } from '../../sdk/events.ts';
+
+const pollEveryMs = 500;
+/** A position beyond the end of the log. Its page is empty, and names the actual end. */
+const beyondEnd: RecordPlace = { after: 999_999_999_999_999 };
+
+/**
+ * Reads events from a manager's API, with the same options and results as the SDK's stream. Once it follows, it waits for a manager
+ * that is away, and calls `warn` once for each outage.
+ */
+export async function* daemonEvents(
+  client: Pick<Client, 'get'>,
+  { since, after, isFollowing }: Pick<EventOptions, 'since' | 'after' | 'isFollowing'>,
+  warn: (text: string) => void,
+): AsyncGenerator<ChangeEvent, void> {
+  const sinceMs = String(Math.max(0, since?.getTime() ?? 0));
+  let mayWait = false;
+  const readPage = async (from: Partial<RecordPlace>): Promise<PastPage> => {
+    const place = from.after === undefined ? '' : placeText({ ...from, after: from.after });
+    const read = () => client.get<PastPage>(`/natswarm/events?since=${sinceMs}&after=${place}`);
+    try {
+      return await read();
+    } catch (error) {
+      if (!mayWait || !isUnavailable(error)) throw error;
+      warn(`waiting for the manager: ${errorText(error)}`);
+      return retry(read, { limitMs: Number.POSITIVE_INFINITY, mayPass: isUnavailable });
+    }
+  };
+  const firstPlace = async (): Promise<RecordPlace> => {
+    if (after !== undefined) return placeOf(after);
+    return isFollowing ? (await readPage(beyondEnd)).next : { after: 0 };
+  };
+  const begin = since === undefined ? await firstPlace() : { since: since.toISOString() };
+  let last = yield* missed(readPage, begin, generationOf(String(after)));
+  if (!isFollowing) return;
+  mayWait = true;
+  for (;;) {
+    await sleep(pollEveryMs);
+    last = yield* missed(readPage, last.place, last.generation);
+  }
+}
