@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { TokenBucket } from '../../domain/assign/bucket.ts';
 import { limits } from '../../domain/limits.ts';
+import { depthMax, tooDeepAt } from '../../lib/json-depth.ts';
 import { HttpError } from './errors.ts';
 import { hasBody } from './headers.ts';
 import { endOfFirstValue } from './json-syntax.ts';
@@ -9,8 +10,7 @@ import { endOfFirstValue } from './json-syntax.ts';
 export async function readJson(req: IncomingMessage): Promise<unknown> {
   checkContentType(req);
   if (!hasBody(req)) return {};
-  const text = (await readRequestBody(req)).toString();
-  return parseJson(text) ?? {};
+  return parseJson(await readRequestBody(req)) ?? {};
 }
 
 /** Throws Docker's 400 for a body that is not declared as JSON. */
@@ -27,7 +27,13 @@ export function checkContentType(req: IncomingMessage): void {
     );
 }
 
-export function parseJson(text: string): unknown {
+export function parseJson(body: Buffer): unknown {
+  if (tooDeepAt(body) !== undefined)
+    throw new HttpError(400, `invalid JSON: exceeded max depth of ${depthMax} levels`);
+  return firstValue(body.toString());
+}
+
+function firstValue(text: string): unknown {
   try {
     return JSON.parse(text) as unknown;
   } catch {
@@ -41,10 +47,13 @@ export function parseJson(text: string): unknown {
   return JSON.parse(text.slice(0, end)) as unknown;
 }
 
-/** The fields of a body by their names in lower case, because Go matches names so. Empty if the body is not a JSON object. */
+/**
+ * The fields of a body by their names in lower case, because Go matches names so. Empty if the body is not a JSON object.
+ * It has no limit on depth, because the engine would accept what it then hid.
+ */
 export function fieldsOfBody(body: Buffer): ReadonlyMap<string, unknown> {
   try {
-    return fieldsByName(parseJson(body.toString()));
+    return fieldsByName(firstValue(body.toString()));
   } catch {
     return new Map();
   }

@@ -96,7 +96,7 @@ async function create(deps: Deps, call: RouteCall): Promise<undefined> {
   const networks = await clusterNetworksAmong(deps, networkWords(body));
   if (networks.length === 0) return passThrough(deps, call, body);
   requireAttachable(networks, startFailure);
-  const json = parseJson(body.toString());
+  const json = parseJson(body);
   const name = new URLSearchParams(raw.split('?')[1]).get('name') ?? '';
   const names = [...(name === '' ? [] : [name]), ...aliasesIn(json)];
   const ids = networks.map(({ id }) => id);

@@ -185,7 +185,7 @@ async function create(deps: Deps, call: RouteCall): Promise<RouteReply | undefin
   const { state, manager } = deps.swarm.local();
   if (isForCluster && state === 'active' && !manager) throw fromWorker();
   if (isForCluster) {
-    const spec = parseJson(body.toString());
+    const spec = parseJson(body);
     return networkActions.create(deps, call.caller, { spec, apiVersion: call.version });
   }
   await requireFreeName(deps, fields.get('name'), isForCluster);
@@ -257,7 +257,7 @@ async function createByPlugin(
 ): Promise<RouteReply> {
   const { engine, swarm } = deps;
   const { manager } = swarm.local();
-  const spec = parseJson(body.toString());
+  const spec = parseJson(body);
   const given = { spec, apiVersion: version };
   let refusal: unknown;
   try {

@@ -65,7 +65,7 @@ async function create(deps: Deps, call: RouteCall): Promise<RouteReply | undefin
   const cluster = fieldsOfBody(body).get('clustervolumespec');
   if (swarm.local().state !== 'active' || cluster === undefined || cluster === null)
     return passThrough(deps, call, body);
-  const given = { spec: parseJson(body.toString()), apiVersion: call.version, ...call.caller };
+  const given = { spec: parseJson(body), apiVersion: call.version, ...call.caller };
   const made = (await swarm.command('volume.create', given)) as { readonly id: string };
   const view = await swarm.read();
   return { status: 201, body: volumeView(find(view, made.id), view) };

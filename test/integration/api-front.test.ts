@@ -359,6 +359,16 @@ test('a body of 10 MB is refused, and the connection goes on', async () => {
   expect(swarm.commands).toEqual([]);
 });
 
+test.each(['/services/create', '/secrets/create', '/swarm/update?version=1', '/natswarm/preview'])(
+  'a body with 5,000 levels is refused with the limit by %s',
+  async (path) => {
+    const body = `{"Labels":${'{"a":'.repeat(5_000)}1${'}'.repeat(5_001)}`;
+    expect(await says('POST', path, body)).toBe(
+      message(400, 'invalid JSON: exceeded max depth of 64 levels'),
+    );
+  },
+);
+
 test('a chunked body of 10 MB is refused as well', async () => {
   const answer = await new Promise<number | undefined>((resolve, reject) => {
     let status: number | undefined;

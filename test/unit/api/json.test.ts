@@ -1,5 +1,8 @@
 import { expect, test } from '@jest/globals';
-import { parseJson } from '../../../api/http/body.ts';
+import { fieldsOfBody, parseJson as parseBody } from '../../../api/http/body.ts';
+
+const parseJson = (text: string): unknown => parseBody(Buffer.from(text));
+const nested = (levels: number): string => '['.repeat(levels) + ']'.repeat(levels);
 
 // the texts of dockerd 28.5.2
 test.each([
@@ -28,7 +31,8 @@ test.each([
   ["{'a':1}", "invalid JSON: invalid character '\\'' looking for beginning of object key string"],
   ['', 'invalid JSON: got EOF while reading request body'],
   ['  \n', 'invalid JSON: got EOF while reading request body'],
-  ['['.repeat(10_001), 'invalid JSON: exceeded max depth'],
+  ['['.repeat(10_001), 'invalid JSON: exceeded max depth of 64 levels'],
+  [nested(65), 'invalid JSON: exceeded max depth of 64 levels'],
 ])('%.40j: %s', (text, message) => {
   expect(() => parseJson(text)).toThrow(new Error(message));
 });
@@ -43,4 +47,14 @@ test('what is right is read', () => {
 test('a closing bracket too many goes unnoticed, as in Docker', () => {
   expect(parseJson('{"a":{"b":[]}} }')).toEqual({ a: { b: [] } });
   expect(parseJson('"x" ]')).toBe('x');
+});
+
+test('64 levels are read, and brackets in strings do not count', () => {
+  expect(JSON.stringify(parseJson(nested(64)))).toBe(nested(64));
+  expect(parseJson(`"\\"${nested(100)}"`)).toBe(`"${nested(100)}`);
+});
+
+test('deep nesting does not hide the fields of a body that goes to the engine', () => {
+  const body = Buffer.from(`{"Driver":"overlay","x":${nested(5_000)}}`);
+  expect(fieldsOfBody(body).get('driver')).toBe('overlay');
 });
