@@ -131,6 +131,8 @@ async function runBuild(
     // with attestations, an image that is built again from the same files is another one
     env: { ...process.env, ...dockerAt(host), BUILDX_NO_DEFAULT_ATTESTATIONS: '1' },
     stdio: ['pipe', 'inherit', 'inherit'],
+    endsAtExit: true,
+    killSignal: 'SIGTERM',
   });
   const { name, secrets } = project;
   const services = Object.fromEntries(

@@ -39,6 +39,9 @@ function run(
   return runProcess([program, '--host', 'unix:///dev/null', ...subcommand, ...args], {
     env: process.env,
     stdio: [stdin, 'pipe', 'pipe'],
+    // As a plugin, Compose is a child of the docker CLI, and outlives it while it waits for a file.
+    detached: true,
+    endsAtExit: true,
     ...options,
   });
 }

@@ -34,22 +34,19 @@ export async function stackDeploy(
     env: { ...process.env, ...dockerAt(host) },
     stdio: ['inherit', stdout === 'inherit' ? stdout : 'ignore', 'pipe'],
     detached: true,
+    endsAtExit: true,
+    killSignal: 'SIGTERM',
     stderrMax: 1_000_000,
   });
   // a plan's output is read by scripts, so its progress goes to a terminal only
   const output = stdout === 'ignore' ? process.stderr : process.stdout;
   const isShown = resolveImage !== 'never' && (stdout !== 'ignore' || output.isTTY);
   const progress = isShown ? lookupProgress((line) => output.write(line)) : undefined;
-  const stop = (): boolean => child.kill();
-  process.once('exit', stop);
   const { code, stderr } = await child.ended
     .catch((error: Error) => {
       throw new Error(`the docker CLI is required, but could not be started: ${error.message}`);
     })
-    .finally(() => {
-      clearInterval(progress);
-      process.off('exit', stop);
-    });
+    .finally(() => clearInterval(progress));
   if (code !== 0) throw new Error(stderr || `docker stack deploy exited with code ${code}`);
   return stderr && `${stderr}\n`;
 }

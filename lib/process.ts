@@ -1,6 +1,11 @@
 // The only file that starts processes. No shell interprets a command.
 
-import { type ChildProcessWithoutNullStreams, type SpawnOptions, spawn } from 'node:child_process';
+import {
+  type ChildProcess,
+  type ChildProcessWithoutNullStreams,
+  type SpawnOptions,
+  spawn,
+} from 'node:child_process';
 import { once } from 'node:events';
 import { boundCommand } from './bound-command.ts';
 
@@ -12,6 +17,8 @@ export interface ProcessOptions
   readonly timeoutMs?: number;
   /** The process does not outlive this one. Needs Linux. */
   readonly isBound?: boolean;
+  /** Kills the process when this one exits. If it is `detached`, that includes its own children. */
+  readonly endsAtExit?: boolean;
   /** The number of characters to keep from the end of the error output. */
   readonly stderrMax?: number;
   /** Kills the process as soon as its error output matches, and ignores the rest. */
@@ -45,10 +52,18 @@ export function tailWith(tail: string, piece: string, max = 1_000): string {
   return isCut ? text.slice(-max - 1).replace(/^\S*/, '…') : text;
 }
 
+function killAtExit(child: ChildProcess, { detached, killSignal = 'SIGKILL' }: SpawnOptions): void {
+  const { pid } = child;
+  if (pid === undefined) return;
+  const kill = (): boolean => process.kill(detached ? -pid : pid, killSignal);
+  process.once('exit', kill);
+  child.once('exit', () => process.off('exit', kill));
+}
+
 /** Throws if the scope has ended. */
 export function startProcess(
   command: readonly string[],
-  { scope, timeoutMs, isBound, stderrMax, giveUpOn, ...options }: ProcessOptions = {},
+  { scope, timeoutMs, isBound, endsAtExit, stderrMax, giveUpOn, ...options }: ProcessOptions = {},
 ): Child {
   scope?.throwIfAborted();
   const [program = '', ...args] = isBound ? boundCommand(command, process.pid) : command;
@@ -60,6 +75,7 @@ export function startProcess(
     // its own children may keep the pipe open
     child.stdout?.destroy();
   };
+  if (endsAtExit) killAtExit(child, options);
   let said = '';
   child.stderr?.setEncoding('utf8').on('data', (chunk: string) => {
     if (giveUpOn?.test(said)) return;

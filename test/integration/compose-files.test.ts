@@ -1,6 +1,8 @@
 // Docker Compose reads the compose files of the fixtures as they were recorded, and names the line of what it cannot read.
 
-import { copyFile, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { copyFile, mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
@@ -11,6 +13,8 @@ import {
   composeProjects,
   expectRecorded,
 } from '../support/compose-files.ts';
+import { builtEntry } from '../support/daemon.ts';
+import { until } from '../support/engine.ts';
 import { hasCompose } from '../support/has-compose.ts';
 
 let dir: string;
@@ -58,5 +62,22 @@ const read = (text: string | Buffer): Promise<unknown> =>
     ],
   ])('%s: the error names the place', async (_, text, message) => {
     await expect(read(text)).rejects.toThrow(message);
+  });
+
+  test('Compose ends if natswarm deploy gets SIGTERM while it reads the file', async () => {
+    const pipe = join(dir, 'pipe.yaml');
+    execFileSync('mkfifo', [pipe]);
+    const args = ['deploy', '--host', `unix://${dir}/none.sock`, '--file', pipe, 'one'];
+    const deploy = spawn(process.execPath, [builtEntry, ...args], { stdio: 'ignore' });
+    // This returns when Compose has opened the pipe, and writes fail once it has ended.
+    await using writer = await open(pipe, 'w');
+    deploy.kill('SIGTERM');
+    expect(await once(deploy, 'exit')).toEqual([143, null]);
+    const hasEnded = (): Promise<boolean> =>
+      writer.write('#').then(
+        () => false,
+        () => true,
+      );
+    await until(hasEnded, 5_000, 'the end of Compose');
   });
 });
