@@ -1,3 +1,4 @@
+import { startsAfterMax } from '../domain/spec/labels.ts';
 import { devicesOf } from '../domain/spec/access-labels.ts';
 import { isExpandable } from '../domain/spec/container.ts';
 import { type Fields, filledOnly, keptFields, mapped, type Note } from './kept-fields.ts';
@@ -290,6 +291,10 @@ export function startsAfter(
     );
     return [];
   });
+  if (names.length > startsAfterMax)
+    throw new Error(
+      `service ${name} depends on ${names.length} services, but depends_on and links can name at most ${startsAfterMax}`,
+    );
   return names.length === 0 ? undefined : names.join(',');
 }
 

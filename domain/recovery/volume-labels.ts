@@ -9,7 +9,7 @@ import { backupMethods, isKeepRule, keepForm, keepRulesIn } from '../spec/backup
 import { invalid } from '../spec/faults.ts';
 import { labelOf } from '../spec/labels.ts';
 import { volumeBackupLabels, isOwnLabel, labelsOfMount } from '../spec/mount-labels.ts';
-import { never, type NextRun } from '../spec/schedule-labels.ts';
+import { never, type NextRun, requireShortPattern } from '../spec/schedule-labels.ts';
 import type { View } from '../store/view.ts';
 
 type Setting = keyof typeof volumeBackupLabels;
@@ -20,6 +20,7 @@ const methods: readonly string[] = [...backupMethods, excluded];
 
 /** Throws for a pattern that never runs, with the reason. */
 export function requireSchedule(pattern: string, now: number, nextRun: NextRun | undefined): void {
+  requireShortPattern(pattern);
   if (nextRun?.({ pattern, timezone: 'UTC' }, now) === undefined)
     throw new Error(`"${pattern}" has no future occurrence`);
 }

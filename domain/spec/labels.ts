@@ -53,14 +53,14 @@ export function checkPriorityLabel(labels: Labels): void {
 
 /** The services that must run before a task starts, from a label, because Docker's spec has no field for it. */
 export const startLabel = 'natswarm.start-after';
-const servicesMax = 16;
+export const startsAfterMax = 64;
 
 export const startsAfter = (labels: Labels): readonly string[] => itemsOf(labels, startLabel);
 
 export function checkStartLabel({ Name, Labels: labels }: ServiceSpec): void {
   const names = startsAfter(labels);
-  if (names.length > servicesMax)
-    throw invalid(`label ${startLabel} names more than ${servicesMax} services`);
+  if (names.length > startsAfterMax)
+    throw invalid(`label ${startLabel} names more than ${startsAfterMax} services`);
   if (names.some((name) => Name === name || Name === `${stackOf(labels)}_${name}`))
     throw invalid(`label ${startLabel}: service ${Name} cannot wait for itself`);
 }

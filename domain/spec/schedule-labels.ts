@@ -44,6 +44,15 @@ export function scheduleOf({
   return { pattern, timezone: labelOf(labels, names.timezone) ?? 'UTC', overlap };
 }
 
+/** A list of all values of each field has about 600 characters. */
+const patternLengthMax = 1_000;
+
+/** Throws before a long pattern is parsed, which would block the leader. */
+export function requireShortPattern(pattern: string): void {
+  if (pattern.length > patternLengthMax)
+    throw new Error(`a cron expression can have at most ${patternLengthMax} characters`);
+}
+
 /** @param nextRun without it, schedules are refused */
 export function checkSchedule(spec: ServiceSpec, now: number, nextRun: NextRun | undefined): void {
   const given = Object.values(names).find((name) => labelOf(spec.Labels, name) !== undefined);
@@ -60,6 +69,7 @@ export function checkSchedule(spec: ServiceSpec, now: number, nextRun: NextRun |
     throw invalid(`label ${names.overlap} must be one of ${overlaps.join(', ')}`);
   let next: number | undefined;
   try {
+    requireShortPattern(schedule.pattern);
     next = nextRun?.(schedule, now);
   } catch (error) {
     throw invalid(`label ${names.pattern}: ${(error as Error).message}`);

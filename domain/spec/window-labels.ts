@@ -4,7 +4,7 @@ import { isJob } from '../model/mode.ts';
 import type { Labels, ServiceSpec } from '../model/spec.ts';
 import { invalid } from './faults.ts';
 import { labelOf } from './labels.ts';
-import type { NextRun, Schedule } from './schedule-labels.ts';
+import { type NextRun, requireShortPattern, type Schedule } from './schedule-labels.ts';
 
 const names = {
   pattern: 'natswarm.update-window',
@@ -66,6 +66,7 @@ export function checkUpdateWindows(
     throw invalid(`label ${names.duration} must be minutes or hours, such as 90m or 3h`);
   let window: TimeSpan | undefined;
   try {
+    requireShortPattern(windows.pattern);
     window = nextRun && windowAt(windows, now, nextRun);
   } catch (error) {
     throw invalid(`label ${names.pattern}: ${(error as Error).message}`);

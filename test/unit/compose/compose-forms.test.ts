@@ -49,6 +49,19 @@ test.each(['ingress', 'host'])(
   },
 );
 
+test('depends_on takes 64 services, and the refusal of more names that field', async () => {
+  const withMany = (length: number): ReturnType<typeof deploy> => {
+    const names = Array.from({ length }, (_, n) => `db${n}`);
+    const all = <T>(value: T): Record<string, T> =>
+      Object.fromEntries(names.map((name) => [name, value]));
+    return deploy({ ...all({}), web: { depends_on: all({ condition: 'service_started' }) } });
+  };
+  expect(Object.keys((await withMany(64)).services)).toHaveLength(65);
+  await expect(withMany(65)).rejects.toThrow(
+    'service web depends on 65 services, but depends_on and links can name at most 64',
+  );
+});
+
 describe('dependency cycles', () => {
   const after = (...names: string[]): ComposeService => ({
     depends_on: Object.fromEntries(names.map((name) => [name, { condition: 'service_started' }])),
