@@ -26,7 +26,10 @@ export async function probeTask(
   );
   if (route !== undefined) {
     const to = { host: hostname, port: Number(port) || 80 };
-    const result = await probeFromProxy(engineSocket, taskId, to, { ...route, path: pathname });
+    const result = await probeFromProxy(engineSocket, taskId, to, {
+      ...route,
+      path: pathname + search,
+    });
     return { status: 0, text: '', isSilent: result !== 'response', isClosed: result === 'closed' };
   }
   const signal = timeoutSignal(limits.probeMs);

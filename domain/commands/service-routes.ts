@@ -1,4 +1,5 @@
 import { Fault } from '../errors.ts';
+import { levelOf, urlPathsLevel } from '../format/levels.ts';
 import { isJob } from '../model/mode.ts';
 import { isEncrypted } from '../model/network.ts';
 import { proxyId } from '../model/proxy.ts';
@@ -10,13 +11,23 @@ import { compact } from '../spec/compact.ts';
 import { ownerNameOf } from '../spec/compose-labels.ts';
 import { checkDrainLabel } from '../spec/drain-label.ts';
 import { invalid } from '../spec/faults.ts';
-import { checkHttpLabels, httpLabels, httpLabelsIn, httpRoutesOf } from '../spec/http-labels.ts';
-import { isProxyNetwork, proxyServiceOf } from '../store/lookups.ts';
+import { quote } from '../spec/go-text.ts';
+import {
+  checkHttpLabels,
+  type HttpRoute,
+  httpLabels,
+  httpLabelsIn,
+  httpRoutesOf,
+} from '../spec/http-labels.ts';
+import { isPlainPath } from '../spec/url-path.ts';
+import { hostOfNode, isProxyNetwork, proxyServiceOf } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 
 /** Attaches a service with routes to a proxy network, and detaches one without. */
 export function withProxyNetwork(view: View, id: string, spec: ServiceSpec): ServiceSpec {
-  const isRouted = checkHttpLabels(spec.Labels) !== undefined;
+  const routes = checkHttpLabels(spec.Labels);
+  const isRouted = routes !== undefined;
+  requireKnownPaths(view, routes ?? []);
   checkDrainLabel(spec.Labels);
   const { Networks: given = [] } = spec.TaskTemplate;
   const own = given.filter(({ Target }) => !isProxyNetwork(view, Target));
@@ -34,6 +45,22 @@ export function withProxyNetwork(view: View, id: string, spec: ServiceSpec): Ser
     ...spec,
     TaskTemplate: compact({ ...spec.TaskTemplate, Networks: own.length > 0 ? own : undefined }),
   };
+}
+
+/** An older leader would drop such a route, and an older proxy would not enforce its restrictions. */
+function requireKnownPaths(view: View, routes: readonly HttpRoute[]): void {
+  const path = routes
+    .flatMap(({ path, probe }) => [path, probe === 'none' ? '' : (probe ?? '')])
+    .find((one) => !isPlainPath(one));
+  if (path === undefined) return;
+  const old = [...view.list('node')].find(
+    ({ description }) => description && levelOf(description) < urlPathsLevel,
+  );
+  if (old !== undefined)
+    throw new Fault(
+      'FailedPrecondition',
+      `the path ${quote(path)} needs natswarm 0.7 on node ${hostOfNode(view, old.id)}; run "natswarm node upgrade"`,
+    );
 }
 
 function networkFor(view: View, spec: ServiceSpec, networkIds: readonly string[]): string {

@@ -25,7 +25,7 @@ export const servedBy = (service: Service): readonly ServiceRoute[] =>
 
 /** As the application sees it. */
 const pathOf = ({ probe, path, options }: HttpRoute): string =>
-  probe ?? ((!options.stripsPrefix && path) || '/');
+  probe ?? ((!options.stripsPrefix && encodeURI(path)) || '/');
 
 /** The request for each port of the task that a route uses. */
 export function probesOf(service: Service, task: Task): readonly ResponseProbe[] {

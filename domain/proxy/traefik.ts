@@ -1,6 +1,7 @@
 /** Traefik's dynamic configuration. Traefik expands it as a template, so it holds only validated text. */
 import type { FrontSettings, Site, SiteRoute } from '../model/proxy.ts';
 import { textDigest } from '../network/table-digest.ts';
+import { delimiters } from '../spec/url-path.ts';
 
 const challengeDir = '/.well-known/acme-challenge/';
 export const challengePath = '^/\\.well-known/acme-challenge/([A-Za-z0-9_-]{1,256})$';
@@ -92,12 +93,23 @@ const parameters = '((;|%3b)[^/]*)?';
 
 const isRestricted = ({ allow, users }: SiteRoute): boolean => (allow ?? users) !== undefined;
 
-/** A restricted route also covers the spellings of its path that an application may accept. */
+const encoded = (sign: string): string => `%${sign.charCodeAt(0).toString(16).toUpperCase()}`;
+
+/**
+ * Traefik decodes a request's path before it matches it, except for the delimiters. A restricted route also covers the other spellings
+ * of its path that an application may accept.
+ */
 function pathRule(route: SiteRoute): string {
   const { path } = route;
   if (path === '') return '';
-  if (!isRestricted(route)) return ` && (Path(\`${path}\`) || PathPrefix(\`${path}/\`))`;
-  const spellings = path.replaceAll('.', '\\.').replaceAll('/', `(${parameters}${slash})+`);
+  if (!isRestricted(route)) {
+    const forms = [...new Set([path, path.replaceAll(delimiters, encoded)])];
+    return ` && (${forms.map((one) => `Path(\`${one}\`) || PathPrefix(\`${one}/\`)`).join(' || ')})`;
+  }
+  const spellings = path
+    .replaceAll(delimiters, (sign) => `([${sign}]|${encoded(sign)})`)
+    .replaceAll('.', '\\.')
+    .replaceAll('/', `(${parameters}${slash})+`);
   return ` && PathRegexp(\`(?i)^${spellings}${parameters}(${slash}|$)\`)`;
 }
 

@@ -152,7 +152,7 @@ export const labelDescriptions = {
       'Makes the replicas the members of a [replicated database](quorum.md), which natswarm stops only one at a time.',
   },
   'natswarm.start-after': {
-    value: 'comma-separated service names',
+    value: 'up to 64 comma-separated service names',
     description: '[Start order](scheduling.md): tasks wait until these services are running.',
   },
   'natswarm.restart': {
@@ -332,7 +332,7 @@ export const labelDescriptions = {
     description: 'Protocol of the container port. Its certificate is not verified.',
   },
   'natswarm.http.probe': {
-    value: 'a path, or `none`',
+    value: 'a path with an optional query, or `none`',
     description: 'What the probe requests from each task. The default is the route’s path.',
   },
   'natswarm.http.sticky': {

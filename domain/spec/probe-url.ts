@@ -16,6 +16,6 @@ export function probeUrlIn(url: string): ProbeUrl | undefined {
   const [, digits] = ownForm.exec(url) ?? [];
   const ownPort = Number(digits);
   if (digits !== undefined) return ownPort >= 1 && ownPort <= 65_535 ? { url, ownPort } : undefined;
-  const isPlain = /^https?:\/\/[^\s/@:?#][^\s@]*$/.test(url) && URL.canParse(url);
+  const isPlain = /^https?:\/\/[^\s/@:?#][^\s/@]*(?:\/\S*)?$/.test(url) && URL.canParse(url);
   return isPlain ? { url, ownPort: undefined } : undefined;
 }

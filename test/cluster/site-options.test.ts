@@ -66,6 +66,16 @@ beforeAll(async () => {
       { SERVER: 'https', CERT, KEY },
     ),
     open: siteApp({ host: 'open.example.org' }),
+    paths: siteApp({
+      host: 'paths.example.org',
+      probe: '/health?full=1',
+      'user.path': '/@user',
+      'user.strip-prefix': 'true',
+      'cafe.path': '/caf%C3%A9',
+      'cafe.strip-prefix': 'true',
+      'staff.path': '/@staff/c++/%C3%A9t%C3%A9',
+      'staff.auth': 'users',
+    }),
     grpc: siteApp({ host: 'grpc.example.org', scheme: 'h2c' }, { SERVER: 'h2c' }),
   };
   output = await swarm.mustDeploy('shop', { services });
@@ -137,6 +147,20 @@ test('restrictions cover other spellings of a path, and ignore forged headers', 
   expect(
     await visit({ ...swarm.at('shop'), headers: { host: 'version.natswarm.invalid' } }),
   ).toMatch(/^(404|421)/);
+});
+
+test('paths with delimiters and percent-encoding are routed and restricted in each spelling', async () => {
+  for (const path of ['/@user/x', '/%40user/x', '/caf%C3%A9/x', '/caf%c3%a9/x'])
+    expect([path, (await swarm.get('paths', path)).text]).toEqual([
+      path,
+      expect.stringMatching(/^web \/x /),
+    ]);
+  expect((await swarm.get('paths', '/@username')).text).toMatch(/^web \/@username /);
+  for (const path of ['/@staff/c++/%C3%A9t%C3%A9', '/%40STAFF/c%2b%2B/%C3%89T%C3%89/x'])
+    expect([path, await statusOf('paths', path)]).toEqual([path, 401]);
+  expect(await manager.mustDocker('service', 'logs', 'shop_paths')).toContain(
+    'HEAD /health?full=1',
+  );
 });
 
 test('without its secret, a route refuses everyone', async () => {
