@@ -3,6 +3,7 @@ import { get, type IncomingMessage } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { errorText } from '../domain/errors.ts';
 import { entryIn } from '../domain/maps.ts';
+import { shellWord } from '../domain/shell.ts';
 import { type Clock, pause, systemClock, timeoutSignal } from '../lib/clock.ts';
 import { firstToEnd } from '../lib/scopes.ts';
 import { connectTo, type DaemonHost, defaultSocket } from './host.ts';
@@ -108,7 +109,7 @@ async function select(host: DaemonHost, needsDaemon: boolean): Promise<DaemonHos
 }
 
 const switching = (destination: string): string =>
-  `switch the Docker context with "natswarm node add ${destination} --init"`;
+  `switch the Docker context with "natswarm node add ${shellWord(destination)} --init"`;
 
 const hostOf = ({ destination }: KnownServer): DaemonHost => ({
   url: `ssh://${destination}${defaultSocket}`,

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
 import type { Command } from 'commander';
 import { errorText } from '../domain/errors.ts';
+import { shellWord } from '../domain/shell.ts';
 import { parseJson } from '../lib/parse-json.ts';
 import { isSsh } from './ssh-address.ts';
 import type { VersionCheck } from './version-check.ts';
@@ -102,9 +103,9 @@ export const isRemoteDaemon = (url: string): boolean => isSsh(url) && url.endsWi
 export function contextAdvice(env: Env = process.env): string | undefined {
   try {
     const commands = readdirSync(contextsDir(env)).flatMap((id) => {
-      const { Name, Endpoints } = readContext(env, id) ?? {};
+      const { Name = '', Endpoints } = readContext(env, id) ?? {};
       const url = Endpoints?.docker?.Host ?? '';
-      return isRemoteDaemon(url) ? `"docker context use ${Name}"` : [];
+      return isRemoteDaemon(url) ? `"docker context use ${shellWord(Name)}"` : [];
     });
     if (commands.length === 0) return undefined;
     return `The current Docker context leads to this machine. To use your swarm, run ${commands.toSorted().join(' or ')}.`;

@@ -1,4 +1,5 @@
 import { isIPv6 } from 'node:net';
+import { shellQuoted, shellWords } from '../domain/shell.ts';
 
 export interface SshAddress {
   readonly user: string | undefined;
@@ -35,16 +36,15 @@ export const sshArguments = ({ user, host, port }: SshAddress): readonly string[
   user ? `${user}@${host}` : host,
 ];
 
-/** A command for the remote login shell. Backslashes stay outside of the quotes, where fish treats them like sh. */
-export const shellCommand = (argv: readonly string[]): string =>
-  argv.map((word) => `'${word.replaceAll(/['\\]/g, "'\\$&'")}'`).join(' ');
+/** A command for the remote login shell. */
+export const shellCommand = (argv: readonly string[]): string => argv.map(shellQuoted).join(' ');
 
 /** Remote output without terminal control characters. */
 export const printable = (text: string): string => text.replaceAll(/[^\P{Cc}\n\t]/gu, '');
 
 /** The cause and remedy of a failed login, from the output of ssh. */
 export function loginFailure(address: SshAddress, output: string): string {
-  const login = `"ssh ${sshArguments(address).join(' ')}"`;
+  const login = `"ssh ${shellWords(sshArguments(address))}"`;
   if (/IDENTIFICATION HAS CHANGED|REVOKED HOST KEY/.test(output))
     return `its host key has changed or was revoked, so the connection may be intercepted. Run ${login} for details, and replace the known key only if you expected this`;
   if (output.includes('Host key verification failed'))

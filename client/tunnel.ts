@@ -1,5 +1,6 @@
 import { Agent, request } from 'node:http';
 import { entryIn } from '../domain/maps.ts';
+import { shellWord } from '../domain/shell.ts';
 import { timeoutSignal } from '../lib/clock.ts';
 import { type DaemonHost, defaultSocket } from './host.ts';
 import { outcomeOf, SshConnection } from './ssh.ts';
@@ -47,7 +48,7 @@ async function open({ url, from }: DaemonHost, usualSocket: string): Promise<str
     new Error(`cannot reach the daemon at ${url} (${from}): ${cause}`);
   if (await fails('-S'))
     throw failure(
-      `${socket} does not exist there; start natswarm, or install it with "natswarm node add ${destinationOf(address)}"`,
+      `${socket} does not exist there; start natswarm, or install it with "natswarm node add ${shellWord(destinationOf(address))}"`,
     );
   if (!(await fails('-w'))) return ssh.relay(socket);
   if ((await outcomeOf(ssh.sudo(['true']))).code === 0)

@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander';
 import { defaultHost, hostFlag } from '../client/host.ts';
+import { shellWord } from '../domain/shell.ts';
 
 export const formatOption = (): Option =>
   new Option('--format <FORMAT>', 'output format').choices(['table', 'json']);
@@ -51,5 +52,5 @@ export function dockerHint(args: readonly string[]): string | undefined {
   const line = `${args.join(' ')} `;
   const name = dockerCommands.map((pattern) => pattern.exec(line)?.[0].trim()).find(Boolean);
   if (name === undefined) return undefined;
-  return `natswarm: "${name}" is a docker command. Run:\n  docker -H ${defaultHost} ${name}\nOmit -H if the docker CLI already connects to natswarm.`;
+  return `natswarm: "${name}" is a docker command. Run:\n  docker -H ${defaultHost} ${shellWord(name)}\nOmit -H if the docker CLI already connects to natswarm.`;
 }

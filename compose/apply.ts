@@ -1,5 +1,6 @@
 import { userMessage } from '../client/user-message.ts';
 import type { ApiService } from '../domain/model/docker-api.ts';
+import { shellWord } from '../domain/shell.ts';
 import { httpRoutesOf } from '../domain/spec/http-labels.ts';
 import { renewContents } from './contents.ts';
 import { converged } from './convergence.ts';
@@ -56,7 +57,7 @@ export async function applyStack(
     // secrets must not stay on the disk while the command waits
     removeFiles();
     interruption.enter(
-      `The deploy continues in the background${before === undefined ? '' : ' and will not be rolled back'}. Run "docker stack ps ${stack}" to check progress.`,
+      `The deploy continues in the background${before === undefined ? '' : ' and will not be rolled back'}. Run "docker stack ps ${shellWord(stack)}" to check progress.`,
     );
     if (detach === true) return [];
     await converged(api, options.timeout, say, { ignored: pruned });

@@ -3,6 +3,7 @@ import { relative, resolve } from 'node:path';
 import { hostnameOf } from '../domain/model/api-node.ts';
 import type { ApiService } from '../domain/model/docker-api.ts';
 import { hasHome, type LocalVolume } from '../domain/operations/local-volume.ts';
+import { shellWord } from '../domain/shell.ts';
 import { changedMounts } from '../domain/tracking/directory-checks.ts';
 import { directoriesLabel } from '../domain/spec/volume-labels.ts';
 import { directoriesIn, isWithin } from '../domain/volumes/directories.ts';
@@ -76,7 +77,7 @@ function refusalText({ service, path, inProject }: ProjectMount, origin: Origin)
   const { hostname, record, isInUse } = origin;
   const startEmpty =
     record && !isInUse
-      ? `run "natswarm volume release ${record.Path}"`
+      ? `run "natswarm volume release ${shellWord(record.Path ?? record.ID)}"`
       : `deploy with --allow-unsafe. If it never needs its data or a backup, add "${inProject.startsWith('../') ? '' : './'}${inProject}=none" to the label ${directoriesLabel} in deploy.labels`;
   return `${service}: ${path} is missing or empty, and the data is in ${origin.path} on node ${hostname}. Deploy from that checkout, or copy the data here while the service is stopped. To start empty, ${startEmpty}.`;
 }

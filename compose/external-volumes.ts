@@ -1,4 +1,5 @@
 import { didYouMean } from '../domain/nearest.ts';
+import { shellWord } from '../domain/shell.ts';
 import type { Before } from './left-behind.ts';
 import type { StackApi } from './stack-api.ts';
 import type { ComposeProject } from './stack-file.ts';
@@ -23,10 +24,11 @@ export async function refuseAbsentVolumes(
     });
   const added = [...new Set(external)].filter((name) => !mounted.includes(name));
   const absent = (await api.survey(added)).filter(({ Absent }) => Absent).map(({ ID }) => ID);
-  if (absent.length === 0) return;
+  const [first] = absent;
+  if (first === undefined) return;
   const known = before.tracked.map(({ ID }) => ID).filter((name) => !absent.includes(name));
   const lines = absent.map((name) => `  ${name}${didYouMean(name, known)}`);
   throw new Error(
-    `nothing was deployed, because no node has these external volumes:\n${lines.join('\n')}\nCorrect the name, or run "docker volume create ${absent.length > 1 ? 'VOLUME' : absent[0]}" on the node that should have the data.`,
+    `nothing was deployed, because no node has these external volumes:\n${lines.join('\n')}\nCorrect the name, or run "docker volume create ${shellWord(absent.length > 1 ? 'VOLUME' : first)}" on the node that should have the data.`,
   );
 }

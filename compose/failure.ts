@@ -3,6 +3,7 @@ import { excerptLines, excerptOf } from '../domain/logs/excerpt.ts';
 import type { ApiService, ApiTask } from '../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../domain/model/spec.ts';
 import { printableText } from '../domain/printable.ts';
+import { shellWord } from '../domain/shell.ts';
 import { ownerNameOf } from '../domain/spec/compose-labels.ts';
 import { volumeSourcesIn } from '../domain/spec/engine-labels.ts';
 import { startsAfter } from '../domain/spec/labels.ts';
@@ -136,11 +137,12 @@ export async function failureReport(
           isStarting(`${api.stack}_${other}`),
         ),
     ) ?? [];
+  const [first = 'SERVICE'] = names;
   return [
     `${names.join(', ')} ${outcome}:`,
     ...services.map(([name, { text }]) => `  ${namedLine(name, text)}`),
     ...(await Promise.all(details)).flat(),
     ...(waiting ? [orderAdvice(waiting)] : []),
-    `Run "docker service logs ${names[0]}" or "docker service ps --no-trunc ${names[0]}" for details.`,
+    `Run "docker service logs ${shellWord(first)}" or "docker service ps --no-trunc ${shellWord(first)}" for details.`,
   ].join('\n');
 }

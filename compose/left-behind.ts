@@ -1,5 +1,6 @@
 import type { LocalVolume } from '../domain/operations/local-volume.ts';
 import type { ApiService } from '../domain/model/docker-api.ts';
+import { shellWord } from '../domain/shell.ts';
 import {
   changedMounts,
   changedMountText,
@@ -97,7 +98,7 @@ export function leftBehindWarnings(
             (one) => one === own || (mayBeRenamed && isUnused && isDropped(one)),
           );
           return State === 'live' && user
-            ? `Warning: ${name} starts without ${Path} on node ${Hostname}, which ${user} has used so far. Any data there is kept, and "natswarm volume export ${Path}" reads it.`
+            ? `Warning: ${name} starts without ${Path} on node ${Hostname}, which ${user} has used so far. Any data there is kept, and "natswarm volume export ${shellWord(Path)}" reads it.`
             : [];
         });
       });

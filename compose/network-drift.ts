@@ -3,6 +3,7 @@ import { blocksOverlap, blockText, type IpBlock, ipBlock } from '../domain/ip.ts
 import type { ApiNetwork } from '../domain/model/docker-api.ts';
 import { vniOption } from '../domain/model/network.ts';
 import type { Labels } from '../domain/model/spec.ts';
+import { shellWord } from '../domain/shell.ts';
 import { subnetCount } from '../domain/spec/ipam.ts';
 import { stackLabel } from '../domain/spec/stack-label.ts';
 
@@ -171,7 +172,7 @@ function replacementAdvice(
   network: ApiNetwork,
 ): readonly string[] {
   const rename = `To apply the settings, set networks.${key}.name to an unused name`;
-  const remove = `run "docker network rm ${network.Name}"`;
+  const remove = `run "docker network rm ${shellWord(network.Name)}"`;
   const steps = overlaps(declaredSubnets(declaration), deployedSubnets(network))
     ? `${rename}, omit its "ipam" to free the subnet, deploy, and ${remove}. Then undo both edits, and deploy again.`
     : `${rename}, deploy, and ${remove}.`;

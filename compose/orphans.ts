@@ -1,3 +1,4 @@
+import { shellWords } from '../domain/shell.ts';
 import { listed } from '../domain/words.ts';
 import { swarmName } from './swarm-names.ts';
 
@@ -22,7 +23,7 @@ export function orphanWarnings(
   const remedy =
     orphans.length === prunable.length
       ? 'deploy with --prune'
-      : `run "docker service rm ${orphans.join(' ')}"; --prune would also remove the services of inactive profiles`;
+      : `run "docker service rm ${shellWords(orphans)}"; --prune would also remove the services of inactive profiles`;
   return [
     `${subject} not in the Compose files, but still deployed, with any ports and routes. If you no longer need ${pronoun}, ${remedy}.`,
   ];

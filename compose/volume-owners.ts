@@ -1,6 +1,7 @@
 /** A volume that is filled from a project directory gets the workstation's owners, which may lock a service's user out. */
 import { readdirSync, type Stats, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { shellWord } from '../domain/shell.ts';
 import type { DirectoryVolume } from './portable-mounts.ts';
 import type { ComposeMount } from './project-path.ts';
 import type { ComposeService, ComposeServices } from './service.ts';
@@ -58,8 +59,8 @@ export function ownerWarnings(
       const path = join(dir, subpath);
       const stats = statsOf(mount, path);
       if (stats === undefined || mayWrite(service, stats)) return [];
-      const below = subpath && `/${subpath.replaceAll(/["$`\\]/g, '\\$&')}`;
-      const place = `"$(docker volume inspect -f '{{.Mountpoint}}' ${volume})${below}"`;
+      const below = subpath && shellWord(`/${subpath}`);
+      const place = `"$(docker volume inspect -f '{{.Mountpoint}}' ${shellWord(volume)})"${below}`;
       return (
         `${name}: user ${uid} cannot write to ${mount.target}, which gets the owner ${stats.uid} and the mode ${(stats.mode & 0o777).toString(8)} from ${path}. ` +
         `If it needs to, run this as root on ${node} once the files are copied: ${change} ${place}`

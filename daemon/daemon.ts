@@ -1,6 +1,7 @@
 import { setPriority } from 'node:os';
 import { join } from 'node:path';
 import type { Executor } from '../actors/agent/ports/executor.ts';
+import { shellWord } from '../domain/shell.ts';
 import { createDockerExecutor } from '../engine/docker-executor.ts';
 import { dockerNetworks } from '../engine/docker-networks.ts';
 import { SwarmNode } from '../actors/node/swarm-node.ts';
@@ -202,6 +203,6 @@ function refuseSwarmMode(facts: EngineFacts, config: Config): void {
   throw new Error(
     `the Docker Engine at ${config.engineSocket} runs its own swarm mode (${facts.swarmState}). ` +
       'Two orchestrators cannot share an engine. To keep its services, start with "natswarm migrate plan". To drop them: ' +
-      `"docker -H unix://${config.engineSocket} swarm leave --force", then start natswarm again.`,
+      `"docker -H unix://${shellWord(config.engineSocket)} swarm leave --force", then start natswarm again.`,
   );
 }

@@ -1,5 +1,6 @@
 import { errorText } from '../domain/errors.ts';
 import type { Lookup, LookupFailure } from '../domain/images/unresolved-tag.ts';
+import { shellWord } from '../domain/shell.ts';
 import { registryHostOf } from '../domain/spec/image.ts';
 import { timeoutSignal } from '../lib/clock.ts';
 import { hasStatus } from './docker-errors.ts';
@@ -87,5 +88,5 @@ export async function lookUpImage(engine: Engine, image: string, auth: string): 
 /** Adds the remedy to the error of a pull that the registry has refused. */
 export const withLoginAdvice = (image: string, failure: string): string =>
   failureTexts.refused.test(failure)
-    ? `${failure} (if the image is private, run "natswarm registry login ${registryHostOf(image)}")`
+    ? `${failure} (if the image is private, run "natswarm registry login ${shellWord(registryHostOf(image))}")`
     : failure;

@@ -4,6 +4,7 @@ import { EngineError } from '../actors/agent/ports/executor.ts';
 import type { Task } from '../domain/model/objects.ts';
 import type { Mount } from '../domain/model/spec.ts';
 import { sameData } from '../domain/same-data.ts';
+import { shellWord } from '../domain/shell.ts';
 import {
   cleanPath,
   directoryName,
@@ -37,7 +38,7 @@ export interface CheckedVolumes {
 function missing(name: string): EngineError {
   const word = volumeWord(name);
   return new EngineError(
-    `volume ${word} is missing on its node: run "natswarm volume restore ${word} --overwrite", or start empty with "natswarm volume release ${word}"`,
+    `volume ${word} is missing on its node: run "natswarm volume restore ${shellWord(word)} --overwrite", or start empty with "natswarm volume release ${shellWord(word)}"`,
     false,
   );
 }

@@ -1,6 +1,7 @@
 import { randomUUID, X509Certificate } from 'node:crypto';
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { shellWord } from '../domain/shell.ts';
 import { inScope } from '../lib/scopes.ts';
 import { SwarmError } from './errors.ts';
 import type { ClientTls } from './handshake.ts';
@@ -119,14 +120,14 @@ export class Credentials implements ClientCertificate {
     if (has('removed')) {
       const text = this.#isOfTask
         ? 'this task has no access to the bus any more, because the swarm has ended it or given up its node'
-        : `the client in ${dir} was removed from the swarm. To restore its access, run on a manager: natswarm client create NAME ${dir} --allow PERMISSION…, and restart this program`;
+        : `the client in ${dir} was removed from the swarm. To restore its access, run on a manager: natswarm client create NAME ${shellWord(dir)} --allow PERMISSION…, and restart this program`;
       return new SwarmError('Unauthenticated', text, 'client-removed');
     }
     const details = results.map(({ server, detail }) => `${server}: ${detail}`).join(', ');
     if (has('rejected') && !(this.#isOfTask && downMs < nodeRenewalMs)) {
       const remedy = this.#isOfTask
         ? 'Its node has not renewed it; run natswarm doctor on that node'
-        : `Run on a manager: natswarm client renew ${dir}, and keep that directory writable, so that the SDK can renew it`;
+        : `Run on a manager: natswarm client renew ${shellWord(dir)}, and keep that directory writable, so that the SDK can renew it`;
       const text = `the certificate in ${dir} is no longer accepted (${details}): it has expired, or the swarm's CA was rotated or is another one. ${remedy}`;
       return new SwarmError('Unauthenticated', text, 'certificate-rejected');
     }
@@ -137,7 +138,8 @@ export class Credentials implements ClientCertificate {
   }
 
   #advice(results: readonly ProbeResult[]): string {
-    if (!this.#isOfTask) return `To check the way, run: natswarm client check ${this.#dir}`;
+    if (!this.#isOfTask)
+      return `To check the way, run: natswarm client check ${shellWord(this.#dir)}`;
     if (results.every(({ server }) => /^(?:127\.|\[::1\])/.test(server)))
       return 'The managers advertise a loopback address, which a task reaches only on the network host';
     if (results.every(({ detail }) => detail === 'ENETUNREACH'))

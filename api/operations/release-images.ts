@@ -19,6 +19,7 @@ import type { Node, Service } from '../../domain/model/objects.ts';
 import { runsPlugin } from '../../domain/model/plugin.ts';
 import type { StackContent } from '../../domain/model/release.ts';
 import type { LocalImage, TaskSpec } from '../../domain/model/spec.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { registryHostOf, shortImageName } from '../../domain/spec/image.ts';
 import { isJobTemplate } from '../../domain/spec/job-template.ts';
 import type { View } from '../../domain/store/view.ts';
@@ -155,7 +156,7 @@ export async function checkImages(
     const { outcome, isDeleted } = lookup;
     if (holders === 'some')
       return [`image ${Image} cannot be pulled, so its tasks start only on the nodes that have it`];
-    const logIn = `. Run "natswarm registry login ${registryHostOf(Image)}", or add --ignore-images`;
+    const logIn = `. Run "natswarm registry login ${shellWord(registryHostOf(Image))}", or add --ignore-images`;
     if (outcome === 'refused') return gone('refused by its registry', logIn);
     if (outcome === 'missing') {
       const advice = isDeleted ? '. If the nodes have it, add --ignore-images' : logIn;

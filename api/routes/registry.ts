@@ -1,5 +1,6 @@
 import { errorText } from '../../domain/errors.ts';
 import { loginFor } from '../../domain/images/credentials.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { registryHostOf } from '../../domain/spec/image.ts';
 import { hasStatus } from '../../engine/docker-errors.ts';
 import { inspectDistribution, verifyCredential } from '../../engine/registry.ts';
@@ -20,7 +21,7 @@ export async function loginWarnings({ swarm, engine }: Deps, image: string): Pro
     if (!isRefused) return [];
     const host = registryHostOf(image);
     return [
-      `image ${image} may fail to pull: ${host} refused the swarm's login. Run "natswarm registry login ${host}"`,
+      `image ${image} may fail to pull: ${host} refused the swarm's login. Run "natswarm registry login ${shellWord(host)}"`,
     ];
   }
 }

@@ -4,6 +4,7 @@ import { duration } from '../../dashboard/model/words.ts';
 import { durationIn } from '../../domain/duration.ts';
 import type { TargetType } from '../../domain/model/alerting.ts';
 import { printableLine } from '../../domain/printable.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { columns, section } from '../../lib/columns.ts';
 
 export interface AlertOptions {
@@ -23,7 +24,7 @@ function warn(warnings: readonly string[] = []): void {
 export async function add(id: string, { host, secret, type }: AlertOptions): Promise<string> {
   const { Type, Warnings } = await operationsAt(host)('alert.add', { id, secret, type });
   warn(Warnings);
-  return `Added the ${Type} target ${id}. Try it with "natswarm alert test ${id}".`;
+  return `Added the ${Type} target ${id}. Try it with "natswarm alert test ${shellWord(id)}".`;
 }
 
 export async function remove(id: string, { host }: AlertOptions): Promise<string> {

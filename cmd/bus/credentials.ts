@@ -3,6 +3,7 @@ import { lstatSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { getJson, operationsAt } from '../../client/client.ts';
 import { rootRightsIn } from '../../domain/clients/rights.ts';
+import { shellWord } from '../../domain/shell.ts';
 import {
   createRequest,
   generateKeys,
@@ -47,7 +48,7 @@ export async function create(
     process.stderr.write(
       `Warning: with ${root.join(', ')}, ${name} can run its own programs, write to the nodes' files or promote nodes. Treat it as root on every node. For less, allow single operations such as service.scale:NAME.\n`,
     );
-  return `${name} created. Its credentials are in ${dir}. To try them: natswarm events ${dir}`;
+  return `${name} created. Its credentials are in ${dir}. To try them: natswarm events ${shellWord(dir)}`;
 }
 
 /** Whether the directory holds the credentials of a client that was removed from this swarm. */

@@ -2,6 +2,7 @@ import { setTimeout } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { nearest } from '../../domain/nearest.ts';
 import type { JsonSchema } from '../../domain/model/json-schema.ts';
+import { shellWord } from '../../domain/shell.ts';
 import type { Swarm } from '../../sdk/mod.ts';
 import { columns } from '../../lib/columns.ts';
 import { reporting } from '../reporting.ts';
@@ -38,7 +39,9 @@ const silenceMs = 30_000;
 /** Rejects if no manager answers; open connections end with the program. */
 export async function withSwarm<T>(dir: string, act: (swarm: Swarm) => Promise<T>): Promise<T> {
   const late = setTimeout(silenceMs).then(() => {
-    throw new Error(`no manager is responding; run "natswarm client check ${dir}" to diagnose`);
+    throw new Error(
+      `no manager is responding; run "natswarm client check ${shellWord(dir)}" to diagnose`,
+    );
   });
   const swarm = await Promise.race([reach(dir), late]);
   try {
@@ -120,7 +123,7 @@ async function watch(swarm: Swarm, name: string): Promise<string> {
     if (isSettled(view) && !(isUpdated && update === 'rollback_completed')) return line;
     if (isSettled(view)) throw new Error(`${line}: the update failed and was rolled back`);
     if (isStopped(view) || reason === 'failed' || reason === 'stopped')
-      throw new Error(`${line}; run "docker service ps ${name}" for details`);
+      throw new Error(`${line}; run "docker service ps ${shellWord(name)}" for details`);
     if (line !== shown) process.stdout.write(`${line}\n`);
     shown = line;
   }

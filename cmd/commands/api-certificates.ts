@@ -1,6 +1,7 @@
 import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { ownFolder, replaceFlag, requireFree, writeOwnFile } from '../../client/new-file.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { reporting } from '../reporting.ts';
 
 const validityMs = 5 * 365 * 24 * 3_600_000;
@@ -52,9 +53,10 @@ async function makeCertificates(
   write('server', addresses);
   write('client', []);
   const file = (name: string): string => join(dir, 'client', name);
+  const endpoint = `host=tcp://${addresses[0]}:2376,ca=${file('ca.pem')},cert=${file('cert.pem')},key=${file('key.pem')}`;
   return `On each node that is to serve the API (each needs a copy of ${join(dir, 'server')}):
-  natswarm daemon --host unix:///run/natswarm.sock --host tcp://0.0.0.0:2376 --tls-dir ${join(dir, 'server')}
+  natswarm daemon --host unix:///run/natswarm.sock --host tcp://0.0.0.0:2376 --tls-dir ${shellWord(join(dir, 'server'))}
 On the client:
-  docker context create natswarm --docker host=tcp://${addresses[0]}:2376,ca=${file('ca.pem')},cert=${file('cert.pem')},key=${file('key.pem')}
+  docker context create natswarm --docker ${shellWord(endpoint)}
 ${file('key.pem')} gives root access to these nodes: keep it private.`;
 }

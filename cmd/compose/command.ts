@@ -1,6 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { repeatable } from '../../daemon/option-values.ts';
 import { hostFlag } from '../../client/host.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { reporting } from '../reporting.ts';
 import { limitIn } from '../time-flag.ts';
 import { pruneOption, resolveImageOption } from './options.ts';
@@ -11,7 +12,7 @@ const waitMs = 600_000;
 function stackIn(text: string): string {
   if (!/\.ya?ml$/i.test(text)) return text;
   throw new InvalidArgumentError(
-    `expected a stack name; to specify a Compose file, use --file ${text}`,
+    `expected a stack name; to specify a Compose file, use --file ${shellWord(text)}`,
   );
 }
 

@@ -1,6 +1,7 @@
 /** Finds the chains of the host's firewalls that drop the swarm's packets by default, and names the rules that they lack. */
 import type { Finding } from '../../domain/model/finding.ts';
 import { sealedPort } from '../../domain/network/swarm-ports.ts';
+import { shellQuoted, shellWords } from '../../domain/shell.ts';
 import { type Gate, HostFirewall } from '../../netplane/firewall/host-firewall.ts';
 import { clientsRule } from '../../netplane/firewall/host-rules.ts';
 import { DeviceNames } from '../../netplane/links/names.ts';
@@ -106,6 +107,6 @@ function clientsFinding(gate: Gate, hasPorts: boolean): Finding {
     of: 'published ports',
     verdict: hasPorts && !gate.others.some(mayAdmitClients) ? 'bad' : 'warning',
     said: hasPorts ? said : `${said}; this node publishes none yet`,
-    todo: `to admit all clients, run: nft insert rule ${gate.chain} '${clientsRule(names)}'. To admit only some, put "ip saddr ADDRESS" at the start of that rule. Save it in the firewall's configuration too. See docs/network.md#firewall-rules`,
+    todo: `to admit all clients, run: nft insert rule ${shellWords(gate.chain.split(' '))} ${shellQuoted(clientsRule(names))}. To admit only some, put "ip saddr ADDRESS" at the start of that rule. Save it in the firewall's configuration too. See docs/network.md#firewall-rules`,
   };
 }

@@ -6,6 +6,7 @@ import { NodeFiles } from '../../daemon/node/node-files.ts';
 import { tlsOf } from '../../daemon/wiring.ts';
 import { Fault } from '../../domain/errors.ts';
 import type { Finding } from '../../domain/model/finding.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 
 const timeoutMs = 3_000;
@@ -48,6 +49,6 @@ export async function removalFinding(
     verdict: 'bad',
     said: 'this node was removed from the swarm',
     // The node's own docker CLI may connect to the engine, which is in no swarm.
-    todo: `run "DOCKER_HOST=${hostFrom(host ?? defaultHost).url} docker swarm leave --force" on this node, which stops its tasks and keeps its volumes; it can then join again`,
+    todo: `run "DOCKER_HOST=${shellWord(hostFrom(host ?? defaultHost).url)} docker swarm leave --force" on this node, which stops its tasks and keeps its volumes; it can then join again`,
   };
 }

@@ -4,6 +4,7 @@ import { userMessage } from '../../client/user-message.ts';
 import type { StackApi } from '../../compose/stack-api.ts';
 import type { ApiNode, ApiService, ApiTask } from '../../domain/model/docker-api.ts';
 import { printableLine } from '../../domain/printable.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { impactLines } from '../../domain/stacks/impact.ts';
 import { listed } from '../../domain/words.ts';
 import { historyIn, type ReleaseView, type StackHistory } from '../../sdk/release.ts';
@@ -104,7 +105,7 @@ function remedyFor(
   history: Pick<StackHistory, 'Releases'> | undefined,
 ): string {
   if (history === undefined)
-    return `Run "natswarm release ls ${stack}" to find a release to return to.`;
+    return `Run "natswarm release ls ${shellWord(stack)}" to find a release to return to.`;
   const good = history.Releases.filter(
     (one) => one.Number < failed.Number && one.Number !== failed.Restores && isGood(one),
   );
@@ -113,6 +114,6 @@ function remedyFor(
     return 'There is no good release to return to. Fix the cause, and run "natswarm deploy" again.';
   // without a number, the command could repeat a failed rollback, or skip a partly restored release
   if (failed.Undone || failed.Restores !== undefined)
-    return `To return to release ${target.Number}, run "natswarm release rollback ${stack} ${target.Number}".`;
-  return `To return to the last good release, run "natswarm release rollback ${stack}".`;
+    return `To return to release ${target.Number}, run "natswarm release rollback ${shellWord(stack)} ${target.Number}".`;
+  return `To return to the last good release, run "natswarm release rollback ${shellWord(stack)}".`;
 }

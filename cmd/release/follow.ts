@@ -8,6 +8,7 @@ import { withoutWrapping } from '../../compose/stack-deploy.ts';
 import { hasReason } from '../../domain/fault-reasons.ts';
 import { limits } from '../../domain/limits.ts';
 import { printableLine } from '../../domain/printable.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { followRelease, type ReleaseCall, type ReleaseView } from '../../sdk/release.ts';
 import { aftermathOf } from './aftermath.ts';
@@ -37,7 +38,7 @@ export function patiently({ call, stack }: StackApi, limitMs: number): ReleaseCa
       onRetry: (error) => {
         if (isTunnelLost(error))
           throw new Error(
-            `the SSH connection was lost. A release that has begun continues; "natswarm release ls ${stack}" shows its outcome`,
+            `the SSH connection was lost. A release that has begun continues; "natswarm release ls ${shellWord(stack)}" shows its outcome`,
           );
         const [text = ''] = userMessage(error).split('\n');
         narrator.show([['the swarm', { state: 'waiting', text }]]);
@@ -55,7 +56,7 @@ export const progressOf = ({ Progress }: ReleaseView): readonly Named[] =>
   Progress.map(({ Name, State: state, Text: text }) => [Name, { state, text }]);
 
 export const outcomeText = (stack: string, { Number: number, Outcome }: ReleaseView): string =>
-  `release ${number} was ${Outcome}; see "natswarm release ls ${stack}"`;
+  `release ${number} was ${Outcome}; see "natswarm release ls ${shellWord(stack)}"`;
 
 /** Shows the progress of a release. Rejects unless it succeeds. */
 export async function untilEnded(api: StackApi, call: ReleaseCall, id: string): Promise<void> {

@@ -4,6 +4,7 @@ import { StackApi } from '../../compose/stack-api.ts';
 import { duration, releaseNote } from '../../dashboard/model/words.ts';
 import type { RequestOf, ResponseOf } from '../../domain/operations/mod.ts';
 import { printableLine } from '../../domain/printable.ts';
+import { shellWord } from '../../domain/shell.ts';
 import type { StackHistory } from '../../sdk/release.ts';
 import { columns, section } from '../../lib/columns.ts';
 import { Interruption } from '../../client/interruption.ts';
@@ -46,7 +47,7 @@ function historyLines(
     ...columns([['STACK', 'RELEASE', 'CREATED', 'AUTHOR', 'COMMIT', 'OUTCOME', 'NOTE'], ...rows]),
     ...section(`Release ${Releases[0]?.Number} is waiting for:`, waits),
     ...section(
-      `Drift from release ${Current}; see "natswarm release diff ${ID}":`,
+      `Drift from release ${Current}; see "natswarm release diff ${shellWord(ID)}":`,
       Drift.map(({ Mark, Text }) => `${Mark} ${Text}`),
     ),
   ];
@@ -101,7 +102,7 @@ export async function rollback(
   const asks = !dryRun && !force && process.stdin.isTTY;
   if (dryRun || (asks && !(await isConfirmed('Volumes keep their present data.', 'roll back'))))
     return 'Nothing was changed.';
-  const look = `Run "natswarm release ls ${stack}" to check progress.`;
+  const look = `Run "natswarm release ls ${shellWord(stack)}" to check progress.`;
   const interruption = new Interruption(`Interrupted. ${look}`);
   const call = patiently(api, timeout);
   const request = {

@@ -2,6 +2,7 @@ import type { Client } from '../../client/client.ts';
 import { progress } from '../../client/progress.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { LocalVolume, LocalVolumeCopy } from '../../domain/operations/local-volume.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { volumeWord } from '../../domain/volumes/directories.ts';
 import { connected } from '../../domain/volumes/mounts.ts';
 import { sizeText } from '../../domain/volumes/overwrite.ts';
@@ -35,7 +36,7 @@ export async function restoreNode(
       await showSnapshot(client, ID, options);
     }
     throw new Error(
-      `node ${from} is up. Keep its data with "natswarm volume move --from ${from}", or replace it with --overwrite`,
+      `node ${from} is up. Keep its data with "natswarm volume move --from ${shellWord(from)}", or replace it with --overwrite`,
     );
   }
   const failures: string[] = [];
@@ -122,8 +123,8 @@ async function snapshotsOf(
   if (snapshots.length > 0) return snapshots;
   throw new Error(
     listed.length > 0
-      ? `its backup is a dump. Get it with "natswarm volume restore NEW --source ${ID} --to NODE", and load it after "natswarm volume release ${volumeWord(ID)}"`
-      : `it has no backup. Start empty with "natswarm volume release ${volumeWord(ID)}"`,
+      ? `its backup is a dump. Get it with "natswarm volume restore NEW --source ${shellWord(ID)} --to NODE", and load it after "natswarm volume release ${shellWord(volumeWord(ID))}"`
+      : `it has no backup. Start empty with "natswarm volume release ${shellWord(volumeWord(ID))}"`,
   );
 }
 

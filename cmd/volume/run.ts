@@ -5,6 +5,7 @@ import { duration } from '../../dashboard/model/words.ts';
 import { errorText } from '../../domain/errors.ts';
 import { isLeaderless } from '../../domain/fault-reasons.ts';
 import type { LocalVolume } from '../../domain/operations/local-volume.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { volumeMeant, volumeWord } from '../../domain/volumes/directories.ts';
 import { columns } from '../../lib/columns.ts';
 import { isConfirmed } from '../../client/confirm.ts';
@@ -101,7 +102,7 @@ const hostsOf = ({ Copies }: LocalVolume): string =>
 
 function outcome(verb: string, volume: LocalVolume): string {
   const hasKept = volume.Copies.some(({ State }) => State === 'replaced');
-  const kept = `\nThe replaced files are kept until you run "natswarm volume prune ${volumeWord(volume.ID)}".`;
+  const kept = `\nThe replaced files are kept until you run "natswarm volume prune ${shellWord(volumeWord(volume.ID))}".`;
   return `${verb} ${volumeWord(volume.ID)} on ${hostsOf(volume)}.${hasKept ? kept : ''}`;
 }
 

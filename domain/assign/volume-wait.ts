@@ -1,4 +1,5 @@
 import type { ClusterVolume, VolumePublication } from '../model/volume.ts';
+import { shellWord } from '../shell.ts';
 import type { View } from '../store/view.ts';
 
 /**
@@ -26,7 +27,7 @@ function publicationWait(
   const name = node?.description?.hostname ?? nodeId;
   const isMounted = state === 'published' || state === 'pending-node-unpublish';
   if (isMounted && node?.status.state === 'down')
-    return `stays on node ${name}, which is down, until that node is back; if it is permanently lost: docker node rm ${name}`;
+    return `stays on node ${name}, which is down, until that node is back; if it is permanently lost: docker node rm ${shellWord(name)}`;
   switch (state) {
     case 'published':
       return undefined;

@@ -1,5 +1,6 @@
 import type { BackupTerms } from '../model/backup-terms.ts';
 import { textDigest } from '../network/table-digest.ts';
+import { shellWord } from '../shell.ts';
 import { sizeText } from '../volumes/overwrite.ts';
 import { utcTime } from '../words.ts';
 
@@ -148,7 +149,7 @@ export function nextHistory(
   if (isExpected && terms.mayInherit) return continuing(newest.history);
   if (isExpected && terms.mayBranch) return continuing(dataId);
   throw new Error(
-    `the repository has backups of other data than volume ${volume} holds now, the latest from ${utcTime(newest.at)} (${sizeText(newest.bytes)}). Get that data back with "natswarm volume restore ${volume} --overwrite", or keep both the volume and those backups, and begin others with "natswarm volume backup ${volume} --new-history"`,
+    `the repository has backups of other data than volume ${volume} holds now, the latest from ${utcTime(newest.at)} (${sizeText(newest.bytes)}). Get that data back with "natswarm volume restore ${shellWord(volume)} --overwrite", or keep both the volume and those backups, and begin others with "natswarm volume backup ${shellWord(volume)} --new-history"`,
   );
 }
 
@@ -218,7 +219,7 @@ export function chooseSnapshot(
   dataId?: string,
 ): Snapshot {
   const matches = snapshots.filter((one) => one.id.startsWith(id));
-  const see = `see "natswarm volume snapshots ${volume}"`;
+  const see = `see "natswarm volume snapshots ${shellWord(volume)}"`;
   if (id !== '' && matches.length > 1)
     throw new Error(`several snapshots begin with ${id}: ${see}`);
   const chosen = matches.findLast(({ history }) => history === dataId) ?? matches.at(-1);

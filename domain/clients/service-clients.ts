@@ -6,6 +6,7 @@ import type { ServiceSpec } from '../model/spec.ts';
 import { templateFrom } from '../model/template.ts';
 import { specDifference } from '../orchestrate/dirty.ts';
 import { sameData } from '../same-data.ts';
+import { shellWord } from '../shell.ts';
 import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
 import { recordErrorOf } from '../model/record-error.ts';
 import { clientLabel, hasClientLabel, permissionsIn } from '../spec/client-label.ts';
@@ -26,7 +27,7 @@ export function checkClientLabel(view: View, { Name, Labels, TaskTemplate }: Ser
   if (same !== undefined)
     throw new Fault(
       'AlreadyExists',
-      `label ${clientLabel}: a bus client named ${same.spec.Name} already exists; rename the service, or run "natswarm client rm ${same.spec.Name}"`,
+      `label ${clientLabel}: a bus client named ${same.spec.Name} already exists; rename the service, or run "natswarm client rm ${shellWord(same.spec.Name)}"`,
     );
 }
 

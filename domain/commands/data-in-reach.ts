@@ -1,6 +1,7 @@
 import { daemonFault } from '../errors.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { templateFrom } from '../model/template.ts';
+import { shellWord } from '../shell.ts';
 import { homesOf } from '../store/homes.ts';
 import { hostOfNode, isNodeUp } from '../store/lookups.ts';
 import { Store } from '../store/store.ts';
@@ -49,7 +50,7 @@ export function requireDataInReach(view: View, service: Service): void {
 
 /** Returns the data that ties the slot to this node, and how to move it. */
 function tieOf(view: View, slot: Claimant, nodeId: string): readonly [string, string] | undefined {
-  const scaleDown = `run "docker service scale ${slot.serviceName}=0"`;
+  const scaleDown = `run "docker service scale ${shellWord(slot.serviceName)}=0"`;
   for (const { name, user, isPinned } of localClaimsOf(view, slot)) {
     const copy = homesOf(view.get('home', name)).find(({ users }) => users.includes(user));
     if (!isPinned || copy?.nodeId !== nodeId) continue;

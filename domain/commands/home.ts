@@ -2,6 +2,7 @@ import { isDown } from '../model/node-state.ts';
 import { type Task, taskName } from '../model/objects.ts';
 import type { VolumeCopy, VolumeTransfer } from '../model/volume-home.ts';
 import { volumeOperations } from '../operations/volume.ts';
+import { shellWord } from '../shell.ts';
 import { quote } from '../spec/go-text.ts';
 import { type Home, homesOf } from '../store/homes.ts';
 import { hostOfNode } from '../store/lookups.ts';
@@ -73,7 +74,7 @@ function adoptionWarnings(
     .filter((one) => one.nodeId === nodeId && one.state === 'staged')
     .map(
       (one) =>
-        `node ${hostOfCopy(view, one)} also has newer, possibly inconsistent data from an interrupted move. To use that, add --copy ${volumeOfCopy(home, one)}`,
+        `node ${hostOfCopy(view, one)} also has newer, possibly inconsistent data from an interrupted move. To use that, add --copy ${shellWord(volumeOfCopy(home, one))}`,
     );
 }
 

@@ -6,6 +6,7 @@ import { countsForQuorum, isVoter } from '../members/form.ts';
 import { isOutdated } from '../model/node-state.ts';
 import type { Node, Task } from '../model/objects.ts';
 import type { NodeSpec } from '../model/spec.ts';
+import { shellWord } from '../shell.ts';
 import { checkLabelNames } from '../spec/known-labels.ts';
 import { nodeSpecFrom } from '../spec/node.ts';
 import type { Change } from '../store/changes.ts';
@@ -47,7 +48,7 @@ function checkPromotion(view: View, node: Node): void {
   if (!isHeard || description === undefined || supported >= needed) return;
   throw new Fault(
     'FailedPrecondition',
-    `node ${description.hostname} is too old to be a manager: the swarm is at feature level ${needed}, and its natswarm supports at most level ${supported}. Run "natswarm node upgrade ${id}" first`,
+    `node ${description.hostname} is too old to be a manager: the swarm is at feature level ${needed}, and its natswarm supports at most level ${supported}. Run "natswarm node upgrade ${shellWord(id)}" first`,
   );
 }
 

@@ -5,6 +5,7 @@ import type { Release } from '../model/release.ts';
 import { releaseOperations } from '../operations/release.ts';
 import { unmatchedText } from '../orchestrate/global.ts';
 import { keptTaskWarning } from '../orchestrate/hold.ts';
+import { shellWord } from '../shell.ts';
 import { compact } from '../spec/compact.ts';
 import { invalid } from '../spec/faults.ts';
 import { stackLabel, stackOf } from '../spec/stack-label.ts';
@@ -252,7 +253,7 @@ export function rollbackOf(
   if (target === undefined)
     throw daemonFault(
       'FailedPrecondition',
-      `stack ${stack} has no earlier good release; see "natswarm release ls ${stack}"`,
+      `stack ${stack} has no earlier good release; see "natswarm release ls ${shellWord(stack)}"`,
     );
   if (target.isUnapplied)
     throw daemonFault(

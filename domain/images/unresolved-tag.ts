@@ -10,6 +10,7 @@
  */
 import type { LocalImage, ServiceSpec } from '../model/spec.ts';
 import { plainFields } from '../same-data.ts';
+import { shellWord } from '../shell.ts';
 import { registryHostOf, shortImageName } from '../spec/image.ts';
 import type { View } from '../store/view.ts';
 import { loginFor } from './credentials.ts';
@@ -113,7 +114,7 @@ export function resolutionOf(
   const hasDigest = isDigestOf(tag, present.Image);
   const kept = hasDigest ? withImage(spec, present) : spec;
   const failure = (reason: string): Resolution => {
-    const advice = `Run "natswarm registry login ${registryHostOf(tag)}"`;
+    const advice = `Run "natswarm registry login ${shellWord(registryHostOf(tag))}"`;
     // The docker CLI still looks up an image whose name is new in the file.
     const alternative = isSameInFile(spec, before)
       ? ', or add "--resolve-image changed" to keep all current digests, even of tags that were pushed again'

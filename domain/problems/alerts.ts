@@ -1,6 +1,7 @@
 import { recipientError } from '../alert-targets/recipients.ts';
 import { targetWarnings } from '../alert-targets/target.ts';
 import { alertingOf, type AlertTarget } from '../model/alerting.ts';
+import { shellWord } from '../shell.ts';
 import type { View } from '../store/view.ts';
 import type { Found } from './problem.ts';
 
@@ -8,7 +9,7 @@ function problemsOf(view: View, target: AlertTarget): readonly Found[] {
   const { failure } = target;
   const name = `Alert target ${target.name}`;
   const remedy = (cause: string): string =>
-    `Cause: ${cause}. Fix that, and run natswarm alert test ${target.name}.`;
+    `Cause: ${cause}. Fix that, and run natswarm alert test ${shellWord(target.name)}.`;
   const found = targetWarnings(view, target).map(
     (warning): Found => ({
       kind: 'alert-warning',

@@ -1,5 +1,6 @@
 import { ownerOf } from '../assign/client-identity.ts';
 import type { Lease } from '../kinds/lease.ts';
+import { shellWord } from '../shell.ts';
 import type { View } from '../store/view.ts';
 import { counted } from '../words.ts';
 import type { Found } from './problem.ts';
@@ -7,12 +8,12 @@ import type { Found } from './problem.ts';
 /** The handler's error is left out, because alerts contain no output of programs. */
 function causeOf({ holder, consumer, name }: Lease, client: string): string {
   if (holder === undefined)
-    return `No copy of its program is running. Start one, or remove the consumer with natswarm client rm-consumer ${client} ${name}.`;
+    return `No copy of its program is running. Start one, or remove the consumer with natswarm client rm-consumer ${shellWord(client)} ${shellWord(name)}.`;
   const { failure } = consumer ?? {};
   const cause = failure
     ? `Its handler has failed ${counted(failure.attempts, 'time')} on event ${failure.event}`
     : 'Its handler has not finished';
-  return `${cause}. For details, run natswarm client inspect ${client}.`;
+  return `${cause}. For details, run natswarm client inspect ${shellWord(client)}.`;
 }
 
 export const consumerProblems = (view: View): readonly Found[] =>

@@ -4,6 +4,7 @@ import type { Service, Task } from '../model/objects.ts';
 import { isAssigned, isOnItsWay } from '../model/task-phase.ts';
 import { missingBuildOf } from '../orchestrate/job-builds.ts';
 import { placeholderTask } from '../orchestrate/new-task.ts';
+import { shellWord } from '../shell.ts';
 import { jobLabels } from '../spec/job-labels.ts';
 import { dispatchLabels, jobTemplateLabels } from '../spec/job-template.ts';
 import { hostOfNode } from '../store/lookups.ts';
@@ -34,7 +35,7 @@ export function templateProblems(
     stuckJobs(view, stuck, places) ??
     failedStart(view, template, tasks, places) ??
     fullQueue(unfinished.length, [...view.where('service', 'template', name)].length);
-  const next = `docker service ls --filter label=${dispatchLabels.template}=${name}`;
+  const next = `docker service ls --filter label=${dispatchLabels.template}=${shellWord(name)}`;
   return finding ? [{ kind: 'jobs-blocked', name, ids: [template.id], next, ...finding }] : [];
 }
 
@@ -72,7 +73,7 @@ function stuckJobs(view: View, stuck: readonly Task[], places: PlaceSearch): Fin
     what: cannotStart,
     since: meta.updatedAt,
     why: `Its job ${job} ${waitText(view, first, places)}. To give up on a job, cancel it, or remove it with docker service rm.`,
-    next: `docker service ps --no-trunc ${job}`,
+    next: `docker service ps --no-trunc ${shellWord(job)}`,
     missing: stuck.length,
   };
 }

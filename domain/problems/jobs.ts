@@ -3,6 +3,7 @@ import { type Service, taskName } from '../model/objects.ts';
 import { exitsIn, hasAttempts, presentSlots } from '../replicas/exits.ts';
 import { failuresMin } from '../replicas/health.ts';
 import { completionOf, isIdle, type Slot } from '../replicas/slot.ts';
+import { shellWord } from '../shell.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
 import type { View } from '../store/view.ts';
 import { exitCount, failureText, lastExitText, lastFailure } from '../orchestrate/failure.ts';
@@ -25,7 +26,7 @@ export function retriedJobProblems(view: View, job: Service, now: number): reado
   const [first] = failing;
   if (first === undefined) return [];
   const { Name: name } = job.spec;
-  const why = `${lastExitText(first)}. This run has failed ${counted(exitCount(first), 'time')}, and is still being retried. Read docker service logs ${name}.`;
+  const why = `${lastExitText(first)}. This run has failed ${counted(exitCount(first), 'time')}, and is still being retried. Read docker service logs ${shellWord(name)}.`;
   const since = sinceIn(first);
   const missing = failing.length;
   return [{ kind: 'job-failed', name, what: 'keeps failing', since, why, ids: [job.id], missing }];
@@ -48,7 +49,7 @@ export function jobProblems(view: View, service: Service, now: number): readonly
       kind: 'job-failed',
       what: `has ${counted(failed.length, 'failed task')}`,
       since: last.meta.updatedAt,
-      why: `${failure ? failureText(last) : `${taskName(last)} ${last.isCancelled ? 'was cancelled' : stopped}`}. Run it again with docker service update --force ${service.spec.Name}.`,
+      why: `${failure ? failureText(last) : `${taskName(last)} ${last.isCancelled ? 'was cancelled' : stopped}`}. Run it again with docker service update --force ${shellWord(service.spec.Name)}.`,
       missing: failed.length,
     });
   const dueAt = scheduleOf(service.spec) && service.nextRunAt;

@@ -2,6 +2,7 @@ import { errorText } from '../errors.ts';
 import { compareText } from '../ids.ts';
 import { isJob } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
+import { shellWord } from '../shell.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { isJobTemplate } from '../spec/job-template.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
@@ -85,9 +86,11 @@ export function completed(view: View | undefined, found: Found): Problem {
 }
 
 function lookAt(view: View | undefined, id: string): string {
-  if (view?.node(id)) return `docker node inspect --pretty ${hostOfNode(view, id)}`;
+  if (view?.node(id)) return `docker node inspect --pretty ${shellWord(hostOfNode(view, id))}`;
   const service = view?.service(id);
-  return service ? `docker service ps --no-trunc ${service.spec.Name}` : 'natswarm doctor';
+  return service
+    ? `docker service ps --no-trunc ${shellWord(service.spec.Name)}`
+    : 'natswarm doctor';
 }
 
 function ofServices(view: View, now: number): readonly Found[] {

@@ -2,6 +2,7 @@ import { isRecoveryOn, type Recovery, recoveryOf } from '../model/recovery.ts';
 import type { VolumeHome } from '../model/volume-home.ts';
 import { accessOf, repositoryProblem, storageDigest } from '../recovery/repository.ts';
 import { outputMark } from '../recovery/verify-plan.ts';
+import { shellWord } from '../shell.ts';
 import { homesOf } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 import { backupJobOf } from '../backups/backup.ts';
@@ -30,7 +31,7 @@ export function recoveryProblems(view: View, now: number): readonly Found[] {
   const problems = [...view.list('home')].flatMap(({ id, verification }) => {
     const { at, error } = verification?.last ?? {};
     if (error === undefined || backupJobOf(view, id) === undefined) return [];
-    const why = `Cause: ${error.split(outputMark)[0]}. Test it again with natswarm volume verify ${volumeWord(id)}.`;
+    const why = `Cause: ${error.split(outputMark)[0]}. Test it again with natswarm volume verify ${shellWord(volumeWord(id))}.`;
     return failed(`The backup of volume ${volumeWord(id)}`, 'has failed its test', why, at);
   });
   const recovery = recoveryOf(view);

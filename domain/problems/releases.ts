@@ -1,5 +1,6 @@
 import type { Service } from '../model/objects.ts';
 import type { Release } from '../model/release.ts';
+import { shellWord } from '../shell.ts';
 import { stackOf } from '../spec/stack-label.ts';
 import { historyOf, isGood, releasesOf } from '../stacks/history.ts';
 import { gateOf } from '../stacks/standing.ts';
@@ -58,7 +59,7 @@ function problemOf(view: View, release: Release, now: number): readonly Found[] 
         !failed && {
           alertText: `${names} ${failure.what}: a task was waiting for a node with its volume. ${advice}`,
         }),
-      next: `natswarm release ls ${stack}`,
+      next: `natswarm release ls ${shellWord(stack)}`,
       causes: undone ? [] : services.flatMap((one) => [`update/${one.id}`, `service/${one.id}`]),
     },
   ];
@@ -73,7 +74,7 @@ function fixAdvice(view: View, release: Release): string {
   const isMix = content.services.length > (failure?.services.length ?? 0);
   const others = isMix ? `The other services of ${stack} keep release ${number}. ` : '';
   return historyOf(view, stack).some(isGood)
-    ? `${others}Deploy a fix, or return to the last good release with natswarm release rollback ${stack}.`
+    ? `${others}Deploy a fix, or return to the last good release with natswarm release rollback ${shellWord(stack)}.`
     : 'Deploy a fix.';
 }
 

@@ -3,6 +3,7 @@ import { healthIn, loopIn } from '../replicas/exits.ts';
 import { unmatchedText } from '../orchestrate/global.ts';
 import { newestOf, type Slot } from '../replicas/slot.ts';
 import { isPaused, isRollback } from '../orchestrate/update-state.ts';
+import { shellWord } from '../shell.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
 import { exitedServices } from '../stacks/progress.ts';
 import { apiService, apiTask } from '../stacks/stored-status.ts';
@@ -86,8 +87,8 @@ function stoppedUpdate(
   // after a move or a rollback, `docker service rollback` would bring back a version that nobody has asked for
   const advice =
     moving || isRollback(service)
-      ? `Fix the cause, and run docker service update --force ${spec.Name}.`
-      : (ofStack ?? `Update again, or use docker service rollback ${spec.Name}.`);
+      ? `Fix the cause, and run docker service update --force ${shellWord(spec.Name)}.`
+      : (ofStack ?? `Update again, or use docker service rollback ${shellWord(spec.Name)}.`);
   return [{ ...found, what, why: `${cause}. ${advice}` }];
 }
 
@@ -104,7 +105,8 @@ function restartLoop(
   const { state } = loopIn(view, last, now).at(-1) ?? {};
   const noun = state === 'complete' ? 'exits' : 'failures';
   // a task that was rejected has no container
-  const logs = state === 'rejected' ? '' : ` Read docker service logs ${service.spec.Name}.`;
+  const logs =
+    state === 'rejected' ? '' : ` Read docker service logs ${shellWord(service.spec.Name)}.`;
   const isDown = slots.every((slot) => failing.includes(slot) || !isWorking(view, slot, now));
   return {
     ...about(service),

@@ -2,6 +2,7 @@ import { isDown, isOutdated } from '../model/node-state.ts';
 import type { Node, Service } from '../model/objects.ts';
 import { isWaiting } from '../model/task-phase.ts';
 import type { VolumeCopy, VolumeHome } from '../model/volume-home.ts';
+import { shellWord } from '../shell.ts';
 import { homesOf } from '../store/homes.ts';
 import { tasksOfRun } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
@@ -52,7 +53,7 @@ export const volumeProblems = (view: View): readonly Found[] =>
         ...about,
         kind: 'volume-left-behind',
         what: `has data left behind on ${host}`,
-        why: `${left.leftBy ?? 'Its service'} uses another copy. Return to this one with "natswarm volume adopt ${word} --node ${host}", or discard it with "natswarm volume prune ${word}". Compare both first: either step gives one of them up.`,
+        why: `${left.leftBy ?? 'Its service'} uses another copy. Return to this one with "natswarm volume adopt ${shellWord(word)} --node ${shellWord(host)}", or discard it with "natswarm volume prune ${shellWord(word)}". Compare both first: either step gives one of them up.`,
         alertText: `${left.leftBy ?? 'Its service'} uses another copy, and no longer sees this data. Compare both before you change anything.`,
       });
     }

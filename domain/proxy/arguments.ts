@@ -2,6 +2,7 @@
 import { durationWithin } from '../duration.ts';
 import { type FrontSettings, proxyId } from '../model/proxy.ts';
 import type { ServiceSpec } from '../model/spec.ts';
+import { shellWord } from '../shell.ts';
 import { compact } from '../spec/compact.ts';
 import { invalid } from '../spec/faults.ts';
 import { networksForm, networksIn } from '../spec/http-labels.ts';
@@ -97,7 +98,7 @@ export function outdatedIn({ TaskTemplate }: ServiceSpec): { Message: string; Re
   if (versionIn(Image) < versionIn(newest))
     found.push({
       Message: `runs ${Image.replace(/@.*/, '')}, which is older than this release’s ${newest}`,
-      Remedy: `Run "natswarm proxy enable --image ${newest}".`,
+      Remedy: `Run "natswarm proxy enable --image ${shellWord(newest)}".`,
     });
   const [missing] = missingIn(Args);
   if (missing !== undefined)

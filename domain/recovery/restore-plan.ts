@@ -1,6 +1,7 @@
 import type { Node } from '../model/objects.ts';
 import type { RestoreVolume } from '../model/swarm-restore.ts';
 import type { VolumeHome } from '../model/volume-home.ts';
+import { shellWord } from '../shell.ts';
 import { homesOf } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 import { isOrphanedVolume } from '../volumes/claims.ts';
@@ -33,7 +34,7 @@ function problemOf(home: VolumeHome, found: readonly FoundSnapshot[] | string): 
   if (typeof found === 'string') return `its repository cannot be read: ${found}`;
   if (homesOf(home).length > 1) return 'it was split over several nodes';
   if (found.length > 0)
-    return `its backup is a dump: get it with "natswarm volume restore NEW --source ${home.id} --to NODE"`;
+    return `its backup is a dump: get it with "natswarm volume restore NEW --source ${shellWord(home.id)} --to NODE"`;
   return home.isExcluded ? 'it was excluded from backups' : 'it has no backup';
 }
 

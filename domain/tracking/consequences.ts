@@ -1,6 +1,7 @@
 import type { Service } from '../model/objects.ts';
 import { isManagedJob, isRecoveryOn } from '../model/recovery.ts';
 import { canRefill } from '../replicas/quorum.ts';
+import { shellWord } from '../shell.ts';
 import { backupPlanOf, volumesSavedBy } from '../spec/backup-labels.ts';
 import type { Home } from '../store/homes.ts';
 import { hostOfNode, isNodeUp } from '../store/lookups.ts';
@@ -65,7 +66,7 @@ export const nodeWarnings = (
       if (copy === undefined) return [];
       const volume = strandedVolume(view, home, copy, condition);
       // by the time of a move, the home would be the new, empty volume
-      const remedy = `its tasks continue on another node without this data. To return to it, activate the node and run "natswarm volume adopt ${home.id} --node ${hostOfNode(view, nodeId)}"`;
+      const remedy = `its tasks continue on another node without this data. To return to it, activate the node and run "natswarm volume adopt ${shellWord(home.id)} --node ${shellWord(hostOfNode(view, nodeId))}"`;
       if (leaving?.has(home.id)) return [{ ...volume, remedy }];
       const job = backupJobOf(view, home.id);
       return job ? [volume, strandedJob(view, job, home, copy, condition)] : [volume];
@@ -92,7 +93,7 @@ export const serviceRemovalWarnings = (view: View, service: Service): Warned =>
       return (isRecoveryOn(view) ? [] : volumesSavedBy(TaskTemplate)).map((volume) => ({
         name: `volume ${volume}`,
         what: 'is no longer backed up',
-        remedy: `its snapshots are kept; run "natswarm volume backup ${volume}" with --secret and a method to resume`,
+        remedy: `its snapshots are kept; run "natswarm volume backup ${shellWord(volume)}" with --secret and a method to resume`,
       }));
     const homes = [...view.list('home')].filter((home) => recordedUsers(home).includes(Name));
     if (homes.length === 0) return [];
@@ -126,7 +127,7 @@ export function nodeLossNote(view: View, nodeId: string): string {
   const jobs = jobsOf(view, homes);
   const stopped = jobs.length > 0 ? `, and ${named('backup job', jobs)} could not run` : '';
   const [move, restore] = [
-    `"natswarm volume move --from ${host}"`,
+    `"natswarm volume move --from ${shellWord(host)}"`,
     '"natswarm volume restore VOLUME --to NODE"',
   ];
   const refill = refillNote(view, nodeId);
@@ -168,7 +169,7 @@ export function backupSecretNote(users: readonly Service[]): string {
   const volumes = users.flatMap(({ spec }) => volumesSavedBy(spec.TaskTemplate));
   const [job, other] = users.filter(({ spec }) => backupPlanOf(spec.TaskTemplate));
   if (job === undefined) return '';
-  return `The backups of ${named('volume', volumes)} cannot be restored without it, so keep a copy. Backup jobs outlive their stack: run "docker service rm ${other ? 'JOB' : job.spec.Name}" first.`;
+  return `The backups of ${named('volume', volumes)} cannot be restored without it, so keep a copy. Backup jobs outlive their stack: run "docker service rm ${shellWord(other ? 'JOB' : job.spec.Name)}" first.`;
 }
 
 /** Appends a note to a refusal that has no final period. */

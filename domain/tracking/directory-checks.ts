@@ -5,6 +5,7 @@ import type { Service } from '../model/objects.ts';
 import type { Mount } from '../model/spec.ts';
 import { directoryFates, type VolumeCopy } from '../model/volume-home.ts';
 import { DirtyCheck } from '../orchestrate/dirty.ts';
+import { shellWord } from '../shell.ts';
 import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
 import { directoriesLabel } from '../spec/volume-labels.ts';
 import { type Home, homesOf } from '../store/homes.ts';
@@ -120,7 +121,7 @@ function replacesTaskOn(view: View, service: Service, nodeId: string): boolean {
 }
 
 const wayBack = ({ id, lastBackupAt }: Home, flags = ''): string =>
-  `put the data back${lastBackupAt === undefined ? '' : `, or restore the backup of ${utcTime(lastBackupAt)} with "natswarm volume restore ${volumeWord(id)}${flags}"`}`;
+  `put the data back${lastBackupAt === undefined ? '' : `, or restore the backup of ${utcTime(lastBackupAt)} with "natswarm volume restore ${shellWord(volumeWord(id))}${flags}"`}`;
 
 /** The new directory has files, so this omits `--overwrite`: without it, the restore first shows both copies. */
 const replacedText = (view: View, home: Home, copy: VolumeCopy): string =>
@@ -128,7 +129,7 @@ const replacedText = (view: View, home: Home, copy: VolumeCopy): string =>
 
 function missingText(view: View, { spec }: Service, home: Home, copy: VolumeCopy): string {
   const path = volumeWord(home.id);
-  return `${path} is missing or empty on node ${hostOfCopy(view, copy)}, and a new task of ${spec.Name} cannot start without its data: ${wayBack(home, ' --overwrite')}. To start empty, run "natswarm volume release ${path}". If it never needs a backup, keep an empty directory there, and add "${path}=none" to the label ${directoriesLabel}`;
+  return `${path} is missing or empty on node ${hostOfCopy(view, copy)}, and a new task of ${spec.Name} cannot start without its data: ${wayBack(home, ' --overwrite')}. To start empty, run "natswarm volume release ${shellWord(path)}". If it never needs a backup, keep an empty directory there, and add "${path}=none" to the label ${directoriesLabel}`;
 }
 
 type Mounted = Partial<Pick<Mount, 'Source' | 'Target' | 'ReadOnly'>>;

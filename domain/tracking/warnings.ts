@@ -1,3 +1,4 @@
+import { shellWord } from '../shell.ts';
 import { isMemberSpec } from '../spec/quorum-label.ts';
 import { volumeLabels } from '../spec/volume-labels.ts';
 import type { Draft } from '../store/changes.ts';
@@ -64,6 +65,6 @@ function replacedWarnings(view: View, home: Home): readonly string[] {
   if (last === undefined) return [];
   const host = hostOfCopy(view, last);
   return [
-    `the replaced files of volume ${volumeWord(home.id)} are kept on ${host}. Return to them with "natswarm volume adopt ${volumeWord(home.id)} --node ${host} --copy ${last.volume}", or delete them with "natswarm volume prune ${volumeWord(home.id)}"`,
+    `the replaced files of volume ${volumeWord(home.id)} are kept on ${host}. Return to them with "natswarm volume adopt ${shellWord(volumeWord(home.id))} --node ${shellWord(host)} --copy ${shellWord(last.volume ?? home.id)}", or delete them with "natswarm volume prune ${shellWord(volumeWord(home.id))}"`,
   ];
 }

@@ -1,5 +1,6 @@
 import { isDown } from '../model/node-state.ts';
 import type { Observation, VolumeCopy, VolumeHome } from '../model/volume-home.ts';
+import { shellWord } from '../shell.ts';
 import type { Change } from '../store/changes.ts';
 import { type Home, homesOf, isSameCopy } from '../store/homes.ts';
 import { isNodeUp } from '../store/lookups.ts';
@@ -90,7 +91,7 @@ function objectionTo(
   const host = hostOfCopy(view, copy);
   return (
     empty &&
-    `volume ${home.id} is empty ${empty}, and this copy is not. Use it with "natswarm volume adopt ${home.id} --node ${host} --copy ${name}", or run "docker volume rm ${name}" on ${host}`
+    `volume ${home.id} is empty ${empty}, and this copy is not. Use it with "natswarm volume adopt ${shellWord(home.id)} --node ${shellWord(host)} --copy ${shellWord(name)}", or run "docker volume rm ${shellWord(name)}" on ${host}`
   );
 }
 

@@ -1,5 +1,6 @@
 import type { Node, Task } from '../model/objects.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
+import { shellWord } from '../shell.ts';
 import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
 import { needsOf } from '../spec/needs.ts';
 import { recordErrorOf } from '../model/record-error.ts';
@@ -90,7 +91,7 @@ function doubtAbout(
   found: readonly VolumeCopy[],
 ): Wait | undefined {
   const id = volumeWord(name);
-  const adopt = `"natswarm volume adopt ${id} --node NODE"`;
+  const adopt = `"natswarm volume adopt ${shellWord(id)} --node NODE"`;
   const replicas = view.service(task.serviceId)?.spec.Mode.Replicated?.Replicas ?? 1;
   if (found.length > Math.max(1, replicas / replicasPerNode(task)))
     return {
@@ -103,7 +104,7 @@ function doubtAbout(
   const choice =
     found.length > 0
       ? `choose a copy with ${adopt}`
-      : `start empty with "natswarm volume release ${id}"`;
+      : `start empty with "natswarm volume release ${shellWord(id)}"`;
   return {
     err: `volume ${id} may exist on node ${hostOfNode(view, silent)}, which does not respond: bring it back, or ${choice}`,
   };

@@ -1,6 +1,7 @@
 import type { HostPath } from '../model/host-path.ts';
 import { isOutdated } from '../model/node-state.ts';
 import { needsUpgrade } from '../model/reason.ts';
+import { shellWord } from '../shell.ts';
 import { directoriesLabel, volumeLabels } from '../spec/volume-labels.ts';
 import type { Draft } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
@@ -77,7 +78,7 @@ export const pinnedPathsOfService = (
 
 /** How a stopped replica follows its files to another node. */
 export const wayToMovePath = ({ path }: PinnedPath, host = 'NODE'): string =>
-  `copy the files, and run "natswarm volume adopt ${path} --node ${host}"`;
+  `copy the files, and run "natswarm volume adopt ${shellWord(path)} --node ${shellWord(host)}"`;
 
 /** The labels with which a replica may leave the path. */
 export const waysToUnpin = ({ source, serviceName }: PinnedPath): string =>

@@ -2,6 +2,7 @@ import type { Node, Service } from '../model/objects.ts';
 import { isManagedJob } from '../model/recovery.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
 import { canRefill } from '../replicas/quorum.ts';
+import { shellWord } from '../shell.ts';
 import { backupPlanOf, copiesFiles } from '../spec/backup-labels.ts';
 import type { Home } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
@@ -63,16 +64,18 @@ export function strandedVolume(
 ): Notice {
   const [id, host] = [volumeWord(home.id), hostOfCopy(view, copy)];
   const restore =
-    home.lastBackupAt === undefined ? '' : `, run "natswarm volume restore ${id} --to NODE"`;
+    home.lastBackupAt === undefined
+      ? ''
+      : `, run "natswarm volume restore ${shellWord(id)} --to NODE"`;
   const replace = canRefill(view, home.id)
     ? `, or ${refillAdvice(home.id)}`
-    : `${restore}, or give up the data with "natswarm volume release ${id}"`;
-  const move = `${wayToMove(home.id)}, or "docker node update --availability active ${host}"`;
+    : `${restore}, or give up the data with "natswarm volume release ${shellWord(id)}"`;
+  const move = `${wayToMove(home.id)}, or "docker node update --availability active ${shellWord(host)}"`;
   const remedies: Readonly<Record<NodeCondition, string>> = {
     drained: move,
     paused: move,
     down: `bring the node back${replace}`,
-    removed: `rejoin the node and run "natswarm volume adopt ${id} --node ${host}"${replace}`,
+    removed: `rejoin the node and run "natswarm volume adopt ${shellWord(id)} --node ${shellWord(host)}"${replace}`,
   };
   return {
     name: `volume ${id}`,
@@ -87,7 +90,7 @@ const jobNotice = (job: Service, what: string, alternative: string): Notice => (
   what,
   remedy: isManagedJob(job)
     ? alternative
-    : `${alternative}, or remove the job with "docker service rm ${job.spec.Name}"; its snapshots are kept`,
+    : `${alternative}, or remove the job with "docker service rm ${shellWord(job.spec.Name)}"; its snapshots are kept`,
 });
 
 export const strandedJob = (
@@ -107,7 +110,7 @@ export const jobWithoutVolume = (job: Service, volume: string): Notice =>
   jobNotice(
     job,
     `cannot run: volume ${volume} has no home`,
-    `run "natswarm volume restore ${volume} --to NODE"`,
+    `run "natswarm volume restore ${shellWord(volume)} --to NODE"`,
   );
 
 /** The names of the services that are recorded as a volume's users. */
@@ -144,8 +147,8 @@ export class Leftovers {
         name: `volume ${volumeWord(id)}`,
         what: `is kept on ${hosts} after the removal of ${listed(recordedUsers(home))} (${protectionOf(this.#view, home, first.nodeId)})`,
         remedy: anonymousOf
-          ? `delete it with "natswarm volume prune ${id}"`
-          : `deploy again to use it, or delete it${isDirectory(id) ? '' : ` with "docker volume rm ${id}"`} on ${hosts}`,
+          ? `delete it with "natswarm volume prune ${shellWord(id)}"`
+          : `deploy again to use it, or delete it${isDirectory(id) ? '' : ` with "docker volume rm ${shellWord(id)}"`} on ${hosts}`,
       },
     ];
   }

@@ -1,6 +1,7 @@
 import { needsUpgrade } from '../model/reason.ts';
 import { limits } from '../limits.ts';
 import { expectedUntil, isDown, isOutdated } from '../model/node-state.ts';
+import { shellWord } from '../shell.ts';
 import { isRebooting } from '../spec/reboot-labels.ts';
 import type { Node } from '../model/objects.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
@@ -38,14 +39,14 @@ export function homeProblem(view: View, id: string, copy: VolumeCopy, refusal?: 
   const replace = waysToReplace(
     view,
     id,
-    isSplit(view, id) ? ` --node ${hostOfCopy(view, copy)}` : '',
+    isSplit(view, id) ? ` --node ${shellWord(hostOfCopy(view, copy))}` : '',
   );
   const move = hasHomeEverywhere(view, id) ? '' : `, or ${wayToMoveCopy(view, id, copy)}`;
   if (node === undefined) {
     const hasRejoined = [...view.list('node')].some(
       (one) => one.description?.hostname === copy.hostname,
     );
-    const adopt = `if it has joined again with its data, run "natswarm volume adopt ${name} --node ${copy.hostname}". Otherwise `;
+    const adopt = `if it has joined again with its data, run "natswarm volume adopt ${shellWord(name)} --node ${shellWord(copy.hostname)}". Otherwise `;
     return `${where}, which was removed: ${hasRejoined ? adopt : ''}${replace}`;
   }
   if (copy.state === 'missing')
@@ -72,31 +73,28 @@ export function claimProblem(
     : problem;
 }
 
-export const wayToMove = (id: string, host = 'NODE'): string =>
+export const wayToMove = (id: string, host = 'NODE', flags = ''): string =>
   isDirectory(id)
-    ? `copy the directory to another node, and run "natswarm volume adopt ${volumeWord(id)} --node ${host}"`
-    : `run "natswarm volume move ${id} --to ${host}"`;
+    ? `copy the directory to another node, and run "natswarm volume adopt ${shellWord(volumeWord(id))} --node ${shellWord(host)}"`
+    : `run "natswarm volume move ${shellWord(id)} --to ${shellWord(host)}${flags}"`;
 
 /** Returns `wayToMove` for one home of a volume that may have several. */
 export const wayToMoveCopy = (view: View, id: string, copy: VolumeCopy): string =>
-  wayToMove(
-    id,
-    isSplit(view, id) && !isDirectory(id) ? `NODE --from ${hostOfCopy(view, copy)}` : 'NODE',
-  );
+  wayToMove(id, 'NODE', isSplit(view, id) ? ` --from ${shellWord(hostOfCopy(view, copy))}` : '');
 
 /** The advice for the lost volume of a member whose cluster has a majority. Older data can keep a member from ever rejoining. */
 export const refillAdvice = (id: string): string =>
-  `run "natswarm volume release ${volumeWord(id)}", so that the member starts empty and copies its data from the others`;
+  `run "natswarm volume release ${shellWord(volumeWord(id))}", so that the member starts empty and copies its data from the others`;
 
 /** @param nodeFlag selects the copy to release, if the volume has several homes */
 export function waysToReplace(view: View, id: string, nodeFlag = ''): string {
   const [home, name] = [view.get('home', id), volumeWord(id)];
   const copy = home?.copies.findLast((one) => isAdoptable(one) && isNodeUp(view, one.nodeId));
   const adopt = copy
-    ? `use an older copy with "natswarm volume adopt ${name} --node ${hostOfCopy(view, copy)}", `
+    ? `use an older copy with "natswarm volume adopt ${shellWord(name)} --node ${shellWord(hostOfCopy(view, copy))}", `
     : '';
   const fill = home?.isExcluded && home.lastBackupAt === undefined ? 'import' : 'restore';
   if (canRefill(view, id))
-    return `${refillAdvice(id)}. Only if it cannot, ${adopt}${adopt && 'or '}run "natswarm volume ${fill} ${name} --to NODE"`;
-  return `${adopt}run "natswarm volume ${fill} ${name} --to NODE", or start empty with "natswarm volume release ${name}${nodeFlag}"`;
+    return `${refillAdvice(id)}. Only if it cannot, ${adopt}${adopt && 'or '}run "natswarm volume ${fill} ${shellWord(name)} --to NODE"`;
+  return `${adopt}run "natswarm volume ${fill} ${shellWord(name)} --to NODE", or start empty with "natswarm volume release ${shellWord(name)}${nodeFlag}"`;
 }

@@ -1,5 +1,6 @@
 /* Texts for messages that advise `--overwrite`. Either copy may hold the real data, so they describe both, and how to keep each. */
 import type { DataSummary } from '../model/volume-home.ts';
+import { shellWord } from '../shell.ts';
 import { bytes, utcTime } from '../words.ts';
 import { volumeWord } from './directories.ts';
 
@@ -30,6 +31,6 @@ export function occupiedTargetText(
     : '';
   return (
     `the target already has data in volume ${word}${target.hostname ? ` on ${target.hostname}` : ''} (${summaryText(target)}).${incoming} ` +
-    `To keep and use the target's data, run "natswarm volume adopt ${word} --node ${target.hostname ?? 'NODE'}", which deletes nothing. To replace it, add --overwrite`
+    `To keep and use the target's data, run "natswarm volume adopt ${shellWord(word)} --node ${shellWord(target.hostname ?? 'NODE')}", which deletes nothing. To replace it, add --overwrite`
   );
 }

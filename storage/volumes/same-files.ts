@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { createReadStream, type Stats } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
+import { shellWord, shellWords } from '../../domain/shell.ts';
 import { holdsNoData, isWithin } from '../../domain/volumes/directories.ts';
 import type { EngineVolume } from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
@@ -29,8 +30,8 @@ export async function requireSameFiles(
           replaced.push(mount);
     if (!mountsOfStore(container, Name).some((one) => replaced.includes(one))) continue;
     // a restart loses the writes to all of them, and `docker cp` would mount the node's files again
-    const name = container.Names[0]?.slice(1);
-    const save = `docker exec ${name} tar -c ${replaced.map(({ Destination }) => Destination).join(' ')} >saved.tar`;
+    const name = container.Names[0]?.slice(1) ?? container.Id;
+    const save = `docker exec ${shellWord(name)} tar -c ${shellWords(replaced.map(({ Destination }) => Destination))} >saved.tar`;
     throw new Error(
       `container ${name} has other files than the node, because something has replaced ${replaced.map(({ Source }) => Source).join(' and ')} since it started. Save its files with "${save}", put them in place on the node, and restart it`,
     );

@@ -2,6 +2,7 @@ import { mkdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorText } from '../../domain/errors.ts';
 import type { BackupTerms } from '../../domain/model/backup-terms.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { type BackupPlan, copiesFiles } from '../../domain/spec/backup-labels.ts';
 import { isDirectory, volumeWord } from '../../domain/volumes/directories.ts';
 import { summaryText } from '../../domain/volumes/overwrite.ts';
@@ -85,7 +86,7 @@ export class VolumeBackup {
       if (!isUsed) throw error;
       const text = errorText(error);
       const advice = isAbsentRepository(error)
-        ? `. If it is gone for good, create it again with "natswarm volume backup ${volumeWord(name)} --new-history"`
+        ? `. If it is gone for good, create it again with "natswarm volume backup ${shellWord(volumeWord(name))} --new-history"`
         : '';
       throw new Error(`cannot open the repository with the earlier backups: ${text}${advice}`);
     });

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { readText } from '../../daemon/read-text.ts';
 import { errorText } from '../../domain/errors.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { parseJson } from '../../lib/parse-json.ts';
 import { ownFolder, requireFree, requireOwn, writeOwnFile } from '../../client/new-file.ts';
 import { writeSecrets } from './secret-files.ts';
@@ -33,7 +34,9 @@ export function readJson(file: string): unknown {
 export function readExport(dir: string): Moved {
   const file = join(dir, swarmFile);
   if (!existsSync(file))
-    throw new Error(`${dir} has no ${swarmFile}: natswarm migrate export ${dir} writes it`);
+    throw new Error(
+      `${dir} has no ${swarmFile}: natswarm migrate export ${shellWord(dir)} writes it`,
+    );
   requireOwn(file);
   const moved = readJson(file) as Partial<Moved> | null;
   if (moved?.Format !== 1 || !Array.isArray(moved.Services) || !Array.isArray(moved.Nodes))

@@ -1,4 +1,5 @@
 import { asNode, hostnameOf } from '../../domain/model/api-node.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { nodeMatches, parseConstraints } from '../../domain/spec/constraint.ts';
 import type { ApiMount, ApiNode, ApiService, Spec } from '../../domain/model/docker-api.ts';
 import { isSystemPath } from '../../domain/volumes/directories.ts';
@@ -112,7 +113,7 @@ export function requireKnownHome(service: ApiService, { tasks, nodes }: FoundSwa
   );
   if (Mode.Replicated !== undefined && mount !== undefined && fitting.length > 1 && !isPlaced)
     throw new Error(
-      `it has no task, so the node with its data (${mount.Source}) is unknown. Pin it first: docker service update --constraint-add node.hostname==NODE ${Name}`,
+      `it has no task, so the node with its data (${mount.Source}) is unknown. Pin it first: docker service update --constraint-add node.hostname==NODE ${shellWord(Name)}`,
     );
 }
 

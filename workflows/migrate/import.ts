@@ -3,6 +3,7 @@ import { progress } from '../../client/progress.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { hasReason } from '../../domain/fault-reasons.ts';
 import { sameData } from '../../domain/same-data.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { takeOverLabel } from '../../domain/spec/publish-labels.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { type Ask, Client } from '../../client/client.ts';
@@ -104,7 +105,7 @@ async function makeFiles(
     const Data = contentOf(file);
     if (Data === undefined)
       failed.push(
-        `${kind} ${file.Name}: its content is missing: docker ${kind} create ${file.Name} FILE`,
+        `${kind} ${file.Name}: its content is missing: docker ${kind} create ${shellWord(file.Name)} FILE`,
       );
     else
       await attempt(`${kind} ${file.Name}`, failed, () =>

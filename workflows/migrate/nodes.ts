@@ -4,6 +4,7 @@ import { waitFor } from '../../client/wait.ts';
 import { sameData } from '../../domain/same-data.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { type Ask, Client } from '../../client/client.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { isSwarmEncrypted } from '../node/tunnel.ts';
 import { reverseFlags } from './direction.ts';
 import { checkTunnels } from './encryption.ts';
@@ -96,10 +97,10 @@ async function showNext(
   );
   for (const { Hostname, Role } of missing.toSorted((a, b) => rank(a) - rank(b)))
     progress(
-      `  ${Hostname}: natswarm migrate switch --join ${Swarm.NodeAddr}:2377${flags}\n` +
-        `    with the token of: docker -H ${host.url} swarm join-token -q ${Role}`,
+      `  ${Hostname}: natswarm migrate switch --join ${shellWord(Swarm.NodeAddr)}:2377${flags}\n` +
+        `    with the token of: docker -H ${shellWord(host.url)} swarm join-token -q ${Role}`,
     );
   progress(
-    `This command labels nodes as they join. If it is interrupted: natswarm migrate import ${dir}${isBack ? ` --host ${host.url}` : ''}`,
+    `This command labels nodes as they join. If it is interrupted: natswarm migrate import ${shellWord(dir)}${isBack ? ` --host ${shellWord(host.url)}` : ''}`,
   );
 }

@@ -5,6 +5,7 @@
  */
 import { asNode, hostnameOf } from '../../domain/model/api-node.ts';
 import type { ApiNode, Spec } from '../../domain/model/docker-api.ts';
+import { shellQuoted, shellWord } from '../../domain/shell.ts';
 import { nodeMatches, parseConstraints } from '../../domain/spec/constraint.ts';
 import { listed } from '../../domain/words.ts';
 import {
@@ -76,10 +77,10 @@ const staysPinned = (spec: Spec): boolean => hasData(spec) && spec.Mode.Replicat
 
 function releaseCommand(spec: Spec, { removed, added }: RoleHold): string {
   const flags = [
-    ...removed.map((one) => `--constraint-add '${one}'`),
-    ...(staysPinned(spec) ? [] : added).map((one) => `--constraint-rm '${one}'`),
+    ...removed.map((one) => `--constraint-add ${shellQuoted(one)}`),
+    ...(staysPinned(spec) ? [] : added).map((one) => `--constraint-rm ${shellQuoted(one)}`),
   ];
-  return `docker service update ${flags.join(' ')} ${spec.Name}`;
+  return `docker service update ${flags.join(' ')} ${shellWord(spec.Name)}`;
 }
 
 /**
@@ -100,11 +101,11 @@ export function roleAdvice(
   const lines = [
     ...changedFrom('manager').map(
       (name) =>
-        `${name} was a manager and is now a worker; to change that: docker node promote ${name}`,
+        `${name} was a manager and is now a worker; to change that: docker node promote ${shellWord(name)}`,
     ),
     ...changedFrom('worker').map(
       (name) =>
-        `${name} was a worker and is now a manager; to change that: docker node demote ${name}`,
+        `${name} was a worker and is now a manager; to change that: docker node demote ${shellWord(name)}`,
     ),
   ];
   const hasRole = (spec: Spec): boolean => constraintsOf(spec).some(isRoleConstraint);

@@ -6,6 +6,7 @@ import type { DaemonHost } from '../../client/host.ts';
 import { isSsh } from '../../client/ssh-address.ts';
 import { withTunnel } from '../../client/tunnel.ts';
 import { type Ask, Client } from '../../client/client.ts';
+import { shellWord } from '../../domain/shell.ts';
 import type { Summary } from '../summary.ts';
 import { reverseFlags } from './direction.ts';
 import { checkTunnels } from './encryption.ts';
@@ -99,7 +100,7 @@ export async function exportTo(dir: string, options: ExportOptions): Promise<str
       : [
           `Copy the folder to ${first} (scp -rp), then remove the exported secrets from ${dir}/secrets here.`,
         ]),
-    `Next, on ${first}: natswarm migrate switch ${dir}${found.isNatswarm ? reverseFlags : ''}`,
+    `Next, on ${first}: natswarm migrate switch ${shellWord(dir)}${found.isNatswarm ? reverseFlags : ''}`,
   ].join('\n');
 }
 
@@ -184,7 +185,7 @@ async function importAndWait(
   if (failed.length > 0) throw new Error(`${failed.length} not created, see above`);
   if (!areTunnelsOpen)
     throw new Error(
-      `the encrypted tunnels failed their check, see above. To check again, run: natswarm migrate import ${dir}`,
+      `the encrypted tunnels failed their check, see above. To check again, run: natswarm migrate import ${shellWord(dir)}`,
     );
   return 'Done. docker service ls shows the services; natswarm rebalance spreads them over all nodes.';
 }

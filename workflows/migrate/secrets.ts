@@ -4,6 +4,7 @@ import type { ApiInfo } from '../../api/view/info.ts';
 import { progress } from '../../client/progress.ts';
 import { waitFor } from '../../client/wait.ts';
 import { errorText } from '../../domain/errors.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { framesOf } from '../../engine/docker-logs.ts';
 import { isNotFound } from '../../lib/http-error.ts';
 import { askHost } from '../../client/ask-daemon.ts';
@@ -40,7 +41,7 @@ export async function readSecrets(
   if (node.Spec.Availability !== 'active')
     throw new Error(
       `secrets are read by a task on this manager, and ${Name} accepts no tasks (${node.Spec.Availability}): ` +
-        `run this on another manager, use --no-secrets, or: docker node update --availability active ${Name}`,
+        `run this on another manager, use --no-secrets, or: docker node update --availability active ${shellWord(Name)}`,
     );
   // an image in use certainly runs here
   const [used] = await ask<{ readonly ImageID: string }[]>('GET', '/containers/json');

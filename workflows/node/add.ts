@@ -3,6 +3,7 @@ import { version } from '../../daemon/version.ts';
 import { errorText } from '../../domain/errors.ts';
 import { hasReason } from '../../domain/fault-reasons.ts';
 import { levelBefore } from '../../domain/format/levels.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { counted } from '../../domain/words.ts';
 import { findHost, withVersionCheck } from '../../client/ask-daemon.ts';
 import { type Ask, callsOver, Client } from '../../client/client.ts';
@@ -65,7 +66,7 @@ export async function addNodes(
     if (obstacle !== undefined) throw server.failure(obstacle, unchanged);
     for (const { ID } of namesakes(server.facts, members))
       server.say(
-        `warning: node ${ID}, which is down, has the same hostname. If this server replaces it, run "docker node rm ${ID}"`,
+        `warning: node ${ID}, which is down, has the same hostname. If this server replaces it, run "docker node rm ${shellWord(ID)}"`,
       );
   }
 
@@ -190,7 +191,7 @@ function joinObstacle(
   if (member === undefined)
     return `it belongs to another swarm, or was removed from this one. To move it, first run "${docker} swarm leave"`;
   if (manager === true && member.Spec.Role === 'worker')
-    return `it is already a worker of this swarm. Run "docker node promote ${member.ID}"`;
+    return `it is already a worker of this swarm. Run "docker node promote ${shellWord(member.ID)}"`;
   return undefined;
 }
 

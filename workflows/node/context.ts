@@ -1,6 +1,7 @@
 import { defaultSocket } from '../../client/host.ts';
 import { progress } from '../../client/progress.ts';
 import { destinationOf, type SshAddress } from '../../client/ssh-address.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { type Outcome, runProcess } from '../../lib/process.ts';
 
 const dockerContext = (...args: readonly string[]): Promise<Outcome> =>
@@ -21,7 +22,7 @@ export async function prepareContext(address: SshAddress): Promise<() => Promise
   const found = await dockerContext('inspect', '--format', '{{.Endpoints.docker.Host}}', name);
   if (found.code === 0 && found.stdout.trim() !== url)
     throw new Error(
-      `the Docker context ${name} already points to ${found.stdout.trim()}; remove it with "docker context rm --force ${name}"`,
+      `the Docker context ${name} already points to ${found.stdout.trim()}; remove it with "docker context rm --force ${shellWord(name)}"`,
     );
   return async () => {
     if (found.code !== 0) await change('create', name, '--docker', `host=${url}`);

@@ -2,6 +2,7 @@ import { errorText } from '../../domain/errors.ts';
 import { levelText, newestLevel } from '../../domain/format/levels.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { isOlder } from '../../domain/requirements.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { floorVersion } from '../../domain/version.ts';
 import { printable, type SshAddress, sshAddress } from '../../client/ssh-address.ts';
 
@@ -64,7 +65,7 @@ export function serverAddress(destination: string): SshAddress {
 }
 
 export const labelCommand = ({ ID }: Member): string =>
-  `docker node update --label-add ${destinationLabel}=USER@HOST ${ID}`;
+  `docker node update --label-add ${destinationLabel}=USER@HOST ${shellWord(ID)}`;
 
 /** Throws if the node has no valid SSH destination. */
 export function addressOf(node: Member): SshAddress {

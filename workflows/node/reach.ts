@@ -3,6 +3,7 @@ import { userMessage } from '../../client/user-message.ts';
 import { isConfirmed } from '../../client/confirm.ts';
 import { progress } from '../../client/progress.ts';
 import type { Ask } from '../../client/client.ts';
+import { shellWord } from '../../domain/shell.ts';
 import {
   labelCommand,
   localRemedy,
@@ -88,7 +89,7 @@ async function connect(
     if (await isConfirmed(warning.join('\n'), 'continue'))
       return { server: await Server.connect(address), isTrusted: true };
     throw new Error(
-      `${destination} was not confirmed. If it is node ${nameOfMember(node)}, add --trust ${destination}; otherwise run: ${labelCommand(node)}`,
+      `${destination} was not confirmed. If it is node ${nameOfMember(node)}, add --trust ${shellWord(destination)}; otherwise run: ${labelCommand(node)}`,
       { cause: error },
     );
   }

@@ -1,6 +1,7 @@
 import { userMessage } from '../../client/user-message.ts';
 import { errorText } from '../../domain/errors.ts';
 import { awaitedIn, awaitedText } from '../../domain/maintenance/awaited.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { rebootLabels } from '../../domain/spec/reboot-labels.ts';
 import type { Health, Maintenance, SwarmAccess } from './maintenance.ts';
 import { type Member, nameOfMember } from './members.ts';
@@ -68,7 +69,7 @@ export class RebootTurn {
       await swarm.revive(this.#before);
       await swarm.untilHealthy(node, this.#before).catch((error: Error) => {
         throw new Error(
-          `${error.message}; to skip that wait, run "docker node update --label-rm ${rebootLabels.services} ${nameOfMember(node)}"`,
+          `${error.message}; to skip that wait, run "docker node update --label-rm ${rebootLabels.services} ${shellWord(nameOfMember(node))}"`,
         );
       });
     }

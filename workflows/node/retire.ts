@@ -7,6 +7,7 @@ import { progress, showStatus } from '../../client/progress.ts';
 import { waitFor } from '../../client/wait.ts';
 import { needsUpgrade } from '../../domain/model/reason.ts';
 import { printableLine } from '../../domain/printable.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { section } from '../../lib/columns.ts';
 import { followPush } from '../../sdk/image-push.ts';
 import { isConfirmed } from '../../client/confirm.ts';
@@ -96,7 +97,7 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
     .catch((error: unknown) => {
       throw server.failure(error, 'The node may be paused. Run the command again to continue.');
     });
-  const advice = `This command's Docker context led to that node. For a new one, run "natswarm node add ${heir?.name} --init".`;
+  const advice = `This command's Docker context led to that node. For a new one, run "natswarm node add ${shellWord(heir?.name ?? 'USER@HOST')} --init".`;
   const isMember = !canLeave(server);
   const localStep = `Its disk is read-only, so it could not leave. If you keep the server, repair the disk, and run "${server.docker} swarm leave --force".`;
   return [await remove(swarm, node, isMember), isMember && localStep, heir && advice]
@@ -112,7 +113,7 @@ function downText(name: string, node: Member, { Warnings = [] }: Dependents): st
   const cause = runsOldVersion(node)
     ? `is down, and ${needsUpgrade}`
     : 'is down, so nothing can be moved. Start it';
-  return `node ${name} ${cause}. ${restore} volumes with "natswarm volume restore --from ${name}", and run "docker node rm --force ${name}"`;
+  return `node ${name} ${cause}. ${restore} volumes with "natswarm volume restore --from ${shellWord(name)}", and run "docker node rm --force ${shellWord(name)}"`;
 }
 
 function requireDispensable(dependents: Dependents, { abandon = [] }: RetireOptions): void {

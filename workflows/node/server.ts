@@ -3,6 +3,7 @@ import type { ApiInfo } from '../../api/view/info.ts';
 import { progress } from '../../client/progress.ts';
 import { version } from '../../daemon/version.ts';
 import type { Finding } from '../../domain/model/finding.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { parseJson } from '../../lib/parse-json.ts';
 import { type DaemonHost, defaultSocket } from '../../client/host.ts';
 import { type Outcome, outcomeOf, SshConnection, sshFailed } from '../../client/ssh.ts';
@@ -100,7 +101,7 @@ export class Server {
 
   /** The docker CLI for its daemon, for messages. */
   get docker(): string {
-    return `docker -H ssh://${this.name}${defaultSocket}`;
+    return `docker -H ${shellWord(`ssh://${this.name}${defaultSocket}`)}`;
   }
 
   say(line: string): void {

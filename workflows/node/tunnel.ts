@@ -1,6 +1,7 @@
 import { type Ask, callsOver } from '../../client/client.ts';
 import { during } from '../../client/progress.ts';
 import { problemLines, uncheckedLabel } from '../../domain/network/tunnel-checks.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { changeSpec, join, type JoinOptions, membersAt } from './join.ts';
 import { type Member, nameOfMember } from './members.ts';
 import { swarmAt } from './record.ts';
@@ -35,7 +36,7 @@ export async function joinUnchecked(
 /** Lets a node that has joined unchecked receive tasks. Rejects if its tunnel does not reach all ready nodes. */
 export async function admit(server: Server, node: Member, manager: Ask): Promise<void> {
   if (!isUnchecked(node)) {
-    const resume = `docker node update --availability active ${nameOfMember(node)}`;
+    const resume = `docker node update --availability active ${shellWord(nameOfMember(node))}`;
     if (node.Spec.Availability === 'pause') server.say(`it is paused; "${resume}" resumes it`);
     return;
   }

@@ -4,6 +4,7 @@ import { printable } from '../../client/ssh-address.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { version } from '../../daemon/version.ts';
 import { errorText } from '../../domain/errors.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { upgradeObstacle } from './facts.ts';
 import {
   crossesFloor,
@@ -79,7 +80,7 @@ async function examine(
   manager: Ask,
 ): Promise<Server | string> {
   const isAll = names.length === 0;
-  const later = `run "natswarm node upgrade ${nameOfMember(node)}"`;
+  const later = `run "natswarm node upgrade ${shellWord(nameOfMember(node))}"`;
   const down = `it is down; when its server is up, ${later}`;
   let step: Step;
   try {

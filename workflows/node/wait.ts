@@ -1,6 +1,7 @@
 import { waitFor } from '../../client/wait.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { Ask } from '../../client/client.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { isHealthy, type Member } from './members.ts';
 import type { Server } from './server.ts';
 
@@ -30,7 +31,7 @@ export function untilReady(
   };
   return waitFor(`${server.name} to become ready`, check, limitS).catch(() => {
     throw new Error(
-      `the node is not ready after ${limitS} s (${last}); run "natswarm doctor --host ssh://${server.name}"`,
+      `the node is not ready after ${limitS} s (${last}); run "natswarm doctor --host ssh://${shellWord(server.name)}"`,
     );
   });
 }

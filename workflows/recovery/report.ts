@@ -6,6 +6,7 @@ import type { RestoreVolume, SwarmRestore } from '../../domain/model/swarm-resto
 import { printableLine } from '../../domain/printable.ts';
 import { untrackedData } from '../../domain/recovery/uncovered.ts';
 import { drillRefusal } from '../../domain/schedule/drill.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { counted } from '../../domain/words.ts';
 import { volumeWord } from '../../domain/volumes/directories.ts';
 import { sizeText, summaryText } from '../../domain/volumes/overwrite.ts';
@@ -43,7 +44,7 @@ function presentDataText(volume: RestoreVolume, present: PresentData): string {
   const replace = snapshot
     ? ` --overwrite replaces it with the backup (${sizeText(snapshot.bytes)}, as of ${timeText(snapshot.at)}).`
     : '';
-  return `${destination} has data in volume ${name} (${summaryText(present.get(volume) ?? {})}).${replace} To keep it, run "natswarm volume adopt ${name} --node NODE" after the restore; its services wait until then`;
+  return `${destination} has data in volume ${name} (${summaryText(present.get(volume) ?? {})}).${replace} To keep it, run "natswarm volume adopt ${shellWord(name)} --node NODE" after the restore; its services wait until then`;
 }
 
 function warningsOf(
@@ -122,7 +123,7 @@ function problemsOf(
   const lost = volumes.filter(isLost).map(({ ID, Copies }) => {
     const node = Copies.length > 1 ? ' --node NODE' : '';
     const why = volumeErrors.get(ID) ?? plan.volumes.find(({ name }) => name === ID)?.problem;
-    return `volume ${volumeWord(ID)}: ${why}. To start empty, run "natswarm volume release ${volumeWord(ID)}${node}"`;
+    return `volume ${volumeWord(ID)}: ${why}. To start empty, run "natswarm volume release ${shellWord(volumeWord(ID))}${node}"`;
   });
   const stopped = services.filter((one) => one.problem !== undefined && !omitted.includes(one));
   return [
@@ -219,7 +220,7 @@ export function resultText(
   // in a drill, the user's context still leads to the real swarm
   const aimed = (line: string): string =>
     line
-      .replaceAll('"natswarm ', `"natswarm -H ssh://${result.founder.name} `)
+      .replaceAll('"natswarm ', `"natswarm -H ssh://${shellWord(result.founder.name)} `)
       .replaceAll(/"docker (?!-H)/g, `"${result.founder.docker} `);
   return { text: text(plan.isDrill ? lines.map(aimed) : lines), isComplete: problems.length === 0 };
 }

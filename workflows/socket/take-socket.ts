@@ -2,6 +2,7 @@ import type { ApiInfo } from '../../api/view/info.ts';
 import { defaultConfigFile as settingsFile } from '../../daemon/config.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { ApiContainer } from '../../domain/model/docker-api.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { dockerSocket, isDockerSocket, movedSocket } from '../../domain/spec/docker-socket.ts';
 import { jsonFrom } from '../../lib/parse-json.ts';
 import {
@@ -177,11 +178,11 @@ export function requireNoSwarm({ Swarm }: ApiInfo): void {
 const holdsSocket = ({ Mounts = [] }: ApiContainer): boolean =>
   Mounts.some(({ Source = '' }) => isDockerSocket(Source));
 
-function restartOf({ Names, Labels = {} }: ApiContainer): string {
+function restartOf({ Id, Names, Labels = {} }: ApiContainer): string {
   const service = Labels['com.docker.swarm.service.name'];
   return service === undefined
-    ? `docker restart ${Names[0]?.slice(1)}`
-    : `docker service update --force ${service}`;
+    ? `docker restart ${shellWord(Names[0]?.slice(1) ?? Id)}`
+    : `docker service update --force ${shellWord(service)}`;
 }
 
 function sayHolders(machine: ServiceMachine, commands: ReadonlySet<string>): void {

@@ -9,6 +9,7 @@ import {
   type LocalVolume,
   type LocalVolumeCopy,
 } from '../../domain/operations/local-volume.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { isNotFound } from '../../lib/http-error.ts';
 
 /** How long a command waits for a leader or a daemon that restarts, ms. */
@@ -64,7 +65,9 @@ export function interruptible<T>(
   work: () => Promise<T>,
 ): Promise<T> {
   const interrupted = (): never => {
-    showStatus(`\nThe ${operation} continues. Stop it with "natswarm volume cancel ${name}".`);
+    showStatus(
+      `\nThe ${operation} continues. Stop it with "natswarm volume cancel ${shellWord(name)}".`,
+    );
     process.exit(130);
   };
   process.once('SIGINT', interrupted);
