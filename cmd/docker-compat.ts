@@ -1,6 +1,5 @@
 import { type Command, Option } from 'commander';
 import { defaultHost, hostFlag } from '../client/host.ts';
-import { shellWord } from '../domain/shell.ts';
 
 export const formatOption = (): Option =>
   new Option('--format <FORMAT>', 'output format').choices(['table', 'json']);
@@ -50,7 +49,7 @@ const dockerCommands = [
 /** The error message for a command that belongs to the docker CLI. */
 export function dockerHint(args: readonly string[]): string | undefined {
   const line = `${args.join(' ')} `;
-  const name = dockerCommands.map((pattern) => pattern.exec(line)?.[0].trim()).find(Boolean);
-  if (name === undefined) return undefined;
-  return `natswarm: "${name}" is a docker command. Run:\n  docker -H ${defaultHost} ${shellWord(name)}\nOmit -H if the docker CLI already connects to natswarm.`;
+  const verb = dockerCommands.map((pattern) => pattern.exec(line)?.[0].trim()).find(Boolean);
+  if (verb === undefined) return undefined;
+  return `natswarm: "${verb}" is a docker command. Run:\n  docker -H ${defaultHost} ${verb}\nOmit -H if the docker CLI already connects to natswarm.`;
 }
