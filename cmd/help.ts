@@ -24,6 +24,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   'Monitor and troubleshoot': [
     'dashboard',
     'top',
+    'logs shop --since 2h',
     'doctor',
     'alert add ops --secret ops-url',
     'alert test ops',

@@ -18,6 +18,7 @@ import { addDoctorCommand } from './doctor/command.ts';
 import { addHoldSocketCommand } from './install/hold-socket.ts';
 import { addInstallCommand } from './install/install.ts';
 import { addUninstallCommand } from './install/uninstall.ts';
+import { addLogsCommand } from './logs/command.ts';
 import { addMigrateCommand } from './migrate/command.ts';
 import { addNodeCommands } from './node/command.ts';
 import { addReleaseCommands } from './release/command.ts';
@@ -55,6 +56,7 @@ export function addCommands(): void {
   addDoctorCommand(program);
   addDashboardCommand(program);
   addTopCommand(program);
+  addLogsCommand(program);
 
   addNewVersionCommands(program);
   addSwarmCommands(program);

@@ -7,7 +7,11 @@ import { timeoutSignal } from '../lib/clock.ts';
 const timeoutMs = 5_000;
 const defaultRetries = 3;
 
-const checkSchema = v.object({ ExitCode: v.number(), Output: v.string() });
+const checkSchema = v.object({
+  ExitCode: v.number(),
+  Output: v.string(),
+  End: v.optional(v.string()),
+});
 /** The response comes from the task's node, which is not trusted. */
 const containerSchema = v.object({
   Config: v.object({ Healthcheck: v.object({ Retries: v.optional(v.number()) }) }),

@@ -182,6 +182,8 @@ export const limits = {
   engineEventsKept: 4_096,
   /** Longest log frame or line in memory, bytes. */
   logFrameBytesMax: 2 * MiB,
+  /** Longest line that `natswarm logs` keeps whole, bytes. */
+  logLineBytesMax: 1 * MiB,
   /** Largest and smallest limit of one request for log lines, bytes. A longer line comes alone. */
   logAnswerBytesMax: 256 * KiB,
   logAnswerBytesMin: 8 * KiB,

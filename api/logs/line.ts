@@ -43,7 +43,7 @@ export function remark(
   const parts = [
     ...(wanted.timestamps ? [time] : []),
     ...(wanted.details ? [mergeDetails('', task)] : []),
-    `natswarm: ${text}\n`,
+    `${text}\n`,
   ];
   return Buffer.from(parts.join(' '));
 }

@@ -92,6 +92,7 @@ export interface Spec {
   readonly EndpointSpec?: { readonly Mode?: string; readonly Ports?: readonly Port[] | null };
 }
 export interface ApiService extends Versioned {
+  readonly CreatedAt?: string;
   readonly Spec: Spec;
   readonly PreviousSpec?: Spec;
   readonly Endpoint?: { readonly Ports?: readonly Port[] | null };

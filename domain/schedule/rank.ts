@@ -7,7 +7,7 @@ import { labelReader } from '../spec/constraint.ts';
 import { stackOf } from '../spec/stack-label.ts';
 import type { View } from '../store/view.ts';
 import type { Filter } from './filter.ts';
-import { Heap } from './heap.ts';
+import { Heap } from '../heap.ts';
 import type { LoadedNode, NodeSet } from './node-set.ts';
 import { costOf, type RealUse, usedOn } from './real-use.ts';
 import { groupKey } from './waiting.ts';

@@ -12,9 +12,9 @@ test.each([
   [true, true, `2026-11-30T14:25:04.120000000Z ${attrs} natswarm: hello\n`],
 ])('a line of our own looks like the others (%s, %s)', (timestamps, details, expected) => {
   const at = Date.UTC(2026, 10, 30, 14, 25, 4, 120);
-  expect(Buffer.from(remark('hello', aTask(), { timestamps, details }, at)).toString()).toBe(
-    expected,
-  );
+  expect(
+    Buffer.from(remark('natswarm: hello', aTask(), { timestamps, details }, at)).toString(),
+  ).toBe(expected);
 });
 
 test('details are sorted, and the task has the last word on its own', () => {

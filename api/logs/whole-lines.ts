@@ -1,0 +1,151 @@
+import { limits } from '../../domain/limits.ts';
+import type { TaskLine } from '../../domain/logs/merge.ts';
+import { entryIn } from '../../domain/maps.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { LineDecoder } from './line-decoder.ts';
+import type { Piece, PieceParser } from './pieces.ts';
+
+/** How long a followed line waits for its rest, ms. */
+export const restMs = 1_000;
+
+const [newline, carriageReturn] = [0x0a, 0x0d];
+
+interface Unfinished extends Pick<TaskLine, 'task' | 'time' | 'stream'> {
+  readonly decoder: LineDecoder;
+  text: string;
+  bytes: number;
+  /** When its first piece arrived, ms. */
+  since: number;
+}
+
+/** Joins the pieces of long lines, separately for each task and stream. */
+class LineJoiner {
+  readonly #unfinished = new Map<string, Unfinished>();
+
+  /** When the first piece of the oldest unfinished line arrived, ms; infinite without one. */
+  get since(): number {
+    return Math.min(...this.#unfinished.values().map(({ since }) => since));
+  }
+
+  add(piece: Piece, now: number, lines: TaskLine[]): void {
+    const { task, time, stream, data } = piece;
+    const isLast = data.at(-1) === newline;
+    let size = data.length - Number(isLast);
+    if (data[size - 1] === carriageReturn) size -= 1;
+    const key = task + stream;
+    if (isLast && (this.#unfinished.size === 0 || !this.#unfinished.has(key))) {
+      lines.push({ task, time, stream, text: data.toString('utf8', 0, size) });
+      return;
+    }
+    const line = entryIn(this.#unfinished, key, () => {
+      const decoder = new LineDecoder(undefined);
+      return { task, time, stream, decoder, text: '', bytes: 0, since: now };
+    });
+    if (line.bytes + size > limits.logLineBytesMax) lines.push(takePart(line));
+    line.text += line.decoder.decode(piece);
+    line.bytes += size;
+    line.since = Math.min(line.since, now);
+    if (!isLast) return;
+    this.#unfinished.delete(key);
+    lines.push({ task, time: line.time, stream, text: line.text });
+  }
+
+  /** Gives up waiting for the lines that began at or before this time. */
+  release(since: number, lines: TaskLine[]): void {
+    for (const [key, line] of this.#unfinished) {
+      if (line.since > since) continue;
+      if (line.text !== '') lines.push(takePart(line));
+      line.since = Number.POSITIVE_INFINITY;
+      // the first bytes of a character still wait for the others
+      if (line.decoder.state === undefined) this.#unfinished.delete(key);
+    }
+  }
+}
+
+function takePart(line: Unfinished): TaskLine {
+  const { task, time, stream, text } = line;
+  line.text = '';
+  line.bytes = 0;
+  return { task, time, stream, text, isPartial: true };
+}
+
+export interface WholeLinesOptions {
+  /** For a followed log: a line waits only `restMs` for its rest. */
+  readonly clock?: Clock | undefined;
+  /** Leaves out the lines that are unfinished at the end, because a later stream has them whole. */
+  readonly dropsUnfinished?: boolean | undefined;
+}
+
+/** The whole lines of a log of one or more tasks. Lines longer than `limits.logLineBytesMax` come in parts. */
+export class WholeLines implements AsyncIterable<readonly TaskLine[]> {
+  /** How many pieces have arrived. The engine's `tail` counts those, not lines. */
+  pieceCount = 0;
+  readonly #bytes: AsyncIterable<Buffer>;
+  readonly #parser: PieceParser;
+  readonly #options: WholeLinesOptions;
+  readonly #joiner = new LineJoiner();
+  /** The time spent waiting for data, ms. While the reader is slow, a line's rest may long have arrived. */
+  #waited = 0;
+  /** Since when the parser has held its data, by `#waited`. */
+  #heldSince = Number.POSITIVE_INFINITY;
+
+  constructor(bytes: AsyncIterable<Buffer>, parser: PieceParser, options: WholeLinesOptions = {}) {
+    this.#bytes = bytes;
+    this.#parser = parser;
+    this.#options = options;
+  }
+
+  /** Why the log is incomplete. Valid after the last line. */
+  get failure(): string | undefined {
+    return this.#parser.failure;
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<readonly TaskLine[]> {
+    const chunks = this.#bytes[Symbol.asyncIterator]();
+    for (let next: Promise<IteratorResult<Buffer>> | undefined; ;) {
+      next ??= chunks.next();
+      const result = await this.#inTime(next);
+      if (result?.done) break;
+      if (result !== undefined) next = undefined;
+      const lines = result === undefined ? [] : this.#join(this.#parser.push(result.value));
+      const batch = lines.concat(this.#release(this.#waited - restMs));
+      if (batch.length > 0) yield batch;
+    }
+    const rest = this.#options.dropsUnfinished ? [] : this.#release(this.#waited);
+    if (rest.length > 0) yield rest;
+  }
+
+  /** Resolves with undefined when a line has waited long enough. */
+  #inTime<T>(next: Promise<T>): Promise<T | undefined> {
+    const { clock } = this.#options;
+    const deadline = Math.min(this.#heldSince, this.#joiner.since) + restMs;
+    if (clock === undefined || !Number.isFinite(deadline)) return next;
+    const began = clock.now();
+    const { promise, resolve, reject } = Promise.withResolvers<T | undefined>();
+    const timer = clock.setTimeout(() => resolve(undefined), deadline - this.#waited);
+    next.then(resolve, reject);
+    return promise.finally(() => {
+      clock.clearTimeout(timer);
+      this.#waited += clock.now() - began;
+    });
+  }
+
+  #join(pieces: readonly Piece[]): TaskLine[] {
+    const lines: TaskLine[] = [];
+    for (const piece of pieces) {
+      this.#joiner.add(piece, Math.min(this.#heldSince, this.#waited), lines);
+      this.#heldSince = Number.POSITIVE_INFINITY;
+    }
+    this.pieceCount += pieces.length;
+    if (this.#parser.isHolding) this.#heldSince = Math.min(this.#heldSince, this.#waited);
+    return lines;
+  }
+
+  #release(since: number): TaskLine[] {
+    const isHeld = Math.min(this.#heldSince, this.#joiner.since) <= since;
+    if (!isHeld) return [];
+    const lines = this.#heldSince <= since ? this.#join(this.#parser.release()) : [];
+    this.#joiner.release(since, lines);
+    return lines;
+  }
+}

@@ -1,0 +1,154 @@
+import type { Client } from '../../client/client.ts';
+import { retry } from '../../client/wait.ts';
+import {
+  coversService,
+  coversTask,
+  type LogTarget,
+  scopeOf,
+  slotOf,
+  targetsNamed,
+} from '../../domain/logs/selection.ts';
+import {
+  type ApiNode,
+  type ApiService,
+  type ApiTask,
+  filtered,
+} from '../../domain/model/docker-api.ts';
+import { didYouMean } from '../../domain/nearest.ts';
+import { isTerminal, type TaskState } from '../../domain/task-state.ts';
+import { ifNotFound, isNotFound } from '../../lib/http-error.ts';
+
+/** A selected task that has been assigned to a node. */
+export interface LogTask extends ApiTask {
+  readonly ID: string;
+  readonly NodeID: string;
+  readonly service: string;
+  readonly host: string;
+}
+
+export const hasEnded = ({ Status }: ApiTask): boolean => isTerminal(Status.State as TaskState);
+
+/** Whether there is, or was, a container that may have written something. */
+export const hasLog = ({ Status }: ApiTask): boolean =>
+  Status.State === 'running' || (Status.ContainerStatus?.ContainerID ?? '') !== '';
+
+/** Services in one request for tasks, whose URL has a limit. */
+const servicesPerRequest = 100;
+/** An election, or a service that is removed between two requests, takes less, ms. */
+const retryMs = 10_000;
+
+/** The services and tasks that the command's arguments select. */
+export class Catalog {
+  readonly targets: readonly LogTarget[];
+  services: readonly ApiService[] = [];
+  /** By ID, the oldest first. */
+  tasks: ReadonlyMap<string, LogTask> = new Map();
+  /** The names of the swarm's other services. */
+  others: ReadonlySet<string> = new Set();
+  readonly #client: Client;
+
+  private constructor(client: Client, targets: readonly LogTarget[]) {
+    this.#client = client;
+    this.targets = targets;
+  }
+
+  /** Rejects if a word names nothing. The catalog is empty until its first refresh. */
+  static async of(client: Client, words: readonly string[]): Promise<Catalog> {
+    const services = await client.get<readonly ApiService[]>('/services');
+    const targets: LogTarget[] = [];
+    for (const word of words) targets.push(...(await targetsOf(client, word, services)));
+    return new Catalog(client, targets);
+  }
+
+  refresh(limitMs = retryMs): Promise<void> {
+    return retry(() => this.#read(), { limitMs, mayPass: isNotFound });
+  }
+
+  async #read(): Promise<void> {
+    const [all, nodes] = await Promise.all([
+      this.#client.get<readonly ApiService[]>('/services'),
+      this.#client.get<readonly ApiNode[]>('/nodes'),
+    ]);
+    const { selected = [], others = [] } = Object.groupBy(all, (service) =>
+      this.targets.some((one) => coversService(one, scopeOf(service))) ? 'selected' : 'others',
+    );
+    const hosts = new Map(nodes.map(({ ID, Description }) => [ID, Description?.Hostname]));
+    const scopes = new Map(selected.map((service) => [service.ID, scopeOf(service)]));
+    const tasks = (await tasksOf(this.#client, [...scopes.keys()])).flatMap((task) => {
+      const { ID = '', NodeID, ServiceID } = task;
+      const scope = scopes.get(ServiceID);
+      if (!NodeID || scope === undefined) return [];
+      const place = { ...scope, id: ID, slot: slotOf(task) };
+      if (!this.targets.some((target) => coversTask(target, place))) return [];
+      return { ...task, ID, NodeID, service: scope.service, host: hosts.get(NodeID) || NodeID };
+    });
+    tasks.sort((a, b) => Date.parse(a.CreatedAt) - Date.parse(b.CreatedAt));
+    this.services = selected;
+    this.tasks = new Map(tasks.map((task) => [task.ID, task]));
+    this.others = new Set(others.map(({ Spec }) => Spec.Name));
+  }
+
+  tasksOf(serviceId: string): readonly LogTask[] {
+    return this.tasks
+      .values()
+      .filter(({ ServiceID }) => ServiceID === serviceId)
+      .toArray();
+  }
+}
+
+async function tasksOf(client: Client, serviceIds: readonly string[]): Promise<ApiTask[]> {
+  const lists: ApiTask[][] = [];
+  for (let at = 0; at < serviceIds.length; at += servicesPerRequest) {
+    const service = serviceIds.slice(at, at + servicesPerRequest);
+    lists.push(await client.get(filtered('/tasks', { service })));
+  }
+  return lists.flat();
+}
+
+async function targetsOf(
+  client: Client,
+  word: string,
+  services: readonly ApiService[],
+): Promise<readonly LogTarget[]> {
+  const named = targetsNamed(word, services);
+  if (named.length > 0) return named;
+  const target = await (word.includes('.') ? taskNamed : withId)(client, word, services);
+  if (target !== undefined) return [target];
+  const names = services.map(scopeOf).flatMap(({ service, stack }) => [service, stack ?? service]);
+  const hint =
+    didYouMean(word.slice(0, 100), names) || '; run "docker service ls" to list services';
+  throw new Error(`no such stack, service or task: ${JSON.stringify(word.slice(0, 100))}${hint}`);
+}
+
+/** Finds a service or task by the start of its ID. */
+async function withId(
+  client: Client,
+  word: string,
+  services: readonly ApiService[],
+): Promise<LogTarget | undefined> {
+  if (!/^[0-9a-z]{1,25}$/.test(word)) return undefined;
+  const service = await client.get<ApiService>(`/services/${word}`).catch(ifNotFound);
+  if (service !== undefined) return { service: service.Spec.Name };
+  const task = await client.get<ApiTask>(`/tasks/${word}`).catch(ifNotFound);
+  const owner = services.find(({ ID }) => ID === task?.ServiceID);
+  return owner && { service: owner.Spec.Name, task: task?.ID ?? '' };
+}
+
+/** Finds `SERVICE.SLOT`, or `SERVICE.SLOT.ID` with the start of an ID, as the output and `docker service logs` have it. */
+async function taskNamed(
+  client: Client,
+  word: string,
+  services: readonly ApiService[],
+): Promise<LogTarget | undefined> {
+  const [, service = '', slot = '', id] = /^([^.]+)\.(\w+)(?:\.(\w+)(?:@.+)?)?$/.exec(word) ?? [];
+  const owner = services.find(({ Spec }) => Spec.Name === service);
+  const found = (await tasksOf(client, owner ? [owner.ID] : [])).filter(
+    (task) =>
+      (slot === slotOf(task) || (id !== undefined && slot === '0' && !task.Slot)) &&
+      task.ID?.startsWith(id ?? ''),
+  );
+  if (found.length === 0) return undefined;
+  if (id === undefined) return { service, slot };
+  if (found.length > 1) throw new Error(`task ${word} is ambiguous; use more of its ID`);
+  return { service, task: found[0]?.ID ?? '' };
+}

@@ -1,0 +1,74 @@
+import type { PastPage } from '../../api/watch/past.ts';
+import { Client } from '../../client/client.ts';
+import type { DaemonHost } from '../../client/host.ts';
+import { showWarning } from '../../client/progress.ts';
+import { placeText } from '../../dashboard/server/event-cache.ts';
+import {
+  DeletedTasks,
+  lifeActions,
+  mayHaveLostTasks,
+  type TaskEvent,
+} from '../../domain/logs/deleted.ts';
+import { printableLine } from '../../domain/printable.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
+import type { Catalog } from './catalog.ts';
+
+/** A long event history is not searched to its end, ms. */
+const searchMs = 3_000;
+const namesShown = 5;
+const only = lifeActions.map((action) => `task.${action}`).join(',');
+
+/** Warns of the selected tasks that ran in the period and have been deleted. Never rejects. */
+export async function warnOfDeleted(
+  host: DaemonHost,
+  catalog: Catalog,
+  { since, until }: { readonly since: number; readonly until: number },
+): Promise<void> {
+  const client = new Client(host, timeoutSignal(searchMs));
+  const deleted = new DeletedTasks(catalog.targets, until);
+  let unknownUntil = Number.POSITIVE_INFINITY;
+  let isSearched = true;
+  try {
+    unknownUntil = await search(client, since, (event) => deleted.add(event));
+  } catch {
+    isSearched = false;
+  }
+  const counts = [...deleted.counts].map(([name, count]) => `${count} of ${name}`);
+  const advice =
+    'Their logs are gone; "docker swarm update --task-history-limit" keeps more tasks.';
+  if (counts.length > 0)
+    showWarning(
+      `tasks that ran in this period were deleted (${isSearched ? '' : 'at least '}${listed(counts)}). ${advice}`,
+    );
+  const unknown = { from: since, to: unknownUntil };
+  const guessed = catalog.services
+    .filter((service) => mayHaveLostTasks(service, catalog.tasksOf(service.ID), unknown))
+    .map(({ Spec }) => Spec.Name)
+    .filter((name) => !deleted.counts.has(name));
+  if (guessed.length > 0 && catalog.targets.some(({ task }) => task === undefined))
+    showWarning(`earlier tasks of ${listed(guessed)} may have been deleted, with their logs.`);
+}
+
+const listed = (items: readonly string[]): string =>
+  printableLine(items.slice(0, namesShown).join(', ') + (items.length > namesShown ? ', …' : ''));
+
+/** Passes on the events of tasks since that time. Resolves with the time from which this manager has all events, ms. */
+async function search(
+  client: Client,
+  since: number,
+  add: (event: TaskEvent) => void,
+): Promise<number> {
+  const read = (query: Record<string, string>): Promise<PastPage> =>
+    client.get(`/natswarm/events?${new URLSearchParams({ since: String(since), ...query })}`);
+  let isWhole = true;
+  for (let after = '', isMore = true; isMore;) {
+    const page = await read({ after, only });
+    for (const event of page.events) add({ ...event, data: event.data as TaskEvent['data'] });
+    isWhole &&= page.isWhole;
+    after = placeText(page.next);
+    ({ isMore } = page);
+  }
+  if (isWhole) return since;
+  const [first] = (await read({})).events;
+  return first === undefined ? Number.POSITIVE_INFINITY : Date.parse(first.time);
+}

@@ -1,0 +1,236 @@
+import type { WholeLines } from '../../api/logs/whole-lines.ts';
+import { progress } from '../../client/progress.ts';
+import { poolSize } from '../../client/tunnel.ts';
+import type { TaskLine } from '../../domain/logs/merge.ts';
+import { nodeAwayText } from '../../domain/logs/notices.ts';
+import { SeenLines } from '../../domain/logs/seen.ts';
+import { setNewest } from '../../domain/maps.ts';
+import { filtered } from '../../domain/model/docker-api.ts';
+import { printableLine } from '../../domain/printable.ts';
+import { Queue, Rounds } from '../../lib/async.ts';
+import { pause, systemClock } from '../../lib/clock.ts';
+import { linesOf } from '../../lib/lines.ts';
+import { type Catalog, hasEnded, hasLog, type LogTask } from './catalog.ts';
+import { type Format, print } from './output.ts';
+import { chunksOf, type LogSource } from './source.ts';
+
+/** Pieces of earlier lines with which the first streams begin. They bridge the moment until a node has opened its log. */
+const overlapPieces = 200;
+/** The shortest and the longest time between refreshes, ms. A running task becomes unhealthy without an event. */
+const refreshMs = { least: 250, most: 10_000 } as const;
+/** Deleted tasks whose names are kept for lines that are still in transit. */
+const deletedTasksMax = 10_000;
+
+interface Stream {
+  readonly log: WholeLines | undefined;
+  readonly closing: AbortController;
+}
+
+/**
+ * Prints lines as they arrive. It uses one stream for each service, because the daemon limits streams, and such a stream includes new tasks.
+ * A service without unfinished tasks, such as a completed job, has none.
+ */
+export class Follower {
+  /** Every stream overlaps what was read before. */
+  readonly seen = new SeenLines();
+  readonly #source: LogSource;
+  readonly #catalog: Catalog;
+  readonly #end = Promise.withResolvers<void>();
+  readonly #stopping = new AbortController();
+  readonly #refreshes: Rounds<void>;
+  readonly #reads = new Queue(poolSize);
+  /** By the ID of their service. */
+  readonly #streams = new Map<string, Stream>();
+  /** The IDs of the services that `#followService` runs for. */
+  readonly #followed = new Set<string>();
+  /** The IDs of the tasks that have ended and were read to their end. */
+  #finished = new Set<string>();
+  /** The IDs of the tasks whose failed health check was shown. */
+  #checked = new Set<string>();
+  readonly #deleted = new Map<string, LogTask>();
+  /** The IDs of the nodes that were named as away, and have sent nothing since. */
+  readonly #away = new Set<string>();
+  #format: Format = () => '';
+
+  constructor(source: LogSource, catalog: Catalog) {
+    this.#source = source;
+    this.#catalog = catalog;
+    this.#refreshes = new Rounds(
+      () => this.#refresh(),
+      () => pause(systemClock, refreshMs.least, this.#stopping.signal),
+    );
+  }
+
+  /** Opens the streams. That precedes the reading of the past lines, so that no line falls between the two. */
+  async open(): Promise<void> {
+    const live = this.#catalog.services.filter(({ ID }) => this.#isLive(ID));
+    await Promise.all(live.map(({ ID }) => this.#reads.run(() => this.#open(ID, overlapPieces))));
+  }
+
+  /** Resolves when the period is over, or when no selected service or task can write any more. A stack can always get new services. */
+  async run(format: Format): Promise<void> {
+    const { client, period, unavailable } = this.#source;
+    const { signal } = this.#stopping;
+    this.#format = format;
+    for (const task of this.#catalog.tasks.values()) {
+      if (hasEnded(task) && !unavailable.has(task.NodeID)) this.#finished.add(task.ID);
+      if (task.Status.Reason === 'unhealthy') this.#checked.add(task.ID);
+    }
+    this.#followServices();
+    const events = filtered('/events', { scope: ['swarm'], type: ['task', 'service'] });
+    this.#spawn(client.stream(events, signal).then((answer) => this.#watch(answer)));
+    this.#spawn(this.#keepTime(period.until));
+    await this.#end.promise.finally(() => this.#stopping.abort());
+  }
+
+  #spawn(work: Promise<unknown>): void {
+    work.catch(this.#end.reject);
+  }
+
+  async #watch(events: AsyncIterable<Buffer>): Promise<void> {
+    this.#spawn(this.#refreshes.next());
+    for await (const line of linesOf(chunksOf(events))) {
+      const { Actor } = JSON.parse(line) as { Actor: { Attributes: Record<string, string> } };
+      if (!this.#catalog.others.has(Actor.Attributes['service'] ?? ''))
+        this.#spawn(this.#refreshes.next());
+    }
+    throw new Error('the connection to the daemon was lost');
+  }
+
+  async #keepTime(until: number): Promise<void> {
+    const { signal } = this.#stopping;
+    // the period's last lines may still wait for their rest
+    const leftMs = (): number => until + 1_000 - Date.now();
+    while (!signal.aborted && leftMs() > 0) {
+      await pause(systemClock, Math.min(leftMs(), refreshMs.most), signal);
+      if (!signal.aborted) this.#spawn(this.#refreshes.next());
+    }
+    this.#end.resolve();
+  }
+
+  async #refresh(): Promise<void> {
+    const before = this.#catalog.tasks;
+    await this.#catalog.refresh(Number.POSITIVE_INFINITY);
+    const { tasks, services } = this.#catalog;
+    for (const [id, task] of before)
+      if (!tasks.has(id)) setNewest(this.#deleted, id, task, deletedTasksMax);
+    this.seen.keep({ has: (id) => tasks.has(id) || this.#deleted.has(id) });
+    this.#finished = this.#finished.intersection(tasks);
+    this.#checked = this.#checked.intersection(tasks);
+    // Deleted tasks cannot be read again, so the stream of a service that is removed or scaled to zero is left to deliver their last lines.
+    for (const { ID } of services) {
+      const isScaledDown = this.#catalog.tasksOf(ID).length === 0 && !this.#isForTasks;
+      if (!this.#isLive(ID) && !isScaledDown) this.#streams.get(ID)?.closing.abort();
+    }
+    for (const task of tasks.values()) {
+      if (task.Status.Reason !== 'unhealthy' || this.#checked.has(task.ID)) continue;
+      this.#checked.add(task.ID);
+      this.#spawn(this.#reads.run(async () => this.#print(await this.#source.healthLines(task))));
+    }
+    this.#followServices();
+  }
+
+  /** Whether only single tasks are selected. */
+  get #isForTasks(): boolean {
+    return this.#catalog.targets.every(({ task }) => task !== undefined);
+  }
+
+  #isLive(serviceId: string): boolean {
+    return !this.#catalog.tasksOf(serviceId).every(hasEnded);
+  }
+
+  #unfinished(serviceId: string): readonly LogTask[] {
+    return this.#catalog.tasksOf(serviceId).filter(({ ID }) => !this.#finished.has(ID));
+  }
+
+  #followServices(): void {
+    const { services, targets, tasks } = this.#catalog;
+    const unfinished = tasks.values().filter(({ ID }) => !this.#finished.has(ID));
+    for (const { ServiceID: id } of unfinished) {
+      if (this.#followed.has(id)) continue;
+      this.#followed.add(id);
+      this.#spawn(this.#followService(id));
+    }
+    const mayGetTasks = targets.some(
+      ({ stack, service, task }) =>
+        stack !== undefined ||
+        (task === undefined && services.some(({ Spec }) => Spec.Name === service)),
+    );
+    if (this.#followed.size === 0 && !mayGetTasks) this.#end.resolve();
+  }
+
+  async #followService(id: string): Promise<void> {
+    const { signal } = this.#stopping;
+    while (!signal.aborted && this.#isLive(id)) {
+      const { log, closing } = this.#streams.get(id) ?? (await this.#open(id));
+      await this.#relay(log).catch((error: unknown) => {
+        if (!closing.signal.aborted) throw error;
+      });
+      this.#streams.delete(id);
+      if (!closing.signal.aborted) await this.#refreshes.next();
+    }
+    // the closed stream may have lacked the last lines, and a short task may never have had one
+    for (const task of this.#unfinished(id).filter(hasEnded)) {
+      if (hasLog(task)) await this.#reads.run(() => this.#finish(task));
+      this.#finished.add(task.ID);
+    }
+    this.#followed.delete(id);
+    this.#followServices();
+  }
+
+  async #open(serviceId: string, tail = Number.POSITIVE_INFINITY): Promise<Stream> {
+    const closing = new AbortController();
+    const [only, ...others] = this.#catalog.tasksOf(serviceId);
+    const isOneTask = others.length === 0 && this.#isForTasks;
+    const of = (isOneTask && only) || serviceId;
+    const log = await this.#source.open({ of, tail, follow: true, signal: closing.signal });
+    this.#streams.set(serviceId, { log, closing });
+    return { log, closing };
+  }
+
+  async #finish(task: LogTask): Promise<void> {
+    const { signal } = this.#stopping;
+    const log = await this.#source.open({ of: task, tail: Number.POSITIVE_INFINITY, signal });
+    await this.#relay(log);
+    if (log?.failure !== undefined) this.#source.noteFailure(task, log.failure);
+  }
+
+  async #relay(log: WholeLines | undefined): Promise<void> {
+    const isNew = this.seen.filter();
+    /** Tasks that are not selected, or were deleted before they could be listed. */
+    const ignored = new Map<string, true>();
+    const isUnknown = ({ task }: TaskLine): boolean => !this.#taskOf(task) && !ignored.has(task);
+    for await (const lines of log ?? []) {
+      if (lines.some(isUnknown)) await this.#refreshes.next();
+      for (const { task } of lines.filter(isUnknown))
+        setNewest(ignored, task, true, deletedTasksMax);
+      await this.#print(lines.filter((line) => this.#isOfContainer(line) && isNew(line)));
+    }
+  }
+
+  #taskOf(id: string): LogTask | undefined {
+    return this.#catalog.tasks.get(id) ?? this.#deleted.get(id);
+  }
+
+  /** Whether a selected task wrote the line. The daemon's notice of an absent node is printed as a warning instead. */
+  #isOfContainer({ task: id, text }: TaskLine): boolean {
+    const task = this.#taskOf(id);
+    if (task === undefined) return false;
+    const { NodeID, host } = task;
+    if (text !== nodeAwayText(NodeID)) {
+      this.#away.delete(NodeID);
+      return true;
+    }
+    if (!this.#away.has(NodeID)) progress(printableLine(nodeAwayText(host)));
+    this.#away.add(NodeID);
+    return false;
+  }
+
+  async #print(lines: readonly TaskLine[]): Promise<void> {
+    const texts = lines.filter(this.#source.isInPeriod).map((line) => {
+      const task = this.#taskOf(line.task);
+      return task === undefined ? '' : this.#format(line, task);
+    });
+    await print(texts.join(''));
+  }
+}

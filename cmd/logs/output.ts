@@ -1,0 +1,43 @@
+import type { TaskLine } from '../../domain/logs/merge.ts';
+import { slotOf } from '../../domain/logs/selection.ts';
+import { entryIn } from '../../domain/maps.ts';
+import {
+  isPrintable,
+  printableJson,
+  printableLine,
+  printableText,
+} from '../../domain/printable.ts';
+import type { LogTask } from './catalog.ts';
+
+/** As `docker service logs` names a task. */
+export const labelOf = ({ service, Slot = 0, ID, host }: LogTask): string =>
+  printableLine(`${service}.${Slot}.${ID.slice(0, 12)}@${host}`);
+
+/** Colors and cursor movements. Node's `stripVTControlCharacters` takes quadratic time for some lines. */
+// oxlint-disable-next-line no-control-regex
+const controlSequences = /\u001b\[[0-9;?]{0,64}[A-Za-z]/g;
+
+const cleaned = (text: string): string =>
+  isPrintable(text) ? text : printableText(text.replace(controlSequences, ''));
+
+export type Format = (line: TaskLine, task: LogTask) => string;
+
+/** @param tasks those that are known at the start, whose labels are padded to the same width */
+export function textFormat(tasks: Iterable<LogTask>): Format {
+  const width = Iterator.from(tasks).reduce((most, one) => Math.max(most, labelOf(one).length), 0);
+  const labels = new WeakMap<LogTask, string>();
+  const padded = (task: LogTask): string =>
+    entryIn(labels, task, () => labelOf(task).padEnd(width));
+  return ({ time, text }, task) => `${time.slice(0, 23)}Z ${padded(task)} | ${cleaned(text)}\n`;
+}
+
+export const jsonFormat: Format = ({ time, stream, text, isPartial }, task) => {
+  const { service, ID, host } = task;
+  const name = `${service}.${slotOf(task)}.${ID}`;
+  const entry = { time, service, task: name, taskId: ID, host, stream, text, partial: isPartial };
+  return `${printableJson(JSON.stringify(entry))}\n`;
+};
+
+/** Resolves when stdout has taken the text, so that a slow reader slows down the nodes. */
+export const print = (text: string): Promise<unknown> =>
+  new Promise((resolve) => process.stdout.write(text, resolve));

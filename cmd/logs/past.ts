@@ -1,0 +1,120 @@
+import { showStatus } from '../../client/progress.ts';
+import { lineTimeAt, merged, skipping, type TaskLine } from '../../domain/logs/merge.ts';
+import { nodeUnavailableText } from '../../domain/logs/notices.ts';
+import type { SeenLines } from '../../domain/logs/seen.ts';
+import { printableLine } from '../../domain/printable.ts';
+import { Queue } from '../../lib/async.ts';
+import { hasEnded, hasLog, type LogTask } from './catalog.ts';
+import type { LogSource } from './source.ts';
+import { Spool, type StoredLog } from './spool.ts';
+
+/** A task's stdout and stderr are written concurrently, so its lines can be out of order by this much, ms. */
+const disorderMs = 1_000;
+/** The times of tasks and of lines come from different clocks, ms. */
+const skewMs = 60_000;
+/** A silent node is named after this time, ms. */
+const silenceMs = 5_000;
+/** The pieces of the longest whole line, and one more. */
+const tailMargin = 66;
+
+export interface PastOptions {
+  readonly source: LogSource;
+  readonly tasks: readonly LogTask[];
+  /** Infinite for all lines. */
+  readonly tail: number;
+  /** Streams that may be open at the same time. */
+  readonly streamsMax: number;
+  /** If the logs are followed afterwards, this learns how far they were read. */
+  readonly seen: SeenLines | undefined;
+}
+
+/**
+ * The lines that tasks have written so far, merged by time. A merge needs every log at once, but the daemon and SSH limit streams. So only
+ * the newest tasks are streamed, and the others go through the spool. With `tail`, all do, because their lines must be counted first.
+ */
+export class PastLines implements AsyncIterable<readonly TaskLine[]> {
+  /** Whether `tail` has left out lines. */
+  isCut = false;
+  readonly #options: PastOptions;
+
+  constructor(options: PastOptions) {
+    this.#options = options;
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<readonly TaskLine[]> {
+    const { source, tail, streamsMax } = this.#options;
+    const tasks = this.#options.tasks.filter(hasLog);
+    const streamed = Number.isFinite(tail) ? [] : tasks.splice(-streamsMax);
+    await using spool = new Spool();
+    const queue = new Queue(streamsMax);
+    const stored = await Promise.all([
+      ...tasks.map((task) => queue.run(() => this.#store(task, spool))),
+      ...this.#options.tasks
+        .filter(({ Status }) => Status.Reason === 'unhealthy' || Status.State === 'starting')
+        .filter((task) => this.#mayHaveLines(task))
+        .map((task) => queue.run(async () => spool.store([await source.healthLines(task)]))),
+    ]);
+    const surplus = stored.reduce((sum, { count }) => sum + count, 0) - tail;
+    this.isCut = surplus > 0;
+    const logs = [
+      ...stored.map(({ lines }) => lines),
+      ...streamed.map((task) => this.#read(task, Number.POSITIVE_INFINITY)),
+    ];
+    yield* skipping(surplus, merged(logs));
+  }
+
+  /** Stores the task's log, or an end of it with more than `tail` lines. Its first line may lack its start, and is never printed. */
+  async #store(task: LogTask, spool: Spool): Promise<StoredLog> {
+    const { source, tail } = this.#options;
+    const hasEnd = Number.isFinite(source.period.until);
+    for (let pieces = hasEnd ? Number.POSITIVE_INFINITY : tail + tailMargin; ; pieces *= 8) {
+      let isWhole = true;
+      const lines = this.#read(task, pieces, (count) => (isWhole = count < pieces));
+      const log = await spool.store(lines);
+      if (isWhole || log.count > tail) return log;
+    }
+  }
+
+  async *#read(
+    task: LogTask,
+    tail: number,
+    onEnd?: (pieceCount: number) => unknown,
+  ): AsyncGenerator<readonly TaskLine[]> {
+    const { source, seen } = this.#options;
+    const { until } = source.period;
+    const fail = (reason: string): void =>
+      source.noteFailure(task, reason, this.#mayHaveLines(task));
+    // each request to a silent node takes seconds
+    if (source.unavailable.has(task.NodeID)) return fail(nodeUnavailableText(task.NodeID));
+    const end = Number.isFinite(until) ? lineTimeAt(until + disorderMs) : undefined;
+    const done = new AbortController();
+    const dropsUnfinished = seen !== undefined && !hasEnded(task);
+    const log = await source.open({ of: task, tail, dropsUnfinished, signal: done.signal });
+    if (log === undefined)
+      return showStatus(`Warning: task ${task.ID} was deleted before its log was read`);
+    const remind = (): NodeJS.Timeout =>
+      setTimeout(() => showStatus(`… waiting for node ${printableLine(task.host)}`), silenceMs);
+    let timer = remind();
+    try {
+      for await (const lines of log) {
+        clearTimeout(timer);
+        if (seen !== undefined) for (const line of lines) seen.add(line);
+        yield lines.filter(source.isInPeriod);
+        if (end !== undefined && (lines.at(-1)?.time ?? '') > end) return;
+        timer = remind();
+      }
+    } finally {
+      clearTimeout(timer);
+      done.abort();
+    }
+    if (log.failure === undefined) onEnd?.(log.pieceCount);
+    else fail(log.failure);
+  }
+
+  #mayHaveLines(task: LogTask): boolean {
+    const { since, until } = this.#options.source.period;
+    const isEarlier = hasEnded(task) && Date.parse(task.Status.Timestamp ?? '') < since - skewMs;
+    const isLater = Date.parse(task.CreatedAt) > until + skewMs;
+    return !isEarlier && !isLater;
+  }
+}

@@ -1,0 +1,59 @@
+import { Client } from '../../client/client.ts';
+import { findHost } from '../../client/ask-daemon.ts';
+import { isForwarded, poolSize } from '../../client/tunnel.ts';
+import { Catalog, type LogTask } from './catalog.ts';
+import type { LogFlags } from './command.ts';
+import { warnOfDeleted } from './deleted.ts';
+import { Follower } from './follower.ts';
+import { type Format, jsonFormat, print, textFormat } from './output.ts';
+import { PastLines } from './past.ts';
+import { LogSource } from './source.ts';
+
+/** A quarter of the streams that the daemon allows for all clients. */
+const streamsMax = 32;
+
+/** Prints the past lines, and then follows the logs if that is requested. */
+export async function showLogs(words: readonly string[], flags: LogFlags): Promise<undefined> {
+  const { since, until, tail = Number.POSITIVE_INFINITY } = flags;
+  if (since && until && until <= since) throw new Error('--until must be later than --since');
+  const client = new Client(await findHost(flags.host));
+  const catalog = await Catalog.of(client, words);
+  await catalog.refresh();
+  const source = new LogSource(client, since, until);
+  const isFollowing = flags.follow === true && source.period.until > Date.now();
+  const follower = isFollowing ? new Follower(source, catalog) : undefined;
+  const format = flags.json ? jsonFormat : textFormat(catalog.tasks.values());
+  await follower?.open();
+  // each stream of a tunnel that sshd does not forward takes one of its few sessions
+  const isRelayed = client.host.tunnel !== undefined && !isForwarded(client.host);
+  const past = new PastLines({
+    source,
+    tasks: [...catalog.tasks.values()],
+    tail,
+    streamsMax: isRelayed || isFollowing ? poolSize : streamsMax,
+    seen: follower?.seen,
+  });
+  const warn = (from: number): Promise<void> =>
+    warnOfDeleted(client.host, catalog, { ...source.period, since: from });
+  // with a tail, the period begins at its first line
+  const warned = Number.isFinite(tail) ? undefined : warn(source.period.since);
+  const first = await printPast(past, catalog, format);
+  const from = past.isCut ? first : source.period.since;
+  await Promise.all([warned ?? (from === undefined || warn(from)), follower?.run(format)]);
+  if (!source.isComplete) process.exitCode = 1;
+  return undefined;
+}
+
+/** Resolves with the time of the first line, ms. */
+async function printPast(
+  past: PastLines,
+  { tasks }: Catalog,
+  format: Format,
+): Promise<number | undefined> {
+  let first: string | undefined;
+  for await (const lines of past) {
+    first ??= lines[0]?.time;
+    await print(lines.map((line) => format(line, tasks.get(line.task) as LogTask)).join(''));
+  }
+  return first === undefined ? undefined : Date.parse(first);
+}

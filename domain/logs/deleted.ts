@@ -1,0 +1,63 @@
+/** Which logs of a period no longer exist, because their tasks were deleted. */
+import type { DataOf } from '../events/schemas.ts';
+import { entryIn } from '../maps.ts';
+import type { ApiService, ApiTask } from '../model/docker-api.ts';
+import { coversTask, type LogTarget, slotOf } from './selection.ts';
+
+export interface TaskEvent {
+  readonly type: string;
+  readonly time: string;
+  readonly data: DataOf<'task'>;
+}
+
+/** The actions that show when a task had a container. */
+export const lifeActions = ['starting', 'complete', 'failed', 'shutdown', 'removed'] as const;
+
+/** Counts the deleted tasks that ran within a period, from the events since its start. */
+export class DeletedTasks {
+  /** By the name of their service. */
+  readonly counts = new Map<string, number>();
+  readonly #targets: readonly LogTarget[];
+  readonly #untilMs: number;
+  /** Whether it ran within the period, for each task that has started or ended and is not deleted yet. */
+  readonly #ran = new Map<string, boolean>();
+
+  constructor(targets: readonly LogTarget[], untilMs: number) {
+    this.#targets = targets;
+    this.#untilMs = untilMs;
+  }
+
+  /** Takes the events with `lifeActions`, the oldest first. */
+  add({ type, time, data }: TaskEvent): void {
+    const { id, service, stack, slot, node = '', state, previousState } = data;
+    const task = { id, service: service.name, stack, slot: slotOf({ Slot: slot, NodeID: node }) };
+    if (!this.#targets.some((target) => coversTask(target, task))) return;
+    if (type === 'natswarm.task.removed') {
+      if (this.#ran.get(id) ?? state === 'running')
+        this.counts.set(service.name, (this.counts.get(service.name) ?? 0) + 1);
+      this.#ran.delete(id);
+    } else if (state === 'starting') entryIn(this.#ran, id, () => Date.parse(time) < this.#untilMs);
+    // a task that was stopped before its start has no log
+    else if (state !== 'shutdown' || previousState === 'running' || previousState === 'starting')
+      entryIn(this.#ran, id, () => true);
+  }
+}
+
+/** A service's first tasks are created within this time, ms. */
+const firstTasksMs = 60_000;
+
+/**
+ * Guesses without events whether a service had earlier tasks in a period: the oldest task of a slot is clearly younger than the service.
+ * @param unknown the part of the period for which there are no events, ms
+ */
+export function mayHaveLostTasks(
+  service: Pick<ApiService, 'CreatedAt'>,
+  tasks: readonly ApiTask[],
+  unknown: { readonly from: number; readonly to: number },
+): boolean {
+  const from = Math.max(unknown.from, Date.parse(service.CreatedAt ?? '') + firstTasksMs);
+  return Map.groupBy(tasks, slotOf)
+    .values()
+    .map((slot) => Math.min(...slot.map(({ CreatedAt }) => Date.parse(CreatedAt))))
+    .some((oldest) => oldest > from && oldest < unknown.to);
+}

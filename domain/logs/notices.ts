@@ -1,0 +1,11 @@
+/** What Docker's log streams say about missing lines. They have no fields for that, so their readers share these texts. */
+
+/** Precedes the reasons at the end of an incomplete log. The text is Swarm's. */
+export const incompleteLogPrefix =
+  'Error grabbing logs: rpc error: code = Unknown desc = warning: incomplete log stream. some logs could not be retrieved for the following reasons: ';
+
+export const nodeUnavailableText = (node: string): string => `node ${node} is not available`;
+
+/** A followed log has this line in place of an error, which would end the client's reading. */
+export const nodeAwayText = (node: string): string =>
+  `natswarm: ${nodeUnavailableText(node)}; its lines follow when it is back`;
