@@ -7,7 +7,7 @@ import {
   scopeOf,
   slotOf,
   targetsNamed,
-} from '../../domain/logs/selection.ts';
+} from '../../domain/log-targets/selection.ts';
 import {
   type ApiNode,
   type ApiService,
@@ -43,8 +43,10 @@ export class Catalog {
   services: readonly ApiService[] = [];
   /** By ID, the oldest first. */
   tasks: ReadonlyMap<string, LogTask> = new Map();
+  /** The IDs of those services' tasks that are not selected. */
+  otherTasks: ReadonlySet<string> = new Set();
   /** The names of the swarm's other services. */
-  others: ReadonlySet<string> = new Set();
+  otherServices: ReadonlySet<string> = new Set();
   readonly #client: Client;
 
   private constructor(client: Client, targets: readonly LogTarget[]) {
@@ -74,18 +76,22 @@ export class Catalog {
     );
     const hosts = new Map(nodes.map(({ ID, Description }) => [ID, Description?.Hostname]));
     const scopes = new Map(selected.map((service) => [service.ID, scopeOf(service)]));
+    const otherTasks = new Set<string>();
     const tasks = (await tasksOf(this.#client, [...scopes.keys()])).flatMap((task) => {
       const { ID = '', NodeID, ServiceID } = task;
       const scope = scopes.get(ServiceID);
       if (!NodeID || scope === undefined) return [];
       const place = { ...scope, id: ID, slot: slotOf(task) };
-      if (!this.targets.some((target) => coversTask(target, place))) return [];
-      return { ...task, ID, NodeID, service: scope.service, host: hosts.get(NodeID) || NodeID };
+      if (this.targets.some((target) => coversTask(target, place)))
+        return { ...task, ID, NodeID, service: scope.service, host: hosts.get(NodeID) || NodeID };
+      otherTasks.add(ID);
+      return [];
     });
     tasks.sort((a, b) => Date.parse(a.CreatedAt) - Date.parse(b.CreatedAt));
     this.services = selected;
     this.tasks = new Map(tasks.map((task) => [task.ID, task]));
-    this.others = new Set(others.map(({ Spec }) => Spec.Name));
+    this.otherTasks = otherTasks;
+    this.otherServices = new Set(others.map(({ Spec }) => Spec.Name));
   }
 
   tasksOf(serviceId: string): readonly LogTask[] {

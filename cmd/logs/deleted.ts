@@ -8,7 +8,7 @@ import {
   lifeActions,
   mayHaveLostTasks,
   type TaskEvent,
-} from '../../domain/logs/deleted.ts';
+} from '../../domain/log-targets/deleted.ts';
 import { printableLine } from '../../domain/printable.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import type { Catalog } from './catalog.ts';
@@ -59,7 +59,9 @@ async function search(
   add: (event: TaskEvent) => void,
 ): Promise<number> {
   const read = (query: Record<string, string>): Promise<PastPage> =>
-    client.get(`/natswarm/events?${new URLSearchParams({ since: String(since), ...query })}`);
+    client.get(
+      `/natswarm/events?${new URLSearchParams({ since: String(since), ...query }).toString()}`,
+    );
   let isWhole = true;
   for (let after = '', isMore = true; isMore;) {
     const page = await read({ after, only });

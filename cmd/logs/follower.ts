@@ -19,7 +19,7 @@ const overlapPieces = 200;
 /** The shortest and the longest time between refreshes, ms. A running task becomes unhealthy without an event. */
 const refreshMs = { least: 250, most: 10_000 } as const;
 /** Deleted tasks whose names are kept for lines that are still in transit. */
-const deletedTasksMax = 10_000;
+const deletedTasksMax = 1_000;
 
 interface Stream {
   readonly log: WholeLines | undefined;
@@ -65,6 +65,8 @@ export class Follower {
   async open(): Promise<void> {
     const live = this.#catalog.services.filter(({ ID }) => this.#isLive(ID));
     await Promise.all(live.map(({ ID }) => this.#reads.run(() => this.#open(ID, overlapPieces))));
+    // a task that has started meanwhile has past lines too
+    await this.#catalog.refresh();
   }
 
   /** Resolves when the period is over, or when no selected service or task can write any more. A stack can always get new services. */
@@ -91,7 +93,7 @@ export class Follower {
     this.#spawn(this.#refreshes.next());
     for await (const line of linesOf(chunksOf(events))) {
       const { Actor } = JSON.parse(line) as { Actor: { Attributes: Record<string, string> } };
-      if (!this.#catalog.others.has(Actor.Attributes['service'] ?? ''))
+      if (!this.#catalog.otherServices.has(Actor.Attributes['service'] ?? ''))
         this.#spawn(this.#refreshes.next());
     }
     throw new Error('the connection to the daemon was lost');
@@ -197,9 +199,10 @@ export class Follower {
 
   async #relay(log: WholeLines | undefined): Promise<void> {
     const isNew = this.seen.filter();
-    /** Tasks that are not selected, or were deleted before they could be listed. */
+    /** Tasks that were deleted before they could be listed. */
     const ignored = new Map<string, true>();
-    const isUnknown = ({ task }: TaskLine): boolean => !this.#taskOf(task) && !ignored.has(task);
+    const isUnknown = ({ task }: TaskLine): boolean =>
+      !this.#taskOf(task) && !this.#catalog.otherTasks.has(task) && !ignored.has(task);
     for await (const lines of log ?? []) {
       if (lines.some(isUnknown)) await this.#refreshes.next();
       for (const { task } of lines.filter(isUnknown))

@@ -1,5 +1,5 @@
 import type { TaskLine } from '../../domain/logs/merge.ts';
-import { slotOf } from '../../domain/logs/selection.ts';
+import { slotOf } from '../../domain/log-targets/selection.ts';
 import { entryIn } from '../../domain/maps.ts';
 import {
   isPrintable,

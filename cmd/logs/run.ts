@@ -22,8 +22,8 @@ export async function showLogs(words: readonly string[], flags: LogFlags): Promi
   const source = new LogSource(client, since, until);
   const isFollowing = flags.follow === true && source.period.until > Date.now();
   const follower = isFollowing ? new Follower(source, catalog) : undefined;
-  const format = flags.json ? jsonFormat : textFormat(catalog.tasks.values());
   await follower?.open();
+  const format = flags.json ? jsonFormat : textFormat(catalog.tasks.values());
   // each stream of a tunnel that sshd does not forward takes one of its few sessions
   const isRelayed = client.host.tunnel !== undefined && !isForwarded(client.host);
   const past = new PastLines({

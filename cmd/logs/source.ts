@@ -70,7 +70,7 @@ export class LogSource {
       tail: tail > limits.logTailLinesMax ? 'all' : String(tail),
       since: this.period.since > 0 ? (this.period.since / 1_000).toFixed(3) : '',
     });
-    const path = `${typeof of === 'string' ? `/services/${of}` : `/tasks/${of.ID}`}/logs?${query}`;
+    const path = `${typeof of === 'string' ? `/services/${of}` : `/tasks/${of.ID}`}/logs?${query.toString()}`;
     const patience = { limitMs: openMs, mayPass: isBusy };
     const answer = await retry(() => this.client.stream(path, signal), patience).catch(ifNotFound);
     if (answer === undefined) return undefined;

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { until } from '../support/engine.ts';
 import { type Host, startHosts } from '../support/hosts.ts';
 import { join, nodeIdOf } from '../support/swarm-hosts.ts';
+import { compareCommands } from './logs-command.ts';
 
 const megabytes = Number(process.env['LOGS_MB'] ?? 1_000);
 const lineBytes = 1_000;
@@ -15,7 +16,7 @@ const restMs = 5_000;
 
 /**
  * The log of one task on a worker, read once through the manager by a client that rests for 5 s in the middle, and once
- * from the worker's engine. `…RssMb`: by how much the daemons grew at most.
+ * from the worker's engine. `…RssMb`: by how much the daemons grew at most. Then `compareCommands`.
  */
 export async function bench(progress: (line: string) => void): Promise<Record<string, number>> {
   const hosts = await startHosts(2);
@@ -38,7 +39,8 @@ export async function bench(progress: (line: string) => void): Promise<Record<st
     });
     const [managerRssMb = 0, workerRssMb = 0] = daemons.map(({ most }) => most);
     const mbPerS = megabytes / ((took - restMs) / 1_000);
-    return { mb: megabytes, mbPerS, engineMbPerS: megabytes / engineS, managerRssMb, workerRssMb };
+    const streamed = { mbPerS, engineMbPerS: megabytes / engineS, managerRssMb, workerRssMb };
+    return { mb: megabytes, ...streamed, ...(await compareCommands(manager, progress)) };
   } finally {
     await hosts.down();
   }

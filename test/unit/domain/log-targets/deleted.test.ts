@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { DeletedTasks, mayHaveLostTasks } from '../../../../domain/logs/deleted.ts';
-import type { LogTarget } from '../../../../domain/logs/selection.ts';
+import { DeletedTasks, mayHaveLostTasks } from '../../../../domain/log-targets/deleted.ts';
+import type { LogTarget } from '../../../../domain/log-targets/selection.ts';
 import type { TaskState } from '../../../../domain/task-state.ts';
 
 const at = (minute: number): string => new Date(minute * 60_000).toISOString();
