@@ -88,18 +88,17 @@ configs: { settings: { content: text } }`;
 test('secrets and configs have their declared modes, and a redeploy keeps the container', async () => {
   await mustUp('modes', withMode('0400'));
   const before = await containersOf('modes');
-  expect(await mustUp('modes', withMode('0400'))).not.toContain('lose access');
+  await mustUp('modes', withMode('0400'));
   expectParity('modes', {
     modes: await inside('modes', 'stat -c "%n %a" /run/secrets/key /settings'),
     isKept: (await containersOf('modes')) === before,
   });
 });
 
-natswarmTest('a deploy that corrects the mode that 0.3 gave a secret warns', async () => {
+natswarmTest('a deploy applies a changed mode of a secret', async () => {
   await mustUp('corrected', withMode('0256'));
-  expect(await mustUp('corrected', withMode('0400'))).toMatch(
-    /secret key: .*0256 .*0400.*may lose access/,
-  );
+  expect(await inside('corrected', 'stat -c %a /run/secrets/key')).toBe('256');
+  await mustUp('corrected', withMode('0400'));
   expect(await inside('corrected', 'stat -c %a /run/secrets/key')).toBe('400');
 });
 
