@@ -40,9 +40,6 @@ interface ReconcilerContext {
 }
 export type ReconcilerEvent = { readonly type: 'dirty' };
 
-/** Timers do not notice when the wall clock is corrected, so a plan that waits for a time is repeated at least this often, ms. */
-const timerMsMax = 15_000;
-
 /** The loop of every reconciler: plans when something changed or a deadline passed, one plan at a time. */
 export const reconcilerMachine = setup({
   types: { context: {} as ReconcilerContext, events: {} as ReconcilerEvent, input: '' as string },
@@ -118,7 +115,7 @@ export const reconcilerLogic = ({ plan, now, onReasons, settleMs, retryMs }: Pla
     },
     delays: {
       settle: ({ context }) => (context.idle ? settleMs.afterNothing : settleMs.afterChange),
-      untilWake: ({ context }) => Math.min(timerMsMax, Math.max(1, (context.wakeAt ?? 0) - now())),
+      untilWake: ({ context }) => Math.max(1, (context.wakeAt ?? 0) - now()),
       backoff: ({ context }) =>
         backoffMs({ firstMs: retryMs.first, maxMs: retryMs.last }, context.failures),
     },

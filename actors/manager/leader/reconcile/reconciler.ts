@@ -11,6 +11,7 @@ import { stopwatches } from '../../../../lib/stopwatch.ts';
 import { Supervisor, type SupervisorPorts } from '../../../../supervisors/supervisor.ts';
 import { tracer } from '../../../../lib/tracer.ts';
 import { isLostLeadership, isNoLeader } from '../../faults.ts';
+import { ClockWatch } from '../clock-watch.ts';
 import type { Committed, Decide } from '../committer.ts';
 import type { Origin } from '../proposal.ts';
 import {
@@ -106,7 +107,7 @@ export async function commitPlan(
   }
 }
 
-export interface ReconcilersOptions extends ReconcilerPorts, Pick<Runtime, 'clock'> {
+export interface ReconcilersOptions extends ReconcilerPorts, Pick<Runtime, 'clock' | 'wallNow'> {
   readonly objects: readonly ObjectReconciler[];
   readonly cluster: readonly ClusterReconciler[];
   readonly supervision: (name: string) => SupervisorPorts;
@@ -124,10 +125,12 @@ interface Row {
 export class Reconcilers {
   readonly #options: ReconcilersOptions;
   readonly #rows: readonly Row[];
+  readonly #clockWatch: ClockWatch;
   #endStarts: (() => void) | undefined;
 
   constructor(options: ReconcilersOptions) {
     this.#options = options;
+    this.#clockWatch = new ClockWatch(options);
     this.#rows = options.objects.map((reconciler) => ({
       reconciler,
       logic: this.#logic(commonPace, reconciler.field, (key) => this.#plan(reconciler, key)),
@@ -145,13 +148,22 @@ export class Reconcilers {
 
   /** Makes the first plans, which find what the last leader left undone. */
   start(): void {
+    this.#wakeObjects();
+    this.#clockWatch.start(() => {
+      this.#wakeObjects();
+      for (const { name } of this.#options.cluster) this.wake(name);
+    });
+  }
+
+  #wakeObjects(): void {
     const { view, clock } = this.#options;
-    const first = this.#rows.flatMap((row) =>
+    const due = this.#rows.flatMap((row) =>
       [...new Set(row.reconciler.all(view))]
         .filter((key) => row.reconciler.needsActor?.(view, key) !== false)
         .map((key) => ({ row, key })),
     );
-    this.#endStarts = inSlices(clock, first, limits.actorStartsPerTurn, ({ row, key }) =>
+    this.#endStarts?.();
+    this.#endStarts = inSlices(clock, due, limits.actorStartsPerTurn, ({ row, key }) =>
       this.#wake(row, key),
     );
   }
@@ -171,6 +183,7 @@ export class Reconcilers {
   }
 
   async stop(): Promise<void> {
+    this.#clockWatch.stop();
     this.#endStarts?.();
     await Promise.all(this.#rows.map(({ actors }) => actors.stopAll()));
   }
@@ -191,7 +204,11 @@ export class Reconcilers {
   async #plan({ name, field, plan, isGone }: ObjectReconciler, key: string): Promise<PlanOutcome> {
     const about = { [field]: key };
     const span = tracer.begin('plan', tracer.originOf(key), about);
-    const decide: Parameters<typeof commitPlan>[2] = (state, ctx) => plan(state, key, ctx);
+    const decide: Parameters<typeof commitPlan>[2] = (state, ctx) => {
+      // the clock may jump and return between two checks, and leave this plan with a wrong deadline
+      this.#clockWatch.sample();
+      return plan(state, key, ctx);
+    };
     const commit = (): Promise<PlanOutcome> =>
       commitPlan(this.#options, about, decide, (state) => isGone(state, key), span?.traceparent);
     const outcome = await stopwatches.plan.time(this.#options.clock, commit, name);
