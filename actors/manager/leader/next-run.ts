@@ -1,8 +1,8 @@
 import { Cron } from 'croner';
 import { type NextRun, never } from '../../../domain/spec/schedule-labels.ts';
+import { cachedRuns } from './cached-runs.ts';
 
-/** Reads schedules as cron does. */
-export const nextRun: NextRun = ({ pattern, timezone }, after) => {
+const evaluate: NextRun = ({ pattern, timezone }, after) => {
   if (pattern === never) return undefined;
   // Cron would read other texts as dates
   if (!/^(?:@[a-z]+|\S+(\s+\S+){4,5})$/i.test(pattern))
@@ -23,6 +23,9 @@ export const nextRun: NextRun = ({ pattern, timezone }, after) => {
   // earlier versions accepted patterns that no day matches, and ran them on either day
   return next(needsBothDays(pattern)) ?? next(false);
 };
+
+/** Reads schedules as cron does. */
+export const nextRun: NextRun = cachedRuns(evaluate);
 
 // Cron wants either of day of the month and weekday to match, but both where one of the fields begins with `*`, as a step does.
 function needsBothDays(pattern: string): boolean {
