@@ -8,7 +8,8 @@ import { isJobTemplate } from '../../../../domain/spec/job-template.ts';
 import { inTurn } from '../../remote/trees.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
 
-const everyMs = 30_000;
+/** The pause between checks, ms. It grows with the number of builds, so that their cost does not. */
+const pauseMs = { least: 30_000, perBuild: 2_000 } as const;
 const answerMs = 5_000;
 
 /** Asks the nodes whether they still have the local builds of job templates. While one has it, only that node is asked. */
@@ -61,6 +62,7 @@ export function jobBuildsOf(
       const outcome = await commitPlan(ports, { part: name }, (state, ctx) => ({
         changes: planBuilds(state, states, ctx.now),
       }));
+      const everyMs = Math.max(pauseMs.least, builds.size * pauseMs.perBuild);
       return { ...outcome, wakeAt: outcome.wakeAt ?? now() + everyMs };
     },
   };

@@ -42,9 +42,9 @@ export class Builds {
     return ![...(this.#holders.get(key) ?? [])].some((id) => this.#world.store.node(id));
   }
 
-  /** One check by the leader. */
-  async check(): Promise<void> {
-    await this.#leader.plan();
+  /** One check by the leader. Resolves with the time of the next one. */
+  async check(): Promise<number | undefined> {
+    return (await this.#leader.plan()).wakeAt;
   }
 
   changeLeader(): void {

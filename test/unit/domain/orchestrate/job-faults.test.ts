@@ -232,6 +232,17 @@ describe('a pruned build', () => {
     return { world, builds, starts, redeploy };
   }
 
+  test('is searched for less often among 200 builds, so that their checks cost no more than those of 15', async () => {
+    const { world, builds } = pruned();
+    expect(await builds.check()).toBe(world.now + 30_000);
+    const { spec } = world.service('render');
+    for (const n of range(1, 200)) {
+      const body = { spec: { ...spec, Name: `render-${n}` }, images: [builds.build('n1')] };
+      world.send('service.create', body);
+    }
+    expect(await builds.check()).toBe(world.now + 400_000);
+  });
+
   test('raises an alert before any job needs it, until the next deploy', async () => {
     const { world, builds, redeploy } = pruned();
     const alerts = alertsIn(world);
