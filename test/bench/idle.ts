@@ -3,6 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { cpuSeconds, type Daemon, residentBytes } from '../support/daemon.ts';
 import { until } from '../support/engine.ts';
 import { type OneManager, withManager } from '../support/one-manager.ts';
+import { cronRow, volumesRow } from './idle-objects.ts';
+import { selected } from './selection.ts';
 import { median } from './statistics.ts';
 
 const services = 200;
@@ -10,12 +12,21 @@ const rounds = 5;
 const crashers = 10;
 export const entry = join(import.meta.dirname, '../support/simulated-daemon.js');
 
+const rows = { services: servicesRow, volumes: volumesRow, cron: cronRow };
+
+export async function bench(progress: (line: string) => void): Promise<Record<string, number>> {
+  const figures: Record<string, number> = {};
+  for (const row of selected('IDLE_ROWS', ['services', 'volumes', 'cron']))
+    Object.assign(figures, await rows[row](progress));
+  return figures;
+}
+
 /**
  * CPU of a daemon that has nothing to do: 200 services of one task each, simulated containers, `idlePercent` of one core
  * (daemon and nats-server), median of five. Then ten crash-looping services beside them with a restart delay of 100 ms:
  * `crashLoopPercent`, and `historyTasks`, the most tasks kept for one of them.
  */
-export async function bench(progress: (line: string) => void): Promise<Record<string, number>> {
+function servicesRow(progress: (line: string) => void): Promise<Record<string, number>> {
   const act = async ({ daemon }: OneManager): Promise<Record<string, number>> => {
     await fill(daemon);
     const idle = await measure(daemon, 'idle', progress);
