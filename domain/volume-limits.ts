@@ -15,6 +15,8 @@ export const volumeLimits = {
   anonymousVolumesMax: 16,
   /** Fingerprints that a volume's record keeps of the project files with which it was filled. */
   seedFilesMax: 1_000,
+  /** Containers, or volumes, whose events a node keeps between two reports. After more, every volume's size counts as outdated. */
+  mountChangesMax: 500,
   /** Copies, restores and deletions that a node runs at a time. */
   volumeJobsMax: 4,
   /** Spares of one volume, and how many of them keep files that a restore or an import has replaced. */

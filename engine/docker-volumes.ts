@@ -24,9 +24,9 @@ export const findVolume = ({ docker }: Engine, name: string): Promise<EngineVolu
 
 export const listVolumes = async (
   { docker }: Engine,
-  label?: string,
+  filters?: Readonly<Record<string, string[]>>,
 ): Promise<readonly EngineVolume[]> =>
-  (await docker.listVolumes(label ? { filters: { label: [label] } } : {})).Volumes ?? [];
+  (await docker.listVolumes(filters ? { filters } : {})).Volumes ?? [];
 
 /** Leaves an existing volume as it is. */
 export const createVolume = (

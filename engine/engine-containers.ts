@@ -17,6 +17,9 @@ export const listContainers = (
 ): Promise<readonly ContainerInfo[]> =>
   engine.send({ path: '/containers/json', query, signal }) as Promise<readonly ContainerInfo[]>;
 
+export const isActiveContainer = ({ State }: { readonly State: string }): boolean =>
+  !['created', 'exited', 'dead'].includes(State);
+
 export const inspectContainer = (
   engine: Engine,
   name: string,

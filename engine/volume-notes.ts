@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import type { Stats } from 'node:fs';
 import { opendir, readlink, rename, rm, stat, symlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isDataId } from '../domain/spec/volume-labels.ts';
@@ -46,8 +47,8 @@ export async function dataIdOf(volume: Mounted): Promise<string | undefined> {
 }
 
 /** False for a file. */
-export async function isEmptyDir(path: string): Promise<boolean> {
-  if ((await stat(path)).isFile()) return false;
+export async function isEmptyDir(path: string, stats?: Stats): Promise<boolean> {
+  if ((stats ?? (await stat(path))).isFile()) return false;
   // leaving the loop closes the directory
   for await (const _ of await opendir(path)) return false;
   return true;

@@ -7,7 +7,7 @@ import { swarmLabels } from '../../engine/docker-config.ts';
 import { EngineReply, hasStatus } from '../../engine/docker-errors.ts';
 import type { EngineVolume } from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
-import { removeContainer } from '../../engine/engine-containers.ts';
+import { isActiveContainer, removeContainer } from '../../engine/engine-containers.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
 import { spaceOf } from '../disk-space.ts';
 import { outputOf } from './programs.ts';
@@ -55,9 +55,6 @@ export async function requireSpace(dir: string, bytes: number): Promise<void> {
       `the target needs ${Math.ceil(needed / 1e6)} MB of free space, and has ${Math.floor(free / 1e6)} MB`,
     );
 }
-
-export const isActiveContainer = ({ State }: { readonly State: string }): boolean =>
-  !['created', 'exited', 'dead'].includes(State);
 
 /** Rejects if containers still run on the volume after the time. */
 export async function untilUnused(

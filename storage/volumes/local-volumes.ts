@@ -1,4 +1,4 @@
-import { existsSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import type {
   ByteStream,
@@ -14,17 +14,15 @@ import type { Observation, PathFacts } from '../../domain/model/volume-home.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { isNodeLocal, isVolumeName } from '../../domain/spec/volume-labels.ts';
 import { spareName } from '../../domain/volumes/copies.ts';
-import { isDirectory } from '../../domain/volumes/directories.ts';
 import { occupiedTargetText } from '../../domain/volumes/overwrite.ts';
 import { listedSnapshots, type Snapshot } from '../../domain/backups/snapshots.ts';
-import { directoryAt, hadData, linkTargetOf, locate } from '../../engine/directories.ts';
+import { locate } from '../../engine/directories.ts';
 import { type EngineDirs, engineDirs } from '../../engine/engine-dirs.ts';
 import { mountsBelow } from '../mounts.ts';
 import { type EngineVolume, listVolumes } from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import { engineRootDir } from '../../engine/engine-facts.ts';
-import { Queue, within } from '../../lib/async.ts';
-import { systemClock, timeoutSignal } from '../../lib/clock.ts';
+import { systemClock } from '../../lib/clock.ts';
 import { engineUsage } from '../../engine/engine-usage.ts';
 import { disksAt } from '../disk-space.ts';
 import { runImageJob } from '../recovery/image-jobs.ts';
@@ -50,15 +48,8 @@ import { withAttributeRetry } from './sandbox.ts';
 import { requireSameMounts } from './same-files.ts';
 import { Spares } from './spares.ts';
 import { findStore } from './stores.ts';
-
-const measureWaitMs = 1_000;
-/** A volume is measured during at most this share of the time. */
-const measuringShare = 0.01;
-
-interface Size {
-  readonly known: Observation['size'];
-  readonly until: number;
-}
+import { VolumeObserver } from './volume-observer.ts';
+import { VolumeSizes } from './volume-sizes.ts';
 
 /** Data is written to the volume `spare`, and then exchanged with `volume`. */
 interface Destination {
@@ -84,8 +75,8 @@ export class LocalVolumes implements VolumeStorage {
   readonly #peers: PeerPorts;
   readonly #spares: Spares;
   readonly #paths: PathClassifier;
-  readonly #sizes = new Map<string, Size>();
-  readonly #measuring = new Queue();
+  readonly #sizes = new VolumeSizes(systemClock, (dir) => diskUsage(dir, this.#forever));
+  readonly #observer: VolumeObserver;
   readonly #imports = new Map<string, ByteStream>();
   /** Targets of moves that no restart of this machine has interrupted. */
   readonly #intact = new Set<string>();
@@ -98,6 +89,7 @@ export class LocalVolumes implements VolumeStorage {
     this.#peers = peers;
     this.#spares = new Spares(engine);
     this.#paths = new PathClassifier(engine);
+    this.#observer = new VolumeObserver(engine, this.#sizes);
     this.sender = new VolumeSender(peers.memberOf);
   }
 
@@ -127,19 +119,7 @@ export class LocalVolumes implements VolumeStorage {
 
   async measure(name: string): Promise<Observation> {
     await this.#spares.recover();
-    if (isDirectory(name) && !(await this.#isMeasurable(name))) return { size: 'unknown' };
-    const volume = await findStore(this.#engine, name);
-    if (volume === undefined) this.#sizes.delete(name);
-    if (volume === undefined || !isNodeLocal(volume.Driver, volume.Options))
-      return { size: volume ? 'shared' : 'missing' };
-    const dir = async (): Promise<string> => directoryOf(name, volume);
-    const size = await this.#size(name, dir);
-    // what cannot be read stays unknown
-    const dataId = await dataIdOf(volume).catch(() => undefined);
-    const isEmpty = await dir()
-      .then(isEmptyDir)
-      .catch(() => undefined);
-    return { size, dataId, isEmpty, realPath: linkTargetOf(volume) };
+    return this.#observer.observe(name);
   }
 
   /** One that natswarm must not touch, or cannot see, is left to the engine. */
@@ -151,30 +131,6 @@ export class LocalVolumes implements VolumeStorage {
 
   classify(path: string): Promise<PathStorage> {
     return this.#paths.classify(path);
-  }
-
-  /** A directory that never had data cannot be missing. One that natswarm must not touch fails its backup, with the reason. */
-  async #isMeasurable(name: string): Promise<boolean> {
-    const directory = await directoryAt(this.#engine, name).catch(() => undefined);
-    return directory !== undefined && (existsSync(directory.Mountpoint) || hadData(directory));
-  }
-
-  async #size(name: string, dir: () => Promise<string>): Promise<Observation['size']> {
-    const { known = 'unknown', until = 0 } = this.#sizes.get(name) ?? {};
-    if (systemClock.now() < until) return known;
-    this.#sizes.set(name, { known, until: Number.POSITIVE_INFINITY });
-    const next = this.#measuring.run(async () => {
-      const since = systemClock.now();
-      const size = await dir()
-        .then((path) => diskUsage(path, this.#forever))
-        .catch(() => 'unknown' as const);
-      this.#sizes.set(name, {
-        known: size,
-        until: since + (systemClock.now() - since) / measuringShare,
-      });
-      return size;
-    });
-    return within(timeoutSignal(measureWaitMs), next).catch(() => known);
   }
 
   async offer(offer: VolumeOffer): Promise<number> {
@@ -218,7 +174,7 @@ export class LocalVolumes implements VolumeStorage {
       : { spare: spareName(name, unnamed), volume: name, transferId: unnamed };
     await this.#spares.recover();
     this.sender.withdraw(name);
-    this.#sizes.delete(name);
+    this.#sizes.forget(name);
     const presentDir =
       job.do === 'remove' ? undefined : (await findStore(this.#engine, to.volume))?.Mountpoint;
     switch (job.do) {
@@ -334,7 +290,7 @@ export class LocalVolumes implements VolumeStorage {
 
   async #activate(to: Destination, scope: AbortSignal): Promise<JobResult> {
     const result = await this.#spares.exchange(to.spare, to.volume, to.transferId, scope);
-    this.#sizes.delete(to.volume);
+    for (const name of [to.volume, to.spare]) this.#sizes.forget(name);
     if (to.transferId === unnamed) await eraseVolume(this.#engine, to.spare, scope);
     return result;
   }

@@ -78,7 +78,7 @@ type Container = Awaited<ReturnType<typeof listContainers>>[number] & {
 
 /** A mount of a directory above it counts only if it can write. Agents that mount the whole node do not. */
 export function mountsOfStore(
-  { Mounts, linkTargets }: Container,
+  { Mounts, linkTargets }: Pick<Container, 'Mounts' | 'linkTargets'>,
   name: string,
 ): Container['Mounts'] {
   const path = pathOfDirectory(name);

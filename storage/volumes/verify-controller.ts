@@ -62,7 +62,7 @@ export async function removeScratchVolumes(
   engine: EngineClient,
   scope: AbortSignal,
 ): Promise<void> {
-  for (const { Name } of await listVolumes(engine, scratchLabel))
+  for (const { Name } of await listVolumes(engine, { label: [scratchLabel] }))
     await removeScratch(engine, Name, scope);
 }
 

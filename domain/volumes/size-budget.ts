@@ -1,0 +1,29 @@
+/*
+ * When a node measures a volume's size again. The rules:
+ *
+ * 1. Only a volume that may have changed is measured again.
+ * 2. All of them together are measured during at most `measuringShare` of the time. Each gets an equal part of that, so a large volume
+ *    delays only its own next measurement.
+ * 3. These sizes are only displayed, or used to spread data over nodes. Moves and backups measure for themselves, and every report
+ *    has a current answer to whether the volume exists, is empty or has other data.
+ */
+
+export const measuringShare = 0.005;
+
+export interface Measurement {
+  /** When it began, and how long it took, ms. */
+  readonly at: number;
+  readonly tookMs: number;
+  /** The volume may have changed since it began. */
+  readonly isOutdated: boolean;
+}
+
+const nextAt = ({ at, tookMs }: Measurement, parts: number): number =>
+  at + (tookMs * parts) / measuringShare;
+
+/** Counts the volumes that share the budget: those that need a measurement, and those whose last one is still using it up. */
+export const budgetParts = (all: readonly Measurement[], now: number): number =>
+  all.filter((one) => one.isOutdated || now < nextAt(one, 1)).length;
+
+export const isMeasurementDue = (last: Measurement, parts: number, now: number): boolean =>
+  last.isOutdated && now >= nextAt(last, Math.max(parts, 1));

@@ -1,0 +1,120 @@
+import { existsSync } from 'node:fs';
+import { stat } from 'node:fs/promises';
+import type { Observation } from '../../domain/model/volume-home.ts';
+import { isNodeLocal } from '../../domain/spec/volume-labels.ts';
+import { isDirectory, isOfDirectory } from '../../domain/volumes/directories.ts';
+import { directoryAt, hadData, linkTargetOf } from '../../engine/directories.ts';
+import { type EngineVolume, listVolumes } from '../../engine/docker-volumes.ts';
+import type { EngineClient } from '../../engine/engine-client.ts';
+import { type MountUse, MountWatch } from '../../engine/mount-watch.ts';
+import { dataIdOf, isEmptyDir } from '../../engine/volume-notes.ts';
+import { Rounds, within } from '../../lib/async.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
+import { directoryOf } from './engine-volumes.ts';
+import { findStore, mountsOfStore } from './stores.ts';
+import type { VolumeSizes, VolumeState } from './volume-sizes.ts';
+
+/** How long a report waits for a new size, and how long a request to the engine may take, ms. */
+const sizeWaitMs = 1_000;
+const engineTimeoutMs = 30_000;
+/** Fewer volumes are inspected one by one, because the engine may have thousands that the swarm does not track. */
+const listedMin = 8;
+const blockBytes = 512;
+
+/** What concurrent reports share. */
+interface Batch {
+  readonly listed: ReadonlyMap<string, EngineVolume>;
+  readonly deadline: AbortSignal;
+}
+
+function wasUsed({ volumes, binds }: MountUse, { name, realPath }: VolumeState): boolean {
+  if (!isDirectory(name)) return volumes.has(name);
+  const linkTargets = new Map([[name, realPath]]);
+  return mountsOfStore({ Mounts: binds, linkTargets }, name).length > 0;
+}
+
+/** Reports on a node's volumes and tracked directories. Only the size of one with files may be from an earlier report. */
+export class VolumeObserver {
+  readonly #engine: EngineClient;
+  readonly #sizes: VolumeSizes;
+  readonly #uses: Rounds<void>;
+  readonly #batches = new Rounds(() => this.#beginBatch());
+  /** The engine's volumes that wait for the next batch. */
+  #waiting = 0;
+
+  constructor(engine: EngineClient, sizes: VolumeSizes) {
+    this.#engine = engine;
+    this.#sizes = sizes;
+    const mounts = new MountWatch(engine);
+    this.#uses = new Rounds(async () => {
+      const use = await mounts.next(timeoutSignal(engineTimeoutMs));
+      sizes.noteUse((state) => use === undefined || wasUsed(use, state));
+    });
+  }
+
+  async observe(name: string): Promise<Observation> {
+    if (!isOfDirectory(name)) this.#waiting += 1;
+    const { listed, deadline } = await this.#batches.next();
+    // absence from the list is no proof that a volume is missing
+    const volume = listed.get(name) ?? (await this.#find(name));
+    if (typeof volume === 'string') {
+      this.#sizes.forget(name);
+      return { size: volume };
+    }
+    if (!isNodeLocal(volume.Driver, volume.Options)) return { size: 'shared' };
+    // what cannot be read stays unknown
+    const dataId = await dataIdOf(volume).catch(() => undefined);
+    const facts = { dataId, realPath: linkTargetOf(volume) };
+    const contents = await this.#contents(volume, { name, ...facts }, deadline).catch(
+      () => ({ size: 'unknown' }) as const,
+    );
+    return { ...contents, ...facts };
+  }
+
+  async #beginBatch(): Promise<Batch> {
+    const isListed = this.#waiting >= listedMin;
+    this.#waiting = 0;
+    const deadline = timeoutSignal(sizeWaitMs);
+    const [volumes] = await Promise.all([
+      isListed ? this.#list() : [],
+      within(deadline, this.#uses.next()).catch(() => undefined),
+    ]);
+    return { listed: new Map(volumes.map((one) => [one.Name, one])), deadline };
+  }
+
+  /** Leaves out other drivers, whose plugins may hang. */
+  #list(): Promise<readonly EngineVolume[]> {
+    const volumes = listVolumes(this.#engine, { driver: ['local'] });
+    return within(timeoutSignal(engineTimeoutMs), volumes).catch(() => []);
+  }
+
+  async #find(name: string): Promise<EngineVolume | 'missing' | 'unknown'> {
+    const search = findStore(this.#engine, name);
+    const found = await search.catch(() => undefined);
+    if (found) return found;
+    if (isDirectory(name) && !(await this.#canBeMissing(name))) return 'unknown';
+    // a search that has failed rejects here
+    return (await search) ?? 'missing';
+  }
+
+  /** A directory that never had data cannot be missing. One that natswarm must not touch fails its backup, with the reason. */
+  async #canBeMissing(name: string): Promise<boolean> {
+    const directory = await directoryAt(this.#engine, name).catch(() => undefined);
+    return directory !== undefined && (existsSync(directory.Mountpoint) || hadData(directory));
+  }
+
+  async #contents(
+    volume: EngineVolume,
+    facts: Omit<VolumeState, 'dir' | 'stamp'>,
+    deadline: AbortSignal,
+  ): Promise<Pick<Observation, 'size' | 'isEmpty'>> {
+    const dir = directoryOf(facts.name, volume);
+    const stats = await stat(dir);
+    if (await isEmptyDir(dir, stats)) {
+      this.#sizes.forget(facts.name);
+      return { size: stats.blocks * blockBytes, isEmpty: true };
+    }
+    const stamp = `${stats.ino}-${stats.ctimeMs}`;
+    return { size: await this.#sizes.sizeOf({ ...facts, dir, stamp }, deadline), isEmpty: false };
+  }
+}

@@ -1,0 +1,91 @@
+import { budgetParts, isMeasurementDue } from '../../domain/volumes/size-budget.ts';
+import { Queue, within } from '../../lib/async.ts';
+import type { Clock } from '../../lib/clock.ts';
+
+/** What a node sees of a volume without reading its files. */
+export interface VolumeState {
+  readonly name: string;
+  readonly dir: string;
+  readonly dataId: string | undefined;
+  /** Where a tracked directory's path leads, if it has a symbolic link. */
+  readonly realPath: string | undefined;
+  /** Changes when an entry of the top directory is added, renamed or removed. */
+  readonly stamp: string;
+}
+
+type Size = number | 'unknown';
+
+interface Entry {
+  state: VolumeState;
+  size: Size;
+  at: number;
+  /** Infinite while a measurement waits or runs. */
+  tookMs: number;
+  isOutdated: boolean;
+  requestedAt: number;
+}
+
+/** A volume on which no report was requested for this long is forgotten, ms. */
+const keptMs = 3_600_000;
+
+/** Caches the sizes of a node's volumes, and measures them one at a time, by the rules in `domain/volumes/size-budget.ts`. */
+export class VolumeSizes {
+  readonly #clock: Pick<Clock, 'now'>;
+  readonly #diskUsage: (dir: string) => Promise<number>;
+  readonly #entries = new Map<string, Entry>();
+  readonly #measuring = new Queue();
+  #parts = 0;
+
+  constructor(clock: Pick<Clock, 'now'>, diskUsage: (dir: string) => Promise<number>) {
+    this.#clock = clock;
+    this.#diskUsage = diskUsage;
+  }
+
+  /** Marks the volumes that containers have used since the last call. Call it before each series of `sizeOf`. */
+  noteUse(wasUsed: (state: VolumeState) => boolean): void {
+    const now = this.#clock.now();
+    for (const [name, entry] of this.#entries)
+      if (now > entry.requestedAt + keptMs) this.#entries.delete(name);
+      else entry.isOutdated ||= wasUsed(entry.state);
+    this.#parts = budgetParts([...this.#entries.values()], now);
+  }
+
+  /** The next `sizeOf` measures the volume at once, and never returns its former size. */
+  forget(name: string): void {
+    this.#entries.delete(name);
+  }
+
+  /** Resolves with the last known size if no measurement is due, or if it has not finished by the deadline. */
+  async sizeOf(state: VolumeState, deadline: AbortSignal): Promise<Size> {
+    const now = this.#clock.now();
+    const entry = this.#entryFor(state, now);
+    if (isMeasurementDue(entry, this.#parts, now))
+      await within(deadline, this.#measure(entry)).catch(() => undefined);
+    return entry.size;
+  }
+
+  #entryFor(state: VolumeState, now: number): Entry {
+    const known = this.#entries.get(state.name);
+    const isSameData = known !== undefined && known.state.dataId === state.dataId;
+    const entry: Entry = isSameData
+      ? known
+      : { state, size: 'unknown', at: now, tookMs: 0, isOutdated: true, requestedAt: now };
+    entry.isOutdated ||= entry.state.stamp !== state.stamp;
+    entry.state = state;
+    entry.requestedAt = now;
+    this.#entries.set(state.name, entry);
+    return entry;
+  }
+
+  #measure(entry: Entry): Promise<void> {
+    entry.tookMs = Number.POSITIVE_INFINITY;
+    return this.#measuring.run(async () => {
+      // cleared first, so that a use during the measurement marks it again
+      entry.isOutdated = false;
+      entry.at = this.#clock.now();
+      entry.size = await this.#diskUsage(entry.state.dir).catch(() => 'unknown' as const);
+      entry.tookMs = this.#clock.now() - entry.at;
+      if (entry.size === 'unknown') entry.isOutdated = true;
+    });
+  }
+}
