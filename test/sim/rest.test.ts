@@ -1,6 +1,7 @@
 // Cron jobs that are not due: they cause no work, and they keep their times when the leader's clock jumps.
 
 import { afterEach, expect, test } from '@jest/globals';
+import type { AnyActorRef } from 'xstate';
 import { range } from '../support/tier.ts';
 import { drawOptions } from './options.ts';
 import { boot } from './world/boot.ts';
@@ -73,6 +74,26 @@ test('200 cron jobs add no wake-ups, also after the clock was set back', async (
   expect((await wakeUps()) - without).toBeLessThan(20);
   leader.skewMs = -hour;
   expect((await wakeUps()) - without).toBeLessThan(20);
+});
+
+test('a job is planned every 15 s only while its run is under way', async () => {
+  await start();
+  await createJob('job', 2 * minute);
+  const address = `manager/leader/services/${jobNamed('job')?.id}`;
+  const plansIn = async (ms: number): Promise<number> => {
+    let plans = 0;
+    const watch = (leader.registry.get(address) as AnyActorRef).subscribe(({ value }) => {
+      if (value === 'planning') plans += 1;
+    });
+    await cluster.run(ms);
+    watch.unsubscribe();
+    return plans;
+  };
+  await cluster.run(10_000);
+  expect(await plansIn(minute)).toBe(0);
+  await runTime('job', minute);
+  await cluster.run(20_000);
+  expect(await plansIn(minute)).toBe(4);
 });
 
 test('a job keeps its time after a forward jump', async () => {

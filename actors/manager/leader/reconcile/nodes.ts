@@ -21,6 +21,7 @@ export const nodePlans = (mayBeBack: (nodeId: string) => boolean): ObjectReconci
   },
   needsActor,
   plan: (view, id, ctx) => planNode(view, id, ctx, mayBeBack(id)),
+  isBusy: (view, id) => view.node(id)?.heldUntil !== undefined,
   isGone: (view, id) => view.node(id) === undefined,
 });
 

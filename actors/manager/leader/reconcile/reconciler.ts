@@ -37,6 +37,8 @@ export interface ObjectReconciler {
   readonly needsActor?: (view: View, key: string) => boolean;
   /** Pure and idempotent: a plan on its own result changes nothing. Each prefix of its changes is safe. */
   readonly plan: (view: View, key: string, ctx: Context) => Plan;
+  /** Whether work on the object is under way. A plan that waits for a deadline is then repeated every `busyPlanMs`. */
+  readonly isBusy?: (view: View, key: string) => boolean;
   /** The object's phase, for the tree of actors. `isSettled`: the last plan changed nothing and left nothing undone. */
   readonly phase?: (view: View, key: string, isSettled: boolean) => string;
   /** The object is deleted and nothing of it is left: its actor ends after a plan without changes. */
@@ -60,6 +62,9 @@ export interface ReconcilerPorts extends Pick<Runtime, 'report'> {
   readonly now: () => number;
   readonly propose: <T>(decide: Decide<T>, origin?: Origin) => Promise<Committed<T>>;
 }
+
+/** Work under way may wait for a change of another object, which does not wake its plan. Objects at rest sleep until their deadline. */
+const busyPlanMs = 15_000;
 
 /** The pacing of most plans. */
 export const commonPace: PlanPacing = {
@@ -201,7 +206,8 @@ export class Reconcilers {
     actors.start(key, logic, () => key, shown);
   }
 
-  async #plan({ name, field, plan, isGone }: ObjectReconciler, key: string): Promise<PlanOutcome> {
+  async #plan(reconciler: ObjectReconciler, key: string): Promise<PlanOutcome> {
+    const { name, field, plan, isBusy, isGone } = reconciler;
     const about = { [field]: key };
     const span = tracer.begin('plan', tracer.originOf(key), about);
     const decide: Parameters<typeof commitPlan>[2] = (state, ctx) => {
@@ -213,7 +219,10 @@ export class Reconcilers {
       commitPlan(this.#options, about, decide, (state) => isGone(state, key), span?.traceparent);
     const outcome = await stopwatches.plan.time(this.#options.clock, commit, name);
     if (!outcome.idle) span?.end();
-    return outcome;
+    if (outcome.wakeAt === undefined) return outcome;
+    const repeatAt = this.#options.now() + busyPlanMs;
+    const isRepeated = outcome.wakeAt > repeatAt && isBusy?.(this.#options.view, key) === true;
+    return isRepeated ? { ...outcome, wakeAt: repeatAt } : outcome;
   }
 
   /** @param field the name of an actor's key in log lines */

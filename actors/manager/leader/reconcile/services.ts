@@ -1,6 +1,6 @@
 import { isGlobal } from '../../../../domain/model/mode.ts';
 import { isDown } from '../../../../domain/model/node-state.ts';
-import type { Node } from '../../../../domain/model/objects.ts';
+import type { Node, Task } from '../../../../domain/model/objects.ts';
 import { nextInQueue } from '../../../../domain/orchestrate/job-queue.ts';
 import { plansAroundMembers } from '../../../../domain/orchestrate/member-plans.ts';
 import { planService } from '../../../../domain/orchestrate/plan-service.ts';
@@ -38,9 +38,16 @@ export const services: ObjectReconciler = {
         if (task.isStranded) yield task.serviceId;
   },
   plan: planService,
+  isBusy: (view, id) => [...view.tasksOfService(id)].some(isUnderWay),
   phase: servicePhase,
   isGone: (view, id) => view.service(id) === undefined && !hasTasks(view, id),
 };
+
+/** The task is starting, stopping or stranded, or is a job's and has not finished. */
+function isUnderWay({ status, desired, isStranded }: Task): boolean {
+  const isServing = status.state === 'running' && desired === 'running' && !isStranded;
+  return !isServing && !isTerminal(status.state);
+}
 
 /**
  * The services whose plan may change with a task. From its acceptance by a node to its end that is only the case for updates and
