@@ -127,10 +127,10 @@ test('a job does not run early after a backward jump', async () => {
   expectOnTime(await runTime('job', 4 * minute), due);
 });
 
-test('a job that was scheduled by a clock a day ahead runs today, once the clock is corrected', async () => {
+test('a job that was scheduled by a clock that was 21 hours ahead runs today, once the clock is corrected', async () => {
   await start();
-  const due = await createJob('job', 2 * minute);
-  leader.skewMs = -day;
+  const due = await createJob('job', 3 * hour + 2 * minute);
+  leader.skewMs = -21 * hour;
   expectOnTime(await runTime('job', 3 * minute), due - day);
 });
 
