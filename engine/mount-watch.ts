@@ -40,7 +40,9 @@ export class MountWatch {
 
   /** Resolves with what was mounted at any time since the last call, or with undefined if events were missed. Never rejects. */
   async next(scope: AbortSignal): Promise<MountUse | undefined> {
-    const stop = (): undefined => void this.#stream.abort();
+    const stop = (): undefined => {
+      this.#stream.abort();
+    };
     scope.addEventListener('abort', stop);
     const use = await (this.#stream.signal.aborted ? this.#open() : this.#update()).catch(stop);
     scope.removeEventListener('abort', stop);
