@@ -27,21 +27,23 @@ export interface Verdict {
 interface Seen {
   readonly state: State | undefined;
   readonly connection: Connection;
-  /** Number of troubles that are not muted. */
+  /** The number of problems, and how many of them are muted. */
   readonly count: number;
+  readonly muted?: number;
   /** The shown time, if it is not now. */
   readonly past?: number;
 }
 
-export function verdictOf({ state, connection, count, past }: Seen): Verdict {
+export function verdictOf({ state, connection, count, muted = 0, past }: Seen): Verdict {
   const own = ofConnection(connection);
   if (own) return own;
   if (!state) return { tone: 'calm', sign: 'starts', title: 'Connecting', more: '' };
   if (past === undefined && state.swarm.leader === undefined) return leaderless(state);
   const more = countsOf(state);
-  const title = count > 1 ? `${count} problems` : count === 1 ? '1 problem' : calmTitle(state);
+  const problems = many(count, 'problem') + (muted > 0 ? ` (${muted} muted)` : '');
+  const title = count > 0 ? problems : calmTitle(state);
   const sign = count > 0 ? 'failed' : 'well';
-  if (past === undefined) return { tone: count > 0 ? 'wrong' : 'calm', sign, title, more };
+  if (past === undefined) return { tone: count > muted ? 'wrong' : 'calm', sign, title, more };
   return { tone: 'past', sign, title: `${clock(past)}: ${title}`, more };
 }
 

@@ -12,6 +12,7 @@ import {
   keepLoad,
   now,
   present,
+  reviewMutes,
   server,
   verdict,
 } from './model.ts';
@@ -35,6 +36,7 @@ const seen = {
   state: (state: NonNullable<typeof present.value>): void => {
     offset = state.at - Date.now();
     if (!present.peek()) now.value = state.at;
+    reviewMutes(state);
     present.value = state;
     keepLoad(state);
   },

@@ -4,6 +4,7 @@ import { computed, effect, signal } from '@preact/signals';
 import type { Access, PastEvent, TroubleRow } from '../model/protocol.ts';
 import { type Address, formatAddress, parseAddress, tokenIn, type View } from './address.ts';
 import type { Note } from './map/scene.ts';
+import { changeMutes, lastingMutes, type Mutes } from './mutes.ts';
 import { serverAt } from './server.ts';
 import type { Load, State } from '../model/state.ts';
 import { numberOf } from '../model/state.ts';
@@ -55,39 +56,34 @@ export const nodeName = (id: string): string => {
   return nodes[numberOf(nodes, id)]?.name ?? id;
 };
 
-const MUTED = 'natswarm.muted';
+const mutedKeys = signal('');
+/** Keys of the muted problems. A problem that changes gets another key. Nothing is muted in the past. */
+export const muted = computed(
+  (): ReadonlySet<string> => new Set(isPast.value ? [] : mutedKeys.value.split(' ')),
+);
 
-/** Keys of muted troubles. A trouble that changes gets another key. */
-export const muted = signal<ReadonlySet<string>>(readMuted());
-
-function readMuted(): ReadonlySet<string> {
-  try {
-    const keys: unknown = JSON.parse(localStorage.getItem(MUTED) ?? '[]');
-    return new Set(Array.isArray(keys) ? keys.filter((key) => typeof key === 'string') : []);
-  } catch {
-    return new Set();
-  }
+function setMutes(change: (mutes: Mutes) => Mutes): void {
+  mutedKeys.value = Object.keys(changeMutes(change)).join(' ');
 }
 
-export function toggleMuted({ key }: TroubleRow): void {
-  const present_ = new Set(present.value?.troubles.map((trouble) => trouble.key));
-  // forget troubles that no longer exist
-  const next = new Set([...muted.value].filter((each) => present_.has(each)));
-  if (!next.delete(key)) next.add(key);
-  muted.value = next;
-  try {
-    localStorage.setItem(MUTED, JSON.stringify([...next]));
-  } catch {
-    // without storage it is muted until the page is closed
-  }
-}
+/** Ends the mutes of problems that have ended. */
+export const reviewMutes = (state: State): void => setMutes((mutes) => lastingMutes(mutes, state));
+
+export const toggleMuted = ({ key, since = 0 }: TroubleRow): void =>
+  setMutes(({ [key]: _, ...others }) =>
+    muted.value.has(key) ? others : { ...others, [key]: Math.max(since, now.value) },
+  );
 
 export const troubles = computed(() => shown.value?.troubles ?? []);
 
 export const verdict = computed(() => {
   const { at } = address.value;
-  const count = troubles.value.filter(({ key }) => !muted.value.has(key)).length;
-  const seen = { state: shown.value, connection: connection.value, count };
+  const seen = {
+    state: shown.value,
+    connection: connection.value,
+    count: troubles.value.length,
+    muted: troubles.value.filter(({ key }) => muted.value.has(key)).length,
+  };
   return verdictOf(at === undefined ? seen : { ...seen, past: at });
 });
 

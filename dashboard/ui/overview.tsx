@@ -25,13 +25,6 @@ export function Overview() {
   const state = shown.value;
   if (!state) return null;
   const services = inOrder(state.services);
-  if (services.length === 0)
-    return (
-      <>
-        <FirstSteps />
-        <Encryption state={state} />
-      </>
-    );
   const updates = services.filter(([, service]) => isUpdating(service));
   return (
     <>
@@ -49,7 +42,7 @@ export function Overview() {
           ))}
         </ol>
       )}
-      <Services services={services} />
+      {services.length > 0 ? <Services services={services} /> : <FirstSteps />}
       <Releases />
       <Domains />
       <Volumes />
@@ -93,7 +86,7 @@ function Trouble({ trouble, state }: { readonly trouble: TroubleRow; readonly st
       <Age at={trouble.since} />
       <p>
         {trouble.why}
-        {isMuted && ' Muted until it changes.'}
+        {isMuted && ' Muted until it changes or ends.'}
       </p>
     </>
   );

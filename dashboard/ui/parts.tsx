@@ -96,15 +96,17 @@ export function Wrong({ trouble }: { readonly trouble: TroubleRow }) {
       <Age at={trouble.since} />
       <p>
         {trouble.why}{' '}
-        <button
-          type="button"
-          class="link"
-          aria-pressed={isMuted}
-          title="In this browser, until it changes"
-          onClick={() => toggleMuted(trouble)}
-        >
-          {isMuted ? 'Unmute' : 'Mute'}
-        </button>
+        {!isPast.value && (
+          <button
+            type="button"
+            class="link"
+            aria-pressed={isMuted}
+            title="In this browser, until it changes or ends"
+            onClick={() => toggleMuted(trouble)}
+          >
+            {isMuted ? 'Unmute' : 'Mute'}
+          </button>
+        )}
       </p>
     </div>
   );

@@ -143,12 +143,12 @@ inBrowser('what the page says', () => {
     await page.close();
   });
 
-  test('muting takes a trouble out of the verdict, in this browser', async () => {
+  test('a muted problem stays in the header, and stays muted after a reload', async () => {
     const page = await opened('medium', { hash: `#node/${idOf('node', 16)}` });
     await page.getByRole('button', { name: 'Mute' }).click();
-    expect(await textOf(page, 'h1')).toBe('2 problems');
+    expect(await textOf(page, 'h1')).toBe('3 problems (1 muted)');
     await page.reload();
-    await page.getByText('2 problems').waitFor();
+    await page.getByText('3 problems (1 muted)').waitFor();
     await page.close();
   });
 

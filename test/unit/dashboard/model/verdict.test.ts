@@ -38,8 +38,12 @@ test('an update that rolls is named, and is not wrong', () => {
   });
 });
 
-test('a muted trouble does not count', () => {
-  expect(verdict(medium(), 0)).toMatchObject({ tone: 'calm', title: 'No problems' });
+test('a muted problem is counted, but raises no alarm', () => {
+  const seen = { state: fromWhole(wholeOf(medium())), connection: live, muted: 1 };
+  expect([1, 3].map((count) => verdictOf({ ...seen, count }))).toMatchObject([
+    { tone: 'calm', title: '1 problem (1 muted)' },
+    { tone: 'wrong', title: '3 problems (1 muted)' },
+  ]);
 });
 
 test('a new swarm is ready', () => {
