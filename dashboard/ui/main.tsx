@@ -9,6 +9,7 @@ import {
   access,
   connection,
   followAddress,
+  isVisible,
   keepLoad,
   now,
   present,
@@ -17,6 +18,7 @@ import {
   verdict,
 } from './model.ts';
 import { followEvents, followMoment } from './past/follow.ts';
+import { confirmToken, dropToken, shareToken, token } from './token.ts';
 import { tabTitle } from '../model/verdict.ts';
 
 const root = document.documentElement;
@@ -42,26 +44,34 @@ const seen = {
   },
   access: (line: typeof access.value): void => {
     access.value = line;
+    confirmToken();
   },
   connection: (next: typeof connection.value): void => {
     if (next.kind !== 'live' || connection.peek().kind !== 'live') connection.value = next;
   },
 };
 
-/** A hidden page closes its stream: browsers allow six connections to one address. */
+/** How long a tab without a token waits for one from another tab, ms. */
+const OFFER_MS = 500;
+
+async function followWith(current: string, scope: AbortSignal): Promise<void> {
+  if (current === '') await wait(OFFER_MS, scope);
+  await follow(server, seen, { now: Date.now, wait }, scope, present.peek());
+  // it only ends by itself if the token was refused
+  if (!scope.aborted) dropToken();
+}
+
+/** A hidden page closes its streams: browsers allow six connections to one address. */
 function followWhileSeen(): void {
-  let scope: AbortController | undefined;
-  const update = (): void => {
-    if (document.hidden) scope?.abort();
-    else if (!scope || scope.signal.aborted) {
-      scope = new AbortController();
-      follow(server, seen, { now: Date.now, wait }, scope.signal, present.peek()).catch(
-        (error: unknown) => seen.connection({ kind: 'refused', message: String(error) }),
-      );
-    }
-  };
-  document.addEventListener('visibilitychange', update);
-  update();
+  document.addEventListener('visibilitychange', () => (isVisible.value = !document.hidden));
+  effect(() => {
+    if (!isVisible.value) return undefined;
+    const scope = new AbortController();
+    followWith(token.value, scope.signal).catch((error: unknown) =>
+      seen.connection({ kind: 'refused', message: String(error) }),
+    );
+    return () => scope.abort();
+  });
 }
 
 setInterval(() => {
@@ -73,6 +83,7 @@ effect(() => {
   root.classList.toggle('is-old', connection.value.kind !== 'live' && present.value !== undefined);
 });
 followAddress();
+shareToken();
 followWhileSeen();
 followEvents();
 followMoment();

@@ -6,24 +6,15 @@ import { type Address, formatAddress, parseAddress, tokenIn, type View } from '.
 import type { Note } from './map/scene.ts';
 import { changeMutes, lastingMutes, type Mutes } from './mutes.ts';
 import { serverAt } from './server.ts';
+import { enterToken, token } from './token.ts';
 import type { Load, State } from '../model/state.ts';
 import { numberOf } from '../model/state.ts';
 import { countRunning } from '../model/tally.ts';
 import { type Connection, verdictOf } from '../model/verdict.ts';
 
-const TOKEN = 'natswarm.token';
-
-/** The token stays in this tab, and out of addresses that are copied or logged. */
-function takeToken(): string {
-  const found = tokenIn(location.hash);
-  if (found === undefined) return sessionStorage.getItem(TOKEN) ?? '';
-  sessionStorage.setItem(TOKEN, found);
-  window.history.replaceState(null, '', location.pathname + location.search);
-  return found;
-}
-
-export const server = serverAt(takeToken(), fetch.bind(globalThis));
+export const server = serverAt(() => token.peek(), fetch.bind(globalThis));
 export const connection = signal<Connection>({ kind: 'connecting' });
+export const isVisible = signal(!document.hidden);
 export const access = signal<Access>({ kind: 'access', mayWrite: false, hasLogs: true });
 export const present = signal<State | undefined>(undefined);
 /** The state at `address.at`, once it is reconstructed. */
@@ -136,9 +127,21 @@ export function keepLoad(state: State): void {
   history.value = next;
 }
 
+/** Takes a token out of the address at once. A URL with only a token leaves the view as it is. */
+function readAddress(): void {
+  const entered = tokenIn(location.hash);
+  if (entered === undefined || !location.hash.startsWith('#token='))
+    address.value = parseAddress(location.hash);
+  if (entered === undefined) return;
+  const hash = formatAddress(address.value).replace(/^#$/, '');
+  window.history.replaceState(null, '', location.pathname + location.search + hash);
+  enterToken(entered);
+}
+
 /** Follows the address bar. */
 export function followAddress(): void {
-  addEventListener('hashchange', () => (address.value = parseAddress(location.hash)));
+  readAddress();
+  addEventListener('hashchange', readAddress);
   effect(() => {
     document.documentElement.classList.toggle('is-open', address.value.view.kind !== 'overview');
   });

@@ -9,9 +9,9 @@ export interface Server {
 }
 
 /** The token is sent as a header and not as a cookie, so that other sites cannot use it. */
-export function serverAt(token: string, request: typeof fetch): Server {
+export function serverAt(token: () => string, request: typeof fetch): Server {
   const ask = async (path: string, init: RequestInit): Promise<Response> => {
-    const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
+    const headers = { authorization: `Bearer ${token()}`, 'content-type': 'application/json' };
     const response = await request(`/api/${path}`, { ...init, headers });
     if (response.ok) return response;
     throw new HttpError(response.status, await messageOf(response));

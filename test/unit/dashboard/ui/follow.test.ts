@@ -87,7 +87,7 @@ test('what the daemon says of itself is passed on', async () => {
 
 test('a name cannot turn around what follows it', async () => {
   const request = (async () => new Response('{"name":"\u202Egnp.exe"}')) as unknown as typeof fetch;
-  expect(await serverAt('abc', request).get('nodes/x')).toEqual({ name: 'gnp.exe' });
+  expect(await serverAt(() => 'abc', request).get('nodes/x')).toEqual({ name: 'gnp.exe' });
 });
 
 test('the token goes into the header, and the server’s message is the error', async () => {
@@ -96,6 +96,6 @@ test('the token goes into the header, and the server’s message is the error', 
     asked.push(init);
     return new Response('{"message":"no such service"}', { status: 404 });
   }) as typeof fetch;
-  await expect(serverAt('abc', request).get('services/x')).rejects.toThrow('no such service');
+  await expect(serverAt(() => 'abc', request).get('services/x')).rejects.toThrow('no such service');
   expect(asked[0]?.headers).toMatchObject({ authorization: 'Bearer abc' });
 });
