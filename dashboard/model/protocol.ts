@@ -10,6 +10,7 @@
  * | `GET /api/networks/ID` | `NetworkDetails` |
  * | `GET /api/files` | `FileRow[]`: secrets and configs, by name only |
  * | `GET /api/services/ID/logs?tail=N&follow=1`, `GET /api/tasks/ID/logs?…` | lines of JSON, each a `PageLogLine` |
+ * | `GET /api/tasks/ID` | `PageTask` |
  * | `GET /api/tasks/ID/why` | `Why` |
  * | `GET /api/events?since=MS&after=PLACE&only=service,node,task.failed` | `PastEvents` |
  * | `GET /api/events?since=MS&only=…&newest=1` | `PastEvents` without `next`: the newest 5,000 since then, cached |

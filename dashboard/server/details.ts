@@ -103,7 +103,7 @@ function taskList(
   };
 }
 
-function taskRow(task: DockerTask, service: string, { hasLogs }: Texts): PageTask {
+export function taskRow(task: DockerTask, service: string, { hasLogs }: Texts): PageTask {
   const { Slot = 0, NodeID = '', Status } = task;
   const exitCode = Status.ContainerStatus?.ExitCode ?? 0;
   return {

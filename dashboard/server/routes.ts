@@ -10,6 +10,7 @@ import {
   nodeDetails,
   serviceDetails,
   type Texts,
+  taskRow,
   tasksMax,
 } from './details.ts';
 import type { DockerFile, DockerNetwork, DockerNode, DockerService, DockerTask } from './docker.ts';
@@ -74,6 +75,11 @@ export function readRoutes(daemon: DaemonApi, texts: Texts): Readonly<Record<str
           daemon.get<readonly DockerService[]>('/services'),
         ])),
       ),
+    'tasks/ID': async ({ id }) => {
+      const task = await daemon.get<DockerTask>(`/tasks/${id}`);
+      const { Spec } = await daemon.get<DockerService>(`/services/${task.ServiceID}`);
+      return taskRow(task, Spec.Name, texts);
+    },
     'tasks/ID/why': async ({ id }) => {
       const { task, message, filters, fits } = await daemon.get<Why>(`/natswarm/tasks/${id}/why`);
       return { task, message: texts.hasLogs ? message : '', filters, fits } satisfies Why;

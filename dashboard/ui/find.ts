@@ -1,20 +1,25 @@
 /** The search: services, nodes, networks, tasks, secrets, configs, and times. */
 
-import type { FileRow, PageService } from '../model/protocol.ts';
+import type { FileRow, PageTask } from '../model/protocol.ts';
 import type { View } from './address.ts';
 import type { State } from '../model/state.ts';
-import { shortName } from '../model/tally.ts';
+import { cellName, cellsOf, shortName } from '../model/tally.ts';
 import { DAY, tagOf } from '../model/words.ts';
 
 export interface Found {
   readonly kind: 'service' | 'task' | 'node' | 'network' | 'secret' | 'config' | 'time';
   readonly label: string;
   readonly more: string;
+  /** Its name and ID in Docker, if the label differs. */
+  readonly name?: string;
+  readonly id?: string;
   readonly view?: View;
   readonly at?: number;
 }
 
 const FOUND_MAX = 9;
+/** The length of IDs in the lists of the docker CLI. */
+const SHORT_ID = 12;
 
 /** `3:04` is the most recent such time; `yesterday 3:04` and `2026-03-12 3:04` are possible, too. */
 export function momentIn(words: string, now: number): number | undefined {
@@ -30,17 +35,27 @@ export function momentIn(words: string, now: number): number | undefined {
   return at < now && at > now - 400 * DAY ? at : undefined;
 }
 
-export function find(
-  words: string,
-  state: State,
-  files: readonly FileRow[],
-  now: number,
-): readonly Found[] {
+/** Objects that are not in the state, and have been requested from the server. */
+export interface Fetched {
+  readonly files: readonly FileRow[];
+  /** The task with the ID that `taskIdIn` returns. */
+  readonly task?: PageTask | undefined;
+}
+
+/** Returns what may be a task's ID or its prefix: the end of a container's name, `shop_web.3.ID`, or a word as long as a short ID. */
+export function taskIdIn(words: string): string | undefined {
+  const parts = words.trim().toLowerCase().split('.');
+  const last = parts.at(-1) ?? '';
+  const isLongEnough = parts.length > 2 || last.length >= SHORT_ID;
+  return isLongEnough && /^[\da-z]{1,25}$/.test(last) ? last : undefined;
+}
+
+export function find(words: string, state: State, fetched: Fetched, now: number): readonly Found[] {
   const at = momentIn(words, now);
   if (at !== undefined)
     return [{ kind: 'time', label: words.trim(), more: 'view the swarm at that time', at }];
   const wanted = words.trim().toLowerCase();
-  const rated = candidates(state, files, wanted)
+  const rated = candidates(state, fetched, wanted)
     .map((found) => ({ found, rank: rankOf(found, wanted) }))
     .filter(({ rank }) => rank < Infinity);
   // stable: equal ranks keep the order of the candidates
@@ -51,32 +66,44 @@ export function find(
 }
 
 /** Exact names first, then prefixes, then other parts of names, then the remaining text. */
-function rankOf({ kind, label, more }: Found, wanted: string): number {
-  // only present for an exact name
-  if (kind === 'task') return 0;
-  const name = label.toLowerCase();
-  if (name === wanted) return 0;
-  if (name.startsWith(wanted)) return 1;
-  if (name.includes(wanted)) return 2;
+function rankOf({ kind, label, more, name = label, id = '' }: Found, wanted: string): number {
+  const hasId = wanted.length >= SHORT_ID && id.startsWith(wanted);
+  // tasks are only candidates if they match
+  if (kind === 'task' || hasId) return 0;
+  const names = [label.toLowerCase(), name.toLowerCase()];
+  if (names.includes(wanted)) return 0;
+  if (names.some((each) => each.startsWith(wanted))) return 1;
+  if (names.some((each) => each.includes(wanted))) return 2;
   return more.toLowerCase().includes(wanted) ? 3 : Infinity;
 }
 
-function candidates(state: State, files: readonly FileRow[], wanted: string): readonly Found[] {
-  const services = state.services.flatMap((service): readonly Found[] => {
+function candidates(state: State, { files, task }: Fetched, wanted: string): readonly Found[] {
+  const services = state.services.flatMap((service, number): readonly Found[] => {
     if (!service) return [];
-    const more = [service.stack, tagOf(service.image)].filter(Boolean).join(', ');
-    const view = { kind: 'service', id: service.id } as const;
-    return [{ kind: 'service', label: shortName(service), more, view }, ...taskOf(service, wanted)];
+    const { id, name, stack, image } = service;
+    const more = [stack, tagOf(image)].filter(Boolean).join(', ');
+    const view = { kind: 'service', id } as const;
+    const tasks = taskLabels(state, number, task, wanted).map(
+      (label): Found => ({ kind: 'task', label, more: stack ?? '', view }),
+    );
+    return [{ kind: 'service', label: shortName(service), name, id, more, view }, ...tasks];
   });
-  const nodes = state.nodes.flatMap((node): readonly Found[] =>
-    node
-      ? [{ kind: 'node', label: node.name, more: node.addr, view: { kind: 'node', id: node.id } }]
-      : [],
-  );
+  const nodes = state.nodes
+    .filter((node) => node !== null)
+    .map(
+      ({ id, name, addr }): Found => ({
+        kind: 'node',
+        label: name,
+        id,
+        more: addr,
+        view: { kind: 'node', id },
+      }),
+    );
   const networks = state.networks.map(
     ({ id, name }): Found => ({
       kind: 'network',
       label: name,
+      id,
       more: '',
       view: { kind: 'network', id },
     }),
@@ -85,6 +112,7 @@ function candidates(state: State, files: readonly FileRow[], wanted: string): re
     ({ kind, id, name, services: users }): Found => ({
       kind,
       label: name,
+      id,
       view: { kind: 'file', id },
       more: `used by ${users.length} ${users.length === 1 ? 'service' : 'services'}`,
     }),
@@ -92,12 +120,26 @@ function candidates(state: State, files: readonly FileRow[], wanted: string): re
   return [...services, ...nodes, ...networks, ...others];
 }
 
-/** `web.3` and `shop_web.3` lead to the service, which lists its tasks. */
-function taskOf(service: PageService, wanted: string): readonly Found[] {
-  const [, name, slot] = /^(.+)\.(\d+)$/.exec(wanted) ?? [];
-  const short = shortName(service);
-  if (name === undefined || ![short.toLowerCase(), service.name.toLowerCase()].includes(name))
-    return [];
-  const view = { kind: 'service', id: service.id } as const;
-  return [{ kind: 'task', label: `${short}.${slot}`, more: service.stack ?? '', view }];
+/** Returns the label of the service's task that `wanted` names, if it exists: `web.3`, `shop_web.3.ID`, `agent.NODE` or `ID`. */
+function taskLabels(
+  state: State,
+  number: number,
+  task: PageTask | undefined,
+  wanted: string,
+): readonly string[] {
+  const service = state.services[number];
+  if (!service) return [];
+  const prefixes = [shortName(service), service.name].map((name) => `${name.toLowerCase()}.`);
+  if (task?.service === service.id) {
+    const rest = `${task.slot || task.node}.${task.id}`;
+    const names = [task.id, ...prefixes.map((prefix) => prefix + rest)];
+    if (names.some((name) => name.startsWith(wanted))) return [`${shortName(service)}.${rest}`];
+  }
+  if (!prefixes.some((prefix) => wanted.startsWith(prefix))) return [];
+  const { slot, node } = state.cells;
+  const cell = cellsOf(state.cells, number).find((each) => {
+    const place = slot[each] || state.nodes[node[each] ?? -1]?.id;
+    return prefixes.some((prefix) => `${prefix}${place}` === wanted);
+  });
+  return cell === undefined ? [] : [cellName(state, cell)];
 }

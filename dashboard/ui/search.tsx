@@ -1,7 +1,7 @@
 import { useSignal } from '@preact/signals';
-import type { FileRow } from '../model/protocol.ts';
+import type { FileRow, PageTask } from '../model/protocol.ts';
 import { useAnswer } from './answer.ts';
-import { type Found, find } from './find.ts';
+import { type Found, find, taskIdIn } from './find.ts';
 import { useModal } from './modal.ts';
 import { go, now, present } from './model.ts';
 
@@ -18,8 +18,10 @@ export function Search({ onClose }: { readonly onClose: () => void }) {
   const words = useSignal('');
   const chosen = useSignal(0);
   const { answer: files = [] } = useAnswer<readonly FileRow[]>('files');
+  const taskId = taskIdIn(words.value);
+  const { answer: task } = useAnswer<PageTask>(taskId && `tasks/${taskId}`);
   const state = present.value;
-  const found = state ? find(words.value, state, files, now.value) : [];
+  const found = state ? find(words.value, state, { files, task }, now.value) : [];
   const open = ({ view, at }: Found | undefined = { kind: 'time', label: '', more: '' }): void => {
     dialog.current?.close();
     if (view) go({ view });

@@ -214,7 +214,8 @@ test('nothing that may be secret reaches the page', async () => {
   const lines = await watch();
   await until(() => lines.length > 1, 5_000, 'the first lines');
   const answers = [JSON.stringify(lines)];
-  for (const path of [`services/${serviceId}`, `nodes/${nodeId}`, 'files', `tasks/${taskId}/why`]) {
+  const ofTask = [`tasks/${taskId}`, `tasks/${taskId}/why`];
+  for (const path of [`services/${serviceId}`, `nodes/${nodeId}`, 'files', ...ofTask]) {
     const { status, text } = await ask(`/api/${path}`);
     expect([path, status]).toEqual([path, 200]);
     answers.push(text);

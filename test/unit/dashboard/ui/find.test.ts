@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { find, momentIn } from '../../../../dashboard/ui/find.ts';
+import { find, momentIn, taskIdIn } from '../../../../dashboard/ui/find.ts';
+import type { PageTask } from '../../../../dashboard/model/protocol.ts';
 import { fromWhole } from '../../../../dashboard/model/state.ts';
 import { filesOf } from '../../../support/page/details.ts';
 import { large, medium } from '../../../support/page/scenes.ts';
@@ -9,7 +10,7 @@ const swarm = medium();
 const state = fromWhole(wholeOf(swarm));
 const now = new Date(2026, 2, 12, 14, 32).getTime();
 const labels = (words: string) =>
-  find(words, state, filesOf(swarm), now).map(({ kind, label }) => `${kind} ${label}`);
+  find(words, state, { files: filesOf(swarm) }, now).map(({ kind, label }) => `${kind} ${label}`);
 
 test('whole names come first, then beginnings, then parts', () => {
   expect(labels('web')).toEqual(['service web']);
@@ -28,7 +29,9 @@ test('tasks, networks, addresses, secrets and versions are found', () => {
 
 test('a time shows the swarm as it was', () => {
   const at = new Date(2026, 2, 12, 3, 4).getTime();
-  expect(find('3:04', state, [], now)).toEqual([expect.objectContaining({ kind: 'time', at })]);
+  expect(find('3:04', state, { files: [] }, now)).toEqual([
+    expect.objectContaining({ kind: 'time', at }),
+  ]);
   expect(momentIn('23:10', now)).toBe(new Date(2026, 2, 11, 23, 10).getTime());
   expect(momentIn('yesterday 3:04', now)).toBe(new Date(2026, 2, 11, 3, 4).getTime());
   expect(momentIn('2026-03-01 08:00', now)).toBe(new Date(2026, 2, 1, 8).getTime());
@@ -37,7 +40,7 @@ test('a time shows the swarm as it was', () => {
 });
 
 test('a thousand nodes are searched at once, and few are shown', () => {
-  const found = find('fra', fromWhole(wholeOf(large())), [], now);
+  const found = find('fra', fromWhole(wholeOf(large())), { files: [] }, now);
   expect(found).toHaveLength(9);
   expect(found[0]).toMatchObject({
     label: 'fra-a-001',
@@ -45,6 +48,28 @@ test('a thousand nodes are searched at once, and few are shown', () => {
   });
 });
 
-test('what has no such name is not found', () => {
-  expect(labels('<script>')).toEqual([]);
+test('Docker’s names and IDs are found', () => {
+  expect(labels('shop_api')).toEqual(['service api']);
+  expect(labels('SHOP_se')).toEqual(['service search']);
+  expect(labels(idOf('node', 16).slice(0, 12))).toEqual(['node node-17']);
+  const global = swarm.services.find(({ mode }) => mode === 'global');
+  expect(labels(`${global?.name}.${idOf('node', 0)}`)).toEqual([
+    expect.stringMatching(/^task \w+ on node-01$/),
+  ]);
 });
+
+test('a task is found by its ID or its container’s name, if the server knows it', () => {
+  const service = swarm.services.find(({ name }) => name === 'shop_api')?.id ?? '';
+  const task = { id: 'abcdefghijklmnop', service, slot: 6 } as PageTask;
+  const found = (words: string) => find(words, state, { files: [], task }, now).length;
+  const names = ['abcdefghijkl', 'shop_api.6.abc', 'api.6.abcdefghijklmnop', 'shop_api.7.abc'];
+  expect(names.map(taskIdIn)).toEqual(['abcdefghijkl', 'abc', 'abcdefghijklmnop', 'abc']);
+  expect(names.map(found)).toEqual([1, 1, 1, 0]);
+  for (const words of ['web', 'web.3', 'a.b.../swarm', 'a.b.c?d'])
+    expect(taskIdIn(words)).toBeUndefined();
+});
+
+test.each(['<script>', 'web.99', 'web.0', 'shop_api.06', 'shop_api.6.unknown'])(
+  '%s does not exist, and is not found',
+  (words) => expect(labels(words)).toEqual([]),
+);
