@@ -352,8 +352,10 @@ export const limits = {
   pipelinedRequestsMax: 64,
   /** Streams of events and logs that are open at the same time. */
   apiStreamsMax: 128,
-  /** Previews of commands that are made at the same time. */
+  /** Previews of commands and past states that are made at the same time. */
   previewsMax: 4,
+  /** Events that are undone to reconstruct a past state. */
+  rewoundEventsMax: 100_000,
   /** How long a client of `GET /natswarm/watch` may be behind before it is disconnected, ms. */
   watchBehindMsMax: 30_000,
   /** Unread responses of all clients of the API, bytes: the buffers of 64 connections. */

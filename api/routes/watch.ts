@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { Fault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
+import type { View } from '../../domain/store/view.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { readJson } from '../http/body.ts';
 import { type Deps, type Handler, ok, type Routes, type RouteCall } from '../call.ts';
@@ -13,9 +14,11 @@ import { Turns } from '../turns.ts';
 import { fieldsOrNone, textOf } from '../view/readable.ts';
 import { WatchFeed } from '../watch/feed.ts';
 import { Lag } from '../watch/lag.ts';
-import { type PastQuestion, past } from '../watch/past.ts';
+import { type PastPage, type PastQuestion, past } from '../watch/past.ts';
 import { rehearse } from '../watch/preview.ts';
 import type { Place } from '../watch/recent-lines.ts';
+import { historiesAround } from '../watch/rewind/history.ts';
+import { stateAt } from '../watch/rewind/state.ts';
 import { whyOf } from '../watch/why.ts';
 
 /** A preview rests for so many times as long as it worked: many of them take a fifth of a processor together. */
@@ -23,15 +26,22 @@ const previewRest = 4;
 
 /** What the live page needs beyond Docker's API; natswarm's own. */
 export function watchRoutes(deps: Deps, metrics?: MetricsPorts): Routes {
-  const { swarm, turns } = deps;
+  const { swarm, turns, wallNow } = deps;
+  const onCopy = copyWork(deps);
   const feed = feedOf(deps, metrics);
   return {
     'GET /natswarm/watch': (call) => watch(deps, feed, call),
     'GET /natswarm/events': async (call) => {
       await swarm.read();
-      const page = await past.read(questionIn(call));
-      if (page === undefined) throw new Fault('Unavailable', 'the manager is still starting');
-      return ok(page);
+      return ok(await readPast(questionIn(call)));
+    },
+    'GET /natswarm/past': (call) => {
+      const at = wholeNumber('at', call.query.get('at'));
+      return onCopy(call, async (view, rest) => {
+        const times = { at, now: wallNow() };
+        const histories = await historiesAround(at, (asked) => rest().then(() => readPast(asked)));
+        return stateAt(view, histories, times, rest);
+      });
     },
     'GET /natswarm/tasks/{id}/why': async ({ id }) => {
       const view = await swarm.read();
@@ -39,19 +49,35 @@ export function watchRoutes(deps: Deps, metrics?: MetricsPorts): Routes {
       await turns.next();
       return ok(whyOf(task, view));
     },
-    'POST /natswarm/preview': previewOf(deps),
+    'POST /natswarm/preview': async (call) => {
+      const { command, body } = fieldsOrNone(await readJson(call.req));
+      return onCopy(call, (view, rest) => {
+        const ports = { now: wallNow(), random: Math.random, realUse: swarm.realUse(), rest };
+        return rehearse(view, textOf(command), body, ports);
+      });
+    },
   };
 }
 
-function previewOf({ swarm, wallNow, closing }: Deps): Handler {
+async function readPast(question: PastQuestion): Promise<PastPage> {
+  const page = await past.read(question);
+  if (page === undefined) throw new Fault('Unavailable', 'the manager is still starting');
+  return page;
+}
+
+type Work = (view: View, rest: () => Promise<void>) => Promise<object>;
+
+/** Returns a function that runs work on a copy of the state, with limits for memory and CPU time. */
+function copyWork({ swarm, closing }: Deps): (call: RouteCall, work: Work) => ReturnType<Handler> {
   const turns = new Turns(previewRest);
   let open = 0;
-  return async ({ req, res }) => {
-    const { command, body } = fieldsOrNone(await readJson(req));
+  return async ({ res }, work) => {
     const view = await swarm.read();
-    // each has a copy of the state
     if (open >= limits.previewsMax)
-      throw new HttpError(429, `${limits.previewsMax} previews are already in progress; try again`);
+      throw new HttpError(
+        429,
+        `${limits.previewsMax} previews or past states are already in progress; try again`,
+      );
     open += 1;
     const scope = hangUp(res, closing);
     const rest = async (): Promise<void> => {
@@ -60,8 +86,7 @@ function previewOf({ swarm, wallNow, closing }: Deps): Handler {
     };
     try {
       await rest();
-      const ports = { now: wallNow(), random: Math.random, realUse: swarm.realUse(), rest };
-      return ok(await rehearse(view, textOf(command), body, ports));
+      return ok(await work(view, rest));
     } finally {
       open -= 1;
     }

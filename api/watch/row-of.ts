@@ -65,7 +65,7 @@ export function serviceRow(
     wanted: replicas ?? spec.Mode.ReplicatedJob?.TotalCompletions ?? counts?.DesiredTasks ?? 0,
     ...(isOfJob && { done: counts?.CompletedTasks ?? 0 }),
     image: imageName(PluginSpec?.remote ?? ContainerSpec.Image),
-    changedAt: service.updateStatus?.startedAt ?? service.meta.createdAt,
+    changedAt: changedAt(service),
     ...(service.updateStatus !== undefined && { update: updateRow(service) }),
     ...(networks.length > 0 && { networks }),
     ...(ports !== '' && { ports }),
@@ -76,6 +76,10 @@ export function serviceRow(
     ...(service.nextRunAt !== undefined && { nextRunAt: service.nextRunAt }),
   };
 }
+
+/** Earlier releases have not recorded when a spec changed, but only when its update began. */
+const changedAt = ({ meta, updateStatus }: Service): number =>
+  meta.specChangedAt ?? updateStatus?.startedAt ?? meta.createdAt;
 
 function updateRow(service: Service): UpdateRow {
   const { updateStatus, previousSpec, spec } = service;

@@ -41,6 +41,12 @@ export interface Whole {
   readonly load: readonly LoadRow[];
 }
 
+/** The response of `GET /natswarm/past`. It has its own numbers of nodes, services and cells. A time of 0 is unknown. */
+export type PastState = Pick<
+  Whole,
+  'at' | 'nodes' | 'services' | 'networks' | 'cells' | 'troubles'
+>;
+
 /**
  * The changes since the previous line. A row replaces the one with its number; a number without a row was removed, and may be reused. Sent
  * at least every 10 s, if necessary without changes, and at most four times a second.
@@ -103,7 +109,7 @@ export interface PageService {
   readonly done?: number;
   /** Without its digest: `nginx:1.27`. */
   readonly image: string;
-  /** When its last update began, or when it was created. */
+  /** When its spec last changed, or when it was created. */
   readonly changedAt: number;
   readonly update?: UpdateRow;
   /** IDs. */

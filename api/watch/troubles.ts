@@ -72,7 +72,7 @@ export class TroubleWatch {
   }
 }
 
-function troubleRow(
+export function troubleRow(
   { kind, severity, subjects, name, what, since, why, next, ids, missing }: Problem,
   numbers: Numbered,
 ): TroubleRow {

@@ -12,8 +12,8 @@
  * | `GET /api/services/ID/logs?tail=N&follow=1`, `GET /api/tasks/ID/logs?…` | lines of JSON, each a `PageLogLine` |
  * | `GET /api/tasks/ID` | `PageTask` |
  * | `GET /api/tasks/ID/why` | `Why` |
- * | `GET /api/events?since=MS&after=PLACE&only=service,node,task.failed` | `PastEvents` |
- * | `GET /api/events?since=MS&only=…&newest=1` | `PastEvents` without `next`: the newest 5,000 since then, cached |
+ * | `GET /api/events?since=MS&only=service,node,task.failed` | `PastEvents`: the newest 5,000 since then, cached |
+ * | `GET /api/past?at=MS` | `PastState` |
  * | `POST /api/preview` with an `Action` | `Preview` |
  * | `POST /api/actions` with an `Action` | `{}`; refused without `--write`, and with 409 if `version` is outdated |
  *
@@ -157,8 +157,6 @@ export interface PageLogLine {
 export interface PastEvents {
   /** The oldest first. */
   readonly events: readonly PastEvent[];
-  /** `after` for the next request; absent after the last event. */
-  readonly next?: string;
   /** Some events since `since` are no longer known. */
   readonly hasGap?: true;
 }

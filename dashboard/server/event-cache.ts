@@ -76,5 +76,5 @@ export class EventCache {
 }
 
 /** In the form of `?after=`. */
-export const placeText = ({ after, part }: PastPage['next']): string =>
+const placeText = ({ after, part }: PastPage['next']): string =>
   part === undefined ? String(after) : `${after}.${part}`;

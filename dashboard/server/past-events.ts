@@ -3,20 +3,10 @@ import type { PastPage } from '../../api/watch/past.ts';
 import { imageName } from '../../api/watch/row-of.ts';
 import { printableLine } from '../../domain/printable.ts';
 import type { Texts } from './details.ts';
-import { type Newest, placeText } from './event-cache.ts';
-import { withoutDispatchedJobs } from './job-events.ts';
+import type { Newest } from './event-cache.ts';
 import type { PastEvent, PastEvents } from '../model/protocol.ts';
 
-export const pastEvents = (
-  { events, next, isMore, isWhole }: PastPage,
-  texts: Texts,
-): PastEvents => ({
-  events: withoutDispatchedJobs(events).map((event) => pastEvent(event, texts)),
-  ...(isMore && { next: placeText(next) }),
-  ...(!isWhole && { hasGap: true }),
-});
-
-export const newestEvents = ({ events, hasGap }: Newest, texts: Texts): PastEvents => ({
+export const pastEvents = ({ events, hasGap }: Newest, texts: Texts): PastEvents => ({
   events: events.map((event) => pastEvent(event, texts)),
   ...(hasGap && { hasGap }),
 });

@@ -1,5 +1,4 @@
 import type { TreeOfNode } from '../../api/routes/tree.ts';
-import type { PastPage } from '../../api/watch/past.ts';
 import { filtered } from '../../domain/model/docker-api.ts';
 import { callOver } from '../../domain/operations/http-call.ts';
 import { HttpError } from '../../lib/http-error.ts';
@@ -15,8 +14,8 @@ import {
 } from './details.ts';
 import type { DockerFile, DockerNetwork, DockerNode, DockerService, DockerTask } from './docker.ts';
 import { EventCache } from './event-cache.ts';
-import { newestEvents, pastEvents } from './past-events.ts';
-import type { Action, Outcome, Preview, Why } from '../model/protocol.ts';
+import { pastEvents } from './past-events.ts';
+import type { Action, Outcome, PastState, Preview, Why } from '../model/protocol.ts';
 import type { DaemonApi } from './ports.ts';
 
 export interface Asked {
@@ -84,15 +83,13 @@ export function readRoutes(daemon: DaemonApi, texts: Texts): Readonly<Record<str
       const { task, message, filters, fits } = await daemon.get<Why>(`/natswarm/tasks/${id}/why`);
       return { task, message: texts.hasLogs ? message : '', filters, fits } satisfies Why;
     },
-    events: async ({ query }) => {
-      if (query.get('newest') === '1') {
-        const newest = await cache.newest(Number(query.get('since')) || 0, query.get('only') ?? '');
-        return newestEvents(newest, texts);
-      }
-      const asked = new URLSearchParams();
-      for (const name of ['since', 'after', 'only']) asked.set(name, query.get(name) ?? '');
-      return pastEvents(await daemon.get<PastPage>(`/natswarm/events?${asked.toString()}`), texts);
-    },
+    events: async ({ query }) =>
+      pastEvents(
+        await cache.newest(Number(query.get('since')) || 0, query.get('only') ?? ''),
+        texts,
+      ),
+    past: ({ query }) =>
+      daemon.get<PastState>(`/natswarm/past?at=${encodeURIComponent(query.get('at') ?? '')}`),
   };
 }
 

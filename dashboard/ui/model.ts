@@ -31,6 +31,8 @@ export const events = signal<readonly PastEvent[]>([]);
 /** Samples of the last hour, by the node's number. */
 export const history = signal<ReadonlyMap<number, readonly Load[]>>(new Map());
 
+/** Whether requests can succeed. Views pause theirs otherwise, and repeat them when this returns. */
+export const isLive = computed(() => isVisible.value && connection.value.kind === 'live');
 export const isPast = computed(() => address.value.at !== undefined);
 export const shown = computed(() => (isPast.value ? past.value : present.value));
 /** The time of the shown state; ages are relative to it. */

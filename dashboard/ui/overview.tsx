@@ -242,6 +242,7 @@ function Service(props: {
 /** A job is done when it has the desired number of completions. */
 export function jobWords({ wanted, done = 0, lastRunAt }: PageService, count: number): string {
   if (count > 0) return `${figure(count)} running`;
+  if (isPast.value) return 'not running';
   if (lastRunAt === undefined && done === 0) return 'scheduled';
   return done >= wanted ? 'done' : `${figure(done)} of ${figure(wanted)} done`;
 }

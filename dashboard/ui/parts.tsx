@@ -8,9 +8,10 @@ import { Sign } from './sign.tsx';
 import type { Sign as Kind } from '../model/verdict.ts';
 import { duration, figure, moment } from '../model/words.ts';
 
-export function Age({ at = NaN }: { readonly at?: number | undefined }) {
+/** Empty for an unknown time. */
+export function Age({ at = 0 }: { readonly at?: number | undefined }) {
   const time = new Date(at);
-  if (Number.isNaN(time.getTime())) return null;
+  if (at === 0 || Number.isNaN(time.getTime())) return null;
   return (
     <time dateTime={time.toISOString()} title={moment(at, shownAt.value)}>
       {duration(shownAt.value - at)}

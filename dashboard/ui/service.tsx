@@ -87,12 +87,13 @@ function revisionOf({ cells }: State, number: number, service: PageService): str
 function subtitle(service: PageService, { cells }: State, number: number): string {
   const count = cellsOf(cells, number).filter((cell) => (cells.state[cell] ?? 0) <= cellState.last);
   const kind = isJob(service)
-    ? `a job, ${jobWords(service, count.length)}${service.nextRunAt === undefined ? '' : `, next run ${moment(service.nextRunAt, shownAt.value)}`}`
+    ? `a job, ${jobWords(service, count.length)}${service.nextRunAt === undefined || isPast.value ? '' : `, next run ${moment(service.nextRunAt, shownAt.value)}`}`
     : service.mode === 'global'
       ? `global (one task per node), ${figure(service.wanted)} in total`
       : many(service.wanted, 'task');
   const stack = service.stack === undefined ? '' : `stack ${service.stack}, `;
-  return `${stack}${service.jobs ? templateTitle(service) : kind}. Changed ${moment(service.changedAt, shownAt.value)}`;
+  const changed = service.changedAt ? `. Changed ${moment(service.changedAt, shownAt.value)}` : '';
+  return `${stack}${service.jobs ? templateTitle(service) : kind}${changed}`;
 }
 
 const SHOWN = 40;

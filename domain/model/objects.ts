@@ -35,6 +35,8 @@ export interface Meta {
   readonly version: number;
   /** The version that last wrote the spec, of nodes and services. */
   readonly versionOfSpec?: number;
+  /** When a service's spec last changed; absent until it does, and if an earlier release changed it. */
+  readonly specChangedAt?: number;
   readonly createdAt: number;
   readonly updatedAt: number;
 }

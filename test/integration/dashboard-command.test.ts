@@ -59,7 +59,7 @@ test('the command prints an address that shows the swarm, until it is stopped', 
     expect(await isThere()).toBe(true);
     expect(await firstLines(token)).toMatch(/"mayWrite":true.*\n.*"kind":"whole"/);
     const headers = { authorization: `Bearer ${token}` };
-    const asked = `http://127.0.0.1:${port}/api/events?since=0&newest=1`;
+    const asked = `http://127.0.0.1:${port}/api/events?since=0`;
     const answer = (await (await fetch(asked, { headers })).json()) as PastEvents;
     expect(answer).toEqual({ events: [], hasGap: true });
   } finally {

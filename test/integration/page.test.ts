@@ -154,8 +154,8 @@ inBrowser('what the page says', () => {
 
   test('the past: the same page, as it was', async () => {
     const page = await opened('medium', { hash: '#?at=2026-03-12T03:04:00Z' });
-    await page.getByText('03:04: 1 problem').waitFor();
-    expect(await textOf(page, '.list')).toContain('node-09 was down');
+    await page.getByText('03:04: No problems').waitFor();
+    expect(await textOf(page, '.counts')).toContain('30 of 30 nodes ready');
     await page.getByRole('button', { name: 'Back to live' }).click();
     await page.getByText('3 problems').waitFor();
     await page.close();

@@ -1,63 +1,45 @@
-/** Follows the events of the last day, and reconstructs the state at the selected time. */
+/** Follows the events of the last day, and the state at the selected time. */
 
-import { effect } from '@preact/signals';
+import { computed, effect } from '@preact/signals';
 import { errorText } from '../../../domain/errors.ts';
-import { address, events, now, past, present, server } from '../model.ts';
-import { EVENTS_MAX, eventsSince, lastDay } from './history.ts';
-import { notice } from './notice.tsx';
-import { stateAt } from './replay.ts';
+import type { PastEvents, PastState } from '../../model/protocol.ts';
+import { DAY } from '../../model/words.ts';
+import { address, events, isLive, now, past, present, server } from '../model.ts';
+import { repeat } from '../repeat.ts';
+import { ONLY } from './events.ts';
+import { failure } from './notice.tsx';
 
 const EVERY_MS = 5000;
 
 /** Requests new events when the state has changed, at most every 5 s. */
 export function followEvents(): void {
-  let known = -1;
-  const load = async (): Promise<void> => {
-    const state = present.value;
-    if (!state || state.index === known || document.hidden) return;
-    known = state.index;
-    events.value = await lastDay(server, now.value);
+  // The server's cache may lag behind the state, so each version of the state is requested twice.
+  let indexes: readonly (number | undefined)[] = [];
+  const load = async (scope: AbortSignal): Promise<void> => {
+    const index = present.peek()?.index;
+    if (index === indexes[1]) return;
+    const query = new URLSearchParams({ since: String(now.peek() - DAY), only: ONLY });
+    events.value = (await server.get<PastEvents>(`events?${query}`, scope)).events.toReversed();
+    indexes = [index, indexes[0]];
   };
-  const again = (): void => {
-    load().catch(() => {
-      // the page reports a lost connection; the timeline stays as it was
-      known = -1;
-    });
-  };
-  setInterval(again, EVERY_MS);
-  effect(() => {
-    if (present.value && known < 0) again();
-  });
+  // after a failure, the timeline stays as it was
+  effect(() => (isLive.value ? repeat(load, { everyMs: EVERY_MS, fail: () => {} }) : undefined));
 }
 
 export function followMoment(): void {
+  const moment = computed(() => address.value.at);
   effect(() => {
-    const { at } = address.value;
-    const hasState = present.value !== undefined;
+    const at = moment.value;
+    const canAsk = isLive.value;
+    if (past.peek()?.at === at) return undefined;
     past.value = undefined;
-    if (at === undefined || !hasState) return undefined;
-    const scope = new AbortController();
-    notice.value = 'Reconstructing the state at that time …';
-    replay(at, scope.signal).catch((error: unknown) => {
-      if (!scope.signal.aborted) notice.value = errorText(error);
-    });
-    return () => scope.abort();
+    failure.value = '';
+    if (at === undefined || !canAsk) return undefined;
+    const load = async (scope: AbortSignal): Promise<void> => {
+      const then = await server.get<PastState>(`past?at=${at}`, scope);
+      const state = present.peek();
+      past.value = state && { ...state, ...then, notices: [], load: new Map() };
+    };
+    return repeat(load, { fail: (error) => (failure.value = errorText(error)) });
   });
-}
-
-async function replay(at: number, signal: AbortSignal): Promise<void> {
-  const { events: all, isWhole } = await eventsSince(
-    server,
-    { since: at, most: EVENTS_MAX },
-    signal,
-  );
-  const state = present.peek();
-  if (signal.aborted || !state) return;
-  if (!isWhole) {
-    notice.value = 'There are too many changes since then. For older events, use natswarm events.';
-    return;
-  }
-  const older = events.peek().filter((event) => event.at <= at);
-  past.value = stateAt(state, [...all.filter((event) => event.at > at), ...older], at);
-  notice.value = '';
 }

@@ -5,7 +5,13 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from 'node:net';
 import { safeHeaders } from '../../../dashboard/server/guard.ts';
 import { readPageFiles } from '../../../dashboard/server/page-files.ts';
-import type { Access, Action, Line, PastEvents } from '../../../dashboard/model/protocol.ts';
+import type {
+  Access,
+  Action,
+  Line,
+  PastEvents,
+  PastState,
+} from '../../../dashboard/model/protocol.ts';
 import * as details from './details.ts';
 import { type SceneName, scenes } from './scenes.ts';
 import { type Draft, wholeOf } from './swarm.ts';
@@ -128,6 +134,7 @@ async function reply(
   if (noun === 'volumes') return answer(res, swarm.volumes ?? details.volumes);
   if (noun === 'releases') return answer(res, details.releases);
   if (noun === 'files') return answer(res, details.filesOf(swarm));
+  if (noun === 'past') return answer(res, pastOf(Number(query.get('at'))));
   if (noun === 'events') return answer(res, eventsOf(swarm, query));
   return answer(res, undefined);
 }
@@ -140,4 +147,10 @@ function eventsOf({ events }: Draft, query: URLSearchParams): PastEvents {
       ({ kind, action }) => !only || only.includes(kind) || only.includes(`${kind}.${action}`),
     );
   return { events: wanted.toSorted((a, b) => a.at - b.at) };
+}
+
+/** Any past time shows the same healthy swarm. */
+function pastOf(at: number): PastState {
+  const { nodes, services, networks, cells, troubles } = wholeOf(scenes.fine());
+  return { at, nodes, services, networks, cells, troubles };
 }

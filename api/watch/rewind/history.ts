@@ -1,0 +1,86 @@
+import { Fault } from '../../../domain/errors.ts';
+import type { EventData } from '../../../domain/events/schemas.ts';
+import { limits } from '../../../domain/limits.ts';
+import { entryIn } from '../../../domain/maps.ts';
+import type { RecordPlace } from '../../../domain/record-place.ts';
+import type { ToldEvent } from '../../clients/event-feed.ts';
+import type { PastPage, PastQuestion } from '../past.ts';
+
+/** Stands for a time that the events do not reveal. It is long ago for every rule, and the dashboard does not show it. */
+export const unknownTime = 0;
+
+export interface Step extends EventData {
+  /** ms. */
+  readonly at: number;
+  readonly action: string;
+}
+
+/** The events of one object before and after the requested time, the oldest first. */
+export interface History {
+  readonly before: Step[];
+  readonly after: Step[];
+}
+export const noHistory = (): History => ({ before: [], after: [] });
+
+/** How far events before the requested time are read, ms. They tell since when an object had its state. */
+export const lookBackMs = {
+  node: 86_400_000,
+  service: 86_400_000,
+  task: 3_600_000,
+  volume: 0,
+} as const;
+type Kind = keyof typeof lookBackMs;
+const isKind = (kind: string): kind is Kind => Object.hasOwn(lookBackMs, kind);
+
+/** By kind and ID. */
+export type Histories = Readonly<Record<Kind, ReadonlyMap<string, History>>>;
+
+type Read = (question: PastQuestion) => Promise<PastPage>;
+
+/** Reads the events around a time. Throws a `Fault` if the later ones are no longer known, or too many. */
+export async function historiesAround(at: number, read: Read): Promise<Histories> {
+  const all = { node: new Map(), service: new Map(), task: new Map(), volume: new Map() };
+  const add = (side: keyof History, { type, time, data }: ToldEvent): void => {
+    const [, kind, action = ''] = type.split('.');
+    const step: Step = { ...(data as EventData), at: Date.parse(time), action };
+    entryIn<string, History>(all[kind as Kind], step.id ?? '', noHistory)[side].push(step);
+  };
+  let count = 0;
+  for await (const { events, isWhole } of pages(read, { since: at + 1, isWanted: isKind })) {
+    count += events.length;
+    if (!isWhole) throw new Fault('NotFound', 'the events since that time are no longer stored');
+    if (count > limits.rewoundEventsMax)
+      throw new Fault(
+        'InvalidArgument',
+        `more than ${limits.rewoundEventsMax} events have happened since that time; read them with natswarm events`,
+      );
+    for (const event of events) add('after', event);
+  }
+  for (const event of await eventsBefore(at, read)) add('before', event);
+  return all;
+}
+
+/** The newest events up to that time, as far as they are stored. */
+async function eventsBefore(at: number, read: Read): Promise<readonly ToldEvent[]> {
+  const question: PastQuestion = {
+    since: at - lookBackMs.node,
+    isWanted: (kind, _, event) => isKind(kind) && event.at > at - lookBackMs[kind],
+  };
+  const found: ToldEvent[] = [];
+  for await (const { events } of pages(read, question)) {
+    const earlier = events.filter(({ time }) => Date.parse(time) <= at);
+    found.push(...earlier);
+    found.splice(0, found.length - limits.rewoundEventsMax);
+    if (earlier.length < events.length) break;
+  }
+  return found;
+}
+
+async function* pages(read: Read, question: PastQuestion): AsyncGenerator<PastPage> {
+  for (let after: RecordPlace | undefined; ;) {
+    const page = await read({ ...question, ...(after && { after }) });
+    yield page;
+    if (!page.isMore) return;
+    after = page.next;
+  }
+}

@@ -1,0 +1,96 @@
+import type { Node, NodeState } from '../../../domain/model/objects.ts';
+import type { NodeRole, NodeSpec } from '../../../domain/model/spec.ts';
+import { compact } from '../../../domain/spec/compact.ts';
+import { type History, type Step, unknownTime } from './history.ts';
+
+const changesState = ({ state, previousState }: Step): boolean => state !== previousState;
+
+/**
+ * Returns the node as it was at that time, or undefined if it was not in the swarm.
+ * @param losses when tasks were lost with it, the oldest first, ms
+ */
+export function nodeAt(
+  present: Node | undefined,
+  history: History,
+  losses: readonly number[],
+  at: number,
+): Node | undefined {
+  const [next] = history.after;
+  const known = present ?? (next && removedNode(next));
+  if (known === undefined || known.meta.createdAt > at || next?.action === 'created')
+    return undefined;
+  const { id, description, spec, status, manager } = known;
+  const state = (next?.previousState ?? status.state) as NodeState;
+  const isSameState = present !== undefined && !history.after.some(changesState);
+  const outage =
+    state === 'down' && outageAt(isSameState ? present : undefined, history, losses, at);
+  const role = (history.before.at(-1)?.role ?? known.role) as NodeRole;
+  const reachability = state === 'down' ? 'unreachable' : 'reachable';
+  return compact({
+    id,
+    meta: { ...known.meta, updatedAt: history.before.at(-1)?.at ?? unknownTime },
+    spec: { ...spec, Availability: availabilityAt(spec, history) },
+    role,
+    description,
+    status: { ...status, state },
+    manager:
+      role === 'manager' ? { addr: '', bus: '', route: '', ...manager, reachability } : undefined,
+    ...outage,
+  });
+}
+
+/** What the events tell of a node that no longer exists. */
+const removedNode = ({ id = '', hostname = '', role, availability }: Step): Node => ({
+  id,
+  meta: { version: 0, createdAt: unknownTime, updatedAt: unknownTime },
+  spec: { Labels: {}, Role: role, Availability: availability } as NodeSpec,
+  role: role as NodeRole,
+  description: {
+    hostname,
+    platform: { architecture: '', os: '' },
+    resources: { nanoCpus: 0, memoryBytes: 0 },
+    engine: { version: '', labels: {}, plugins: [] },
+  },
+  status: { state: 'down', message: '', addr: '' },
+});
+
+/** Events have no previous availability. Without an earlier event, a change is taken to be a drain or pause, or the end of a drain. */
+function availabilityAt(spec: NodeSpec, { before, after }: History): NodeSpec['Availability'] {
+  const [last, next] = [before.at(-1), after[0]];
+  if (next === undefined) return spec.Availability;
+  const opposite = next.availability === 'active' ? 'drain' : 'active';
+  const inferred = next.changed?.includes('Availability') ? opposite : next.availability;
+  return (last?.availability ?? inferred) as NodeSpec['Availability'];
+}
+
+/**
+ * Returns the fields of a node that was down. It kept its tasks until the first one was lost, or until it came back.
+ * @param stillDown the present node, if the same outage lasts. Only then is its cause known
+ */
+function outageAt(
+  stillDown: Node | undefined,
+  { before, after }: History,
+  losses: readonly number[],
+  at: number,
+): Partial<Node> {
+  const { outages, stoppedAt, engineAwaySince, absence } = stillDown ?? {};
+  const since = before.findLast(changesState)?.at ?? outages?.at(-1)?.at ?? unknownTime;
+  const lostAt = losses.find((time) => time >= since);
+  const backAt = after.find(changesState)?.at;
+  const until = Math.min(lostAt ?? backAt ?? stillDown?.heldUntil ?? since, backAt ?? Infinity);
+  const heldUntil = since !== unknownTime && until > at ? until : undefined;
+  return compact({
+    outages: [{ at: since }],
+    stoppedAt,
+    engineAwaySince,
+    heldUntil,
+    absence: compact({
+      reason: 'silent' as const,
+      since,
+      until,
+      ...absence,
+      lost: undefined,
+      heldUntil,
+    }),
+  });
+}

@@ -1,0 +1,105 @@
+import type { Service, Task, UpdateStatus } from '../../../domain/model/objects.ts';
+import type { ServiceSpec } from '../../../domain/model/spec.ts';
+import { compact } from '../../../domain/spec/compact.ts';
+import { convertServiceSpec } from '../../../domain/spec/service.ts';
+import { stackLabel } from '../../../domain/spec/stack-label.ts';
+import { type History, lookBackMs, type Step, unknownTime } from './history.ts';
+
+const changesTasks = ({ previousImage, changed = [] }: Step): boolean =>
+  previousImage !== undefined || changed.some((name) => name !== 'Mode' && name !== 'Labels');
+
+const changesSpec = (step: Step): boolean =>
+  changesTasks(step) || step.previousReplicas !== undefined || step.changed !== undefined;
+
+/** When the settings of the service's tasks last changed without a new image, up to that time. Events of tasks do not show such versions. */
+export const reconfiguredAt = (history: History | undefined, at: number): number =>
+  history?.before.findLast((step) => step.at <= at && changesTasks(step) && !step.previousImage)
+    ?.at ?? unknownTime;
+
+/**
+ * Returns the service as it was at that time, or undefined if it did not exist.
+ * @param tasks its present tasks, whose specs may be the only record of an earlier version
+ */
+export function serviceAt(
+  present: Service | undefined,
+  history: History,
+  tasks: Iterable<Task>,
+  at: number,
+): Service | undefined {
+  const { before, after } = history;
+  const [next] = after;
+  if (next === undefined) return present && present.meta.createdAt <= at ? present : undefined;
+  if (next.action === 'created') return undefined;
+  const known = present ?? removedService(next);
+  const createdAt = before.findLast(({ action }) => action === 'created')?.at;
+  const changedAt = before.findLast(changesSpec)?.at ?? createdAt ?? unknownTime;
+  const update = updateAt(history, at);
+  const meta =
+    after.some(changesSpec) || !present
+      ? { version: 0, createdAt: changedAt, specChangedAt: changedAt }
+      : known.meta;
+  return compact({
+    ...known,
+    meta: { ...meta, updatedAt: before.at(-1)?.at ?? unknownTime },
+    spec: specAt(known, history, tasks, at),
+    // a rollback without a previous spec is one that natswarm began after a failure
+    previousSpec: isRequested(update, before) ? known.spec : undefined,
+    updateStatus: update,
+    moving: undefined,
+  });
+}
+
+/** What the events tell of a service that no longer exists. */
+function removedService({ id = '', name = '', stack = '', mode }: Step): Service {
+  const sent = { Name: 'removed', TaskTemplate: { ContainerSpec: { Image: 'unknown' } } };
+  const spec = {
+    ...convertServiceSpec(sent, { apiVersion: '', newName: () => name }),
+    Name: name,
+    Labels: stack === '' ? {} : { [stackLabel]: stack },
+    Mode: mode as ServiceSpec['Mode'],
+  };
+  const meta = { version: 0, createdAt: unknownTime, updatedAt: unknownTime };
+  return { id, meta, spec, specVersion: 1 };
+}
+
+/** The image and the replica count are exact. The other settings are those of the closest version that is still stored. */
+function specAt(
+  { spec, previousSpec }: Service,
+  { after }: History,
+  tasks: Iterable<Task>,
+  at: number,
+): ServiceSpec {
+  const [{ image = '', previousImage: Image = image, previousReplicas, mode }] = after as [Step];
+  const Mode =
+    previousReplicas === undefined ? mode : { Replicated: { Replicas: previousReplicas } };
+  const earlier = [...tasks]
+    .filter((task) => task.meta.createdAt <= at && task.spec.ContainerSpec.Image === Image)
+    .toSorted((a, b) => a.specVersion - b.specVersion)
+    .at(-1);
+  const changes = after.filter(changesTasks).length;
+  const stored = changes === 0 ? spec : (previousSpec ?? spec);
+  const isExact = changes === 0 || after.filter(changesSpec).length === 1;
+  const template = isExact ? stored.TaskTemplate : (earlier?.spec ?? stored.TaskTemplate);
+  return {
+    ...spec,
+    Mode: Mode as ServiceSpec['Mode'],
+    TaskTemplate: { ...template, ContainerSpec: { ...template.ContainerSpec, Image } },
+  };
+}
+
+/** Without an earlier event, the next one shows the update, unless that has begun or ended in the meantime. */
+function updateAt({ before, after }: History, at: number): UpdateStatus | undefined {
+  if (before.length > 0) return before.at(-1)?.update;
+  const update = after[0]?.update;
+  const { startedAt = at, completedAt = startedAt } = update ?? {};
+  return completedAt <= at - lookBackMs.service ? update : undefined;
+}
+
+/** Whether a client began this rollback or update. If its first event is too old, nobody is blamed for a failure. */
+function isRequested(update: UpdateStatus | undefined, before: readonly Step[]): boolean {
+  const first = before.find(
+    (step) =>
+      step.update?.state === 'rollback_started' && step.update.startedAt === update?.startedAt,
+  );
+  return first === undefined || first.by !== undefined;
+}

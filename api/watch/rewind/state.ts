@@ -1,0 +1,117 @@
+/**
+ * Reconstructs what the dashboard showed at an earlier time. It undoes the events since then on a copy of the state, and applies the live
+ * page's own rules to the result. Events record less than the state, so what depends on anything else is omitted.
+ */
+
+import { type Objects, ofKinds } from '../../../domain/kinds/table.ts';
+import { isJob } from '../../../domain/model/mode.ts';
+import type { Service } from '../../../domain/model/objects.ts';
+import type { Problem, ProblemKind } from '../../../domain/problems/problem.ts';
+import { problems } from '../../../domain/problems/problems.ts';
+import { Store } from '../../../domain/store/store.ts';
+import type { View } from '../../../domain/store/view.ts';
+import { Picture } from '../picture.ts';
+import type { PastState } from '../rows.ts';
+import { troubleRow } from '../troubles.ts';
+import { carriedExits } from './exits.ts';
+import { type Histories, type History, noHistory } from './history.ts';
+import { nodeAt } from './node.ts';
+import { reconfiguredAt, serviceAt } from './service.ts';
+import { taskAt } from './task.ts';
+
+/** The problems that follow from what events record. */
+const reconstructed: ReadonlySet<ProblemKind> = new Set([
+  'manager-unreachable',
+  'node-down',
+  'service-short',
+  'service-exited',
+  'tasks-failing',
+  'update-stopped',
+  'volume-unavailable',
+]);
+
+/**
+ * @param now ms; the time of `present`
+ * @param rest called between steps; it may yield to other work
+ */
+export async function stateAt(
+  present: View,
+  histories: Histories,
+  { at, now }: { readonly at: number; readonly now: number },
+  rest: () => Promise<void> | undefined,
+): Promise<PastState> {
+  const view = await viewAt(present, histories, at, rest);
+  const picture = new Picture(view);
+  await picture.update(view, rest);
+  const lasting = problems({ view: present }, now).filter(
+    ({ since = Number.POSITIVE_INFINITY }) => since <= at,
+  );
+  const isOfJob = (problem: Problem): boolean =>
+    problem.ids.some((id) => isJob(view.service(id) ?? { spec: { Mode: {} } }));
+  const isKnown = (problem: Problem): boolean =>
+    reconstructed.has(problem.kind) && !isOfJob(problem);
+  await rest();
+  const troubles = [
+    ...problems({ view }, at).filter(isKnown),
+    ...lasting.filter((problem) => !isKnown(problem)),
+  ]
+    .filter(({ severity }) => severity !== 'notice')
+    // reasons and advice depend on settings and errors that events do not have
+    .map((problem) => troubleRow({ ...problem, why: '', next: '' }, picture.numbers));
+  return { ...picture.whole, at, troubles };
+}
+
+async function viewAt(
+  present: View,
+  histories: Histories,
+  at: number,
+  rest: () => Promise<void> | undefined,
+): Promise<View> {
+  const each = (kind: 'node' | 'service' | 'task'): readonly (readonly [string, History])[] => {
+    const ids = [...present.list(kind)].map(({ id }) => id);
+    const all = new Set([...ids, ...histories[kind].keys()]);
+    return [...all].map((id) => [id, histories[kind].get(id) ?? noHistory()]);
+  };
+  const losses = lossesIn(histories);
+  const node = each('node').flatMap(
+    ([id, history]) => nodeAt(present.node(id), history, losses.get(id) ?? [], at) ?? [],
+  );
+  const service = each('service').flatMap(([id, history]) => {
+    const found = serviceAt(present.service(id), history, present.tasksOfService(id), at);
+    return found && isShown(found, present) ? found : [];
+  });
+  const services = new Map(
+    service.map((one) => [
+      one.id,
+      { service: one, reconfiguredAt: reconfiguredAt(histories.service.get(one.id), at) },
+    ]),
+  );
+  const exits = carriedExits(histories);
+  await rest();
+  const task = each('task').flatMap(([id, history]) => {
+    const known = present.task(id);
+    const owner = services.get(known?.serviceId ?? history.after[0]?.service?.id ?? '');
+    return (owner && taskAt(known, history, { ...owner, exits: exits.get(id) }, at)) ?? [];
+  });
+  await rest();
+  const others = ofKinds<Objects>((kind) =>
+    [...present.list(kind)].filter(({ meta }) => meta.createdAt <= at),
+  );
+  // where a volume was is unknown once it has moved
+  const home = others.home.filter(({ id }) => !histories.volume.get(id)?.after.length);
+  return Store.load(present.index, { ...others, node, service, task, home });
+}
+
+/** Dispatched jobs are omitted, and a job that has been removed may have been one. */
+const isShown = (service: Service, present: View): boolean =>
+  !isJob(service) || (present.service(service.id) !== undefined && service.dispatch === undefined);
+
+/** When tasks were lost, by the ID of their node, the oldest first. */
+function lossesIn({ task }: Histories): ReadonlyMap<string, readonly number[]> {
+  const losses = [...task.values()]
+    .flatMap(({ before, after }) => [...before, ...after])
+    .filter(({ action }) => action === 'lost')
+    .toSorted((a, b) => a.at - b.at);
+  const byNode = Map.groupBy(losses, ({ node = '' }) => node);
+  return new Map([...byNode].map(([id, steps]) => [id, steps.map(({ at }) => at)]));
+}

@@ -1,0 +1,108 @@
+import { isGlobal, isJob, jobRunOf } from '../../../domain/model/mode.ts';
+import type { Service, Task, TaskExit } from '../../../domain/model/objects.ts';
+import { type Template, templateFrom } from '../../../domain/model/template.ts';
+import { restartDelayMs } from '../../../domain/replicas/health.ts';
+import { compact } from '../../../domain/spec/compact.ts';
+import {
+  type DesiredState,
+  isTerminal,
+  isWanted,
+  type TaskState,
+} from '../../../domain/task-state.ts';
+import { type History, type Step, unknownTime } from './history.ts';
+
+export interface Surroundings {
+  /** The task's service at that time, and when that was last reconfigured, ms. */
+  readonly service: Service;
+  readonly reconfiguredAt: number;
+  /** What the task carried from its predecessors, for a task that has been deleted. */
+  readonly exits: readonly TaskExit[] | undefined;
+}
+
+/** Returns the task as it was at that time, or undefined if it did not exist. */
+export function taskAt(
+  present: Task | undefined,
+  history: History,
+  { service, reconfiguredAt, exits }: Surroundings,
+  at: number,
+): Task | undefined {
+  const { before, after } = history;
+  const [last, next] = [before.at(-1), after[0]];
+  const existed = next ? next.previousState !== undefined : present && present.meta.createdAt <= at;
+  if (!existed) return undefined;
+  const state = (next?.previousState ?? present?.status.state) as TaskState;
+  // events do not tell to which run of a job a finished task belonged
+  if (isJob(service) && isTerminal(state)) return undefined;
+  const until = (time: number | undefined): number | undefined =>
+    time !== undefined && time <= at ? time : undefined;
+  const entered = (name: TaskState): number | undefined =>
+    before.find((step) => step.isNewState && step.state === name)?.at;
+  const runningAt =
+    until(present?.runningAt) ??
+    entered('running') ??
+    (state === 'running' ? unknownTime : undefined);
+  const since = entered(state) ?? until(present?.status.at) ?? runningAt ?? unknownTime;
+  const createdAt = present?.meta.createdAt ?? entered('new') ?? entered('pending') ?? unknownTime;
+  // a task that was rejected during its restart delay is only replaced when that has passed
+  const isDelayed =
+    last?.desiredState === 'ready' && at < createdAt + restartDelayMs(service.spec.TaskTemplate);
+  const ended = isDelayed ? 'ready' : 'shutdown';
+  const desired = isTerminal(state) ? ended : desiredAt(present, history, service);
+  const image = present?.spec.ContainerSpec.Image ?? next?.image ?? '';
+  const hasNoNode = (state === 'new' || state === 'pending') && !isGlobal(service);
+  return compact({
+    ...templateAt(service, image, createdAt < reconfiguredAt),
+    id: present?.id ?? next?.id ?? '',
+    meta: { version: 0, createdAt, updatedAt: last?.at ?? until(present?.meta.updatedAt) ?? since },
+    slot: present?.slot ?? next?.slot ?? 0,
+    nodeId: hasNoNode ? '' : (present?.nodeId ?? next?.node ?? ''),
+    desired,
+    status: compact({ state, at: since, message: '', err: errorAt(state, present, last, service) }),
+    runningAt,
+    exits: (present ? present.exits : exits) ?? [],
+    endedInOutage: present?.endedInOutage,
+    run: isJob(service) ? jobRunOf(service) : undefined,
+    isStranded:
+      isWanted(desired) &&
+      (next ? last?.action === 'lost' : present?.isStranded && !!until(present.strandedAt)),
+  });
+}
+
+/** Events have no previous desired state. Without an earlier event, it follows from the next one. */
+function desiredAt(
+  present: Task | undefined,
+  { before, after }: History,
+  service: Service,
+): DesiredState {
+  const [last, next] = [before.at(-1), after[0]];
+  const known = next === undefined ? present?.desired : last?.desiredState;
+  if (known !== undefined) return known as DesiredState;
+  const changesDesired = next?.isNewState === false && next.action === next.state;
+  if (!changesDesired) return next?.desiredState as DesiredState;
+  if (next.desiredState === 'running') return 'ready';
+  return isJob(service) ? 'complete' : 'running';
+}
+
+/** The scheduler explains a pending task without an event. Services with an unknown reason must not look as if they shared one. */
+function errorAt(
+  state: TaskState,
+  present: Task | undefined,
+  last: Step | undefined,
+  service: Service,
+): string | undefined {
+  const known = present?.status.state === state ? present.status.err : last?.error;
+  return known ?? (state === 'pending' ? service.id : undefined);
+}
+
+/** A task has its service's version unless it has another image, or is older than the service's settings. */
+function templateAt(service: Service, Image: string, isOlder: boolean): Template {
+  const template = templateFrom(service);
+  const { ContainerSpec, ForceUpdate } = template.spec;
+  if (Image === ContainerSpec.Image && !isOlder) return template;
+  const spec = {
+    ...template.spec,
+    ForceUpdate: ForceUpdate + 1,
+    ContainerSpec: { ...ContainerSpec, Image },
+  };
+  return { ...template, specVersion: 0, spec };
+}
