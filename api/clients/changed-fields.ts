@@ -16,7 +16,8 @@ export function changedFields({ kind, before, after }: Applied): readonly string
 
 const specOf = (object: object): unknown => ('spec' in object ? object.spec : undefined);
 
-function* differing(before: unknown, after: unknown): Iterable<string> {
+/** Names of the fields in which two specs differ. */
+export function* differing(before: unknown, after: unknown): Iterable<string> {
   if (before === after || !isRecord(before) || !isRecord(after)) return;
   for (const name of new Set([...Object.keys(before), ...Object.keys(after)])) {
     const [from, to] = [before[name], after[name]];

@@ -55,7 +55,8 @@ export interface ServiceDetails {
   /** For `Action.version`. */
   readonly version: number;
   readonly createdAt: number;
-  readonly changedAt: number;
+  /** With its digest, if it is pinned. */
+  readonly image: string;
   /** Why it differs from its spec. */
   readonly reasons: readonly string[];
   /** By slot, newest first, as far as they are kept. */
@@ -82,8 +83,17 @@ export interface ServiceDetails {
     readonly order: string;
   };
   readonly labels: readonly LabelRow[];
-  /** The image after a rollback; absent if there is no previous spec. */
-  readonly previousImage?: string;
+  /** Absent if there is no previous spec. */
+  readonly rollback?: Rollback;
+}
+
+/** What a rollback would change. */
+export interface Rollback {
+  /** The image, with its digest, and the replica count that it restores. */
+  readonly image?: string;
+  readonly replicas?: number;
+  /** Names of the other fields. */
+  readonly fields: readonly string[];
 }
 
 export interface PageTask {

@@ -1,14 +1,18 @@
+import { differing } from '../../api/clients/changed-fields.ts';
 import type { TreeOfNode } from '../../api/routes/tree.ts';
 import { imageName } from '../../api/watch/row-of.ts';
 import { compareText } from '../../domain/ids.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { printableLine } from '../../domain/printable.ts';
+import { shortImageName } from '../../domain/spec/image.ts';
+import { scaleLabels } from '../../domain/spec/scale-labels.ts';
 import type { DockerFile, DockerNetwork, DockerNode, DockerService, DockerTask } from './docker.ts';
 import type {
   FileRow,
   LabelRow,
   NetworkDetails,
   NodeDetails,
+  Rollback,
   ServiceDetails,
   PageTask,
 } from '../model/protocol.ts';
@@ -60,7 +64,7 @@ export function serviceDetails(
     name: Spec.Name,
     version: service.Version.Index,
     createdAt: Date.parse(service.CreatedAt),
-    changedAt: Date.parse(UpdateStatus?.StartedAt ?? service.CreatedAt),
+    image: ContainerSpec.Image,
     reasons: texts.hasLogs ? (service.Reasons ?? []) : [],
     ...taskList(tasks, () => Spec.Name, texts),
     ...(message !== '' && texts.hasLogs && { updateMessage: message }),
@@ -79,9 +83,23 @@ export function serviceDetails(
       order: Order ?? 'stop-first',
     },
     labels: labelRows(Spec.Labels),
-    ...(PreviousSpec !== undefined && {
-      previousImage: imageName(containerOf(PreviousSpec.TaskTemplate).Image),
-    }),
+    ...(PreviousSpec !== undefined && { rollback: rollbackOf(Spec, PreviousSpec) }),
+  };
+}
+
+function rollbackOf(spec: DockerService['Spec'], previous: DockerService['Spec']): Rollback {
+  const [from, to] = [spec, previous].map(
+    ({ TaskTemplate }) => containerOf(TaskTemplate).Image,
+  ) as [string, string];
+  const replicas = previous.Mode.Replicated?.Replicas;
+  // a rollback keeps the size that autoscaling has reached
+  const isAutoscaled = scaleLabels.some((name) => previous.Labels?.[name] !== undefined);
+  const isResized = replicas !== spec.Mode.Replicated?.Replicas && !isAutoscaled;
+  const named = ['Image', 'LocalImages', ...(replicas === undefined ? [] : ['Mode'])];
+  return {
+    ...(shortImageName(from) !== shortImageName(to) && { image: to }),
+    ...(isResized && replicas !== undefined && { replicas }),
+    fields: [...differing(spec, previous)].filter((name) => !named.includes(name)),
   };
 }
 

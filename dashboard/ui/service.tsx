@@ -177,7 +177,7 @@ function Settings(props: {
       <h3>Settings</h3>
       <Facts
         facts={[
-          ['Image', service.image],
+          ['Image', details.image],
           ['Ports', service.ports],
           ['Networks', networks.length > 0 && networks],
           ['Secrets', details.secrets.join(', ')],

@@ -1,8 +1,8 @@
 import { useSignal } from '@preact/signals';
 import type { PageNode, ServiceDetails, PageService } from '../../model/protocol.ts';
 import { isJob } from '../../model/tally.ts';
-import { tagOf } from '../../model/words.ts';
 import { ActionDialog, type Wanted } from './dialog.tsx';
+import { rollbackTitle } from './steps.ts';
 
 /** The actions on a service. Each opens a dialog with a preview. */
 export function ServiceActions(props: {
@@ -10,14 +10,13 @@ export function ServiceActions(props: {
   readonly details: ServiceDetails | undefined;
 }) {
   const { service, details } = props;
-  const previous = details?.previousImage;
   const isStopped = service.update?.state === 'paused';
   const { id } = service;
-  const back = previous === undefined ? 'Roll back' : `Roll back to ${tagOf(previous)}`;
+  const back = details?.rollback && rollbackTitle(details.rollback, details.image);
   const actions: readonly Wanted[] = [
     ...(service.mode === 'replicated' ? [{ do: 'scale', service, title: 'Scale' } as const] : []),
     { do: 'image', service, title: 'Change image' },
-    ...(previous === undefined ? [] : [{ do: 'rollback', service, title: back } as const]),
+    ...(back === undefined ? [] : [{ do: 'rollback', service, title: back } as const]),
     ...(isJob(service) ? [] : [{ do: 'restart', service, title: 'Restart tasks' } as const]),
   ];
   return <Buttons key={id} actions={actions} main={isStopped ? 'rollback' : undefined} />;

@@ -1,5 +1,5 @@
-import type { Action, PlannedTask, Preview } from '../../model/protocol.ts';
-import { many } from '../../model/words.ts';
+import type { Action, PlannedTask, Preview, Rollback } from '../../model/protocol.ts';
+import { many, tagOf } from '../../model/words.ts';
 
 const NAMES_MAX = 3;
 
@@ -44,4 +44,30 @@ export function buttonOf(action: Action): string {
     activate: 'Activate',
   };
   return action.do === 'scale' ? `Scale to ${action.replicas}` : words[action.do];
+}
+
+/**
+ * Says what a rollback changes: `Roll back to 2.4.0`, `Roll back to 3 tasks`, `Roll back Env, Labels`.
+ * @param current the service's image, with its digest
+ */
+export function rollbackTitle({ image, replicas, fields }: Rollback, current: string): string {
+  const targets = [
+    ...(image === undefined ? [] : [imageWords(image, current)]),
+    ...(replicas === undefined ? [] : [many(replicas, 'task')]),
+  ];
+  const more = fields.length > NAMES_MAX ? ` and ${fields.length - NAMES_MAX} more` : '';
+  const others = fields.slice(0, NAMES_MAX).join(', ') + more;
+  if (targets.length === 0) return `Roll back ${others || '(no changes)'}`;
+  return `Roll back to ${targets.join(', ')}${others && `, with earlier ${others}`}`;
+}
+
+/** The part of an image's name that differs from the current one: its repository, its tag or its digest. */
+function imageWords(image: string, current: string): string {
+  const [name = '', digest = ''] = image.split('@');
+  const repositoryOf = (one: string): string => one.replace(/@.*/, '').replace(/:[^:/]+$/, '');
+  if (repositoryOf(image) !== repositoryOf(current)) return name;
+  if (tagOf(image) !== tagOf(current)) return tagOf(image);
+  return digest === ''
+    ? `${tagOf(image)} without a digest`
+    : `${tagOf(image)}@${digest.slice(0, 19)}`;
 }

@@ -63,7 +63,7 @@ export function serviceDetails(swarm: Draft, id: string): ServiceDetails | undef
     name: service.name,
     version: 12,
     createdAt: noon - 90 * DAY,
-    changedAt: service.changedAt,
+    image: service.image,
     reasons: [],
     tasks,
     env: isShop ? ['DATABASE_URL', 'LOG_LEVEL', 'TZ'] : ['TZ'],
@@ -76,7 +76,9 @@ export function serviceDetails(swarm: Draft, id: string): ServiceDetails | undef
     reserved: {},
     updates: { parallelism: 1, delayMs: 10_000, onFailure: 'pause', order: 'stop-first' },
     labels: [{ name: 'com.docker.stack.namespace', value: service.stack ?? '' }, { name: 'team' }],
-    ...(service.update?.from !== undefined && { previousImage: service.update.from }),
+    ...(service.update?.from !== undefined && {
+      rollback: { image: service.update.from, fields: [] },
+    }),
   };
 }
 

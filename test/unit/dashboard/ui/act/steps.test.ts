@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { buttonOf, stepsOf } from '../../../../../dashboard/ui/act/steps.ts';
+import { buttonOf, rollbackTitle, stepsOf } from '../../../../../dashboard/ui/act/steps.ts';
 import type { Preview } from '../../../../../dashboard/model/protocol.ts';
 
 const none: Preview = {
@@ -42,4 +42,19 @@ test('where nothing changes it says so', () => {
 test('the button says what it does', () => {
   expect(buttonOf({ do: 'scale', service: 'x', replicas: 8 })).toBe('Scale to 8');
   expect(buttonOf({ do: 'drain', node: 'x' })).toBe('Drain');
+});
+
+test.each([
+  [{ image: 'shop/web:1@sha256:0' }, 'Roll back to 1'],
+  [{ image: 'shop/old:2' }, 'Roll back to shop/old:2'],
+  [{ image: `shop/web:2@sha256:${'a'.repeat(64)}` }, 'Roll back to 2@sha256:aaaaaaaaaaaa'],
+  [{ replicas: 0 }, 'Roll back to 0 tasks'],
+  [{ fields: ['Env', 'Args', 'User', 'Dir'] }, 'Roll back Env, Args, User and 1 more'],
+  [
+    { image: 'shop/web:1', replicas: 1, fields: ['Env'] },
+    'Roll back to 1, 1 task, with earlier Env',
+  ],
+  [{}, 'Roll back (no changes)'],
+])('the button of a rollback says what it changes: %j', (changes, title) => {
+  expect(rollbackTitle({ fields: [], ...changes }, 'shop/web:2@sha256:b')).toBe(title);
 });
