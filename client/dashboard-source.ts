@@ -5,16 +5,22 @@ import type { DaemonApi } from '../dashboard/server/ports.ts';
 import { errorText } from '../domain/errors.ts';
 import { HttpError } from '../lib/http-error.ts';
 import { linesOf } from '../lib/lines.ts';
+import { Unresponsive } from './ask-daemon.ts';
 import { Client } from './client.ts';
 import type { DaemonHost } from './host.ts';
 import type { Status } from '../dashboard/model/protocol.ts';
 
-/** Limit for silence of the manager, which sends a line at least every 10 s. */
-const silenceMs = 25_000;
+/** Limit for silence of the manager. The last release sends a line only every 10 s. */
+const silenceMs = 15_000;
 
 function refuse(error: unknown): never {
-  throw error instanceof HttpError ? error : new HttpError(503, errorText(error));
+  if (error instanceof HttpError) throw error;
+  throw Object.assign(new HttpError(503, errorText(error)), { cause: error });
 }
+
+const isUnresponsive = (error: unknown): boolean =>
+  error instanceof Unresponsive ||
+  (error instanceof HttpError && error.cause instanceof Unresponsive);
 
 /** The dashboard's port to the daemon. Its server passes each error on as an HTTP status. */
 export class DashboardSource implements DaemonApi {
@@ -39,12 +45,16 @@ export class DashboardSource implements DaemonApi {
   async *watch(from: Place | undefined, scope: AbortSignal): AsyncGenerator<string> {
     const query = from && `?after=${from.index}&stream=${from.stream}`;
     const answer = await this.stream(`/natswarm/watch${query ?? ''}`, scope);
-    answer.setTimeout(silenceMs, () => answer.destroy(new Error('the daemon stopped responding')));
+    answer.setTimeout(silenceMs, () =>
+      answer.destroy(new Unresponsive('the daemon stopped responding')),
+    );
     yield* linesOf(answer);
   }
 
   async explain(error: unknown): Promise<Pick<Status, 'state' | 'message'>> {
     const message = errorText(error);
+    // another request would only wait as long
+    if (isUnresponsive(error)) return { state: 'away', message };
     const info = await this.get<ApiInfo>('/info').catch(() => undefined);
     if (info === undefined) return { state: 'away', message };
     const { LocalNodeState, ControlAvailable, Error: why } = info.Swarm;

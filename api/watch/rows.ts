@@ -49,7 +49,7 @@ export type PastState = Pick<
 
 /**
  * The changes since the previous line. A row replaces the one with its number; a number without a row was removed, and may be reused. Sent
- * at least every 10 s, if necessary without changes, and at most four times a second.
+ * at least every 3 s, if necessary without changes, and at most four times a second.
  */
 export interface Changes {
   readonly kind: 'changes';

@@ -13,7 +13,7 @@ import { TroubleWatch } from './troubles.ts';
 import { encryptsTraffic } from '../../domain/network/encryption.ts';
 
 /** Heartbeat: a line without changes shows that the manager is alive. */
-const silenceMsMax = 10_000;
+const silenceMsMax = 3_000;
 /** How long an update may block the event loop, ms. */
 const turnMs = 5;
 

@@ -28,7 +28,7 @@ export type * from '../../api/watch/answers.ts';
 export * from '../../api/watch/rows.ts';
 
 /** A line of `GET /api/watch`. */
-export type Line = Access | Whole | Changes | Status;
+export type Line = Access | Whole | Changes | Status | Age;
 
 /** The options of this dashboard; always the first line. */
 export interface Access {
@@ -37,6 +37,13 @@ export interface Access {
   readonly mayWrite: boolean;
   /** False with `--no-logs`: logs and error texts are left out. */
   readonly hasLogs: boolean;
+}
+
+/** Follows the lines that a page gets from the server's cache. */
+export interface Age {
+  readonly kind: 'age';
+  /** How long ago the daemon sent the last of them, ms. */
+  readonly ms: number;
 }
 
 /** There is no state, or it is outdated. The stream continues with a `Whole` when the state is available again. */

@@ -71,6 +71,8 @@ export class LineStream {
       'content-type': 'application/x-ndjson',
       ...(isPacked && { 'content-encoding': 'gzip' }),
     });
+    // a log may have no lines yet
+    res.flushHeaders();
     // each line must reach the page before the next one comes
     if (isPacked) this.#gzip = createGzip({ flush: constants.Z_SYNC_FLUSH, level: 4 });
     this.#gzip?.pipe(res);

@@ -4,7 +4,7 @@ import { pause, systemClock } from '../../lib/clock.ts';
 import { background, type Report } from '../../lib/report.ts';
 import { fromWhole, type State, toWhole, withChanges } from '../model/state.ts';
 import type { Connection } from '../model/verdict.ts';
-import type { Changes, Status, Whole } from '../model/protocol.ts';
+import type { Changes, Line, Status, Whole } from '../model/protocol.ts';
 import type { DaemonApi } from './ports.ts';
 
 export interface RelayPorts {
@@ -28,6 +28,8 @@ export class Relay {
   readonly #ports: RelayPorts;
   readonly #pages = new Set<Page>();
   #state: State | undefined;
+  /** When the last line arrived, ms by the monotonic clock. */
+  #heardAt = 0;
   #recent: RecentLines | undefined;
   /** Set while there is no connection. */
   #status: Status | undefined;
@@ -52,7 +54,8 @@ export class Relay {
     clearTimeout(this.#linger);
     const missed = from && this.#recent?.after(from);
     const known = missed ?? (this.#state ? lineOf(toWhole(this.#state)) : '');
-    const first = known + (this.#status ? lineOf(this.#status) : '');
+    const age = this.#state ? lineOf({ kind: 'age', ms: performance.now() - this.#heardAt }) : '';
+    const first = known + age + (this.#status ? lineOf(this.#status) : '');
     if (first !== '') page.write(first);
     this.#pages.add(page);
     if (this.#scope === undefined) {
@@ -104,6 +107,7 @@ export class Relay {
     const line = this.#ports.hasLogs ? all : withoutErrors(all);
     const text = line === all ? `${received}\n` : lineOf(line);
     this.#status = undefined;
+    this.#heardAt = performance.now();
     if (line.kind === 'whole') {
       this.#state = fromWhole(line);
       this.#recent = new RecentLines(line);
@@ -119,7 +123,7 @@ export class Relay {
   }
 }
 
-const lineOf = (line: Whole | Changes | Status): string => `${JSON.stringify(line)}\n`;
+const lineOf = (line: Line): string => `${JSON.stringify(line)}\n`;
 
 /** The reasons of the problems of services and releases may quote errors of tasks. */
 const withoutError = (row: TroubleRow): TroubleRow =>

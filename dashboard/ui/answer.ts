@@ -1,9 +1,10 @@
-/** Details that are requested when a view is opened. */
+/** Details that are requested while a view is open. */
 
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { errorText } from '../../domain/errors.ts';
-import { server } from './model.ts';
+import { isLive, server } from './model.ts';
+import { repeat } from './repeat.ts';
 
 export interface Asked<Answer> {
   readonly answer?: Answer;
@@ -11,32 +12,27 @@ export interface Asked<Answer> {
 }
 
 const PAUSE_MS = 1000;
+const REFRESH_MS = 10_000;
 
-/** Repeats the request when the revision changes, at most once a second; the old response stays meanwhile. */
+/**
+ * Repeats the request every 10 s, after a failure or a lost connection, and when the revision changes, but at most once a second. The old
+ * response stays meanwhile.
+ */
 export function useAnswer<Answer>(path: string | undefined, revision = ''): Asked<Answer> {
   const asked = useSignal<Asked<Answer> & { readonly path?: string; readonly at?: number }>({});
   useEffect(() => {
-    if (path === undefined) return undefined;
-    const scope = new AbortController();
+    if (path === undefined || !isLive.value) return undefined;
     const { path: before, at = 0 } = asked.peek();
-    const wait = before === path ? Math.max(0, at + PAUSE_MS - Date.now()) : 0;
-    const timer = setTimeout(() => {
-      server
-        .get<Answer>(path, scope.signal)
-        .then((answer) => {
-          asked.value = { path, answer, at: Date.now() };
-        })
-        .catch((error: unknown) => {
-          if (scope.signal.aborted) return;
-          const last = before === path && asked.peek();
-          asked.value = { ...last, path, error: errorText(error), at: Date.now() };
-        });
-    }, wait);
-    return () => {
-      clearTimeout(timer);
-      scope.abort();
+    const delayMs = before === path ? Math.max(0, at + PAUSE_MS - Date.now()) : 0;
+    const load = async (scope: AbortSignal): Promise<void> => {
+      asked.value = { path, answer: await server.get<Answer>(path, scope), at: Date.now() };
     };
-  }, [path, revision]);
+    const fail = (error: unknown): void => {
+      const last = asked.peek().path === path && asked.peek();
+      asked.value = { ...last, path, error: errorText(error), at: Date.now() };
+    };
+    return repeat(load, { everyMs: REFRESH_MS, delayMs, fail });
+  }, [path, revision, isLive.value]);
   // ignore the response of an earlier path
   return asked.value.path === path ? asked.value : {};
 }

@@ -1,13 +1,10 @@
 import type { ApiDomain } from '../../domain/model/api-domain.ts';
 import { useAnswer } from './answer.ts';
-import { isPast, minute } from './model.ts';
+import { isPast } from './model.ts';
 import { Columns } from './parts.tsx';
 
 export function Domains() {
-  const { answer = [] } = useAnswer<readonly ApiDomain[]>(
-    isPast.value ? undefined : 'domains',
-    `${minute.value}`,
-  );
+  const { answer = [] } = useAnswer<readonly ApiDomain[]>(isPast.value ? undefined : 'domains');
   if (answer.length === 0) return null;
   return (
     <table class="domains" aria-label="Domains">

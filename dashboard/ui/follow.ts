@@ -6,12 +6,13 @@ import type { Server } from './server.ts';
 import { fromWhole, type State, withChanges } from '../model/state.ts';
 import type { Connection } from '../model/verdict.ts';
 
-/** The server sends a line at least every 10 s. */
+/** The server sends a line more often, also while the daemon does not respond. */
 export const SILENCE_MS = 25_000;
 const PAUSES = [1, 2, 5];
 
 export interface Seen {
-  state(state: State): void;
+  /** @param ageMs how long ago the daemon sent it */
+  state(state: State, ageMs: number): void;
   access(access: Access): void;
   connection(connection: Connection): void;
 }
@@ -86,10 +87,10 @@ function take(line: Line, state: State | undefined, seen: Seen): State | undefin
     seen.connection({ kind: 'status', status: line });
     return state;
   }
-  const next =
-    line.kind === 'whole' ? fromWhole(line) : state ? withChanges(state, line) : undefined;
+  const changed = line.kind === 'changes' && state ? withChanges(state, line) : state;
+  const next = line.kind === 'whole' ? fromWhole(line) : changed;
   if (!next) return undefined;
+  seen.state(next, line.kind === 'age' ? line.ms : 0);
   seen.connection({ kind: 'live' });
-  seen.state(next);
   return next;
 }

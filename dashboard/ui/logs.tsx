@@ -3,49 +3,60 @@ import { useEffect, useRef } from 'preact/hooks';
 import { errorText } from '../../domain/errors.ts';
 import type { PageLogLine, PageService, PageTask } from '../model/protocol.ts';
 import { inTimeOrder } from './lines.ts';
-import { access, hrefOf, isPast, server, shown } from './model.ts';
+import { access, hrefOf, isLive, isPast, server, shown } from './model.ts';
 import { Gone, Title } from './parts.tsx';
+import { repeat } from './repeat.ts';
 import { numberOf } from '../model/state.ts';
 import { shortName } from '../model/tally.ts';
 import { clock, plain } from '../model/words.ts';
 
 const LINES_MAX = 2000;
 
-/** Follows a log and keeps its newest lines. Lines that arrive together are rendered once. */
-function useLines(path: string): {
+/** The pause before a log whose stream has ended is opened again, ms. */
+const REOPEN_MS = 2000;
+
+interface Log {
   readonly lines: readonly PageLogLine[];
   readonly error?: string;
-} {
-  const got = useSignal<{ lines: readonly PageLogLine[]; error?: string; path?: string }>({
-    lines: [],
-  });
+}
+
+/**
+ * Reads a log and keeps its newest lines. Lines that arrive together are rendered once. A new stream begins with the last lines again, so
+ * they replace the old ones.
+ * @param isFollowed false for the log of a task that has ended
+ */
+function useLines(path: string, isFollowed: boolean): Log {
+  const got = useSignal<Log & { readonly path?: string }>({ lines: [] });
   useEffect(() => {
-    const scope = new AbortController();
-    let waiting: PageLogLine[] = [];
+    if (got.peek().path !== path) got.value = { lines: [], path };
+    if (!isLive.value) return undefined;
+    let lines: PageLogLine[] = [];
     let timer: ReturnType<typeof setTimeout> | undefined;
-    got.value = { lines: [], path };
     const flush = (): void => {
       timer = undefined;
-      got.value = {
-        ...got.value,
-        lines: inTimeOrder([...got.value.lines, ...waiting]).slice(-LINES_MAX),
-      };
-      waiting = [];
+      lines = inTimeOrder(lines).slice(-LINES_MAX);
+      got.value = { ...got.peek(), lines: [...lines] };
     };
-    const read = async (): Promise<void> => {
-      for await (const line of server.lines<PageLogLine>(path, scope.signal)) {
-        waiting.push(line);
+    const onOpen = (): void => {
+      lines = [];
+      got.value = { lines: got.peek().lines, path };
+    };
+    const read = async (scope: AbortSignal): Promise<void> => {
+      const url = isFollowed ? `${path}&follow=1` : path;
+      for await (const line of server.lines<PageLogLine>(url, scope, onOpen)) {
+        lines.push(line);
         timer ??= setTimeout(flush, 100);
       }
     };
-    read().catch((error: unknown) => {
-      if (!scope.signal.aborted) got.value = { ...got.value, error: errorText(error) };
+    const stop = repeat(read, {
+      everyMs: isFollowed ? REOPEN_MS : undefined,
+      fail: (error) => (got.value = { ...got.peek(), error: errorText(error) }),
     });
     return () => {
-      scope.abort();
+      stop();
       clearTimeout(timer);
     };
-  }, [path]);
+  }, [path, isLive.value]);
   return got.value.path === path ? got.value : { lines: [] };
 }
 
@@ -67,8 +78,7 @@ export function LastLines(props: {
   const path = task
     ? `tasks/${encodeURIComponent(task.id)}`
     : `services/${encodeURIComponent(service.id)}`;
-  const { lines, error } = useLines(`${path}/logs?tail=${SHOWN}`);
-  if (!access.value.hasLogs) return null;
+  const { lines, error } = useLines(`${path}/logs?tail=${SHOWN}`, task === undefined);
   const end = task?.exitCode === undefined ? task?.error : `exit code ${task.exitCode}`;
   return (
     <section>
@@ -80,14 +90,12 @@ export function LastLines(props: {
         {lines.slice(-SHOWN).map((line, i) => (
           <Line key={i} line={line} hasTask={task === undefined} />
         ))}
-        {lines.length === 0 && (
-          <span class="quiet">
-            {error ?? 'No log lines.'}
-            {'\n'}
-          </span>
+        {lines.length === 0 && error === undefined && (
+          <span class="quiet">{'No log lines.\n'}</span>
         )}
         {end !== undefined && <b>{plain(end)}</b>}
       </pre>
+      {error !== undefined && <p class="error">{error}</p>}
     </section>
   );
 }
@@ -118,7 +126,7 @@ export function Logs({ id }: { readonly id: string }) {
 }
 
 function AllLines({ id }: { readonly id: string }) {
-  const { lines, error } = useLines(`services/${encodeURIComponent(id)}/logs?tail=200&follow=1`);
+  const { lines, error } = useLines(`services/${encodeURIComponent(id)}/logs?tail=200`, true);
   const text = useRef<HTMLPreElement>(null);
   const isAtEnd = useRef(true);
   const wanted = useSignal('');

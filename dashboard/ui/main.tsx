@@ -9,6 +9,7 @@ import {
   access,
   connection,
   followAddress,
+  isStale,
   isVisible,
   keepLoad,
   now,
@@ -35,9 +36,10 @@ const wait = (ms: number, abort: AbortSignal): Promise<void> => pause(systemCloc
 
 let offset = 0;
 const seen = {
-  state: (state: NonNullable<typeof present.value>): void => {
-    offset = state.at - Date.now();
-    if (!present.peek()) now.value = state.at;
+  state: (state: NonNullable<typeof present.value>, ageMs: number): void => {
+    offset = state.at + ageMs - Date.now();
+    // the clock otherwise ticks once a second
+    if (!present.peek() || ageMs > 0) now.value = state.at + ageMs;
     reviewMutes(state);
     present.value = state;
     keepLoad(state);
@@ -80,7 +82,7 @@ setInterval(() => {
 effect(() => {
   const { name, hostname } = present.value?.swarm ?? {};
   document.title = tabTitle(verdict.value, name ?? hostname);
-  root.classList.toggle('is-old', connection.value.kind !== 'live' && present.value !== undefined);
+  root.classList.toggle('is-old', isStale.value);
 });
 followAddress();
 shareToken();

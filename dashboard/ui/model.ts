@@ -33,6 +33,13 @@ export const history = signal<ReadonlyMap<number, readonly Load[]>>(new Map());
 
 /** Whether requests can succeed. Views pause theirs otherwise, and repeat them when this returns. */
 export const isLive = computed(() => isVisible.value && connection.value.kind === 'live');
+/** The daemon sends a line every 3 s. */
+const STALE_MS = 6000;
+/** How long ago the daemon sent the present state, ms; undefined without one. */
+export const age = computed(() => present.value && now.value - present.value.at);
+export const isStale = computed(
+  () => age.value !== undefined && (age.value > STALE_MS || connection.value.kind !== 'live'),
+);
 export const isPast = computed(() => address.value.at !== undefined);
 export const shown = computed(() => (isPast.value ? past.value : present.value));
 /** The time of the shown state; ages are relative to it. */

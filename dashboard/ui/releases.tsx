@@ -8,7 +8,6 @@ import { Columns } from './parts.tsx';
 export function Releases() {
   const { answer = [] } = useAnswer<ResponseOf<'release.list'>>(
     isPast.value ? undefined : 'releases',
-    `${minute.value}`,
   );
   const stacks = new Set(shown.value?.services.map((service) => service?.stack));
   return answer.map(({ ID, Current, Drift, Releases: releases }) => (

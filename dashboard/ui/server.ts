@@ -5,7 +5,8 @@ import { parse, piecesOf } from './lines.ts';
 export interface Server {
   get<Answer>(path: string, signal?: AbortSignal): Promise<Answer>;
   post<Answer>(path: string, body: unknown, signal?: AbortSignal): Promise<Answer>;
-  lines<Line>(path: string, signal: AbortSignal): AsyncGenerator<Line>;
+  /** @param onOpen called when the server has accepted the request */
+  lines<Line>(path: string, signal: AbortSignal, onOpen?: () => void): AsyncGenerator<Line>;
 }
 
 /** The token is sent as a header and not as a cookie, so that other sites cannot use it. */
@@ -23,8 +24,9 @@ export function serverAt(token: () => string, request: typeof fetch): Server {
       const init = { method: 'POST', body: JSON.stringify(body), signal: signal ?? null };
       return parse<Answer>(await (await ask(path, init)).text());
     },
-    async *lines<Line>(path: string, signal: AbortSignal) {
+    async *lines<Line>(path: string, signal: AbortSignal, onOpen?: () => void) {
       const { body } = await ask(path, { signal });
+      onOpen?.();
       if (body) for await (const line of linesOf(piecesOf(body))) yield parse<Line>(line);
     },
   };

@@ -8,7 +8,7 @@ import {
 import { ServiceActions } from './act/buttons.tsx';
 import { useAnswer } from './answer.ts';
 import { LastLines } from './logs.tsx';
-import { hrefOf, isPast, shown, shownAt, troubles } from './model.ts';
+import { access, hrefOf, isPast, shown, shownAt, troubles } from './model.ts';
 import { jobWords, Progress, versions } from './overview.tsx';
 import { Age, Back, Columns, Facts, Gone, Reasons, ShowMore, Title, Wrong } from './parts.tsx';
 import { Sign } from './sign.tsx';
@@ -58,7 +58,7 @@ export function Service({ id }: { readonly id: string }) {
       )}
       {pending?.task !== undefined && <WhyPending task={pending.task} revision={revision} />}
       {!isPast.value && service.jobs && <Jobs jobs={service.jobs} />}
-      {!isPast.value && !service.jobs && (
+      {!isPast.value && !service.jobs && access.value.hasLogs && (
         <LastLines service={service} task={wrong.length > 0 ? failed : undefined} />
       )}
       <Slots rows={rows} state={state} hasDetails={taskDetails !== undefined} />

@@ -1,6 +1,6 @@
-import { access, connection, goNow, hrefOf, isPast, now, present, verdict } from './model.ts';
+import { access, age, goNow, hrefOf, isPast, isStale, now, present, verdict } from './model.ts';
 import { Sign } from './sign.tsx';
-import { clock } from '../model/words.ts';
+import { clock, duration } from '../model/words.ts';
 
 /** The header with the verdict; red if something is wrong. */
 export function Top({ onFind }: { readonly onFind: () => void }) {
@@ -28,7 +28,7 @@ export function Top({ onFind }: { readonly onFind: () => void }) {
             Back to live
           </button>
         ) : (
-          connection.value.kind === 'live' && <Clock />
+          present.value && <Clock />
         )}
         {access.value.mayWrite && <span> read-write</span>}
       </p>
@@ -36,8 +36,11 @@ export function Top({ onFind }: { readonly onFind: () => void }) {
   );
 }
 
-const Clock = () => (
-  <span>
-    live <time>{clock(now.value, true)}</time>
-  </span>
-);
+const Clock = () =>
+  isStale.value ? (
+    <span>updated {duration(age.value ?? 0)} ago</span>
+  ) : (
+    <span>
+      live <time>{clock(now.value, true)}</time>
+    </span>
+  );

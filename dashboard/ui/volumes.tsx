@@ -6,10 +6,7 @@ import { isPast, minute } from './model.ts';
 import { Columns } from './parts.tsx';
 
 export function Volumes() {
-  const { answer = [] } = useAnswer<readonly LocalVolume[]>(
-    isPast.value ? undefined : 'volumes',
-    `${minute.value}`,
-  );
+  const { answer = [] } = useAnswer<readonly LocalVolume[]>(isPast.value ? undefined : 'volumes');
   if (answer.length === 0) return null;
   return (
     <table class="volumes" aria-label="Volumes">

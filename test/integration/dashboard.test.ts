@@ -155,8 +155,8 @@ test('a page gets everything, then what changes', async () => {
   await until(() => lines.length === 3, 5_000, 'the change');
   expect(lines[2]).toMatchObject({ kind: 'changes', cells: [[1, 0, 2, 0, 0, expect.any(Number)]] });
   const again = await watch(`/api/watch?after=${whole.index}&stream=${whole.stream}`);
-  await until(() => again.length === 2, 5_000, 'what was missed');
-  expect(again[1]).toEqual(lines[2]);
+  await until(() => again.length > 2, 5_000, 'what was missed');
+  expect(again.slice(1, 3)).toEqual([lines[2], { kind: 'age', ms: expect.any(Number) }]);
 });
 
 test('many pages are one reader for the daemon, and none without pages', async () => {

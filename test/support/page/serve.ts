@@ -14,7 +14,7 @@ import type {
 } from '../../../dashboard/model/protocol.ts';
 import * as details from './details.ts';
 import { type SceneName, scenes } from './scenes.ts';
-import { type Draft, wholeOf } from './swarm.ts';
+import { type Draft, noon, wholeOf } from './swarm.ts';
 
 export interface PageServer {
   readonly url: string;
@@ -44,6 +44,9 @@ export async function servePage(first: SceneName | Draft, port = 0): Promise<Pag
   const send = (line: Line): void => {
     for (const stream of streams) stream.write(`${JSON.stringify(line)}\n`);
   };
+  const heartbeat = setInterval(() => {
+    if (self.status === undefined) send({ kind: 'changes', index: 481_220, at: noon });
+  }, 3_000);
   const respond = async (req: IncomingMessage, res: ServerResponse): Promise<void> => {
     const { pathname, searchParams } = new URL(req.url ?? '/', 'http://page');
     const file = files.get(pathname);
@@ -81,6 +84,7 @@ export async function servePage(first: SceneName | Draft, port = 0): Promise<Pag
     },
     close: () =>
       new Promise((resolve) => {
+        clearInterval(heartbeat);
         server.close(() => resolve());
         server.closeAllConnections();
       }),

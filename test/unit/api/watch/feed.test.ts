@@ -104,15 +104,15 @@ test('a change comes soon, and many changes come as four lines a second', async 
   expect(cells).toHaveLength(201);
 });
 
-test('a line without news comes every 10 s, and all readers get the same lines', async () => {
+test('a line without news comes every 3 s, and all readers get the same lines', async () => {
   const first = new Reader();
   await pass(2_000);
   const second = new Reader();
   await pass(60_000);
   const kinds = first.lines.map(({ line }) => line.kind);
   expect(kinds.filter((kind) => kind === 'whole')).toHaveLength(1);
-  expect(kinds.length).toBeGreaterThanOrEqual(6);
-  expect(kinds.length).toBeLessThanOrEqual(9);
+  expect(kinds.length).toBeGreaterThanOrEqual(20);
+  expect(kinds.length).toBeLessThanOrEqual(23);
   expect(second.lines.slice(1)).toEqual(first.lines.slice(1).slice(-(second.lines.length - 1)));
 });
 
