@@ -16,6 +16,11 @@ export type Wanted = { readonly title: string } & (
 
 const PAUSE_MS = 300;
 
+const hints = {
+  scale: 'Enter a whole number from 0 to 999999.',
+  image: 'Enter the name of an image, without spaces.',
+} as const;
+
 /** Undefined while a field is empty or invalid. */
 function actionOf(wanted: Wanted, field: string): Action | undefined {
   if (wanted.do === 'rebalance') return { do: 'rebalance' };
@@ -40,9 +45,8 @@ function usePreview(action: Action | undefined, close: () => void) {
   const preview = useSignal<Preview | undefined>(undefined);
   const error = useSignal('');
   const isBusy = useSignal(false);
-  const show = async (signal?: AbortSignal): Promise<void> => {
-    if (action) preview.value = await server.post<Preview>('preview', action, signal);
-  };
+  const show = async (signal?: AbortSignal): Promise<Preview | undefined> =>
+    (preview.value = action && (await server.post<Preview>('preview', action, signal)));
   useEffect(() => {
     const scope = new AbortController();
     const ask = (): void => {
@@ -61,10 +65,12 @@ function usePreview(action: Action | undefined, close: () => void) {
   }, [JSON.stringify(action)]);
 
   const start = async (): Promise<void> => {
-    if (!action || !preview.value) return;
+    if (!action || isBusy.value) return;
     isBusy.value = true;
     try {
-      await server.post('actions', { ...action, version: preview.value.version });
+      // Enter may be faster than the preview
+      const shown = preview.value ?? (await show());
+      await server.post('actions', { ...action, version: shown?.version });
       close();
     } catch (reason) {
       error.value = errorText(reason);
@@ -95,6 +101,13 @@ export function ActionDialog(props: { readonly wanted: Wanted; readonly onClose:
   const close = (): void => dialog.current?.close();
   const { preview, error, isBusy, carryOut } = usePreview(action, close);
   const { mayWrite } = access.value;
+  const message = action ? error : hints[wanted.do === 'scale' ? 'scale' : 'image'];
+  const onKeyDown = (event: KeyboardEvent): void => {
+    if (event.key !== 'Enter' || event.isComposing) return;
+    // otherwise the same key would press the button that gets the focus back
+    event.preventDefault();
+    if (mayWrite) carryOut();
+  };
   return (
     <dialog id="ask" ref={dialog} aria-labelledby="asked" onClose={onClose}>
       <h2 id="asked">{[wanted.title, nameOf(wanted)].filter(Boolean).join(': ')}</h2>
@@ -105,14 +118,16 @@ export function ActionDialog(props: { readonly wanted: Wanted; readonly onClose:
             type="text"
             inputMode={wanted.do === 'scale' ? 'numeric' : 'text'}
             value={field.value}
+            aria-invalid={!action}
+            onKeyDown={onKeyDown}
             onInput={(event) => (field.value = event.currentTarget.value.trim())}
           />
         </label>
       )}
       {preview && action && <Steps preview={preview} />}
-      {error !== '' && (
+      {message !== '' && (
         <p class="error" role="alert">
-          {error}
+          {message}
         </p>
       )}
       {!mayWrite && (
@@ -122,12 +137,17 @@ export function ActionDialog(props: { readonly wanted: Wanted; readonly onClose:
         </p>
       )}
       <div class="acts">
-        {mayWrite && action && (
-          <button type="button" class="main" disabled={isBusy || !preview} onClick={carryOut}>
-            {buttonOf(action)}
+        {mayWrite && (
+          <button
+            type="button"
+            class="main"
+            disabled={isBusy || !action || !preview}
+            onClick={carryOut}
+          >
+            {action ? buttonOf(action) : wanted.title}
           </button>
         )}
-        {preview && <Copy command={preview.command} isMain={!mayWrite} />}
+        {preview && action && <Copy command={preview.command} isMain={!mayWrite} />}
         <button type="button" onClick={close}>
           Cancel
         </button>
