@@ -169,6 +169,8 @@ export interface PageLogLine {
   readonly task: string;
   readonly isError?: true;
   readonly text: string;
+  /** The line is longer than `text`. */
+  readonly isCut?: true;
 }
 
 export interface PastEvents {

@@ -1,3 +1,5 @@
+import { imageName } from '../../api/watch/row-of.ts';
+import { shortImageName } from '../../domain/spec/image.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import type { DockerNode, DockerService } from './docker.ts';
 import type { Action } from '../model/protocol.ts';
@@ -107,10 +109,13 @@ function serviceChange(
     case 'image': {
       if (TaskTemplate.ContainerSpec === undefined)
         throw new HttpError(400, `${Name} is a plugin: it has no image`);
-      const ContainerSpec = { ...TaskTemplate.ContainerSpec, Image: image };
+      // the page shows the image without its digest, so the same name must not unpin it
+      const { Image: current } = TaskTemplate.ContainerSpec;
+      const isSame = shortImageName(image) === shortImageName(imageName(current));
+      const ContainerSpec = { ...TaskTemplate.ContainerSpec, Image: isSame ? current : image };
       return {
         body: { ...spec, TaskTemplate: { ...TaskTemplate, ContainerSpec } },
-        words: `docker service update --image ${image} ${Name}`,
+        words: `docker service update --image ${ContainerSpec.Image} ${Name}`,
       };
     }
     case 'restart': {

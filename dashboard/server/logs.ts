@@ -6,6 +6,9 @@ import type { PageLogLine } from '../model/protocol.ts';
 /** Limit for the text of a line, characters. */
 const textLengthMax = 10_000;
 const lineBytesMax = 1024 * 1024;
+/** The time and the details with which a frame begins. */
+const linePrefix = /^\S+Z \S* /;
+const prefixBytesMax = 4_096;
 const taskId = /(?:^|,)com\.docker\.swarm\.task\.id=(\w+)/;
 
 /** A line as the engine sent it, with its time and details. */
@@ -19,14 +22,21 @@ export async function* rawLines(
   stream: AsyncIterable<Buffer>,
   isFramed: boolean,
 ): AsyncGenerator<RawLine> {
-  const rests = new Map<number, Buffer>();
+  /** Unfinished lines, by stream and task: the pieces of long lines from several tasks alternate. */
+  const rests = new Map<string, { readonly isError: boolean; readonly bytes: Buffer }>();
   const split = function* (kind: number, data: Buffer): Generator<RawLine> {
-    let rest = Buffer.concat([rests.get(kind) ?? empty, data]);
+    const [prefix = ''] =
+      (isFramed && linePrefix.exec(data.toString('latin1', 0, prefixBytesMax))) || [];
+    const key = `${kind} ${taskId.exec(prefix.split(' ')[1] ?? '')?.[1]}`;
+    const [isError, begun] = [kind > 1, rests.get(key)?.bytes];
+    // each piece repeats the time and the details
+    let rest = begun ? Buffer.concat([begun, data.subarray(prefix.length)]) : data;
     for (let end = rest.indexOf(newline); end >= 0; end = rest.indexOf(newline)) {
-      yield { isError: kind > 1, text: rest.toString('utf8', 0, end) };
+      yield { isError, text: rest.toString('utf8', 0, end) };
       rest = rest.subarray(end + 1);
     }
-    rests.set(kind, rest.length > lineBytesMax ? rest.subarray(0, lineBytesMax) : rest);
+    if (rest.length === 0) rests.delete(key);
+    else rests.set(key, { isError, bytes: rest.subarray(0, lineBytesMax) });
   };
   let held: Buffer = empty;
   for await (const chunk of stream) {
@@ -43,8 +53,7 @@ export async function* rawLines(
       held = held.subarray(end);
     }
   }
-  for (const [kind, rest] of rests)
-    if (rest.length > 0) yield { isError: kind > 1, text: rest.toString() };
+  for (const { isError, bytes } of rests.values()) yield { isError, text: bytes.toString() };
 }
 const empty = Buffer.alloc(0);
 const newline = 0x0a;
@@ -53,11 +62,13 @@ const newline = 0x0a;
 export function logLine({ isError, text }: RawLine, task: string): PageLogLine {
   const [, time = '', rest = text] = /^(\S+Z) \S* ?(.*)/s.exec(text) ?? [];
   const at = Date.parse(time);
+  const whole = printableText(stripVTControlCharacters(rest).replace(/\r$/, ''));
   return {
     ...(Number.isFinite(at) && { at }),
     task,
     ...(isError && { isError }),
-    text: printableText(stripVTControlCharacters(rest).replace(/\r$/, '')).slice(0, textLengthMax),
+    text: whole.slice(0, textLengthMax),
+    ...(whole.length > textLengthMax && { isCut: true }),
   };
 }
 

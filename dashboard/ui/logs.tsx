@@ -64,6 +64,7 @@ const Line = ({ line, hasTask }: { readonly line: PageLogLine; readonly hasTask:
   <span class={line.isError ? 'line err' : 'line'}>
     {line.at !== undefined && <time>{clock(line.at, true)}</time>}
     {hasTask && <span class="quiet"> {line.task}</span>} {plain(line.text)}
+    {line.isCut && <b class="quiet"> … [truncated]</b>}
     {'\n'}
   </span>
 );

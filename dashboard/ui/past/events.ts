@@ -32,6 +32,8 @@ const namesIn =
     return service ? distinctName(state, service) : name;
   };
 
+/** Characters of a task's error. */
+const ERROR_MAX = 120;
 const SAME_CHANGE_MS = 60_000;
 const SAME_FAILURE_MS = 10 * 60_000;
 
@@ -146,7 +148,8 @@ function ofTask(
   if (action !== 'failed' && action !== 'rejected') return undefined;
   const task = slot ? `${name}.${slot}` : node === undefined ? name : `a task of ${name}`;
   if (exitCode !== undefined && exitCode !== 0) return `${task} failed with exit code ${exitCode}`;
-  return `${task} ${action}${error === undefined ? '' : `: ${error.slice(0, 120)}`}`;
+  if (error === undefined) return `${task} ${action}`;
+  return `${task} ${action}: ${error.slice(0, ERROR_MAX)}${error.length > ERROR_MAX ? ' …' : ''}`;
 }
 
 const ofFile = ({ kind, action }: PastEvent, name: string): string => `${kind} ${name} ${action}`;
