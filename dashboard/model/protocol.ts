@@ -198,6 +198,8 @@ export interface PastEvent
   readonly id: string;
   readonly name: string;
   readonly task?: string;
+  /** For services and nodes: what has changed, as `natswarm audit` says it. */
+  readonly words?: string;
   /** For services and tasks. */
   readonly image?: string;
   readonly previousImage?: string;

@@ -4,6 +4,7 @@ import { imageName } from '../../api/watch/row-of.ts';
 import { printableLine } from '../../domain/printable.ts';
 import type { Texts } from './details.ts';
 import type { Newest } from './event-cache.ts';
+import { changeWords } from '../../api/watch/change-words.ts';
 import type { PastEvent, PastEvents } from '../model/protocol.ts';
 
 export const pastEvents = ({ events, hasGap }: Newest, texts: Texts): PastEvents => ({
@@ -25,6 +26,7 @@ function pastEvent(
     action,
     id: service?.id ?? id,
     name: service?.name ?? name,
+    ...((kind === 'node' || kind === 'service') && { words: changeWords(kind, action, data) }),
     ...(data.previousState !== undefined && { previousState: data.previousState }),
     ...(service !== undefined && { task: id, slot: data.slot ?? 0 }),
     ...(data.node !== undefined && { node: data.node }),

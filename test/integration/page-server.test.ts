@@ -1,14 +1,23 @@
 // The live page with its real server, and the API's front with a swarm in memory behind that. Needs `npm run build` and Chromium.
 
 import { once } from 'node:events';
-import type { Server } from 'node:http';
+import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import type { Browser } from 'playwright-core';
+import type { Browser, Page } from 'playwright-core';
 import { DashboardSource } from '../../client/dashboard-source.ts';
 import { readPageFiles } from '../../dashboard/server/page-files.ts';
 import { createDashboard } from '../../dashboard/server/server.ts';
-import { aTask, FakeSwarm, type Front, nodeId, serviceId, startFront } from '../support/api.ts';
+import {
+  aTask,
+  FakeSwarm,
+  type Front,
+  nodeId,
+  serviceId,
+  spec,
+  startFront,
+  taskId,
+} from '../support/api.ts';
 import { findChromium, openPage, startBrowser } from '../support/page/browser.ts';
 
 const token = 'the-token';
@@ -29,7 +38,7 @@ beforeAll(async () => {
     files: readPageFiles('dist/page'),
     token,
     names: [],
-    mayWrite: false,
+    mayWrite: true,
     hasLogs: true,
     log: () => undefined,
   });
@@ -71,6 +80,164 @@ inBrowser('with the real server', () => {
     expect(await page.locator('main .error').allInnerTexts()).toEqual([]);
     // a swarm in memory has no past
     expect(complaints.filter((text) => !text.includes('Failed to load resource'))).toEqual([]);
+    await page.close();
+  });
+});
+
+const heading = (page: Page, name: string): Promise<void> =>
+  page.getByRole('heading', { name, exact: true }).waitFor();
+
+async function newTab({ page }: { readonly page: Page }, address: string): Promise<Page> {
+  const tab = await page.context().newPage();
+  await tab.goto(address);
+  return tab;
+}
+
+inBrowser('the token', () => {
+  const hash = `#service/${serviceId}`;
+
+  test('a copied URL has none, and opens the same view in a new tab', async () => {
+    const first = await openPage(browser, { url, token }, { hash });
+    expect(first.page.url()).toBe(url + hash);
+    const tab = await newTab(first, first.page.url());
+    await heading(tab, 'Settings');
+    await first.page.close();
+    await tab.reload();
+    await heading(tab, 'Settings');
+    expect(tab.url()).toBe(url + hash);
+    await tab.context().close();
+  });
+
+  test('pasting the printed URL gives access to the view, and to the other tabs', async () => {
+    const denied = await openPage(browser, { url, token: 'outdated' }, { hash });
+    await heading(denied.page, 'Access denied');
+    const tab = await newTab(denied, url + hash);
+    await heading(tab, 'Access denied');
+    await tab.goto(`${url}#token=${token}`);
+    for (const page of [tab, denied.page]) await heading(page, 'Settings');
+    expect(tab.url()).toBe(url + hash);
+    await tab.context().close();
+  });
+
+  test('a link with a wrong token does not lock a tab out', async () => {
+    const { page } = await openPage(browser, { url, token });
+    const refusal = page.waitForResponse((response) => response.status() === 401);
+    await page.goto(`${url}#token=wrong`);
+    await refusal;
+    await heading(page, 'No problems');
+    await page.context().close();
+  });
+
+  test('a program on another port gets it neither in a header nor from the open tabs', async () => {
+    const received: string[] = [];
+    const other = createServer((req, res) => {
+      received.push(...req.rawHeaders);
+      res.setHeader('content-type', 'text/html').end('<title>other</title>');
+    });
+    await once(other.listen(0, '127.0.0.1'), 'listening');
+    const first = await openPage(browser, { url, token });
+    try {
+      const stranger = await newTab(
+        first,
+        `http://127.0.0.1:${(other.address() as AddressInfo).port}/`,
+      );
+      await stranger.evaluate(() => {
+        const channel = new BroadcastChannel('natswarm.token');
+        channel.addEventListener('message', ({ data }) => (document.title += JSON.stringify(data)));
+        channel.postMessage('request');
+        Object.assign(window, { channel });
+      });
+      // by now, the first tab has answered a later request
+      await heading(await newTab(first, url), 'No problems');
+      expect(await stranger.title()).toBe('other');
+      expect(received.join()).not.toContain(token);
+      expect(JSON.stringify(await first.page.context().storageState())).not.toContain(token);
+    } finally {
+      await first.page.context().close();
+      other.close();
+    }
+  });
+
+  test('it is gone with the last tab', async () => {
+    const first = await openPage(browser, { url, token });
+    await first.page.close();
+    await heading(await newTab(first, url), 'Access denied');
+    await first.page.context().close();
+  });
+});
+
+inBrowser('a service of a stack', () => {
+  const Image = `shop/api:2@sha256:${'a'.repeat(64)}`;
+  const hash = `#service/${serviceId}`;
+  beforeAll(() => {
+    const Labels = { 'com.docker.stack.namespace': 'shop' };
+    const api = spec({ Name: 'shop_api', Labels, TaskTemplate: { ContainerSpec: { Image } } });
+    swarm.apply({ op: 'patch', kind: 'service', id: serviceId, fields: { spec: api } });
+  });
+
+  test('the search finds Docker’s names, and no task that does not exist', async () => {
+    const { page } = await openPage(browser, { url, token });
+    await page.getByRole('link', { name: 'api', exact: true }).waitFor();
+    await page.keyboard.press('/');
+    for (const [words, found] of [
+      ['shop_api', /^api.*service$/],
+      ['shop_api.99', /^No matches/],
+      ['shop_api.1', /^api\.1.*task$/],
+      ['shop_api.1.unknown', /^No matches/],
+      [`shop_api.1.${taskId}`, /^api\.1\.task1.*task$/],
+    ] as const) {
+      await page.getByRole('combobox').fill(words);
+      await page.locator('#found li, .none').filter({ hasText: found }).waitFor();
+    }
+    await page.keyboard.press('Enter');
+    await heading(page, 'api');
+    await page.close();
+  });
+
+  test('an invalid scale is explained, and Enter submits a valid one', async () => {
+    const { page } = await openPage(browser, { url, token }, { hash });
+    await page.getByRole('button', { name: 'Scale' }).click();
+    const field = page.getByRole('textbox', { name: 'Tasks' });
+    for (const text of ['-1', 'abc', '1.5', '']) {
+      await field.fill(text);
+      await field.press('Enter');
+      expect(await page.getByRole('alert').innerText()).toContain('whole number');
+      expect(await page.locator('dialog button.main').isDisabled()).toBe(true);
+    }
+    await field.fill('3');
+    await field.press('Enter');
+    await page.locator('dialog').waitFor({ state: 'detached' });
+    expect(swarm.commands.splice(0)).toMatchObject([
+      { body: { spec: { Mode: { Replicated: { Replicas: 3 } } } } },
+    ]);
+    await page.close();
+  });
+
+  test.each([
+    ['keeps the digest of the same name', 'shop/api:2', Image],
+    ['does not pin another tag to the old digest', 'shop/api:3', 'shop/api:3'],
+    ['takes a new digest', Image.replaceAll('aaaa', 'bbbb'), Image.replaceAll('aaaa', 'bbbb')],
+  ])('"Change image" %s', async (_, entered, sent) => {
+    const { page } = await openPage(browser, { url, token }, { hash });
+    await page.getByRole('button', { name: 'Change image' }).click();
+    await page.getByRole('textbox', { name: 'Image' }).fill(entered);
+    await page.getByText(`docker service update --image ${sent} shop_api`).waitFor();
+    await page.getByRole('button', { name: 'Update' }).click();
+    await page.locator('dialog').waitFor({ state: 'detached' });
+    expect(swarm.commands.splice(0)).toMatchObject([
+      { body: { spec: { TaskTemplate: { ContainerSpec: { Image: sent } } } } },
+    ]);
+    await page.close();
+  });
+
+  test('a truncated log line has a mark', async () => {
+    swarm.logs = async function* ({ id }) {
+      for (const text of id === taskId ? ['a'.repeat(10_000), 'b'.repeat(10_001)] : [])
+        yield { stream: 'stdout', data: Buffer.from(`2026-01-01T00:00:00Z  ${text}\n`) };
+    };
+    const { page } = await openPage(browser, { url, token }, { hash: `#logs/${serviceId}` });
+    await page.locator('.line', { hasText: 'bbb … [truncated]' }).waitFor();
+    expect(await page.locator('.line', { hasText: 'aaa' }).innerText()).toMatch(/a\n$/);
     await page.close();
   });
 });

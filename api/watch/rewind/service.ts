@@ -31,13 +31,14 @@ export function serviceAt(
   if (next === undefined) return present && present.meta.createdAt <= at ? present : undefined;
   if (next.action === 'created') return undefined;
   const known = present ?? removedService(next);
-  const createdAt = before.findLast(({ action }) => action === 'created')?.at;
-  const changedAt = before.findLast(changesSpec)?.at ?? createdAt ?? unknownTime;
+  const createdAt = before.findLast(({ action }) => action === 'created')?.at ?? unknownTime;
+  const thenKnown = compact({
+    version: 0,
+    createdAt,
+    specChangedAt: before.findLast(changesSpec)?.at,
+  });
   const update = updateAt(history, at);
-  const meta =
-    after.some(changesSpec) || !present
-      ? { version: 0, createdAt: changedAt, specChangedAt: changedAt }
-      : known.meta;
+  const meta = after.some(changesSpec) || !present ? thenKnown : known.meta;
   return compact({
     ...known,
     meta: { ...meta, updatedAt: before.at(-1)?.at ?? unknownTime },

@@ -24,13 +24,18 @@ export interface Told {
 
 type Names = (event: PastEvent) => string;
 
-/** Names without their stack; removed services keep their whole names. */
-const namesIn =
-  (state: State): Names =>
-  ({ id, name }) => {
+/**
+ * Names of services lack their stack, unless they were removed. A node reports its hostname only after it has joined, so it may be in the
+ * state or in a later event.
+ */
+function namesIn(state: State, events: readonly PastEvent[]): Names {
+  const named = events.filter(({ kind, name }) => kind === 'node' && name !== '');
+  const hostnames = new Map([...state.nodes, ...named].map((one) => [one?.id, one?.name]));
+  return ({ id, name }) => {
     const service = state.services[numberOf(state.services, id)];
-    return service ? distinctName(state, service) : name;
+    return service ? distinctName(state, service) : name || (hostnames.get(id) ?? id);
   };
+}
 
 /** Characters of a task's error. */
 const ERROR_MAX = 120;
@@ -47,7 +52,7 @@ interface Group {
 
 /** Newest first. Services that get the same version share a line, and so do a service's failures within ten minutes. */
 export function tell(events: readonly PastEvent[], state: State): readonly Told[] {
-  const nameOf = namesIn(state);
+  const nameOf = namesIn(state, events);
   const told: Told[] = [];
   const groups = new Map<string, Group>();
   for (const event of events) {
@@ -115,14 +120,14 @@ function tellOne(event: PastEvent, nameOf: Names): Told | undefined {
 }
 
 function ofService(event: PastEvent, name: string): string | undefined {
-  const { action, replicas, previousReplicas, by } = event;
+  const { action, replicas, previousReplicas, by, words = action } = event;
   if (action !== 'updated') return `${name} ${action}`;
   const tag = changedImage(event);
   if (tag !== undefined) return `${name} → ${tag}`;
   if (replicas !== undefined && previousReplicas !== undefined && replicas !== previousReplicas)
     return `${name}: ${previousReplicas} → ${replicas} tasks`;
   // only changes by users, not natswarm's notes on the progress of updates
-  return by === undefined ? undefined : `${name} updated`;
+  return by === undefined ? undefined : `${name}: ${words}`;
 }
 
 export const isDown = (state: string | undefined): boolean =>
@@ -133,12 +138,11 @@ const isBack = ({ action, previousState }: PastEvent): boolean =>
   !isDown(action) && isDown(previousState) && previousState !== 'unknown';
 
 function ofNode(event: PastEvent, name: string): string | undefined {
-  const { action, previousState, by } = event;
-  if (action === 'created') return `${name} joined`;
-  if (action === 'removed') return `${name} removed`;
+  const { action, previousState, by, words = action } = event;
+  if (action === 'created' || action === 'removed') return `${name} ${words}`;
   if (isDown(action)) return isDown(previousState) ? undefined : `${name} is ${action}`;
   if (action === 'ready') return isBack(event) ? `${name} is ready again` : undefined;
-  return by === undefined ? undefined : `${name} ${action}`;
+  return by === undefined ? undefined : `${name}: ${words}`;
 }
 
 function ofTask(

@@ -60,9 +60,9 @@ test('a first join is neither an outage nor a recovery', () => {
   const node = { kind: 'node', id: 'n', name: 'new' } as const;
   const joined = [
     { ...node, at: noon, action: 'ready', previousState: 'unknown' },
-    { ...node, at: noon - 1, action: 'created' },
+    { ...node, at: noon - 1, action: 'created', name: '', words: 'joined as a worker' },
   ];
-  expect(tell(joined, state).map(({ words }) => words)).toEqual(['new joined']);
+  expect(tell(joined, state).map(({ words }) => words)).toEqual(['new joined as a worker']);
   for (const known of [joined, joined.slice(0, 1)])
     expect(outagesOf(known, noon - DAY, noon)).toEqual([]);
 });
