@@ -76,5 +76,5 @@ export class EventCache {
 }
 
 /** In the form of `?after=`. */
-const placeText = ({ after, part }: PastPage['next']): string =>
+export const placeText = ({ after, part }: PastPage['next']): string =>
   part === undefined ? String(after) : `${after}.${part}`;

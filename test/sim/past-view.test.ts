@@ -113,9 +113,12 @@ class Swarm {
   create(): void {
     const { random, cluster } = this;
     const Constraints = random.chance(0.3) ? [`node.id==${random.pick(cluster.hosts).id}`] : [];
+    const Name = `s${this.#names++}`;
+    // its replicas stay with their data
+    const Mounts = random.chance(0.2) ? [{ Type: 'volume', Source: Name, Target: '/data' }] : [];
     const spec = {
-      Name: `s${this.#names++}`,
-      TaskTemplate: { ContainerSpec: { Image: this.#image() }, Placement: { Constraints } },
+      Name,
+      TaskTemplate: { ContainerSpec: { Image: this.#image(), Mounts }, Placement: { Constraints } },
       Mode: random.chance(0.25) ? { Global: {} } : { Replicated: { Replicas: this.#count() } },
       UpdateConfig: {
         Parallelism: 1,
@@ -161,7 +164,11 @@ class Swarm {
     else if (kind === 'scale' && spec.Mode.Replicated)
       update({ spec: { ...spec, Mode: { Replicated: { Replicas: this.#count() } } } });
     else {
-      const TaskTemplate = { ...spec.TaskTemplate, ContainerSpec: { Image: this.#image() } };
+      const change = random.chance(0.75)
+        ? { Image: this.#image() }
+        : { Env: [`N=${this.#names++}`] };
+      const ContainerSpec = { ...spec.TaskTemplate.ContainerSpec, ...change };
+      const TaskTemplate = { ...spec.TaskTemplate, ContainerSpec };
       update({ spec: { ...spec, TaskTemplate } });
     }
   }

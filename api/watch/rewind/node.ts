@@ -1,4 +1,4 @@
-import type { Node, NodeState } from '../../../domain/model/objects.ts';
+import type { ManagerPlace, Node, NodeState } from '../../../domain/model/objects.ts';
 import type { NodeRole, NodeSpec } from '../../../domain/model/spec.ts';
 import { compact } from '../../../domain/spec/compact.ts';
 import { type History, type Step, unknownTime } from './history.ts';
@@ -25,7 +25,7 @@ export function nodeAt(
   const outage =
     state === 'down' && outageAt(isSameState ? present : undefined, history, losses, at);
   const role = (history.before.at(-1)?.role ?? known.role) as NodeRole;
-  const reachability = state === 'down' ? 'unreachable' : 'reachable';
+  const reachability: ManagerPlace['reachability'] = state === 'down' ? 'unreachable' : 'reachable';
   return compact({
     id,
     meta: { ...known.meta, updatedAt: history.before.at(-1)?.at ?? unknownTime },

@@ -32,13 +32,13 @@ export function serviceAt(
   if (next.action === 'created') return undefined;
   const known = present ?? removedService(next);
   const createdAt = before.findLast(({ action }) => action === 'created')?.at ?? unknownTime;
-  const thenKnown = compact({
+  const earlier = compact({
     version: 0,
     createdAt,
     specChangedAt: before.findLast(changesSpec)?.at,
   });
   const update = updateAt(history, at);
-  const meta = after.some(changesSpec) || !present ? thenKnown : known.meta;
+  const meta = after.some(changesSpec) || !present ? earlier : known.meta;
   return compact({
     ...known,
     meta: { ...meta, updatedAt: before.at(-1)?.at ?? unknownTime },
@@ -96,7 +96,7 @@ function updateAt({ before, after }: History, at: number): UpdateStatus | undefi
   return completedAt <= at - lookBackMs.service ? update : undefined;
 }
 
-/** Whether a client began this rollback or update. If its first event is too old, nobody is blamed for a failure. */
+/** False if the events show that natswarm itself began this rollback. */
 function isRequested(update: UpdateStatus | undefined, before: readonly Step[]): boolean {
   const first = before.find(
     (step) =>

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { EventFeed, toldEvent } from '../../../../api/clients/event-feed.ts';
 import { jobNameOf } from '../../../../api/operations/dispatch.ts';
 import { EventCache } from '../../../../dashboard/server/event-cache.ts';
-import { newestEvents, pastEvents } from '../../../../dashboard/server/past-events.ts';
+import { pastEvents } from '../../../../dashboard/server/past-events.ts';
 import { createTemplate } from '../../api/watch/template-world.ts';
 import { clusterOf } from '../../domain/orchestrate/world.ts';
 
@@ -32,10 +32,6 @@ test('the history omits dispatched jobs, but not their template or a service wit
     isWhole: true,
   };
   const cache = new EventCache({ get: <T>() => Promise.resolve(page as T) }, () => 0);
-  const texts = { hasLogs: true };
-  for (const { events } of [
-    pastEvents(page, texts),
-    newestEvents(await cache.newest(0, ''), texts),
-  ])
-    expect(new Set(events.map((event) => event.name))).toEqual(new Set(['render', similar]));
+  const { events } = pastEvents(await cache.newest(0, ''), { hasLogs: true });
+  expect(new Set(events.map((event) => event.name))).toEqual(new Set(['render', similar]));
 });
