@@ -77,9 +77,9 @@ export function serviceRow(
   };
 }
 
-/** Earlier releases have not recorded when a spec changed, but only when its update began. */
-const changedAt = ({ meta, updateStatus }: Service): number =>
-  meta.specChangedAt ?? updateStatus?.startedAt ?? meta.createdAt;
+/** Earlier releases record only when an update began. */
+const changedAt = ({ meta, changedAt: recorded = 0, updateStatus }: Service): number =>
+  Math.max(meta.createdAt, recorded, updateStatus?.startedAt ?? 0);
 
 function updateRow(service: Service): UpdateRow {
   const { updateStatus, previousSpec, spec } = service;

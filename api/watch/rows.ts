@@ -109,7 +109,7 @@ export interface PageService {
   readonly done?: number;
   /** Without its digest: `nginx:1.27`. */
   readonly image: string;
-  /** When its spec last changed, or when it was created. */
+  /** When its spec last changed or an update began, or when it was created. */
   readonly changedAt: number;
   readonly update?: UpdateRow;
   /** IDs. */

@@ -35,8 +35,6 @@ export interface Meta {
   readonly version: number;
   /** The version that last wrote the spec, of nodes and services. */
   readonly versionOfSpec?: number;
-  /** When a service's spec last changed; absent until it does, and if an earlier release changed it. */
-  readonly specChangedAt?: number;
   readonly createdAt: number;
   readonly updatedAt: number;
 }
@@ -290,6 +288,8 @@ export interface Service extends Stored {
   /** Counts the specs of this service: 1 at creation, +1 with every update or rollback. */
   readonly specVersion: number;
   readonly previousSpec?: ServiceSpec;
+  /** When its spec last changed, ms; absent until it does. Earlier releases do not record that. */
+  readonly changedAt?: number;
   /** Absent until it is allocated, and for services that need none. */
   readonly endpoint?: ServiceEndpoint;
   readonly updateStatus?: UpdateStatus;

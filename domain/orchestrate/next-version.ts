@@ -95,6 +95,14 @@ export type ServiceFields = ServicePatch['fields'];
 const changesTasks = ({ spec }: Service, next = spec): boolean =>
   !sameData(next.TaskTemplate, spec.TaskTemplate);
 
+/** Returns the fields with the time of the change, if they change the spec. A deploy also writes unchanged specs. */
+export const withChangeTime = (
+  service: Service,
+  fields: ServiceFields,
+  now: number,
+): ServiceFields =>
+  sameData(fields.spec ?? service.spec, service.spec) ? fields : { ...fields, changedAt: now };
+
 /** Creates the next version of the service, to which its tasks are updated. */
 export const withFields = (service: Service, fields: ServiceFields, now: number): ServicePatch => ({
   op: 'patch',
@@ -107,7 +115,7 @@ export const withFields = (service: Service, fields: ServiceFields, now: number)
     scaled: undefined,
     loadError: undefined,
     ...(service.failedStart && changesTasks(service, fields.spec) && { failedStart: undefined }),
-    ...fields,
+    ...withChangeTime(service, fields, now),
     specVersion: service.specVersion + 1,
     ...(isJob(service) && { runVersion: undefined, nextRunAt: undefined }),
     ...runFields(fields.spec ?? service.spec, service, now),

@@ -20,6 +20,7 @@ export const scaledTo = (
 ): Change =>
   patchOf('service', service.id, {
     spec: { ...service.spec, Mode: { Replicated: { Replicas: count } } },
+    changedAt: now,
     scaled: { ...cause, at: now, from: replicasOf(service), to: count },
   });
 

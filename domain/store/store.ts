@@ -8,17 +8,15 @@ import {
   ofKinds,
   table,
 } from '../kinds/table.ts';
-import type { Cluster, Meta, Node, Service, Stored, Task } from '../model/objects.ts';
+import type { Cluster, Meta, Node, Service, Task } from '../model/objects.ts';
 import { templateFrom } from '../model/template.ts';
-import { sameData } from '../same-data.ts';
 import { compact } from '../spec/compact.ts';
 import type { Applied, Change, CreateTask, Transaction } from './changes.ts';
 import { Collection } from './collection.ts';
 import { assertSuccession } from './succession.ts';
 import type { View } from './view.ts';
 
-function metaAfter(change: Change, object: Stored | undefined, tx: Transaction): Meta {
-  const before = object?.meta;
+function metaAfter(change: Change, before: Meta | undefined, tx: Transaction): Meta {
   const meta = {
     version: tx.index,
     createdAt: before?.createdAt ?? tx.at,
@@ -26,17 +24,8 @@ function metaAfter(change: Change, object: Stored | undefined, tx: Transaction):
   };
   if (!table[change.kind].hasVersionOfSpec) return meta;
   const isWritten = change.op !== 'patch' || 'spec' in change.fields;
-  const versionOfSpec = isWritten ? tx.index : (before?.versionOfSpec ?? tx.index);
-  const specChangedAt = changesService(change, object) ? tx.at : before?.specChangedAt;
-  return { ...meta, versionOfSpec, ...(specChangedAt !== undefined && { specChangedAt }) };
+  return { ...meta, versionOfSpec: isWritten ? tx.index : (before?.versionOfSpec ?? tx.index) };
 }
-
-/** A deploy also writes the specs that it does not change. */
-const changesService = (change: Change, before: Stored | undefined): boolean =>
-  change.op === 'patch' &&
-  change.kind === 'service' &&
-  change.fields.spec !== undefined &&
-  !sameData(change.fields.spec, (before as Service).spec);
 
 /** Fields that are undefined are removed; not by `delete`, after which V8 keeps an object as a hash table. */
 function patched(before: object | undefined, fields: object, meta: Meta): object {
@@ -143,7 +132,7 @@ export class Store implements View {
       return { kind: change.kind, id, before, after: undefined } as Applied;
     }
     assert(change.op === 'put' || before !== undefined, `patch of a missing ${change.kind} ${id}`);
-    const meta = metaAfter(change, before, tx);
+    const meta = metaAfter(change, before?.meta, tx);
     const after =
       change.op === 'put' ? { ...change.object, meta } : patched(before, change.fields, meta);
     this.#set(change.kind, after);

@@ -32,16 +32,16 @@ export function serviceAt(
   if (next.action === 'created') return undefined;
   const known = present ?? removedService(next);
   const createdAt = before.findLast(({ action }) => action === 'created')?.at ?? unknownTime;
-  const earlier = compact({
-    version: 0,
-    createdAt,
-    specChangedAt: before.findLast(changesSpec)?.at,
-  });
+  const isSameSpec = present !== undefined && !after.some(changesSpec);
   const update = updateAt(history, at);
-  const meta = after.some(changesSpec) || !present ? earlier : known.meta;
   return compact({
     ...known,
-    meta: { ...meta, updatedAt: before.at(-1)?.at ?? unknownTime },
+    meta: {
+      version: 0,
+      createdAt: isSameSpec ? present.meta.createdAt : createdAt,
+      updatedAt: before.at(-1)?.at ?? unknownTime,
+    },
+    changedAt: isSameSpec ? present.changedAt : before.findLast(changesSpec)?.at,
     spec: specAt(known, history, tasks, at),
     // a rollback without a previous spec is one that natswarm began after a failure
     previousSpec: isRequested(update, before) ? known.spec : undefined,

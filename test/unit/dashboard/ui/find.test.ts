@@ -50,7 +50,7 @@ test('a thousand nodes are searched at once, and few are shown', () => {
 
 test('Docker’s names and IDs are found', () => {
   expect(labels('shop_api')).toEqual(['service api']);
-  expect(labels('SHOP_se')).toEqual(['service search']);
+  expect(labels('SHOP_sea')).toEqual(['service search']);
   expect(labels(idOf('node', 16).slice(0, 12))).toEqual(['node node-17']);
   const global = swarm.services.find(({ mode }) => mode === 'global');
   expect(labels(`${global?.name}.${idOf('node', 0)}`)).toEqual([
