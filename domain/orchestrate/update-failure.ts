@@ -86,6 +86,7 @@ function stopped(
   return {
     ...status('rollback_started', 'update rolled back'),
     spec: previous,
+    changedAt: now,
     specVersion: service.specVersion + 1,
     previousSpec: undefined,
     updateProgress: undefined,

@@ -13,10 +13,10 @@ import type { View } from '../../../domain/store/view.ts';
 import { Picture } from '../picture.ts';
 import type { PastState } from '../rows.ts';
 import { troubleRow } from '../troubles.ts';
-import { carriedExits } from './exits.ts';
 import { type Histories, type History, noHistory } from './history.ts';
 import { nodeAt } from './node.ts';
 import { reconfiguredAt, serviceAt } from './service.ts';
+import { successions } from './slots.ts';
 import { taskAt } from './task.ts';
 
 /** The problems that follow from what events record. */
@@ -86,12 +86,12 @@ async function viewAt(
       { service: one, reconfiguredAt: reconfiguredAt(histories.service.get(one.id), at) },
     ]),
   );
-  const exits = carriedExits(histories);
+  const slots = successions(histories);
   await rest();
   const task = each('task').flatMap(([id, history]) => {
     const known = present.task(id);
     const owner = services.get(known?.serviceId ?? history.after[0]?.service?.id ?? '');
-    return (owner && taskAt(known, history, { ...owner, exits: exits.get(id) }, at)) ?? [];
+    return (owner && taskAt(known, history, { ...owner, ...slots.get(id) }, at)) ?? [];
   });
   await rest();
   const others = ofKinds<Objects>((kind) =>

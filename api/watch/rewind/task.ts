@@ -1,5 +1,5 @@
 import { isGlobal, isJob, jobRunOf } from '../../../domain/model/mode.ts';
-import type { Service, Task, TaskExit } from '../../../domain/model/objects.ts';
+import type { Service, Task } from '../../../domain/model/objects.ts';
 import { type Template, templateFrom } from '../../../domain/model/template.ts';
 import { restartDelayMs } from '../../../domain/replicas/health.ts';
 import { compact } from '../../../domain/spec/compact.ts';
@@ -10,20 +10,19 @@ import {
   type TaskState,
 } from '../../../domain/task-state.ts';
 import { type History, type Step, unknownTime } from './history.ts';
+import type { Succession } from './slots.ts';
 
-export interface Surroundings {
+interface Surroundings extends Partial<Succession> {
   /** The task's service at that time, and when that was last reconfigured, ms. */
   readonly service: Service;
   readonly reconfiguredAt: number;
-  /** What the task carried from its predecessors, for a task that has been deleted. */
-  readonly exits: readonly TaskExit[] | undefined;
 }
 
 /** Returns the task as it was at that time, or undefined if it did not exist. */
 export function taskAt(
   present: Task | undefined,
   history: History,
-  { service, reconfiguredAt, exits }: Surroundings,
+  { service, reconfiguredAt, exits, replacedAt }: Surroundings,
   at: number,
 ): Task | undefined {
   const { before, after } = history;
@@ -43,10 +42,7 @@ export function taskAt(
     (state === 'running' ? unknownTime : undefined);
   const since = entered(state) ?? until(present?.status.at) ?? runningAt ?? unknownTime;
   const createdAt = present?.meta.createdAt ?? entered('new') ?? entered('pending') ?? unknownTime;
-  // a task that was rejected during its restart delay is only replaced when that has passed
-  const isDelayed =
-    last?.desiredState === 'ready' && at < createdAt + restartDelayMs(service.spec.TaskTemplate);
-  const ended = isDelayed ? 'ready' : 'shutdown';
+  const ended = at < wantedUntil(last, createdAt, replacedAt, service) ? 'ready' : 'shutdown';
   const desired = isTerminal(state) ? ended : desiredAt(present, history, service);
   const image = present?.spec.ContainerSpec.Image ?? next?.image ?? '';
   const hasNoNode = (state === 'new' || state === 'pending') && !isGlobal(service);
@@ -66,6 +62,24 @@ export function taskAt(
       isWanted(desired) &&
       (next ? last?.action === 'lost' : present?.isStranded && !!until(present.strandedAt)),
   });
+}
+
+/** How long the leader may take to replace a task, ms. */
+const reactionMs = 2_000;
+
+/** Returns until when a task that had ended was still wanted: until its replacement, which waits for the task's own restart delay. */
+function wantedUntil(
+  end: Step | undefined,
+  createdAt: number,
+  replacedAt: number | undefined,
+  service: Service,
+): number {
+  if (end === undefined || !isWanted(end.desiredState as DesiredState)) return unknownTime;
+  const delayEnd =
+    end.desiredState === 'ready' ? createdAt + restartDelayMs(service.spec.TaskTemplate) : end.at;
+  if (replacedAt !== undefined && replacedAt < delayEnd + reactionMs) return replacedAt;
+  // a global service has no replacement on a node that was drained or lost
+  return isGlobal(service) ? end.at : delayEnd;
 }
 
 /** Events have no previous desired state. Without an earlier event, it follows from the next one. */

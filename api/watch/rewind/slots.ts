@@ -3,31 +3,34 @@ import { failuresMin, outlives } from '../../../domain/replicas/health.ts';
 import type { Histories, Step } from './history.ts';
 import { reconfiguredAt } from './service.ts';
 
-/**
- * Returns the exits that each task carried from its predecessors, by its ID. A restart loop deletes its tasks within a minute, so only
- * their events show it.
- */
-export function carriedExits(histories: Histories): ReadonlyMap<string, readonly TaskExit[]> {
+/** What the other tasks of a slot tell about one of them. */
+export interface Succession {
+  /** The exits that it carried from its predecessors. */
+  readonly exits: readonly TaskExit[];
+  /** When the next task was created, ms. */
+  readonly replacedAt: number | undefined;
+}
+
+/** By the task's ID. A restart loop deletes its tasks within a minute, so only their events show it. */
+export function successions(histories: Histories): ReadonlyMap<string, Succession> {
   const lives = [...histories.task.values()]
-    .map(({ before }) => before.filter(({ action }) => action !== 'removed'))
+    .map(({ before, after }) => [...before, ...after].filter(({ action }) => action !== 'removed'))
     .filter((steps): steps is [Step, ...Step[]] => steps.length > 0)
     .toSorted(([a], [b]) => a.at - b.at);
   const slots = Map.groupBy(lives, ([{ service, slot, node }]) => `${service?.id}.${slot || node}`);
-  const carried = new Map<string, readonly TaskExit[]>();
+  const found = new Map<string, Succession>();
   for (const slot of slots.values()) {
     let exits: readonly TaskExit[] = [];
-    let previous: Step | undefined;
-    for (const steps of slot) {
-      const [first] = steps;
-      const changedAt = reconfiguredAt(histories.service.get(first.service?.id ?? ''), first.at);
-      if (previous === undefined || previous.image !== first.image || previous.at < changedAt)
-        exits = [];
-      carried.set(first.id ?? '', exits);
+    for (const [i, steps] of slot.entries()) {
+      const [{ id = '', service, image, at }] = steps;
+      const previous = slot[i - 1]?.[0];
+      const changedAt = reconfiguredAt(histories.service.get(service?.id ?? ''), at);
+      if (previous?.image !== image || (previous?.at ?? at) < changedAt) exits = [];
+      found.set(id, { exits, replacedAt: slot[i + 1]?.[0].at });
       exits = exitsAfter(exits, steps);
-      previous = first;
     }
   }
-  return carried;
+  return found;
 }
 
 /** What a task with these events passed on to its successor. */
