@@ -16,13 +16,15 @@ interface Surroundings extends Partial<Succession> {
   /** The task's service at that time, and when that was last reconfigured, ms. */
   readonly service: Service;
   readonly reconfiguredAt: number;
+  /** IDs of the nodes that were drained. */
+  readonly drained: ReadonlySet<string>;
 }
 
 /** Returns the task as it was at that time, or undefined if it did not exist. */
 export function taskAt(
   present: Task | undefined,
   history: History,
-  { service, reconfiguredAt, exits, replacedAt }: Surroundings,
+  { service, reconfiguredAt, exits, replacedAt, drained }: Surroundings,
   at: number,
 ): Task | undefined {
   const { before, after } = history;
@@ -42,7 +44,9 @@ export function taskAt(
     (state === 'running' ? unknownTime : undefined);
   const since = entered(state) ?? until(present?.status.at) ?? runningAt ?? unknownTime;
   const createdAt = present?.meta.createdAt ?? entered('new') ?? entered('pending') ?? unknownTime;
-  const ended = at < wantedUntil(last, createdAt, replacedAt, service) ? 'ready' : 'shutdown';
+  const isWaiting =
+    !drained.has(last?.node ?? '') && at < wantedUntil(last, createdAt, replacedAt, service);
+  const ended = isWaiting ? 'ready' : 'shutdown';
   const desired = isTerminal(state) ? ended : desiredAt(present, history, service);
   const image = present?.spec.ContainerSpec.Image ?? next?.image ?? '';
   const hasNoNode = (state === 'new' || state === 'pending') && !isGlobal(service);
@@ -77,9 +81,7 @@ function wantedUntil(
   if (end === undefined || !isWanted(end.desiredState as DesiredState)) return unknownTime;
   const delayEnd =
     end.desiredState === 'ready' ? createdAt + restartDelayMs(service.spec.TaskTemplate) : end.at;
-  if (replacedAt !== undefined && replacedAt < delayEnd + reactionMs) return replacedAt;
-  // a global service has no replacement on a node that was drained or lost
-  return isGlobal(service) ? end.at : delayEnd;
+  return replacedAt !== undefined && replacedAt < delayEnd + reactionMs ? replacedAt : delayEnd;
 }
 
 /** Events have no previous desired state. Without an earlier event, it follows from the next one. */
