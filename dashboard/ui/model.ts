@@ -70,9 +70,10 @@ function setMutes(change: (mutes: Mutes) => Mutes): void {
 export const reviewMutes = (state: State): void => setMutes((mutes) => lastingMutes(mutes, state));
 
 export const toggleMuted = ({ key, since = 0 }: TroubleRow): void =>
-  setMutes(({ [key]: _, ...others }) =>
-    muted.value.has(key) ? others : { ...others, [key]: Math.max(since, now.value) },
-  );
+  setMutes((mutes) => {
+    const { [key]: _, ...others } = mutes;
+    return muted.value.has(key) ? others : { ...others, [key]: Math.max(since, now.value) };
+  });
 
 export const troubles = computed(() => shown.value?.troubles ?? []);
 

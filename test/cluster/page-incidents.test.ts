@@ -218,7 +218,7 @@ test('while the daemon is frozen, open and new pages show the age of their data'
     await shows('h1', /The daemon is not responding/, fresh);
     await fresh.close();
   } finally {
-    await manager.resume('daemon');
+    manager.resume('daemon');
   }
   await shows('.live', /live \d\d:/);
   await follows(page);

@@ -21,7 +21,7 @@ const noRest = (): undefined => undefined;
 
 /** What a user reads on the page, without the numbers that the two views assign differently. */
 function shown({ nodes, services, cells, troubles }: PastState) {
-  const sorted = (lines: readonly (string | undefined)[]) => lines.filter(Boolean).toSorted();
+  const sorted = (lines: readonly string[]) => lines.filter(Boolean).toSorted();
   return {
     nodes: sorted(
       nodes.map((node) => (node ? `${node.name} ${node.state} ${node.availability}` : '')),
