@@ -6,7 +6,7 @@ import type { PastPage, PastQuestion } from '../../api/watch/past.ts';
 import { Picture } from '../../api/watch/picture.ts';
 import { historiesAround } from '../../api/watch/rewind/history.ts';
 import { stateAt } from '../../api/watch/rewind/state.ts';
-import type { PastState } from '../../api/watch/rows.ts';
+import type { PastState, TroubleRow } from '../../api/watch/rows.ts';
 import { troubleRow } from '../../api/watch/troubles.ts';
 import { signOf } from '../../dashboard/model/verdict.ts';
 import { limits } from '../../domain/limits.ts';
@@ -193,8 +193,14 @@ test.each(seeds)('seed %i: the past view shows what the live page showed', async
       }
     }
     expect(moments.some(({ troubles }) => troubles.length > 0)).toBe(true);
-    for (const live of moments)
-      expect([live.at, shown(await swarm.past(live.at))]).toEqual([live.at, shown(live)]);
+    // a removed service's mounts are unknown, so the problems of its volume are omitted
+    const isKnown = ({ kind, title }: TroubleRow): boolean =>
+      kind !== 'volume-unavailable' ||
+      cluster.audit.store.serviceByName(title.replace('volume ', '')) !== undefined;
+    for (const { troubles, ...live } of moments) {
+      const expected = shown({ ...live, troubles: troubles.filter(isKnown) });
+      expect([live.at, shown(await swarm.past(live.at))]).toEqual([live.at, expected]);
+    }
   } finally {
     cluster.end();
   }

@@ -100,7 +100,7 @@ function updateAt({ before, after }: History, at: number): UpdateStatus | undefi
 function isRequested(update: UpdateStatus | undefined, before: readonly Step[]): boolean {
   const first = before.find(
     (step) =>
-      step.update?.state === 'rollback_started' && step.update.startedAt === update?.startedAt,
+      step.update?.state.startsWith('rollback') && step.update.startedAt === update?.startedAt,
   );
   return first === undefined || first.by !== undefined;
 }

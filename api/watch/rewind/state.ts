@@ -86,15 +86,13 @@ async function viewAt(
       { service: one, reconfiguredAt: reconfiguredAt(histories.service.get(one.id), at) },
     ]),
   );
-  const drained = new Set(
-    node.flatMap(({ id, spec }) => (spec.Availability === 'drain' ? id : [])),
-  );
+  const nodes = new Map(node.map((one) => [one.id, one]));
   const slots = successions(histories);
   await rest();
   const task = each('task').flatMap(([id, history]) => {
     const known = present.task(id);
     const owner = services.get(known?.serviceId ?? history.after[0]?.service?.id ?? '');
-    return (owner && taskAt(known, history, { ...owner, ...slots.get(id), drained }, at)) ?? [];
+    return (owner && taskAt(known, history, { ...owner, ...slots.get(id), nodes }, at)) ?? [];
   });
   await rest();
   const others = ofKinds<Objects>((kind) =>

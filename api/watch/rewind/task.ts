@@ -1,5 +1,5 @@
 import { isGlobal, isJob, jobRunOf } from '../../../domain/model/mode.ts';
-import type { Service, Task } from '../../../domain/model/objects.ts';
+import type { Node, Service, Task } from '../../../domain/model/objects.ts';
 import { type Template, templateFrom } from '../../../domain/model/template.ts';
 import { restartDelayMs } from '../../../domain/replicas/health.ts';
 import { compact } from '../../../domain/spec/compact.ts';
@@ -16,17 +16,18 @@ interface Surroundings extends Partial<Succession> {
   /** The task's service at that time, and when that was last reconfigured, ms. */
   readonly service: Service;
   readonly reconfiguredAt: number;
-  /** IDs of the nodes that were drained. */
-  readonly drained: ReadonlySet<string>;
+  /** The nodes at that time, by ID. */
+  readonly nodes: ReadonlyMap<string, Node>;
 }
 
 /** Returns the task as it was at that time, or undefined if it did not exist. */
 export function taskAt(
   present: Task | undefined,
   history: History,
-  { service, reconfiguredAt, exits, replacedAt, drained }: Surroundings,
+  surroundings: Surroundings,
   at: number,
 ): Task | undefined {
+  const { service, reconfiguredAt, exits } = surroundings;
   const { before, after } = history;
   const [last, next] = [before.at(-1), after[0]];
   const existed = next ? next.previousState !== undefined : present && present.meta.createdAt <= at;
@@ -44,9 +45,10 @@ export function taskAt(
     (state === 'running' ? unknownTime : undefined);
   const since = entered(state) ?? until(present?.status.at) ?? runningAt ?? unknownTime;
   const createdAt = present?.meta.createdAt ?? entered('new') ?? entered('pending') ?? unknownTime;
-  const isWaiting =
-    !drained.has(last?.node ?? '') && at < wantedUntil(last, createdAt, replacedAt, service);
-  const ended = isWaiting ? 'ready' : 'shutdown';
+  const ended =
+    last && at < wantedUntil(last, createdAt, surroundings)
+      ? (last.desiredState as DesiredState)
+      : 'shutdown';
   const desired = isTerminal(state) ? ended : desiredAt(present, history, service);
   const image = present?.spec.ContainerSpec.Image ?? next?.image ?? '';
   const hasNoNode = (state === 'new' || state === 'pending') && !isGlobal(service);
@@ -73,12 +75,14 @@ const reactionMs = 2_000;
 
 /** Returns until when a task that had ended was still wanted: until its replacement, which waits for the task's own restart delay. */
 function wantedUntil(
-  end: Step | undefined,
+  end: Step,
   createdAt: number,
-  replacedAt: number | undefined,
-  service: Service,
+  { service, replacedAt, nodes }: Surroundings,
 ): number {
-  if (end === undefined || !isWanted(end.desiredState as DesiredState)) return unknownTime;
+  // a global service replaces no task on a paused node, and gives up those on a drained one
+  const availability = isGlobal(service) && nodes.get(end.node ?? '')?.spec.Availability;
+  if (availability === 'drain') return end.at;
+  if (availability === 'pause' && end.desiredState === 'ready') return replacedAt ?? Infinity;
   const delayEnd =
     end.desiredState === 'ready' ? createdAt + restartDelayMs(service.spec.TaskTemplate) : end.at;
   return replacedAt !== undefined && replacedAt < delayEnd + reactionMs ? replacedAt : delayEnd;
