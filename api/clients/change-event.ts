@@ -6,7 +6,7 @@ import { isJob, jobEndOf, jobRunOf } from '../../domain/model/mode.ts';
 import type { Node, Service, Task } from '../../domain/model/objects.ts';
 import { shownExitCode } from '../../domain/model/task-status.ts';
 import { compact } from '../../domain/spec/compact.ts';
-import { scheduleOf } from '../../domain/spec/schedule-labels.ts';
+import { scheduleLabel, scheduleOf } from '../../domain/spec/schedule-labels.ts';
 import { stackOf } from '../../domain/spec/stack-label.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 import type { View } from '../../domain/store/view.ts';
@@ -119,6 +119,7 @@ function eventOfTask(task: Task, action: ActionOf<'task'>, before: Task | undefi
     stack: stackOf(serviceLabels) ?? '',
     slot,
     ...(nodeId !== '' && { node: nodeId }),
+    ...(serviceLabels[scheduleLabel] !== undefined && { isScheduled: true }),
     image: spec.ContainerSpec.Image,
     state: status.state,
     desiredState: desired,
@@ -169,7 +170,7 @@ function previousOf({ spec: before }: Service, { spec: after }: Service): object
   };
 }
 
-/** The start of a job's run, or the end of a scheduled one. Its cause is left out, because it may quote a task. */
+/** The start of a job's run, or the recorded end of a scheduled one. Its cause is left out, because it may quote a task. */
 function runOf(
   before: Service,
   after: Service,

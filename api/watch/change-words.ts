@@ -8,6 +8,8 @@ import { imageName } from './row-of.ts';
 export function changeWords(kind: string, action: string, data: EventData): string {
   if (action === 'removed') return action;
   if (kind === 'release') return releaseWords(action, data);
+  if (kind === 'task')
+    return `task ${action === 'complete' ? 'succeeded' : action}${exitWords(data)}`;
   if (action === 'created') return createdWords(kind, data);
   if (data.command === 'service.move') return 'tasks moved';
   const parts = kind === 'node' ? nodeParts(data) : [...specParts(data), ...progressParts(data)];
@@ -39,11 +41,13 @@ function specParts(data: EventData): readonly string[] {
   return [...parts, ...otherFields(data, [hasImage && 'Image', hasReplicas && 'Mode'])];
 }
 
+const exitWords = ({ exitCode }: EventData): string =>
+  exitCode ? ` with exit code ${exitCode}` : '';
+
 /** The progress of a job's run, or of an update. */
 function progressParts(data: EventData): readonly string[] {
-  const { run, exitCode, update, by } = data;
-  if (run !== undefined)
-    return [`run ${run.replace('-', ' ')}${exitCode ? ` with exit code ${exitCode}` : ''}`];
+  const { run, update, by } = data;
+  if (run !== undefined) return [`run ${run.replace('-', ' ')}${exitWords(data)}`];
   if (by !== undefined || update?.state === undefined) return [];
   if (update.state === 'updating') return ['update started'];
   // A new spec without a rollout, such as the autoscaler's, keeps the state of an earlier update.

@@ -19,18 +19,27 @@ export interface AuditEntry {
   readonly change: string;
 }
 
+/** Of all task events, the log has only the ends of scheduled jobs' tasks, which show what a run did. */
+export const isAudited = ({ data }: ToldEvent): boolean => {
+  const { service, isScheduled }: EventData = data;
+  return service === undefined || isScheduled === true;
+};
+
 export function auditEntry({ id, type, time, data: given }: ToldEvent): AuditEntry {
   const data = given as EventData;
   const [, kind = '', action = ''] = type.split('.');
+  // a task is listed under its service
+  const { service } = data;
+  const object = service ?? data;
   return {
     id,
     time,
     by: data.by ?? 'natswarm',
     ...(data.via !== undefined && { via: data.via }),
     ...(data.command !== undefined && { command: data.command }),
-    kind,
-    name: kind === 'cluster' ? 'swarm' : data.name || data.hostname || data.id || '',
-    objectId: data.id ?? '',
+    kind: service === undefined ? kind : 'service',
+    name: kind === 'cluster' ? 'swarm' : object.name || data.hostname || object.id || '',
+    objectId: object.id ?? '',
     change: changeWords(kind, action, data),
   };
 }

@@ -13,6 +13,7 @@ import {
   type AuditEntry,
   auditEntry,
   auditRow,
+  isAudited,
   passesFilter,
   type AuditFilter,
 } from './audit-entry.ts';
@@ -49,8 +50,13 @@ and --events-kept-days. In JSON output, a "missingBefore" object marks a gap.`,
     .action((flags: Flags) => reporting(() => audit(flags)));
 }
 
-/** Tasks are left out: commands change services, and natswarm changes their tasks. */
-const only = kinds.filter((kind) => !['task', 'actor', 'request'].includes(kind)).join(',');
+/** Commands change services, and natswarm changes their tasks, so only the ends of tasks are read. */
+const only = [
+  ...kinds.filter((kind) => !['task', 'actor', 'request'].includes(kind)),
+  'task.complete',
+  'task.failed',
+  'task.rejected',
+].join(',');
 
 async function audit(flags: Flags): Promise<string | undefined> {
   const { host, since, until = new Date(), json: isJson = false } = flags;
@@ -106,7 +112,10 @@ async function* pages(host: string | undefined, since: Date, until: Date): Async
     hasGap ||= !page.isWhole;
     const [first] = page.events;
     const isGap = hasGap && first !== undefined && Date.parse(first.time) > begunAt;
-    yield { entries: events.map(auditEntry), missingBefore: isGap ? first.time : undefined };
+    yield {
+      entries: events.filter(isAudited).map(auditEntry),
+      missingBefore: isGap ? first.time : undefined,
+    };
     hasGap &&= first === undefined;
     after = placeText(page.next);
     isMore = page.isMore && events.length === page.events.length;

@@ -50,7 +50,7 @@ export const eventKinds = {
     previousReplicas: takes(whole, 'set if the replica count changed'),
     run: takes(
       v.picklist(['started', ...jobOutcomes]),
-      '`started` if a job runs again, or the outcome with which a scheduled job’s run has ended',
+      '`started` if a job runs again, or the recorded outcome of a scheduled job’s run',
     ),
     exitCode: takes(v.pipe(v.number(), v.integer()), 'exit code of the run that has ended'),
   }),
@@ -68,6 +68,7 @@ export const eventKinds = {
     ),
     previousState: takes(taskState, 'the state before this event'),
     node: takes(text, 'ID of its node'),
+    isScheduled: takes(v.boolean(), 'it belongs to a run of a scheduled job'),
     exitCode: takes(v.pipe(v.number(), v.integer()), 'exit code of its container'),
     error,
   }),

@@ -12,7 +12,7 @@ import { type OneManager, startManager } from '../support/one-manager.ts';
 let manager: OneManager;
 
 beforeAll(async () => {
-  manager = await startManager('events');
+  manager = await startManager('events', {});
   await loadImages(manager.engine);
 });
 afterAll(() => manager?.stop());
@@ -45,7 +45,15 @@ test('audit says what each release did', async () => {
   const deploy = async (web: object, ...flags: readonly string[]): Promise<number> => {
     const file = join(manager.dir, 'compose.yaml');
     await writeFile(file, JSON.stringify({ services: { web: { image: SLEEP, ...web } } }));
-    const words = ['deploy', 'shop', '--file', file, '--resolve-image=never', ...flags];
+    const words = [
+      'deploy',
+      'shop',
+      '--file',
+      file,
+      '--resolve-image=never',
+      '--timeout=60s',
+      ...flags,
+    ];
     return (await manager.daemon.natswarm({ timeoutMs: 180_000 }, ...words)).code;
   };
   expect(await deploy({})).toBe(0);
@@ -67,8 +75,8 @@ test('audit says what each release did', async () => {
 });
 
 test.each([
-  ['good', 'true', 'run succeeded'],
-  ['bad', 'exit 3', 'run failed with exit code 3'],
+  ['good', 'true', 'task succeeded'],
+  ['bad', 'exit 3', 'task failed with exit code 3'],
 ])('audit says what a run of the scheduled job %s did', async (name, script, outcome) => {
   const flags = ['--mode=replicated-job', '--restart-condition=none'];
   await create(
@@ -91,7 +99,16 @@ test('the socket gives the same events as the bus, from a time and after an ID',
   await create('same', '--replicas=0', SLEEP);
   await printed('client', 'create', 'reader', dir, '--allow', 'read');
   const overBus = async (...flags: readonly string[]): Promise<string> =>
-    (await run([process.execPath, builtEntry, 'events', dir, ...flags])).stdout;
+    (
+      await run([
+        ...manager.engine.enterNetwork,
+        process.execPath,
+        builtEntry,
+        'events',
+        dir,
+        ...flags,
+      ])
+    ).stdout;
   const flags = ['--no-follow', '--kind=service,node,release'];
   const all = await printed('events', ...flags, '--since=1h', '--json');
   expect(all).toBe(await overBus(...flags, '--since=1h', '--json'));

@@ -6,8 +6,9 @@ import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { builtEntry } from '../support/daemon.ts';
-import { loadImages, run as runProgram, signal, until } from '../support/engine.ts';
+import { loadImages, run as runProgram, until } from '../support/engine.ts';
 import { freePort } from '../support/free-port.ts';
+import { freeze, thaw } from '../support/hosts/processes.ts';
 import { holding, MiB } from '../support/memory-holder.ts';
 import { type OneManager, withManager } from '../support/one-manager.ts';
 import { projectRoot } from '../support/project-files.ts';
@@ -128,17 +129,16 @@ test('with --service-metrics, Prometheus has each service’s memory, and scrape
     expect(await valuesOf('natswarm_service_measured_tasks')).toEqual({ hog: 2, mail: 2 });
     expect(Object.keys(await valuesOf('natswarm_service_cpu_cores'))).toHaveLength(2);
 
-    signal(engine.pid, 'SIGSTOP');
+    await freeze(engine.pid);
     try {
       const isUnknown = async (): Promise<boolean> => Object.keys(await memory()).length === 0;
       await until(isUnknown, 30_000, 'the series to end');
-      // the series have not ended because scrapes fail, whose limit is 1 s
       const { status } = await fetch(`http://127.0.0.1:${port}/metrics`, {
         signal: AbortSignal.timeout(3_000),
       });
       expect(status).toBe(200);
     } finally {
-      signal(engine.pid, 'SIGCONT');
+      thaw(engine.pid);
     }
   };
   await withManager('service-metrics', run, { netns: '', args });

@@ -1,5 +1,10 @@
 import { expect, test } from '@jest/globals';
-import { auditEntry, auditRow, passesFilter } from '../../../../cmd/commands/audit-entry.ts';
+import {
+  auditEntry,
+  auditRow,
+  isAudited,
+  passesFilter,
+} from '../../../../cmd/commands/audit-entry.ts';
 
 const hostnames = new Map([['n1', 'h1']]);
 const entry = (type: string, data: object) =>
@@ -42,6 +47,17 @@ test('each change as a person reads it', () => {
   expect(row('secret.removed', { command: 'secret.remove', by: 'node gone', name: 'key' })).toBe(
     'node gone | secret.remove | secret key | removed',
   );
+});
+
+test('the end of a scheduled job’s task is listed under the job, without its error', () => {
+  const task = { service: { id: 's1', name: 'nightly' }, exitCode: 3, error: 'secret' };
+  expect(row('task.failed', task)).toBe(
+    'natswarm | - | service nightly | task failed with exit code 3',
+  );
+  expect(passesFilter(entry('task.failed', task), { service: 's1' }, hostnames)).toBe(true);
+  const event = { id: '1.2.0', type: 'natswarm.task.failed', time: '' };
+  expect(isAudited({ ...event, data: { ...task, isScheduled: true } })).toBe(true);
+  expect(isAudited({ ...event, data: task })).toBe(false);
 });
 
 test('nodes and the swarm', () => {
