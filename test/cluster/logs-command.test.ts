@@ -371,34 +371,39 @@ test('a log that the engine cannot read is named', async () => {
   });
 });
 
-test('it waits for a node whose engine is slow to read', async () => {
-  await worker.pause('engine');
-  await using command = start('--json', 'shop');
-  try {
-    await untilPrinted(command, 'waiting for node h3');
-    // longer than the manager waits for any one response of a node
-    await sleep(5_000);
-    expect(command.stdout).toBe('');
-  } finally {
+test('it waits for a node that is still searching a large log', async () => {
+  await service('large', 'seq 1000000', on('h3'));
+  const last = async (): Promise<Line | undefined> => (await logs('large', '--tail=1')).lines[0];
+  await until(async () => (await last())?.text === '1000000', 120_000, 'the large log');
+  await write('large.1', 'echo oldest');
+  const since = `--since=${(await last())?.time}`;
+  await write('other.1', 'echo newest');
+  await using command = start('--json', since, 'large', 'other');
+  // The engine gets a twentieth of the time, for longer than the manager waits for any one response. It still answers pings.
+  for (let round = 0; round < 30; round++) {
+    await worker.pause('engine');
+    await sleep(380);
     worker.resume('engine');
+    await sleep(20);
   }
-  expect([await command.ended, textsOf(command)]).toEqual([0, steps]);
+  expect([await command.ended, textsOf(command)]).toEqual([0, ['oldest', 'newest']]);
+  expect(command.stderr).toBe('… waiting for node h3\n');
 });
 
 test('a dead node is named once, the other lines are printed, and the exit code is 1', async () => {
-  await service('terminal', 'echo terminal', '--tty', on('h3'));
-  await untilLines('terminal', 1);
+  await service('console', 'echo console', '--tty', on('h3'));
+  await untilLines('console', 1);
   await using followed = start('--json', '--follow', 'shop');
   await untilPrinted(followed, 'step8');
   await worker.powerOff();
   const stderr =
     'natswarm: node h3 is not available: the logs of its tasks are missing or incomplete\n';
   const texts = steps.filter((_, n) => n % 3 !== 1);
-  expect(await logs('shop', 'terminal')).toMatchObject({ code: 1, stderr, texts });
+  expect(await logs('shop', 'console')).toMatchObject({ code: 1, stderr, texts });
   const isDown = async (): Promise<boolean> =>
     (await manager.mustDocker('node', 'ls')).includes('Down');
   await until(isDown, 60_000, 'the node to be down');
-  expect(await logs('terminal')).toMatchObject({ code: 1, stderr, texts: [] });
+  expect(await logs('console')).toMatchObject({ code: 1, stderr, texts: [] });
   expect(await logs('shop', '--tail=2')).toMatchObject({ code: 1, stderr, texts: texts.slice(-2) });
   expect(await logs('shop_web')).toMatchObject({ code: 0, stderr: '', texts });
 

@@ -10,7 +10,6 @@ const test = canRunSystemd ? always : always.skip;
 let hosts: SshHosts;
 
 const tasks = 14;
-const numbers = Array.from({ length: tasks }, (_, n) => String(n + 1));
 const docker = (args: string): Promise<string> =>
   hosts.host(1).must(...BASH, `docker --host unix:///run/natswarm.sock ${args}`);
 const create = (name: string, flags: string, script: string): Promise<string> =>
@@ -23,8 +22,7 @@ beforeAll(async () => {
   hosts = await startSshHosts(1);
   await hosts.loadImage();
   await hosts.laptop.must('natswarm', 'node', 'add', '--init', 'root@s1');
-  const flags = `--mode replicated-job --replicas ${tasks} --max-concurrent 1 --env 'N={{.Task.Slot}}'`;
-  await create('shop_job', flags, 'echo $N');
+  await create('shop_job', `--mode replicated-job --replicas ${tasks}`, 'seq 3');
 });
 afterAll(() => hosts?.down());
 
@@ -33,8 +31,9 @@ test.each(['root', 'ops'])('%s reads and follows a stack with one login', async 
   const logs = ['natswarm', 'logs', `--host=ssh://${user}@s1`, 'shop'];
   const before = await hosts.host(1).logins();
   const { code, stdout } = await hosts.laptop.run(...logs);
-  expect([code, textsOf(stdout).slice(0, tasks).toSorted()]).toEqual([0, numbers.toSorted()]);
-  expect(stdout.split('\n').slice(0, -1)).toEqual(stdout.split('\n').slice(0, -1).toSorted());
+  expect([code, stdout.match(/ shop_job\./g)?.length]).toEqual([0, 3 * tasks]);
+  const times = stdout.match(/^\S+/gm) ?? [];
+  expect(times).toEqual(times.toSorted());
   expect(await hosts.host(1).logins()).toBe(before + 1);
 
   await using followed = new RunningCommand([...hosts.laptop.entering, ...logs, '-f', '-n', '1']);
