@@ -9,7 +9,7 @@ import {
   mayHaveLostTasks,
   type TaskEvent,
 } from '../../domain/log-targets/deleted.ts';
-import { printableLine } from '../../domain/printable.ts';
+import { listed } from '../../domain/words.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import type { Catalog } from './catalog.ts';
 
@@ -38,7 +38,7 @@ export async function warnOfDeleted(
     'Their logs are gone; "docker swarm update --task-history-limit" keeps more tasks.';
   if (counts.length > 0)
     showWarning(
-      `tasks that ran in this period were deleted (${isSearched ? '' : 'at least '}${listed(counts)}). ${advice}`,
+      `tasks that ran in this period were deleted (${isSearched ? '' : 'at least '}${listed(counts, namesShown)}). ${advice}`,
     );
   const unknown = { from: since, to: unknownUntil };
   const guessed = catalog.services
@@ -46,11 +46,10 @@ export async function warnOfDeleted(
     .map(({ Spec }) => Spec.Name)
     .filter((name) => !deleted.counts.has(name));
   if (guessed.length > 0 && catalog.targets.some(({ task }) => task === undefined))
-    showWarning(`earlier tasks of ${listed(guessed)} may have been deleted, with their logs.`);
+    showWarning(
+      `earlier tasks of ${listed(guessed, namesShown)} may have been deleted, with their logs.`,
+    );
 }
-
-const listed = (items: readonly string[]): string =>
-  printableLine(items.slice(0, namesShown).join(', ') + (items.length > namesShown ? ', …' : ''));
 
 /** Passes on the events of tasks since that time. Resolves with the time from which this manager has all events, ms. */
 async function search(
