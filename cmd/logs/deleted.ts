@@ -25,7 +25,7 @@ export async function warnOfDeleted(
   { since, until }: { readonly since: number; readonly until: number },
 ): Promise<void> {
   const client = new Client(host, timeoutSignal(searchMs));
-  const deleted = new DeletedTasks(catalog.targets, until);
+  const deleted = new DeletedTasks(catalog.targets, until, new Set(catalog.tasks.keys()));
   let unknownUntil = Number.POSITIVE_INFINITY;
   let isSearched = true;
   try {

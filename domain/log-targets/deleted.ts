@@ -19,10 +19,13 @@ export class DeletedTasks {
   readonly counts = new Map<string, number>();
   readonly #targets: readonly LogTarget[];
   readonly #untilMs: number;
+  readonly #listed: ReadonlySet<string>;
   /** Whether it ran within the period, for each task that has started or ended and is not deleted yet. */
   readonly #ran = new Map<string, boolean>();
 
-  constructor(targets: readonly LogTarget[], untilMs: number) {
+  /** @param listed the IDs of the tasks that the API lists. A kept failed task is among them, although it has left its slot with an event. */
+  constructor(targets: readonly LogTarget[], untilMs: number, listed: ReadonlySet<string>) {
+    this.#listed = listed;
     this.#targets = targets;
     this.#untilMs = untilMs;
   }
@@ -31,7 +34,7 @@ export class DeletedTasks {
   add({ type, time, data }: TaskEvent): void {
     const { id, service, stack, slot, node = '', state, previousState } = data;
     const task = { id, service: service.name, stack, slot: slotOf({ Slot: slot, NodeID: node }) };
-    if (!this.#targets.some((target) => coversTask(target, task))) return;
+    if (this.#listed.has(id) || !this.#targets.some((target) => coversTask(target, task))) return;
     if (type === 'natswarm.task.removed') {
       if (this.#ran.get(id) ?? state === 'running')
         this.counts.set(service.name, (this.counts.get(service.name) ?? 0) + 1);

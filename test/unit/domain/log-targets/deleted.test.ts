@@ -6,8 +6,13 @@ import type { TaskState } from '../../../../domain/task-state.ts';
 const at = (minute: number): string => new Date(minute * 60_000).toISOString();
 
 /** Counts for a period that ends at minute 10. Each step is an event's action and minute; `before` is the task's state at the start. */
-function count(before: TaskState, steps: string, target: LogTarget = { stack: 'shop' }): number {
-  const deleted = new DeletedTasks([target], 10 * 60_000);
+function count(
+  before: TaskState,
+  steps: string,
+  target: LogTarget = { stack: 'shop' },
+  listed: readonly string[] = [],
+): number {
+  const deleted = new DeletedTasks([target], 10 * 60_000, new Set(listed));
   let state = before;
   for (const [action, minute] of steps.split(', ').map((step) => step.split(' '))) {
     const previousState = state;
@@ -30,6 +35,10 @@ test.each<[string, TaskState, string, number]>([
   ['never started', 'pending', 'shutdown 1, removed 2', 0],
 ])('deleted logs: a task that %s', (_, before, steps, expected) => {
   expect(count(before, steps)).toBe(expected);
+});
+
+test('a failed task that has left its slot but is still kept does not count', () => {
+  expect(count('running', 'failed 2, removed 5', { stack: 'shop' }, ['t'])).toBe(0);
 });
 
 test('only the selected tasks count', () => {
