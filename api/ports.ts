@@ -106,6 +106,8 @@ export interface LocalSwarm {
   watchLoad(listener: (nodeId: string, load: NodeLoad) => void): () => void;
   /** The real load of nodes and tasks, where services are placed by it; only managers know it. */
   realUse(): RealUse;
+  /** This node's failed tasks that are kept beyond the task history. Workers know theirs too. */
+  keptTaskIds(): readonly string[];
   /** Throws a Fault, `Unavailable` if the node does not answer; a followed log waits for the node instead. */
   taskLogs(reading: LogReading): AsyncIterable<LogItem>;
   /** A connection to a port of a task of that node, or else to its engine. Rejects with a `Fault` if nothing answers. */

@@ -1,6 +1,7 @@
 import { daemonFault } from '../domain/errors.ts';
 import { compareText } from '../domain/ids.ts';
 import { type Node, type Service, type Task, taskName } from '../domain/model/objects.ts';
+import { allTasksWithKept, taskOrKept } from '../domain/store/evidence.ts';
 import type { View } from '../domain/store/view.ts';
 
 /** By exact ID, else by name, else by the start of the ID. Throws Docker's 400 if there are several. */
@@ -21,7 +22,8 @@ export function findNode(view: View, word: string): Node | undefined {
 
 export function findTask(view: View, word: string): Task | undefined {
   return (
-    view.task(word) ?? pick('task', word, view.list('task'), (task) => fullTaskName(task) === word)
+    taskOrKept(view, word) ??
+    pick('task', word, allTasksWithKept(view), (task) => fullTaskName(task) === word)
   );
 }
 

@@ -1,6 +1,6 @@
 import { unlessTooOld } from '../client/ask-daemon.ts';
 import { Client } from '../client/client.ts';
-import { filtered } from '../domain/model/docker-api.ts';
+import { filtered, withoutEvidence } from '../domain/model/docker-api.ts';
 import type { Labels, ServiceSpec } from '../domain/model/spec.ts';
 import type { DaemonHost } from '../client/host.ts';
 import { rawLines } from '../dashboard/server/logs.ts';
@@ -26,11 +26,15 @@ export class StackApi extends Client {
     this.stack = stack;
   }
 
+  /** The filter that selects the stack's objects of a kind. */
+  protected filterOf(_noun: string): Record<string, readonly string[]> {
+    return { label: [`${stackLabel}=${this.stack}`] };
+  }
+
   async list<T>(noun: string): Promise<readonly T[]> {
-    const label = [`${stackLabel}=${this.stack}`];
-    const path = `${filtered(`/${noun}`, { label })}&status=true`;
+    const path = `${filtered(`/${noun}`, this.filterOf(noun))}&status=true`;
     const all = await this.get<readonly (T & { Spec?: Partial<ServiceSpec> })[]>(path);
-    return all.filter(({ Spec }) => !isOneOffJob(Spec));
+    return withoutEvidence(all).filter(({ Spec }) => !isOneOffJob(Spec));
   }
 
   /** Asks the nodes about these volumes and directories. The result is empty if the daemon is too old for that. */

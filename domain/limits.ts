@@ -40,6 +40,8 @@ export const limits = {
   planChangesMax: 5_000,
   /** Ended tasks kept of one slot, whatever the history's retention limit and `MaxAttempts` say. */
   taskHistoryPerSlotMax: 1_000,
+  /** How long after its failure a service's one task is kept beyond the history. */
+  evidenceKeptMs: 7 * 24 * 3_600_000,
   /** A slot gets a new task at most this often because the last one ended, even with a restart delay of 0. */
   restartIntervalMsMin: 1_000,
   /** How long a replacement waits for the task that it replaces to stop. */

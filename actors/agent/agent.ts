@@ -255,6 +255,10 @@ export class Agent {
     return this.#worker?.started() ?? [];
   }
 
+  keptTaskIds(): readonly string[] {
+    return this.#worker?.keptTaskIds() ?? [];
+  }
+
   mayUseVolume(id: string): boolean {
     return this.#worker?.mayUseVolume(id) ?? true;
   }

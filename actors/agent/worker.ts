@@ -132,6 +132,11 @@ export class Worker {
     }));
   }
 
+  /** The failed tasks that belong to no slot, and whose containers are kept only for their logs. */
+  keptTaskIds(): readonly string[] {
+    return [...this.#entries.values()].flatMap(({ task }) => (task.isEvidence ? task.id : []));
+  }
+
   running(): readonly Task[] {
     return this.started().filter(({ status }) => status.state === 'running');
   }
@@ -169,7 +174,8 @@ export class Worker {
       entry.isWhole = true;
       this.#templates.use(task);
     }
-    entry.task = isWhole ? task : { ...known, status: task.status, desired: task.desired };
+    const { status, desired, isEvidence } = task;
+    entry.task = isWhole ? task : { ...known, status, desired, ...(isEvidence && { isEvidence }) };
     // The leader may have lost what it once acknowledged (after a restore or a forced start).
     const hasOtherHealth =
       entry.status.state === 'running' && isUnhealthy(task) !== isUnhealthy(entry);

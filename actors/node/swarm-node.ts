@@ -369,6 +369,10 @@ export class SwarmNode {
       ? () => undefined
       : watchLoads({ ...this.#ports, bus: current.bus }, listener);
   }
+  keptTaskIds(): readonly string[] {
+    return this.#parts.agent?.keptTaskIds() ?? [];
+  }
+
   realUse(): RealUse {
     return this.#parts.running.current?.realUse ?? unknownUse;
   }

@@ -52,6 +52,7 @@ export function changeEvent(change: Applied, isCommanded = false): BusEvent | un
       return isCommanded ? namedEvent(change.kind, change.id, lifecycle(change)) : undefined;
     case 'actor':
     case 'alerting':
+    case 'evidence':
     case 'hostPaths':
     case 'lease':
     case 'recovery':

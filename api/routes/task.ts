@@ -4,6 +4,7 @@ import type { Labels } from '../../domain/model/spec.ts';
 import { isAttachment } from '../../domain/network/attachable.ts';
 import { DirtyCheck } from '../../domain/orchestrate/dirty.ts';
 import { longGraceText } from '../../domain/orchestrate/hold.ts';
+import { allTasksWithKept, tasksWithKept } from '../../domain/store/evidence.ts';
 import type { View } from '../../domain/store/view.ts';
 import { taskStates } from '../../domain/task-state.ts';
 import { type ObjectActions, ok, okObjects } from '../call.ts';
@@ -39,9 +40,10 @@ export const taskActions: Pick<ObjectActions, 'list' | 'show'> = {
 /** The tasks of the requested services, or all. Throws 404 for an unknown service. */
 function* candidates(filters: Filters, view: View): Iterable<Task> {
   const words = filters.get('service');
-  if (words.length === 0) for (const task of view.list('task')) if (!isAttachment(task)) yield task;
+  if (words.length === 0)
+    for (const task of allTasksWithKept(view)) if (!isAttachment(task)) yield task;
   const ids = new Set(words.map((word) => getService(view, word).id));
-  for (const id of ids) yield* view.tasksOfService(id);
+  for (const id of ids) yield* tasksWithKept(view, id);
 }
 
 function matcher(filters: Filters, view: View): (task: Task) => boolean {
@@ -63,12 +65,12 @@ function shown(view: View, task: Task): ReturnType<typeof taskView> {
   return taskView(err ? { ...task, status: { ...task.status, err } } : task, view);
 }
 
-/** Tasks of a removed service are not up to date either. */
+/** Tasks of a removed service are not up to date either. Nor is a kept failed task, which the docker CLI would take for a slot. */
 function dirtyCheck(view: View): (task: Task) => boolean {
   const checks = new Map<string, DirtyCheck>();
   return (task) => {
     const service = view.service(task.serviceId);
-    if (service === undefined) return true;
+    if (service === undefined || task.isEvidence) return true;
     const check = entryIn(checks, service.id, () => new DirtyCheck(service));
     try {
       return check.isDirty(task, view.node(task.nodeId));

@@ -4,6 +4,7 @@ import type { ClusterVolume } from '../../domain/model/volume.ts';
 import type { View } from '../../domain/store/view.ts';
 import { fieldsOfBody, parseJson, readJson, readRequestBody } from '../http/body.ts';
 import { type Deps, isFromCli, ok, type RouteCall, type RouteReply, type Routes } from '../call.ts';
+import { releaseVolume } from '../proxy/kept-containers.ts';
 import { passThrough } from '../proxy/passthrough.ts';
 import { pick, required } from '../resolve.ts';
 import { listedForCli, volumeView } from '../view/volume.ts';
@@ -83,6 +84,7 @@ async function update(
 }
 
 async function remove(deps: Deps, call: RouteCall): Promise<RouteReply | undefined> {
+  await releaseVolume(deps, call.id);
   if (!hasClusterVolumes(deps, call)) return passThrough(deps, call);
   const force = call.query.flag('force');
   try {

@@ -84,5 +84,6 @@ export function taskView(task: Task, networks: Networks = noNetworks) {
     GenericResources: orAbsent(readGenerics(task.generic)),
     NetworksAttachments: orAbsent(allAttachments(task, networks)),
     Volumes: null,
+    IsEvidence: task.isEvidence,
   };
 }

@@ -2,6 +2,7 @@ import { entryIn } from '../maps.ts';
 import type { Task } from '../model/objects.ts';
 import { isAssigned } from '../model/task-phase.ts';
 import type { Applied } from '../store/changes.ts';
+import { keptTasksOf, taskOrKept } from '../store/evidence.ts';
 import type { View } from '../store/view.ts';
 import { hasEndedOnNode } from './ended.ts';
 
@@ -10,9 +11,17 @@ export function assignmentOf(view: View, nodeId: string, taskId: string): Task |
   return isAssigned(task) && task.nodeId === nodeId ? task : undefined;
 }
 
+/** Returns a kept failed task whose container the node must not remove. A rejected one has none. */
+export function keptAssignmentOf(view: View, nodeId: string, taskId: string): Task | undefined {
+  const task = taskOrKept(view, taskId);
+  return task?.isEvidence && task.nodeId === nodeId && hasEndedOnNode(task) ? task : undefined;
+}
+
 /** All tasks assigned to the node, with which a session begins. */
 export const assignmentsOf = (view: View, nodeId: string): readonly string[] =>
-  [...view.tasksOfNode(nodeId)].filter(isAssigned).map(({ id }) => id);
+  [...view.tasksOfNode(nodeId), ...keptTasksOf(view, view.where('evidence', 'node', nodeId))]
+    .filter(isAssigned)
+    .map(({ id }) => id);
 
 /** The tasks to send to each node after a change. Changes of the status come from the agent, and are not sent back. */
 export function assignmentChanges(
@@ -20,6 +29,8 @@ export function assignmentChanges(
 ): ReadonlyMap<string, readonly string[]> {
   const nodes = new Map<string, string[]>();
   for (const change of applied) {
+    if (change.kind === 'evidence' && change.before !== undefined)
+      entryIn(nodes, change.before.task.nodeId, () => []).push(change.before.task.id);
     if (change.kind !== 'task') continue;
     const { before, after } = change;
     const task = isAssigned(after) ? after : isAssigned(before) ? before : undefined;

@@ -4,7 +4,7 @@ import type { TaskState } from '../task-state.ts';
 /** A task that its node reported as ended, of which only the container is left. */
 export type EndedTask = Pick<
   Task,
-  'id' | 'serviceId' | 'specVersion' | 'serviceName' | 'slot' | 'nodeId' | 'desired'
+  'id' | 'serviceId' | 'specVersion' | 'serviceName' | 'slot' | 'nodeId' | 'desired' | 'isEvidence'
 > & { readonly state: TaskState; readonly at: number };
 
 export const endedOf = (task: Task): EndedTask => ({
@@ -15,6 +15,7 @@ export const endedOf = (task: Task): EndedTask => ({
   slot: task.slot,
   nodeId: task.nodeId,
   desired: task.desired,
+  ...(task.isEvidence && { isEvidence: true }),
   state: task.status.state,
   at: task.status.at,
 });

@@ -92,16 +92,16 @@ export class Outbox {
       this.#forget(id);
       return true;
     }
-    return hasEndedOnNode(task)
-      ? isTold || this.#takeEnded(task, part)
-      : this.#takeLive(task, part);
+    if (!hasEndedOnNode(task)) return this.#takeLive(task, part);
+    // The node knows that the task has ended, but not that it is kept.
+    return (isTold && !task.isEvidence) || this.#takeEnded(task, part);
   }
 
   #takeEnded(task: Task, part: Draft): boolean {
     const ended = endedOf(task);
     if (!part.fits(this.#input.sizeOf(ended))) return false;
     part.ended.push(ended);
-    this.#told.set(task.id, '');
+    if (!this.#told.has(task.id)) this.#told.set(task.id, '');
     return true;
   }
 

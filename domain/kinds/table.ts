@@ -1,6 +1,7 @@
 import type { Client } from '../model/client.ts';
 import type { Dependency } from '../model/dependency.ts';
 import { nameKey, nodeNames } from '../model/node-names.ts';
+import type { Evidence } from '../model/evidence.ts';
 import type { Cluster, Network, Node } from '../model/objects.ts';
 import type { Domain, ProxySettings } from '../model/proxy.ts';
 import type { Alerting } from '../model/alerting.ts';
@@ -39,6 +40,10 @@ export const table = {
   cluster: kindRow<Cluster>()({ hasVersionOfSpec: false, indexes: {} }),
   config: dependencyKind,
   domain: kindRow<Domain>()({ hasVersionOfSpec: false, indexes: {} }),
+  evidence: kindRow<Evidence>()({
+    hasVersionOfSpec: false,
+    indexes: { task: ({ task }) => task.id, node: ({ task }) => task.nodeId },
+  }),
   home: kindRow<VolumeHome>()({
     hasVersionOfSpec: false,
     indexes: {

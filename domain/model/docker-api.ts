@@ -134,7 +134,13 @@ export interface ApiTask {
     readonly ContainerStatus?: { readonly ContainerID?: string; readonly ExitCode?: number };
   };
   readonly NodeID?: string;
+  /** natswarm only: it has failed, belongs to no slot, and is kept for its log. */
+  readonly IsEvidence?: boolean | undefined;
 }
+
+/** Omits the failed tasks that are kept for their logs, which say nothing about a service's present health or place. */
+export const withoutEvidence = <T>(listed: readonly T[]): readonly T[] =>
+  listed.filter((one) => !(one as Partial<ApiTask>).IsEvidence);
 
 export interface ApiNetwork {
   readonly Id: string;

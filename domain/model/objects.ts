@@ -401,6 +401,8 @@ export interface Task extends Stored {
   readonly serviceAuth?: string;
   /** In assignments only: it is a member of a replicated database, and outlasts a failing health check once it has run this long, ms. */
   readonly memberMonitorMs?: number;
+  /** Never stored: it has failed, belongs to no slot, and is kept for its log (`Evidence`). */
+  readonly isEvidence?: true;
   /** Its node is down, and it stays there after its grace period (`holdOf`). */
   readonly isStranded?: boolean;
   /** When that last happened, ms. From it, its node learns that its credentials were revoked. */

@@ -49,6 +49,7 @@ function touchBy(change: Applied, view: View, touch: Touch): void {
     case 'domain':
     case 'proxy':
     case 'alerting':
+    case 'evidence':
     case 'hostPaths':
     case 'release':
     case 'recovery':

@@ -6,6 +6,7 @@ import type { Context, View } from '../store/view.ts';
 import { isTerminal } from '../task-state.ts';
 import { stopUnchecked } from './canaries.ts';
 import { moveFromDrained } from './drain.ts';
+import { withEvidence } from './evidence.ts';
 import { reconcileGlobal } from './global.ts';
 import { pruneHistory } from './history.ts';
 import { reconcileJob } from './job.ts';
@@ -43,7 +44,7 @@ export function planService(view: View, serviceId: string, ctx: Context): Plan {
     promote(builder, slot);
     pruneHistory(builder, slot);
   }
-  return builder.plan();
+  return withEvidence(view, service, builder.plan(), ctx);
 }
 
 /** For services that are not jobs. */

@@ -39,6 +39,7 @@ export function restoredState(view: View, restored: Restored): Objects {
   return {
     ...all,
     node: [],
+    evidence: [],
     service: services.map((service) => restoredService(view, service, restored)),
     task: services.flatMap((service) => keptTasks(view, service)),
     home: lostVolumes(view).map((home) => lostHome(view, home, restore)),

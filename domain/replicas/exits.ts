@@ -19,7 +19,8 @@ const exitOf = ({ status, runningAt, meta }: Task): TaskExit =>
     reason: status.reason,
   });
 
-const exitsAfter = (task: Task): readonly TaskExit[] =>
+/** The last exits of the task's slot, ending with its own if it has ended by itself. */
+export const exitsAfter = (task: Task): readonly TaskExit[] =>
   [...(task.exits ?? []), ...(endedItself(task) ? [exitOf(task)] : [])].slice(-failuresMin);
 
 /** What the successor of a task carries. A reboot or a lost node does not revive a restart loop that the task has outlived. */

@@ -58,6 +58,10 @@ export function outlives(runMs: number, exits: readonly TaskExit[]): boolean {
   return state === 'rejected' || runMs >= Math.max(shortRunMs, 2 * ranMs);
 }
 
+/** Whether a crash after a run of this length has nothing to do with the exits before it. */
+export const endsSeries = (runMs: number, exits: readonly TaskExit[]): boolean =>
+  runMs >= failureWindowMs || (runMs >= earlyCrashMs && outlives(runMs, exits));
+
 /** The clock of a replica stops when its node goes down, because nobody would report an exit. */
 export function healthOf(replica: Replica, now: number): Health {
   const health = reportedHealthOf(replica, now);

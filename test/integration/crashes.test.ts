@@ -94,6 +94,7 @@ const others = [
   'manager/leader/certificates',
   'manager/leader/client-leases',
   'manager/leader/dispatcher',
+  'manager/leader/evidence',
   'manager/leader/feature-level',
   'manager/leader/host-paths',
   'manager/leader/image-cleanup',

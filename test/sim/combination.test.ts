@@ -3,10 +3,12 @@ import { errorText, Fault } from '../../domain/errors.ts';
 import { replicasOf } from '../../domain/orchestrate/sleep.ts';
 import { hasWholeSweeps, isFull, range, seedsToRun } from '../support/tier.ts';
 import { replicas, show } from '../unit/domain/orchestrate/world.ts';
+import { checkEvidence } from './check/evidence.ts';
 import { checkReleases } from './check/releases.ts';
 import { BackupTests } from './combination/backup-tests.ts';
 import { BuiltJobs } from './combination/built-jobs.ts';
 import { ClosedPort } from './combination/closed-port.ts';
+import { CrashLoops } from './combination/crash-loops.ts';
 import { FullNodes } from './combination/full-nodes.ts';
 import { Guarantees } from './combination/guarantees.ts';
 import { OneOffJobs } from './combination/one-off-jobs.ts';
@@ -37,13 +39,14 @@ interface Extras {
   readonly database: ReplicatedDatabase | undefined;
   readonly fullNodes: FullNodes | undefined;
   readonly backupTests: BackupTests | undefined;
+  readonly crashLoops: CrashLoops | undefined;
 }
 
 async function disturb(
   scenario: Scenario,
   seed: number,
   history: string[],
-  { jobs, wiretap, built, closedPort, database, fullNodes, backupTests }: Extras,
+  { jobs, wiretap, built, closedPort, database, fullNodes, backupTests, crashLoops }: Extras,
 ): Promise<void> {
   const { random, world, features } = scenario;
   // a subset for each seed, so that no operation hides what another would show
@@ -63,6 +66,7 @@ async function disturb(
     await attempt(() => database?.step(history));
     await attempt(() => fullNodes?.step(history));
     await attempt(() => backupTests?.step());
+    await crashLoops?.step(history);
     await attempt(() => wiretap?.step());
     if (jobs) history.push(...shutdowns.step());
     if (jobs && (seed + turn) % 10 === 0)
@@ -147,6 +151,8 @@ const withDatabase = [43, 59, 75, ...(hasWholeSweeps ? range(91, 250, 16) : [])]
 
 const hasFullNodes = (seed: number): boolean => [4, 21].includes(seed % 32);
 
+const hasCrashLoops = (seed: number): boolean => seed % 8 === 2 && !regressions.includes(seed);
+
 const hasOldNodes = (seed: number): boolean => seed % 8 === 6 && !regressions.includes(seed);
 
 const hasBackupTests = (seed: number, { features }: Scenario): boolean =>
@@ -165,6 +171,7 @@ test.each(
     4,
     8,
     9,
+    10,
     13,
     38,
     63,
@@ -187,7 +194,9 @@ test.each(
   const closedPort = seed % 4 === 1 ? new ClosedPort(scenario, seed) : undefined;
   const database = hasDatabase ? new ReplicatedDatabase(scenario, seed) : undefined;
   const fullNodes = hasFullNodes(seed) ? new FullNodes(scenario, seed) : undefined;
+  const crashLoops = hasCrashLoops(seed) ? new CrashLoops(scenario, seed) : undefined;
   world.onApplied = (applied) => {
+    checkEvidence({ applied, store: world.store });
     backupTests?.observe(applied);
     fullNodes?.observe(applied);
     database?.observe(applied);
@@ -201,16 +210,10 @@ test.each(
   };
   const history: string[] = [];
   try {
-    await disturb(scenario, seed, history, {
-      jobs,
-      wiretap,
-      built,
-      closedPort,
-      database,
-      fullNodes,
-      backupTests,
-    });
+    const extras = { jobs, wiretap, built, closedPort, database, fullNodes };
+    await disturb(scenario, seed, history, { ...extras, backupTests, crashLoops });
     await recover(scenario);
+    crashLoops?.conclude();
     fullNodes?.conclude();
     jobs?.conclude();
     await built?.conclude();

@@ -15,6 +15,7 @@ import { ReasonCheck } from './check/reasons.ts';
 import { ReleaseCheck } from './check/gates.ts';
 import { checkResources } from './check/resources.ts';
 import { checkRolling } from './check/rolling.ts';
+import { checkEvidence } from './check/evidence.ts';
 import { checkJobs } from './check/jobs.ts';
 import { ScalingCheck } from './check/scaling.ts';
 import { checkExclusive } from './check/slots.ts';
@@ -75,6 +76,7 @@ export async function simulate(options: SimOptions, hooks: SimHooks = {}): Promi
   const cluster: Cluster = new Cluster(options, {
     checks: [
       checkAdvance,
+      checkEvidence,
       checkExclusive,
       checkJobs,
       checkRolling,

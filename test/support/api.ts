@@ -292,6 +292,9 @@ export class FakeSwarm implements LocalSwarm {
   async usageOn(nodeId: string): Promise<ReadonlyMap<string, Used> | undefined> {
     return this.usages.get(nodeId);
   }
+  keptTaskIds(): readonly string[] {
+    return [];
+  }
   realUse(): RealUse {
     return unknownUse;
   }

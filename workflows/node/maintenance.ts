@@ -8,7 +8,12 @@ import {
   type ReplicaState,
   replicaStatesOf,
 } from '../../domain/maintenance/awaited.ts';
-import { type ApiService, type ApiTask, filtered } from '../../domain/model/docker-api.ts';
+import {
+  type ApiService,
+  type ApiTask,
+  filtered,
+  withoutEvidence,
+} from '../../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
 import type { Call, HttpOperation, ResponseOf } from '../../domain/operations/mod.ts';
 import { isMemberSpec } from '../../domain/spec/quorum-label.ts';
@@ -101,7 +106,7 @@ export class Maintenance<Access extends SwarmAccess = ManagerAccess> {
   async #look(): Promise<readonly Look[]> {
     const services = await this.ask<readonly ApiService[]>('GET', '/services?status=true');
     const tasks = Map.groupBy(
-      await this.ask<readonly ApiTask[]>('GET', '/tasks'),
+      withoutEvidence(await this.ask<readonly ApiTask[]>('GET', '/tasks')),
       (one) => one.ServiceID,
     );
     const now = this.access.now();

@@ -1,6 +1,6 @@
 import type { Client } from '../../client/client.ts';
 import { showStatus } from '../../client/progress.ts';
-import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
+import { type ApiService, type ApiTask, withoutEvidence } from '../../domain/model/docker-api.ts';
 import { RunWatch } from '../../domain/stacks/run-watch.ts';
 import {
   areTasksDone,
@@ -52,7 +52,7 @@ export function untilRunning(
   const read = () =>
     Promise.all([
       client.get<readonly ApiService[]>('/services?status=true'),
-      client.get<readonly ApiTask[]>('/tasks'),
+      client.get<readonly ApiTask[]>('/tasks').then(withoutEvidence),
     ]);
   return until(read, ([services, tasks]) => {
     const states = services

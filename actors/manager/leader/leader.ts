@@ -27,6 +27,7 @@ import { allocatorOf } from './reconcile/allocator.ts';
 import { Autoscaler } from './reconcile/autoscaler.ts';
 import { CaReconciler } from './reconcile/ca.ts';
 import { Certificates } from './reconcile/certificates.ts';
+import { evidenceOf } from './reconcile/evidence.ts';
 import { featureLevelOf } from './reconcile/feature-level.ts';
 import { imageCleanupOf } from './reconcile/image-cleanup.ts';
 import { Leases } from './reconcile/leases.ts';
@@ -83,6 +84,7 @@ const storageReconcilers = (ports: RecoveryStatePorts): readonly ClusterReconcil
   volumeSizesOf(ports),
   hostPathsOf(ports),
   nodeDisksOf(ports),
+  evidenceOf(ports),
   jobBuildsOf(ports),
   new VolumeTransfers(ports),
   new VolumeVerifier(ports),

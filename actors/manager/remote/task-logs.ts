@@ -11,6 +11,7 @@ import { entryIn } from '../../../domain/maps.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import type { View } from '../../../domain/store/view.ts';
+import { taskOrKept } from '../../../domain/store/evidence.ts';
 import { type Backoff, backoffMs } from '../../../lib/async.ts';
 import { pause } from '../../../lib/clock.ts';
 import { ask as askActor, type Reach, tell } from '../../mailboxes.ts';
@@ -269,7 +270,7 @@ class Reader {
   }
   #isGone(): boolean {
     const view = this.#ports.view();
-    return view !== undefined && view.task(this.#reading.task.id) === undefined;
+    return view !== undefined && taskOrKept(view, this.#reading.task.id) === undefined;
   }
 
   /** Whether the client should be notified, once, that the node is away. Throws when the log is not followed. */

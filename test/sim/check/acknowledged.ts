@@ -87,6 +87,7 @@ export class AcknowledgedCheck {
         kind === 'domain' ||
         kind === 'proxy' ||
         kind === 'alerting' ||
+        kind === 'evidence' ||
         kind === 'hostPaths' ||
         kind === 'release' ||
         kind === 'recovery' ||

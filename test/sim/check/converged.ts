@@ -3,11 +3,13 @@ import type { Node, Service, Task } from '../../../domain/model/objects.ts';
 import { DirtyCheck } from '../../../domain/orchestrate/dirty.ts';
 import { nodeMatches, parseConstraints } from '../../../domain/spec/constraint.ts';
 import { jobBefore } from '../../../domain/spec/gate-labels.ts';
+import { taskOrKept } from '../../../domain/store/evidence.ts';
 import type { Store } from '../../../domain/store/store.ts';
 import { isTerminal, isWanted } from '../../../domain/task-state.ts';
 import { behaviourOf, runsWell } from '../workload/specs.ts';
 import type { Cluster } from '../world/cluster.ts';
 import { mustWait } from './addresses.ts';
+import { unsettledEvidence } from './evidence.ts';
 import { doneSlots, slotKey } from './jobs.ts';
 import { reservedOn } from './resources.ts';
 import { placeOf } from './slots.ts';
@@ -36,6 +38,7 @@ export function unconverged(cluster: Cluster): readonly string[] {
       .filter((task) => store.service(task.serviceId) === undefined)
       .map((task) => `task ${task.id} of a removed service`),
     ...hosts.flatMap((host) => strayContainers(store, host)),
+    ...unsettledEvidence(cluster),
   ];
   const different = open.length === 0 ? cluster.differing() : undefined;
   return different === undefined ? open : [different];
@@ -189,7 +192,7 @@ function longHistory(store: Store, service: Service, tasks: readonly Task[]): st
 /** Containers of tasks that the store does not know, and running ones whose task does not run there. */
 function strayContainers(store: Store, host: Cluster['hosts'][number]): readonly string[] {
   return [...host.engine.states()].flatMap(([taskId, state]) => {
-    const task = store.task(taskId);
+    const task = taskOrKept(store, taskId);
     if (task === undefined) return [`container of unknown task ${taskId} on ${host.id}`];
     if (task.nodeId !== host.id)
       return [`container of ${taskId} on ${host.id}, not ${task.nodeId}`];

@@ -322,6 +322,7 @@ function changeText({ kind, id, before, after }: Applied): string {
     case 'domain':
     case 'proxy':
     case 'alerting':
+    case 'evidence':
     case 'hostPaths':
     case 'release':
     case 'recovery':

@@ -15,6 +15,7 @@ import type {
   TaskStatus,
 } from '../../../../domain/model/objects.ts';
 import type { ServiceSpec, TaskSpec } from '../../../../domain/model/spec.ts';
+import { planEvidence } from '../../../../domain/orchestrate/evidence.ts';
 import { withSpec } from '../../../../domain/orchestrate/next-version.ts';
 import type { Plan } from '../../../../domain/orchestrate/plan.ts';
 import { planNode } from '../../../../domain/orchestrate/plan-node.ts';
@@ -270,6 +271,7 @@ export class World {
       for (const task of this.store.list('task')) ids.add(task.serviceId);
       for (const id of ids) next = Math.min(next, this.plan(id).wakeAt ?? next);
       for (const { id } of this.store.list('node')) next = Math.min(next, this.#planNode(id));
+      next = Math.min(next, this.#planEvidence());
       if (this.isAllocationDue) this.#allocate();
       this.#trackVolumes();
       this.#trackPaths();
@@ -316,6 +318,12 @@ export class World {
 
   #planNode(id: string): number {
     const plan = planNode(this.store, id, this.ctx());
+    this.apply(plan.changes);
+    return plan.wakeAt ?? Number.POSITIVE_INFINITY;
+  }
+
+  #planEvidence(): number {
+    const plan = planEvidence(this.store, this.ctx());
     this.apply(plan.changes);
     return plan.wakeAt ?? Number.POSITIVE_INFINITY;
   }

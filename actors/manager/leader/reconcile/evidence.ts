@@ -1,0 +1,19 @@
+import { planEvidence } from '../../../../domain/orchestrate/evidence.ts';
+import type { Applied } from '../../../../domain/store/changes.ts';
+import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
+
+/** Deletes the kept failed tasks when their time is over. All of them share one timer. */
+export function evidenceOf(ports: ReconcilerPorts): ClusterReconciler {
+  const { view } = ports;
+  const name = 'evidence';
+  const matters = ({ kind, id, after }: Applied): boolean => {
+    if (kind === 'service') return view.get('evidence', id) !== undefined;
+    if (kind === 'node') return after === undefined || after.lowDisk !== undefined;
+    return kind === 'evidence' || kind === 'cluster';
+  };
+  return {
+    name,
+    observe: (applied) => view.count('evidence') > 0 && applied.some(matters),
+    plan: () => commitPlan(ports, { part: name }, planEvidence),
+  };
+}
