@@ -103,6 +103,7 @@ export class Worker {
       if (entry !== undefined) this.#drop(entry);
     }
     if (full && !more) this.#endSet();
+    if (!full) for (const { id, isEvidence } of ended) if (isEvidence) this.#release(id);
   }
 
   /** Drops the tasks that the full set did not contain. */
@@ -111,7 +112,16 @@ export class Worker {
       if (this.#set?.has(entry.task.id) === false) this.#drop(entry);
     this.#set = undefined;
     this.#hasSet = true;
+    // Only now do the hooks know what the other tasks use.
+    for (const id of this.keptTaskIds()) this.#release(id);
     background(this.#sweep(), this.#ports.log, 'orphans_not_removed');
+  }
+
+  /** Frees everything of a kept failed task but its container, such as its secret files and its local networks. */
+  #release(id: string): void {
+    const { hooks, log } = this.#ports;
+    const released = this.#insist('task_hook_failed', { task: id }, () => hooks.removed(id));
+    background(released, log, 'task_hook_failed');
   }
 
   /** Keys of the specs that a leader in this generation of the log need not send again. */

@@ -34,6 +34,10 @@ function create(name: string, host: Host, script: string, ...flags: string[]): P
   );
 }
 
+async function natswarm(...args: string[]): Promise<void> {
+  expect(await first.daemon.natswarm({}, ...args)).toMatchObject({ code: 0 });
+}
+
 const crashLoop = `
   [ $N = 1 ] && { echo root cause; exit 7; }
   [ $N -le 6 ] && { echo stale lock $N; exit 1; }
@@ -143,22 +147,51 @@ test("a cron job's failed task stays after its retry has succeeded, and after th
 test('it outlasts a scale to zero, and blocks the removal of no network, secret or volume', async () => {
   await first.mustDocker('network', 'create', '--driver=overlay', 'back');
   await first.mustDocker('secret', 'create', 'key', '/etc/hostname');
-  const container = await afterLoop('db', worker, '--network=back', '--secret=key');
+  await first.mustDocker('network', 'create', '--driver=bridge', '--scope=swarm', 'side');
+  const networks = ['--network=back', '--network=side'];
+  const container = await afterLoop('db', worker, ...networks, '--secret=key');
+  const sources = await second.mustDocker('inspect', '--format={{json .Mounts}}', container);
+  const { Source } = JSON.parse(sources).find(
+    ({ Destination }: { Destination: string }) => Destination === '/run/secrets/key',
+  );
+  const hasSecret = async () => said(await worker.exec(['ls', Source])) === Source;
+  await until(async () => !(await hasSecret()), 10_000, 'the deletion of its secret file');
   expect(said(await worker.docker('volume', 'rm', 'db'))).toMatch(/volume is in use/);
   await first.mustDocker('service', 'scale', 'db=0');
   await untilOnly(worker, 'db', [container]);
 
   // the second update also removes them from the spec of a rollback
   const update = ['service', 'update', '--detach', '--no-resolve-image'];
-  await first.mustDocker(...update, '--network-rm=back', '--secret-rm=key', 'db');
+  await first.mustDocker(
+    ...update,
+    '--network-rm=back',
+    '--network-rm=side',
+    '--secret-rm=key',
+    'db',
+  );
   await first.mustDocker(...update, '--force', 'db');
-  await first.mustDocker('network', 'rm', 'back');
+  await first.mustDocker('network', 'rm', 'back', 'side');
+  const isLeft = async () => /back|side/.test(said(await worker.engine.docker('network', 'ls')));
+  await until(async () => !(await isLeft()), 60_000, 'the removal of its networks from its node');
   await first.mustDocker('secret', 'rm', 'key');
   expect(await logsOf('db')).toBe('root cause');
   await worker.mustDocker('volume', 'rm', 'db');
   expect(await containersOf(worker, 'db')).toEqual([]);
   expect(await logsOf('db')).toBe('');
   await first.mustDocker('service', 'rm', 'db');
+});
+
+test('it blocks neither a volume move nor the removal of the old copy', async () => {
+  const container = await afterLoop('moved', worker, '--label=natswarm.volumes=pinned');
+  const unpin = ['--no-resolve-image', `--constraint-rm=node.hostname==${worker.name}`];
+  await first.mustDocker('service', 'update', '--detach', ...unpin, 'moved');
+  await natswarm('volume', 'move', 'moved', '--to', second.name);
+  const where = ['service', 'ps', '--filter=desired-state=running', '--format={{.Node}}', 'moved'];
+  await until(async () => (await second.mustDocker(...where)) === second.name, 30_000, 'the move');
+  expect(await second.mustDocker('container', 'logs', container)).toBe('root cause');
+  await natswarm('volume', 'prune', '--force');
+  expect(said(await worker.engine.docker('volume', 'ls', '--quiet'))).not.toContain('moved');
+  await first.mustDocker('service', 'rm', 'moved');
 });
 
 test('a history limit of 1 removes it with its container', async () => {
@@ -169,8 +202,27 @@ test('a history limit of 1 removes it with its container', async () => {
   await first.mustDocker('swarm', 'update', '--task-history-limit=3');
 });
 
+test('without a leader, a manager finds its own containers, and those that it last knew', async () => {
+  const containers = [await afterLoop('near', second), await afterLoop('far', worker)];
+  await first.stopDaemon();
+  await until(
+    async () =>
+      /not have a leader/.test(
+        said(await second.docker('service', 'scale', '--detach', 'later=1')),
+      ),
+    60_000,
+    'the loss of the leader',
+  );
+  for (const container of containers)
+    expect(await second.mustDocker('container', 'logs', container)).toBe('root cause');
+  const unknown = `near.1.${'a'.repeat(25)}`;
+  expect(said(await second.docker('container', 'logs', unknown))).toMatch(/No such container/);
+  await first.startDaemon();
+  await untilManagers([first, second]);
+});
+
 test('"docker inspect" shows the task while its node is down, and the node can be removed', async () => {
-  const container = await afterLoop('lost', worker);
+  const container = await nameOfExit('far', 7);
   await worker.powerOff();
   const state = ['node', 'inspect', '--format={{.Status.State}}', worker.name];
   await until(async () => (await second.mustDocker(...state)) === 'down', 30_000, 'the outage');
@@ -179,18 +231,5 @@ test('"docker inspect" shows the task while its node is down, and the node can b
     'failed',
   );
   await first.mustDocker('node', 'rm', worker.name);
-  await until(async () => (await nameOfExit('lost', 7)) === 'none', 10_000, 'its removal');
-});
-
-test("without a leader, a manager still reads its own tasks' containers", async () => {
-  const container = await afterLoop('near', second);
-  await first.powerOff();
-  await until(
-    async () => /not have a leader/.test(said(await second.docker('service', 'rm', 'later'))),
-    60_000,
-    'the loss of the leader',
-  );
-  expect(await second.mustDocker('container', 'logs', container)).toBe('root cause');
-  const unknown = `near.1.${'a'.repeat(25)}`;
-  expect(said(await second.docker('container', 'logs', unknown))).toMatch(/No such container/);
+  await until(async () => (await nameOfExit('far', 7)) === 'none', 10_000, 'its removal');
 });

@@ -96,6 +96,23 @@ test('tasks that had ended need no spec: their containers stay until they are re
   expect(h.engine.containers.size).toBe(0);
 });
 
+test('a kept failed task keeps its container, also for a new agent', async () => {
+  const h = buildAgent();
+  const kept = (id: string) => ({
+    ...buildTask(id, { state: 'failed', desired: 'shutdown' }),
+    isEvidence: true as const,
+  });
+  for (const id of ['t1', 't2']) h.engine.leave(id, 'exited', 1);
+  h.leader.tasks = [kept('t1'), buildTask('t2', { state: 'failed', desired: 'shutdown' })];
+  h.agent.start();
+  await h.go(50);
+  expect(h.agent.keptTaskIds()).toEqual(['t1']);
+  h.leader.send({ put: [kept('t2')], remove: ['t1'] });
+  await h.go(20);
+  expect(h.agent.keptTaskIds()).toEqual(['t2']);
+  expect([...h.engine.containers.keys()]).toEqual(['t2']);
+});
+
 test('a hello says which specs need not be sent again, in the same generation of the log', async () => {
   const h = await runningAgent([buildTask('t1'), buildTask('t2', { state: 'complete' })]);
   const had = () => h.leader.hellos.at(-1)?.has;
