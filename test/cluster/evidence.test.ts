@@ -119,6 +119,7 @@ test('only the exact name of a task reaches its container, and a local container
   const container = await nameOfExit('worker', 1);
   const id = container.split('.')[2] ?? '';
   expect(await second.mustDocker('container', 'logs', container)).toMatch(/^stale lock/);
+  expect(await second.mustDocker('logs', 'worker.1')).toBe('recovered');
   const unknown = 'a'.repeat(25);
   for (const name of [`worker.2.${id}`, `later.1.${id}`, `worker.${id}`, `worker.1.${unknown}`])
     expect(said(await second.docker('container', 'inspect', name))).toMatch(/No such container/);
@@ -207,9 +208,7 @@ test('without a leader, a manager finds its own containers, and those that it la
   await first.stopDaemon();
   await until(
     async () =>
-      /not have a leader/.test(
-        said(await second.docker('service', 'scale', '--detach', 'later=1')),
-      ),
+      /not have a leader/.test(said(await second.docker('service', 'scale', '--detach', 'near=1'))),
     60_000,
     'the loss of the leader',
   );
