@@ -5,7 +5,7 @@ import type { TaskLine } from '../../domain/logs/merge.ts';
 import { nodeAwayText } from '../../domain/logs/notices.ts';
 import { SeenLines } from '../../domain/logs/seen.ts';
 import { setNewest } from '../../domain/maps.ts';
-import { filtered } from '../../domain/model/docker-api.ts';
+import { filtered, withoutEvidence } from '../../domain/model/docker-api.ts';
 import { printableLine } from '../../domain/printable.ts';
 import { Queue, Rounds } from '../../lib/async.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
@@ -121,7 +121,8 @@ export class Follower {
     this.#checked = this.#checked.intersection(tasks);
     // Deleted tasks cannot be read again, so the stream of a service that is removed or scaled to zero is left to deliver their last lines.
     for (const { ID } of services) {
-      const isScaledDown = this.#catalog.tasksOf(ID).length === 0 && !this.#isForTasks;
+      const isScaledDown =
+        withoutEvidence(this.#catalog.tasksOf(ID)).length === 0 && !this.#isForTasks;
       if (!this.#isLive(ID) && !isScaledDown) this.#streams.get(ID)?.closing.abort();
     }
     for (const task of tasks.values()) {

@@ -1,7 +1,7 @@
 /** Which logs of a period no longer exist, because their tasks were deleted. */
 import type { DataOf } from '../events/schemas.ts';
 import { entryIn } from '../maps.ts';
-import type { ApiService, ApiTask } from '../model/docker-api.ts';
+import { type ApiService, type ApiTask, withoutEvidence } from '../model/docker-api.ts';
 import { coversTask, type LogTarget, slotOf } from './selection.ts';
 
 export interface TaskEvent {
@@ -59,7 +59,7 @@ export function mayHaveLostTasks(
   unknown: { readonly from: number; readonly to: number },
 ): boolean {
   const from = Math.max(unknown.from, Date.parse(service.CreatedAt ?? '') + firstTasksMs);
-  return Map.groupBy(tasks, slotOf)
+  return Map.groupBy(withoutEvidence(tasks), slotOf)
     .values()
     .map((slot) => Math.min(...slot.map(({ CreatedAt }) => Date.parse(CreatedAt))))
     .some((oldest) => oldest > from && oldest < unknown.to);

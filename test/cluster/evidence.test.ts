@@ -99,6 +99,9 @@ test("a restart loop's first crash stays readable on any manager, also after res
     expect(await logsOf(id)).toBe('root cause');
   };
   await expectKept();
+  const merged = await second.daemon.natswarm({}, 'logs', 'worker');
+  expect(merged.stdout).toMatch(/^[^\n]*root cause\n/);
+  expect(merged.stderr).toContain('were deleted (3 of worker)');
   const shown = ['inspect', '--type=task', '--format={{.DesiredState}} {{.Status.State}}'];
   expect(await second.mustDocker(...shown, container)).toBe('shutdown failed');
 
