@@ -13,6 +13,7 @@
  * | `GET /api/tasks/ID` | `PageTask` |
  * | `GET /api/tasks/ID/why` | `Why` |
  * | `GET /api/events?since=MS&only=service,node,task.failed` | `PastEvents`: the newest 5,000 since then, cached |
+ * | `GET /api/usage?service=NAME&node=ID&sums=1` | `UsageOverview`; each parameter is optional |
  * | `GET /api/past?at=MS` | `PastState` |
  * | `POST /api/preview` with an `Action` | `Preview` |
  * | `POST /api/actions` with an `Action` | `{}`; refused without `--write`, and with 409 if `version` is outdated |

@@ -65,6 +65,7 @@ export function readRoutes(daemon: DaemonApi, texts: Texts): Readonly<Record<str
           },
         })),
       })),
+    usage: ({ query }) => daemon.get(`/natswarm/usage?${query.toString()}`),
     volumes: () => operationsOf(daemon)('volume.list', {}),
     files: async () =>
       fileRows(

@@ -6,6 +6,7 @@ import { availabilityOf, roleOf } from './map/scene.ts';
 import { hrefOf, isPast, shown, troubles } from './model.ts';
 import { Age, Back, Facts, Gone, Reasons, ShowMore, Title, Wrong } from './parts.tsx';
 import { Sign } from './sign.tsx';
+import { UsageOfNode } from './usage.tsx';
 import { numberOf, type State } from '../model/state.ts';
 import { cellName, doesRun } from '../model/tally.ts';
 import { signOf } from '../model/verdict.ts';
@@ -40,6 +41,7 @@ export function Node({ id }: { readonly id: string }) {
         <Reasons reasons={details.reasons} />
       )}
       <Tasks number={number} node={node} state={state} />
+      <UsageOfNode id={node.id} />
       <Machine number={number} node={node} state={state} details={details} />
       {details?.failing && details.failing.length > 0 && <Failing failing={details.failing} />}
     </>

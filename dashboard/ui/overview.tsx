@@ -18,6 +18,7 @@ import type { Sign as Kind } from '../model/verdict.ts';
 import { clock, DAY, figure, jobCountWords, many, moment, tagOf } from '../model/words.ts';
 import { Domains } from './domains.tsx';
 import { Releases } from './releases.tsx';
+import { SwarmUsage } from './usage.tsx';
 import { Volumes } from './volumes.tsx';
 
 /** Troubles, then updates, then all services. */
@@ -43,6 +44,7 @@ export function Overview() {
         </ol>
       )}
       {services.length > 0 ? <Services services={services} /> : <FirstSteps />}
+      {services.length > 0 && <SwarmUsage />}
       <Releases />
       <Domains />
       <Volumes />

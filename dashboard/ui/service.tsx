@@ -15,6 +15,7 @@ import { Sign } from './sign.tsx';
 import { lastFailed, type SlotRow, slotRows } from './slots.ts';
 import { numberOf, type State } from '../model/state.ts';
 import { cellsOf, isJob, isUpdating, shortName, templateTitle } from '../model/tally.ts';
+import { UsageOfService } from './usage.tsx';
 import { WhyPending } from './why.tsx';
 import { bytes, duration, figure, jobCountWords, labelText, many, moment } from '../model/words.ts';
 
@@ -62,6 +63,7 @@ export function Service({ id }: { readonly id: string }) {
         <LastLines service={service} task={wrong.length > 0 ? failed : undefined} />
       )}
       <Slots rows={rows} state={state} hasDetails={taskDetails !== undefined} />
+      <UsageOfService name={service.name} />
       {details && <Settings service={service} details={details} state={state} />}
     </>
   );

@@ -15,6 +15,7 @@ import { cellState } from '../../../dashboard/model/protocol.ts';
 import type { ApiDomain } from '../../../domain/model/api-domain.ts';
 import type { LocalVolume } from '../../../domain/operations/local-volume.ts';
 import type { ResponseOf } from '../../../domain/operations/mod.ts';
+import { byMemory, type UsageOverview } from '../../../domain/usage/overview.ts';
 import { DAY, type Draft, idOf, MINUTE, noon } from './swarm.ts';
 
 const dockerStates = ['running', 'running', 'running', 'starting', 'pending', 'failed', 'running'];
@@ -335,3 +336,13 @@ export const releases: ResponseOf<'release.list'> = [
     ],
   },
 ];
+
+/** Sums for the overview. page-usage.test.ts covers tasks, with the real server. */
+export function usageOf({ services }: Draft, query: URLSearchParams): UsageOverview {
+  const sums = services.flatMap((service) => {
+    if (!service || !query.has('sums')) return [];
+    const used = { cpu: service.wanted * 0.03, memory: service.wanted * 9e7 };
+    return { name: service.name, used, unknownTasks: 0 };
+  });
+  return { services: sums.sort(byMemory), tasks: [], silentNodes: [] };
+}

@@ -135,6 +135,7 @@ async function reply(
   if (noun === 'nodes') return answer(res, details.nodeDetails(swarm, id));
   if (noun === 'networks') return answer(res, details.networkDetails(swarm, id));
   if (noun === 'domains') return answer(res, swarm.domains ?? details.domains);
+  if (noun === 'usage') return answer(res, details.usageOf(swarm, query));
   if (noun === 'volumes') return answer(res, swarm.volumes ?? details.volumes);
   if (noun === 'releases') return answer(res, details.releases);
   if (noun === 'files') return answer(res, details.filesOf(swarm));

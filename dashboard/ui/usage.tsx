@@ -1,0 +1,118 @@
+/** The CPU and memory usage of services and tasks. Nodes measure it only while one of these sections is visible. */
+
+import { signal, useSignal } from '@preact/signals';
+import { useEffect } from 'preact/hooks';
+import { errorText } from '../../domain/errors.ts';
+import type { ServiceUsage, UsageOverview } from '../../domain/usage/overview.ts';
+import { numberOf } from '../model/state.ts';
+import { silentNodesNote, usageEveryMs, usageWords } from '../model/usage-words.ts';
+import { hrefOf, isLive, isPast, server, shown } from './model.ts';
+import { Columns, ShowMore } from './parts.tsx';
+import { repeat } from './repeat.ts';
+
+interface Measured {
+  readonly overview?: UsageOverview;
+  readonly error?: string;
+}
+
+const isTabVisible = signal(!document.hidden);
+document.addEventListener('visibilitychange', () => (isTabVisible.value = !document.hidden));
+
+/** Repeats the request while the tab is visible. Unlike `useAnswer`, it drops values that are no longer current. */
+function useUsage(query: string): Measured {
+  const measured = useSignal<Measured>({});
+  const isActive = isTabVisible.value && isLive.value;
+  useEffect(() => {
+    measured.value = {};
+    if (!isActive) return undefined;
+    const load = async (scope: AbortSignal): Promise<void> => {
+      measured.value = { overview: await server.get<UsageOverview>(`usage?${query}`, scope) };
+    };
+    const fail = (error: unknown): void => {
+      measured.value = { error: errorText(error) };
+    };
+    return repeat(load, { everyMs: usageEveryMs, fail });
+  }, [query, isActive]);
+  return isLive.value ? measured.value : { error: 'the dashboard is not live' };
+}
+
+interface Row extends Partial<ServiceUsage> {
+  readonly key: string;
+  readonly name: string;
+  /** The service to which the row links. */
+  readonly service?: string;
+}
+
+const SHOWN = 5;
+
+function Usage(props: {
+  readonly query: string;
+  readonly column: string;
+  readonly rowsOf: (overview: UsageOverview) => readonly Row[];
+}) {
+  const { overview, error } = useUsage(props.query);
+  const isOpen = useSignal(false);
+  const rows = overview ? props.rowsOf(overview) : [];
+  const note = overview
+    ? silentNodesNote(overview)
+    : error
+      ? `Usage is unknown: ${error}`
+      : 'Measuring…';
+  return (
+    <section class="usage" aria-labelledby="usage">
+      <h3 id="usage">CPU and memory</h3>
+      {rows.length > 0 && (
+        <table aria-labelledby="usage">
+          <Columns names={[props.column, 'CPU', 'Memory']} />
+          <tbody>
+            {rows.slice(0, isOpen.value ? rows.length : SHOWN).map((row) => (
+              <UsageRow key={row.key} row={row} />
+            ))}
+          </tbody>
+        </table>
+      )}
+      <ShowMore hidden={rows.length - SHOWN} isOpen={isOpen} />
+      {(note !== '' || rows.length === 0) && <p class="quiet">{note || 'No running tasks.'}</p>}
+    </section>
+  );
+}
+
+function UsageRow({ row }: { readonly row: Row }) {
+  const services = shown.value?.services ?? [];
+  const service = row.service === undefined ? undefined : services[numberOf(services, row.service)];
+  const [cpu, memory] = usageWords(row) ?? ['unknown', 'unknown'];
+  return (
+    <tr>
+      <td>
+        {service ? <a href={hrefOf({ kind: 'service', id: service.id })}>{row.name}</a> : row.name}
+      </td>
+      <td>{cpu}</td>
+      <td>{memory}</td>
+    </tr>
+  );
+}
+
+const serviceRows = ({ services }: UsageOverview): readonly Row[] =>
+  services.map((sum) => ({ ...sum, key: sum.name, service: sum.name }));
+
+const totalAndTaskRows = ({ services, tasks }: UsageOverview): readonly Row[] => [
+  ...(tasks.length > 1 ? services.map((sum) => ({ ...sum, key: '', name: 'All tasks' })) : []),
+  ...tasks.map(({ id, name, used }) => ({ key: id, name, ...(used && { used }) })),
+];
+
+const taskRows = ({ tasks }: UsageOverview): readonly Row[] =>
+  tasks.map((task) => ({ ...task, key: task.id }));
+
+/** All services, those with the most memory first. The past has no usage. */
+export const SwarmUsage = () =>
+  isPast.value ? null : <Usage query="sums=1" column="Service" rowsOf={serviceRows} />;
+
+export const UsageOfService = ({ name }: { readonly name: string }) =>
+  isPast.value ? null : (
+    <Usage query={`service=${encodeURIComponent(name)}`} column="Task" rowsOf={totalAndTaskRows} />
+  );
+
+export const UsageOfNode = ({ id }: { readonly id: string }) =>
+  isPast.value ? null : (
+    <Usage query={`node=${encodeURIComponent(id)}`} column="Task" rowsOf={taskRows} />
+  );
