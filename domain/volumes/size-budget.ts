@@ -8,7 +8,7 @@
  *    has a current answer to whether the volume exists, is empty or has other data.
  */
 
-export const measuringShare = 0.005;
+export const measuringShare = 0.002;
 
 export interface Measurement {
   /** When it began, and how long it took, ms. */
