@@ -35,7 +35,7 @@ function taskText(
   host: string | undefined,
   action: string,
 ): string {
-  const name = `${service?.name}.${slot || host || ''}`;
+  const name = [service?.name, slot || host].filter(Boolean).join('.');
   const place = host === undefined ? '' : ` on node ${host}`;
   const exit = exitCode === undefined || exitCode === 0 ? '' : `, exit code ${exitCode}`;
   const wanted = isNewState === false && action === state ? `, desired state ${desiredState}` : '';

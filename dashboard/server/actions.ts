@@ -1,4 +1,5 @@
 import { imageName } from '../../api/watch/row-of.ts';
+import { shellWord } from '../../domain/shell.ts';
 import { shortImageName } from '../../domain/spec/image.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import type { DockerNode, DockerService } from './docker.ts';
@@ -61,7 +62,7 @@ export function nodeStep(node: DockerNode, verb: keyof typeof availabilities): S
     body: spec,
     command: 'node.update',
     commandBody: { id: node.ID, version, spec },
-    words: `docker node update --availability ${availabilities[verb]} ${name}`,
+    words: `docker node update --availability ${availabilities[verb]} ${shellWord(name)}`,
     version,
   };
 }
@@ -104,7 +105,7 @@ function serviceChange(
         throw new HttpError(400, `${Name} is a global service: it cannot be scaled`);
       return {
         body: { ...spec, Mode: { Replicated: { Replicas: replicas } } },
-        words: `docker service scale ${Name}=${replicas}`,
+        words: `docker service scale ${shellWord(Name)}=${replicas}`,
       };
     case 'image': {
       if (TaskTemplate.ContainerSpec === undefined)
@@ -115,17 +116,17 @@ function serviceChange(
       const ContainerSpec = { ...TaskTemplate.ContainerSpec, Image: isSame ? current : image };
       return {
         body: { ...spec, TaskTemplate: { ...TaskTemplate, ContainerSpec } },
-        words: `docker service update --image ${ContainerSpec.Image} ${Name}`,
+        words: `docker service update --image ${shellWord(ContainerSpec.Image)} ${shellWord(Name)}`,
       };
     }
     case 'restart': {
       const ForceUpdate = (TaskTemplate.ForceUpdate ?? 0) + 1;
       return {
         body: { ...spec, TaskTemplate: { ...TaskTemplate, ForceUpdate } },
-        words: `docker service update --force ${Name}`,
+        words: `docker service update --force ${shellWord(Name)}`,
       };
     }
     case 'rollback':
-      return { body: spec, words: `docker service rollback ${Name}` };
+      return { body: spec, words: `docker service rollback ${shellWord(Name)}` };
   }
 }

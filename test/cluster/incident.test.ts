@@ -8,7 +8,7 @@ import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { programs } from '../support/page-examples.ts';
 import { RunningCommand } from '../support/running-command.ts';
 import { join, swarmOfManagers } from '../support/swarm-hosts.ts';
-import { mustRun, shellIn } from '../support/volumes.ts';
+import { mustRun } from '../support/volumes.ts';
 
 let hosts: Hosts;
 let manager: Host;
@@ -23,28 +23,35 @@ const service = (script: string, deploy: object = {}, more: object = {}): object
   ...more,
 });
 const idle = 'sleep 10000';
-const withData = { volumes: ['/data'] };
-const restart_policy = { delay: '100ms' };
+const quickly = { delay: '100ms' };
 
 const services = {
   web: service(idle),
   api: service(`head -c 80000000 /dev/zero >/cache/all; ${idle}`, {}, { tmpfs: ['/cache'] }),
-  search: service(idle, {}, {
-    healthcheck: {
-      test: '! test -e /broken || { echo index is read-only; exit 1; }',
-      interval: '1s',
-      retries: 2,
+  search: service(
+    idle,
+    {},
+    {
+      healthcheck: {
+        test: '! test -e /broken || { echo index is read-only; exit 1; }',
+        interval: '1s',
+        retries: 2,
+      },
     },
-  }),
+  ),
   worker: service(
     `mkdir /data/lock 2>/dev/null || { echo queue is locked; exit 1; }
      until [ -e /crash ]; do sleep 0.2; done; echo panic: corrupt message; exit 2`,
-    { restart_policy },
+    { restart_policy: quickly },
     { volumes: ['queue:/data'] },
   ),
   report: service(
     'if mkdir /data/ran 2>/dev/null; then echo database timed out; exit 3; fi; echo report sent',
-    { mode: 'replicated-job', restart_policy, labels: { 'natswarm.schedule': '*/2 * * * * *' } },
+    {
+      mode: 'replicated-job',
+      restart_policy: quickly,
+      labels: { 'natswarm.schedule': '*/2 * * * * *' },
+    },
     { volumes: ['reports:/data'] },
   ),
 };
@@ -89,12 +96,32 @@ afterAll(() => hosts?.down());
 
 const examples = programs('docs/guides/investigate-incident.md', 'console').map((block) => {
   const [command = '', ...output] = block.trimEnd().split('\n');
-  return [command.slice(2), output] as const;
+  return [command.slice(2), output.filter((line) => line !== '…')] as const;
 });
 
-test.each(examples)('%s', async (command, output) => {
-  const socket = `unix://${manager.daemon.socket}`;
-  const line = `export PATH=$PWD/bin:$PATH DOCKER_HOST=${socket} NATSWARM_HOST=${socket}; ${command.replace('TASKID', crashed)}`;
-  const got = await shellIn(manager.dir, line.replace('natswarm events --since 2h', 'timeout 4 natswarm events --since 2h || true'));
-  process.stderr.write(`$ ${command}\n${got}\n`);
+/** Removes what differs between runs: times, task IDs, hostnames, usage and the widths of columns. */
+const general = (line: string): string =>
+  line
+    .replaceAll(/^\S+Z|\.\w{12}(?=@)|[\d.]+(?:%| [KM]iB)/g, '')
+    .replaceAll(/\bh(\d)\b/g, 'node$1')
+    .replaceAll(/ +/g, ' ');
+
+test.each(examples)('%s prints the lines that the guide shows', async (command, shown) => {
+  const path = `${manager.dir}/bin:${process.env['PATH']}`;
+  const env = [`PATH=${path}`, `DOCKER_HOST=unix://${manager.daemon.socket}`];
+  await using running = new RunningCommand([
+    'env',
+    ...env,
+    'sh',
+    '-c',
+    `exec ${command.replace('TASKID', crashed)}`,
+  ]);
+  const missing = (): readonly string[] => {
+    const left = shown.map(general);
+    for (const line of running.stdout.split('\n')) if (general(line) === left[0]) left.shift();
+    return left;
+  };
+  // one of the commands follows, and never ends
+  await until(() => missing().length === 0 || running.child.stdout.closed, 30_000, command);
+  expect(missing()).toEqual([]);
 });

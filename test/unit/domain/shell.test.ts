@@ -51,9 +51,7 @@ const safe =
   /^shell|[Ff]lags?\b|Labels?\b|^(?:default\w+|verb|fill|node|Role|source\.kind|replicas)$|Number$|^isBack|^availabilities/;
 
 test('every value in a printed command is quoted, because paths and hostnames can hold $(…)', () => {
-  const sources = projectFiles.filter(
-    (file) => isProduct(file) && !file.startsWith('dashboard/') && /\.tsx?$/.test(file),
-  );
+  const sources = projectFiles.filter((file) => isProduct(file) && /\.tsx?$/.test(file));
   const unquoted = sources.flatMap((file) =>
     (readProjectFile(file).match(printed) ?? []).flatMap((command) =>
       [...command.matchAll(/\$\{([^}]*)/g)].flatMap(([, value = '']) =>
