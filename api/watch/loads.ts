@@ -13,6 +13,8 @@ export class LoadWatch {
   readonly #now: () => number;
   readonly #known = new Map<string, NodeLoad>();
   readonly #news = new Set<string>();
+  /** A node's first report is not held back, because a reader that prints once waits for only one interval. */
+  readonly #firsts = new Set<string>();
   #end: () => void = () => undefined;
   #begunAt = Number.NEGATIVE_INFINITY;
   #takenAt = Number.NEGATIVE_INFINITY;
@@ -30,7 +32,10 @@ export class LoadWatch {
   /** Rows of the nodes with new reports since the last call; undefined if it is too early, or there are none. */
   take(numberOf: (id: string) => number | undefined): readonly LoadRow[] | undefined {
     this.#listen();
-    if (this.#news.size === 0 || this.#now() - this.#takenAt < everyMs) return undefined;
+    const hasFirst = this.#firsts.values().some((id) => numberOf(id) !== undefined);
+    this.#firsts.clear();
+    const isDue = hasFirst || this.#now() - this.#takenAt >= everyMs;
+    if (this.#news.size === 0 || !isDue) return undefined;
     this.#takenAt = this.#now();
     const rows = this.#rowsOf(this.#news, numberOf);
     this.#news.clear();
@@ -46,6 +51,7 @@ export class LoadWatch {
     this.#begunAt = this.#now();
     this.#end();
     this.#end = this.#swarm.watchLoad((nodeId, load) => {
+      if (!this.#known.has(nodeId)) this.#firsts.add(nodeId);
       this.#known.set(nodeId, load);
       this.#news.add(nodeId);
     });
