@@ -60,6 +60,8 @@ class Noted {
 /** Most changes of a task do not change its cell. */
 const isSeen = ({ before, after }: Extract<Applied, { kind: 'task' }>): boolean =>
   before?.status.state !== after?.status.state ||
+  before?.status.reason !== after?.status.reason ||
+  before?.isStranded !== after?.isStranded ||
   before?.desired !== after?.desired ||
   before?.nodeId !== after?.nodeId;
 

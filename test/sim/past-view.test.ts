@@ -35,6 +35,7 @@ function shown({ nodes, services, cells, troubles }: PastState) {
     ),
     tasks: sorted(
       cells.service.map((service, i) => {
+        if (service < 0) return '';
         const [slot, node = -1, state = 0] = [cells.slot[i], cells.node[i], cells.state[i]];
         return `${services[service]?.name}.${slot} ${signOf[state]} on ${nodes[node]?.name}`;
       }),
@@ -48,6 +49,8 @@ class Swarm {
   readonly cluster: Cluster;
   readonly random: Random;
   readonly #events: PlacedEvent[] = [];
+  /** Follows the changes, as that of an open page does. */
+  #picture: Picture | undefined;
   #names = 0;
 
   constructor(seed: number) {
@@ -60,6 +63,7 @@ class Swarm {
         checks: [
           ({ seq, entry, applied }) => {
             const { store } = this.cluster.audit;
+            this.#picture?.note(applied);
             this.#events.push(...feed.take(applied, seq, entry.at, entry.causes, store));
           },
         ],
@@ -76,13 +80,13 @@ class Swarm {
 
   async #live(): Promise<PastState> {
     const [view, at] = [this.cluster.audit.store, Math.ceil(this.cluster.wallNow())];
-    const picture = new Picture(view);
+    const picture = (this.#picture ??= new Picture(view));
     await picture.update(view, noRest);
     const troubles = problems({ view }, at)
       // events do not record that a node is flapping
       .filter(({ severity, kind }) => severity !== 'notice' && kind !== 'node-resting')
       .map((problem) => troubleRow(problem, picture.numbers));
-    return { ...picture.whole, at, troubles };
+    return { ...structuredClone(picture.whole), at, troubles };
   }
 
   async past(at: number): Promise<PastState> {
