@@ -19,12 +19,15 @@ let worker: Host;
 let dashboard: ChildProcess;
 let browser: Browser;
 let page: Page;
+/** The test image's ID, for which no node asks a registry. */
+let image: string;
 let address: { readonly url: string; readonly token: string };
 
 beforeAll(async () => {
   hosts = await startHosts(2, shortWaits);
   [manager, worker] = [hosts.host(1), hosts.host(2)];
   await hosts.loadImage();
+  image = await manager.engine.mustDocker('image', 'inspect', '--format={{.Id}}', SLEEP);
   await hosts.startDaemons();
   await swarmOfManagers([manager]);
   const flags = [`--host=unix://${manager.daemon.socket}`, `--port=${await freePort()}`, '--write'];
@@ -70,7 +73,7 @@ const create = (name: string, ...flags: string[]): Promise<string> =>
     '--no-resolve-image',
     `--name=${name}`,
     ...flags,
-    SLEEP,
+    image,
     ...ticking,
   );
 
