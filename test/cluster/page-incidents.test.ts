@@ -137,8 +137,8 @@ test('the past view shows what the live page showed after a drain, and after a n
   await create('pinned', '--constraint=node.hostname==h2');
   await shows('.counts', /9 of 9 tasks running/);
   await worker.powerOff();
-  await shows('[aria-label=Problems]', /pinned has 0\/1 replicas running/);
   await shows('.counts', /7 of 8 tasks running/);
+  await shows('[aria-label=Problems] h2', /^pinned has 0\/1 replicas running h2 is down$/);
   await remember();
   await bootWorker();
   await shows('.counts', /9 of 9 tasks running/);

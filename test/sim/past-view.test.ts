@@ -97,13 +97,7 @@ class Swarm {
       return { events: events.map(toldEvent), next: { after: 0 }, isMore: false, isWhole: true };
     };
     const times = { at, now: this.cluster.wallNow() };
-    const state = await stateAt(
-      this.cluster.audit.store,
-      await historiesAround(at, read),
-      times,
-      noRest,
-    );
-    return { ...state, troubles: state.troubles.filter(({ kind }) => kind !== 'node-resting') };
+    return stateAt(this.cluster.audit.store, await historiesAround(at, read), times, noRest);
   }
 
   #send(command: string, body: object): void {
@@ -197,14 +191,15 @@ test.each(seeds)('seed %i: the past view shows what the live page showed', async
       }
     }
     expect(moments.some(({ troubles }) => troubles.length > 0)).toBe(true);
-    // a removed service's mounts are unknown, so the problems of its volume are omitted
+    // a removed service's mounts are unknown, and with them the problems of its volume
     const isKnown = ({ kind, title }: TroubleRow): boolean =>
-      kind !== 'volume-unavailable' ||
+      !kind.startsWith('volume') ||
       cluster.audit.store.serviceByName(title.replace('volume ', '')) !== undefined;
-    for (const { troubles, ...live } of moments) {
-      const expected = shown({ ...live, troubles: troubles.filter(isKnown) });
-      expect([live.at, shown(await swarm.past(live.at))]).toEqual([live.at, expected]);
-    }
+    const compared = ({ troubles, ...state }: PastState) => [
+      state.at,
+      shown({ ...state, troubles: troubles.filter(isKnown) }),
+    ];
+    for (const live of moments) expect(compared(await swarm.past(live.at))).toEqual(compared(live));
   } finally {
     cluster.end();
   }

@@ -27,6 +27,7 @@ const reconstructed: ReadonlySet<ProblemKind> = new Set([
   'service-exited',
   'tasks-failing',
   'update-stopped',
+  'volume-notice',
   'volume-unavailable',
 ]);
 
@@ -43,8 +44,9 @@ export async function stateAt(
   const view = await viewAt(present, histories, at, rest);
   const picture = new Picture(view);
   await picture.update(view, rest);
+  // A flapping node's time is that of its last outage, when it was down instead.
   const lasting = problems({ view: present }, now).filter(
-    ({ since = Number.POSITIVE_INFINITY }) => since <= at,
+    ({ kind, since = Number.POSITIVE_INFINITY }) => since <= at && kind !== 'node-resting',
   );
   const isOfJob = (problem: Problem): boolean =>
     problem.ids.some((id) => isJob(view.service(id) ?? { spec: { Mode: {} } }));
