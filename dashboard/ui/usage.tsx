@@ -1,6 +1,6 @@
 /** The CPU and memory usage of services and tasks. Nodes measure it only while one of these sections is visible. */
 
-import { signal, useSignal } from '@preact/signals';
+import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { errorText } from '../../domain/errors.ts';
 import type { ServiceUsage, UsageOverview } from '../../domain/usage/overview.ts';
@@ -15,16 +15,12 @@ interface Measured {
   readonly error?: string;
 }
 
-const isTabVisible = signal(!document.hidden);
-document.addEventListener('visibilitychange', () => (isTabVisible.value = !document.hidden));
-
 /** Repeats the request while the tab is visible. Unlike `useAnswer`, it drops values that are no longer current. */
 function useUsage(query: string): Measured {
   const measured = useSignal<Measured>({});
-  const isActive = isTabVisible.value && isLive.value;
   useEffect(() => {
     measured.value = {};
-    if (!isActive) return undefined;
+    if (!isLive.value) return undefined;
     const load = async (scope: AbortSignal): Promise<void> => {
       measured.value = { overview: await server.get<UsageOverview>(`usage?${query}`, scope) };
     };
@@ -32,7 +28,7 @@ function useUsage(query: string): Measured {
       measured.value = { error: errorText(error) };
     };
     return repeat(load, { everyMs: usageEveryMs, fail });
-  }, [query, isActive]);
+  }, [query, isLive.value]);
   return isLive.value ? measured.value : { error: 'the dashboard is not live' };
 }
 

@@ -1,3 +1,4 @@
+import { limits } from '../../../domain/limits.ts';
 import type { ManagerPlace, Node, NodeState } from '../../../domain/model/objects.ts';
 import type { NodeRole, NodeSpec } from '../../../domain/model/spec.ts';
 import { compact } from '../../../domain/spec/compact.ts';
@@ -77,8 +78,11 @@ function outageAt(
   const since = before.findLast(changesState)?.at ?? outages?.at(-1)?.at ?? unknownTime;
   const lostAt = losses.find((time) => time >= since);
   const backAt = after.find(changesState)?.at;
-  const until = Math.min(lostAt ?? backAt ?? stillDown?.heldUntil ?? since, backAt ?? Infinity);
-  const heldUntil = since !== unknownTime && until > at ? until : undefined;
+  const endedAt = Math.min(lostAt ?? backAt ?? stillDown?.heldUntil ?? since, backAt ?? Infinity);
+  const heldUntil = since !== unknownTime && endedAt > at ? endedAt : undefined;
+  // a silent node only has the grace period; a longer wait had a reason of its own, such as a stopped daemon
+  const graceFrom = endedAt - limits.outageGraceMs;
+  const until = graceFrom <= since ? since : endedAt;
   return compact({
     outages: [{ at: since }],
     stoppedAt,
@@ -88,6 +92,7 @@ function outageAt(
       reason: 'silent' as const,
       since,
       until,
+      graceFrom,
       ...absence,
       lost: undefined,
       heldUntil,
