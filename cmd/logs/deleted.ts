@@ -29,10 +29,7 @@ export async function warnOfDeleted(
   let unknownUntil = Number.POSITIVE_INFINITY;
   let isSearched = true;
   try {
-    unknownUntil = await search(client, since, (event) => {
-      // A kept failed task has left the task history, but still has its log.
-      if (!catalog.tasks.get(event.data.id)?.IsEvidence) deleted.add(event);
-    });
+    unknownUntil = await search(client, since, (event) => deleted.add(event));
   } catch {
     isSearched = false;
   }
