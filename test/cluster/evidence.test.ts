@@ -26,12 +26,10 @@ afterAll(() => hosts?.down());
 /** Creates a service on a host. Its script gets the number of its start as `$N`, which a volume of the service's name counts. */
 function create(name: string, host: Host, script: string, ...flags: string[]): Promise<string> {
   const counted = `trap 'exit 0' TERM; echo >> /data/starts; N=$(wc -l < /data/starts); ${script}`;
-  return first.mustDocker(
-    ...['service', 'create', '--detach', '--no-resolve-image', '--restart-delay=100ms'],
-    ...[`--name=${name}`, `--constraint=node.hostname==${host.name}`],
-    ...[`--mount=source=${name},target=/data`, ...flags],
-    ...['natswarm-sleep:1', 'sh', '-c', counted],
-  );
+  const common = ['--detach', '--no-resolve-image', '--restart-delay=100ms', `--name=${name}`];
+  const place = [`--constraint=node.hostname==${host.name}`, `--mount=source=${name},target=/data`];
+  const command = ['natswarm-sleep:1', 'sh', '-c', counted];
+  return first.mustDocker('service', 'create', ...common, ...place, ...flags, ...command);
 }
 
 async function natswarm(...args: string[]): Promise<void> {
