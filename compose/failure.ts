@@ -1,8 +1,7 @@
-import { stripVTControlCharacters } from 'node:util';
 import { excerptLines, excerptOf } from '../domain/logs/excerpt.ts';
 import type { ApiService, ApiTask } from '../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../domain/model/spec.ts';
-import { printableText } from '../domain/printable.ts';
+import { printableText, withoutEscapes } from '../domain/printable.ts';
 import { shellWord } from '../domain/shell.ts';
 import { ownerNameOf } from '../domain/spec/compose-labels.ts';
 import { volumeSourcesIn } from '../domain/spec/engine-labels.ts';
@@ -51,7 +50,7 @@ const orderAdvice = (waiting: string): string =>
   `${waiting} starts only when its dependencies are healthy. If one of them needs it to become healthy, remove that one from depends_on.`;
 
 const cleaned = (line: string): string =>
-  printableText(stripVTControlCharacters(line).trimEnd().slice(0, shown.lineLength));
+  printableText(withoutEscapes(line).trimEnd().slice(0, shown.lineLength));
 
 const indented = (line: string): string => `  ${line}`;
 

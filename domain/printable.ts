@@ -6,6 +6,12 @@
 const controls = /[\p{Cc}\p{Cs}\u2028\u2029\u202a-\u202e\u2066-\u2069]/u;
 const everywhere = new RegExp(controls, 'gu');
 
+// oxlint-disable-next-line no-control-regex
+const sequences = /\u001b(?:\[[0-?]{0,64}[@-~]|\][^\u0007\u001b]*(?:\u0007|\u001b\\)|\([A-Z])/g;
+
+/** Removes colors, cursor movements, titles and links. Node's `stripVTControlCharacters` takes quadratic time for some lines. */
+export const withoutEscapes = (text: string): string => text.replace(sequences, '');
+
 /** Cleans a text of several lines. */
 export const printableText = (text: string): string =>
   text.replace(everywhere, (char) => (char === '\n' || char === '\t' ? char : '\ufffd'));

@@ -5,20 +5,15 @@ import {
   isPrintable,
   printableJson,
   printableLine,
-  printableText,
-} from '../../domain/printable.ts';
+  printableText, withoutEscapes } from '../../domain/printable.ts';
 import type { LogTask } from './catalog.ts';
 
 /** As `docker service logs` names a task. */
 export const labelOf = ({ service, Slot = 0, ID, host }: LogTask): string =>
   printableLine(`${service}.${Slot}.${ID.slice(0, 12)}@${host}`);
 
-/** Colors and cursor movements. Node's `stripVTControlCharacters` takes quadratic time for some lines. */
-// oxlint-disable-next-line no-control-regex
-const controlSequences = /\u001b\[[0-9;?]{0,64}[A-Za-z]/g;
-
 const cleaned = (text: string): string =>
-  isPrintable(text) ? text : printableText(text.replace(controlSequences, ''));
+  isPrintable(text) ? text : printableText(withoutEscapes(text));
 
 export type Format = (line: TaskLine, task: LogTask) => string;
 

@@ -1,6 +1,6 @@
-import { stripVTControlCharacters } from 'node:util';
 import stringWidth from 'string-width';
 import { plain } from '../../dashboard/model/words.ts';
+import { withoutEscapes } from '../../domain/printable.ts';
 
 const graphemes = new Intl.Segmenter('en', { granularity: 'grapheme' });
 /** Marks and joiners of zero width. */
@@ -10,7 +10,7 @@ const isSimple = /^[\x20-\x7e]*$/;
 
 /** One line without control sequences for the terminal. */
 export const clean = (text: string): string =>
-  isSimple.test(text) ? text : plain(stripVTControlCharacters(text).replaceAll(/[\t\n]/g, ' '));
+  isSimple.test(text) ? text : plain(withoutEscapes(text).replaceAll(/[\t\n]/g, ' '));
 
 const columnsOf = (grapheme: string): number =>
   Math.min(2, stringWidth(grapheme) === 0 ? 0 : stringWidth(grapheme.replaceAll(zeroWidth, '')));

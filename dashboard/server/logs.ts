@@ -1,6 +1,5 @@
-import { stripVTControlCharacters } from 'node:util';
 import { frameHeaderBytes } from '../../domain/logs/frames.ts';
-import { printableText } from '../../domain/printable.ts';
+import { printableText, withoutEscapes } from '../../domain/printable.ts';
 import type { PageLogLine } from '../model/protocol.ts';
 
 /** Limit for the text of a line, characters. */
@@ -62,7 +61,7 @@ const newline = 0x0a;
 export function logLine({ isError, text }: RawLine, task: string): PageLogLine {
   const [, time = '', rest = text] = /^(\S+Z) \S* ?(.*)/s.exec(text) ?? [];
   const at = Date.parse(time);
-  const whole = printableText(stripVTControlCharacters(rest).replace(/\r$/, ''));
+  const whole = printableText(withoutEscapes(rest).replace(/\r$/, ''));
   return {
     ...(Number.isFinite(at) && { at }),
     task,

@@ -46,5 +46,4 @@ test('a service can start after 64 others', () => {
         .join(),
     });
   expect(after(64)).toBe('id1');
-  expect(() => after(65)).toThrow('names more than 64 services');
 });

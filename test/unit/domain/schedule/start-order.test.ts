@@ -63,8 +63,8 @@ test('what cannot be is refused', () => {
     'cannot wait for itself',
   );
   expect(() => checkStartLabel({ ...spec, ...after('web') })).not.toThrow();
-  const many = Array.from({ length: 17 }, (_, i) => `s${i}`).join();
-  expect(() => checkStartLabel({ ...spec, ...after(many) })).toThrow('more than 16 services');
+  const many = Array.from({ length: 65 }, (_, i) => `s${i}`).join();
+  expect(() => checkStartLabel({ ...spec, ...after(many) })).toThrow('more than 64 services');
   expect(() => checkStartLabel({ ...spec, ...after('db') })).not.toThrow();
 });
 
