@@ -261,6 +261,11 @@ test.each([
   expect((await ask('/api/preview', known, body)).status).toBe(400);
 });
 
+test.each(['', '-1', '1e99', '1%26since%3D0', '9'.repeat(16)])(
+  'the past state at "%s" is refused',
+  async (at) => expect((await ask(`/api/past?at=${at}`)).status).toBe(400),
+);
+
 test('bodies are taken up to 64 KiB, and streams up to 64', async () => {
   const sized = (length: number): string => `{"do":"${'x'.repeat(length - 9)}"}`;
   expect((await ask('/api/preview', known, sized(64 * 1024))).status).toBe(400);

@@ -51,6 +51,7 @@ export class SocketClient {
             '/natswarm/watch',
             '/natswarm/watch?after=0&stream=x',
             '/natswarm/events?since=0',
+            '/natswarm/past?at=1',
             '/natswarm/images',
             '/v1.51/volumes',
             `/natswarm/tasks/${watched}.1/why`,
