@@ -32,7 +32,7 @@ export class LoadWatch {
   /** Rows of the nodes with new reports since the last call; undefined if it is too early, or there are none. */
   take(numberOf: (id: string) => number | undefined): readonly LoadRow[] | undefined {
     this.#listen();
-    const hasFirst = this.#firsts.values().some((id) => numberOf(id) !== undefined);
+    const hasFirst = [...this.#firsts].some((id) => numberOf(id) !== undefined);
     this.#firsts.clear();
     const isDue = hasFirst || this.#now() - this.#takenAt >= everyMs;
     if (this.#news.size === 0 || !isDue) return undefined;

@@ -143,7 +143,9 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
 test('a template has one row with the counts of its jobs, which stays until the template and its jobs are gone', async () => {
   const { world, look } = await reader(templateWorld());
   const top = async (): Promise<readonly string[]> =>
-    serviceRows(fromWhole(await look())).map(({ cells }) => `${cells[0]} ${cells[1]} ${cells[4]}`);
+    serviceRows(fromWhole(await look())).map(
+      ({ cells }) => `${cells[0]} ${cells[1]} ${cells.at(-1)}`,
+    );
   const remove = (id = ''): void => world.apply([{ op: 'delete', kind: 'service', id }]);
   expect(await top()).toEqual(['render 0/0 template: no jobs']);
 
