@@ -114,7 +114,7 @@ export async function failureReport(
     const own = ownTasks(service, tasks);
     const ids = own.flatMap(({ ID, NodeID }) => (NodeID && ID) || []);
     const [lines, health] = await Promise.all([
-      api.logs(service.Spec, ids.slice(0, shown.tasks), excerptLines.read),
+      api.logs(ids.slice(0, shown.tasks), excerptLines.read),
       healthLines(api, name, own),
     ]);
     const excerpt = excerptOf(lines.map(cleaned)).map(indented);

@@ -1,10 +1,12 @@
+import { parserFor } from '../api/logs/pieces.ts';
+import { WholeLines } from '../api/logs/whole-lines.ts';
 import { unlessTooOld } from '../client/ask-daemon.ts';
 import { Client } from '../client/client.ts';
 import { filtered, withoutEvidence } from '../domain/model/docker-api.ts';
 import type { Labels, ServiceSpec } from '../domain/model/spec.ts';
 import type { DaemonHost } from '../client/host.ts';
-import { rawLines } from '../dashboard/server/logs.ts';
 import { compareText } from '../domain/ids.ts';
+import type { TaskLine } from '../domain/logs/merge.ts';
 import type { ResponseOf } from '../domain/operations/mod.ts';
 import { jobLabels } from '../domain/spec/job-labels.ts';
 import { isJobTemplate } from '../domain/spec/job-template.ts';
@@ -43,26 +45,20 @@ export class StackApi extends Client {
     return (await this.call('volume.survey', { names, devices }).catch(unlessTooOld)) ?? [];
   }
 
-  /** The newest log lines across these tasks of a service. */
-  async logs(
-    spec: ServiceSpec,
-    taskIds: readonly string[],
-    count: number,
-  ): Promise<readonly string[]> {
+  /** The newest log lines across these tasks. */
+  async logs(taskIds: readonly string[], count: number): Promise<readonly string[]> {
     const signal = timeoutSignal(logsTimeoutMs);
-    const query = `stdout=1&stderr=1&timestamps=1&tail=${count}`;
-    const lines: string[] = [];
+    const query = `stdout=1&stderr=1&timestamps=1&details=1&tail=${count}`;
+    const lines: TaskLine[] = [];
     const read = async (id: string): Promise<void> => {
       const stream = await this.stream(`/tasks/${id}/logs?${query}`, signal);
-      for await (const { text } of rawLines(stream, spec.TaskTemplate.ContainerSpec?.TTY !== true))
-        if (/^\d{4}-/.test(text)) lines.push(text);
+      for await (const batch of new WholeLines(stream, parserFor(stream))) lines.push(...batch);
     };
     // a task's node may be down, or its container gone
     await Promise.allSettled(taskIds.map(read));
-    const time = (line: string): string => line.slice(0, line.indexOf(' ') + 1);
     return lines
-      .toSorted((a, b) => compareText(time(a), time(b)))
+      .toSorted((a, b) => compareText(a.time, b.time))
       .slice(-count)
-      .map((line) => line.slice(time(line).length));
+      .map(({ text }) => text);
   }
 }

@@ -1,3 +1,4 @@
+import type { IncomingMessage } from 'node:http';
 import { limits } from '../../domain/limits.ts';
 import { frameHeaderBytes, type LogChunk } from '../../domain/logs/frames.ts';
 import { lineTime } from '../../domain/logs/merge.ts';
@@ -21,6 +22,15 @@ export interface PieceParser {
   /** Why the log is incomplete. Valid at the end of the response. */
   readonly failure: string | undefined;
 }
+
+/** @param task the ID of the only task, if it is the log of one */
+export const parserFor = (
+  { headers }: Pick<IncomingMessage, 'headers'>,
+  task?: string,
+): PieceParser =>
+  headers['content-type'] === 'application/vnd.docker.raw-stream'
+    ? new TerminalPieces(task)
+    : new FramedPieces(task);
 
 const space = 0x20;
 const taskIn = (details: string): string =>

@@ -5,7 +5,9 @@ import {
   isPrintable,
   printableJson,
   printableLine,
-  printableText, withoutEscapes } from '../../domain/printable.ts';
+  printableText,
+  withoutEscapes,
+} from '../../domain/printable.ts';
 import type { LogTask } from './catalog.ts';
 
 /** As `docker service logs` names a task. */

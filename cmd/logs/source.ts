@@ -1,4 +1,4 @@
-import { FramedPieces, TerminalPieces } from '../../api/logs/pieces.ts';
+import { parserFor } from '../../api/logs/pieces.ts';
 import { WholeLines } from '../../api/logs/whole-lines.ts';
 import type { Client } from '../../client/client.ts';
 import { progress } from '../../client/progress.ts';
@@ -74,10 +74,11 @@ export class LogSource {
     const patience = { limitMs: openMs, mayPass: isBusy };
     const answer = await retry(() => this.client.stream(path, signal), patience).catch(ifNotFound);
     if (answer === undefined) return undefined;
-    const isRaw = answer.headers['content-type'] === 'application/vnd.docker.raw-stream';
-    const parser = new (isRaw ? TerminalPieces : FramedPieces)(task?.ID);
     const clock = follow ? systemClock : undefined;
-    return new WholeLines(chunksOf(answer), parser, { clock, dropsUnfinished });
+    return new WholeLines(chunksOf(answer), parserFor(answer, task?.ID), {
+      clock,
+      dropsUnfinished,
+    });
   }
 
   /** Returns the output of the task's failed health check as lines, at the time of the check. */

@@ -1,8 +1,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { parserFor } from '../../api/logs/pieces.ts';
+import { WholeLines } from '../../api/logs/whole-lines.ts';
 import { entryIn } from '../../domain/maps.ts';
 import { LineStream } from './answer.ts';
 import type { DockerService, DockerTask } from './docker.ts';
-import { logLine, rawLines, taskIn } from './logs.ts';
+import { failureLine, logLine } from './logs.ts';
 import type { DaemonApi } from './ports.ts';
 
 interface AskedLogs {
@@ -29,15 +31,16 @@ export async function sendLogs(
   const nameOf = taskNames(daemon);
   const path = `/${kind}/${id}/logs?stdout=1&stderr=1&timestamps=1&details=1&tail=${tail}&follow=${follow}`;
   const answer = await daemon.stream(path, scope.signal);
-  const isFramed = answer.headers['content-type'] !== 'application/vnd.docker.raw-stream';
+  const log = new WholeLines(answer, parserFor(answer));
   const lines = new LineStream(req, res);
   try {
-    for await (const raw of rawLines(answer, isFramed)) {
-      const task = taskIn(raw);
-      const name = task === '' ? '' : await nameOf(task);
-      lines.write(`${JSON.stringify(logLine(raw, name))}\n`);
-      await lines.room();
-    }
+    for await (const batch of log)
+      for (const line of batch) {
+        const name = line.task === '' ? '' : await nameOf(line.task);
+        lines.write(`${JSON.stringify(logLine(line, name))}\n`);
+        await lines.room();
+      }
+    if (log.failure !== undefined) lines.write(`${JSON.stringify(failureLine(log.failure))}\n`);
   } catch (error) {
     if (!scope.signal.aborted) throw error;
   }
