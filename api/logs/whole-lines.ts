@@ -24,7 +24,7 @@ class LineJoiner {
 
   /** When the first piece of the oldest unfinished line arrived, ms; infinite without one. */
   get since(): number {
-    return Math.min(...this.#unfinished.values().map(({ since }) => since));
+    return Math.min(...Array.from(this.#unfinished.values(), ({ since }) => since));
   }
 
   add(piece: Piece, now: number, lines: TaskLine[]): void {

@@ -26,7 +26,7 @@ const line = (text: string): TaskLine => ({
 test('a line names its time, task and host, and cannot control the terminal', () => {
   const hostile = '\u001b[31mred\u001b[0m\ta\rb\u001b]0;title\u0007\u009b';
   expect(textFormat([task])(line(hostile), task)).toBe(
-    '1970-01-01T00:00:01.500Z shop_web.2.abcdefghijkl@h1 | red\ta\ufffdb\ufffd]0;title\ufffd\ufffd\n',
+    '1970-01-01T00:00:01.500Z shop_web.2.abcdefghijkl@h1 | red\ta\ufffdb\ufffd\n',
   );
   const json = jsonFormat(line(hostile), task);
   expect(json).toMatch(/^[ -~]+\n$/);
