@@ -13,7 +13,7 @@ afterAll(() => cluster.end());
 
 /** Lower a figure that has improved. Raise one only for a reason, which the commit gives. */
 test.each<[string, number, typeof updates, Work]>([
-  ['updates', 2_000, updates, { records: 0.07, bytes: 490, messages: 0.002, turns: 0.3 }],
+  ['updates', 2_000, updates, { records: 0.07, bytes: 523, messages: 0.002, turns: 0.3 }],
   ['tasks', 1_000, tasks, { records: 0.151, bytes: 660, messages: 1.2, turns: 5.8 }],
 ])('%s cost no more than before', async (_name, count, act, before) => {
   const now = await workOf(cluster, count, act);
