@@ -85,7 +85,7 @@ function linesOf(domain: ApiDomain): readonly string[] {
   const { ID, Routes, Error: error, Reason } = domain;
   const lines = Routes.map(({ Service, Path, RedirectTo, Status }) =>
     ['ok', 'sleeping'].includes(Status) || (Status === 'unchecked' && !error)
-      ? `${Service}: https://${ID}${Path}${RedirectTo ? ` redirects to ${RedirectTo}` : ''}`
+      ? `${Service}: https://${ID}${encodeURI(Path)}${RedirectTo ? ` redirects to ${RedirectTo}` : ''}`
       : `Warning: ${ID}: ${reasonOf(domain)}`,
   );
   // its URL alone would claim that it responds

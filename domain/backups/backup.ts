@@ -12,7 +12,7 @@ import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
 import { backupJobsOf, repositoryOf } from '../volumes/backup-terms.ts';
 import { copyOn } from '../volumes/copies.ts';
-import { isDirectory } from '../volumes/directories.ts';
+import { isDirectory, volumeWord } from '../volumes/directories.ts';
 import { historyBegun } from '../volumes/lifecycle.ts';
 
 export const ownJobOf = (view: View, volume: string): Service | undefined =>
@@ -85,7 +85,7 @@ export function secretOfBackups(view: View, volume: string, given: string): stri
   if (secret) return secret;
   throw daemonFault(
     'FailedPrecondition',
-    `volume ${volume} has no backup job: name the secret with its repository (--secret)`,
+    `volume ${volumeWord(volume)} has no backup job: name the secret with its repository (--secret)`,
   );
 }
 

@@ -107,7 +107,7 @@ function siteEntries(
     Routes.filter(({ Service, RedirectTo }) => Service === Spec.Name && !RedirectTo).map(
       (route) => ({
         state: routeState(route, service.state),
-        text: `https://${ID}${route.Path}`,
+        text: `https://${ID}${encodeURI(route.Path)}`,
       }),
     ),
   );

@@ -85,6 +85,7 @@ afterAll(() => swarm.stop());
 test('deploy prints each route, and warns about Traefik’s labels', () => {
   for (const line of [
     'shop.example.org/admin',
+    'https://paths.example.org/caf%C3%A9',
     'https://www.example.org/ redirects to shop.example.org',
     'natswarm.http.allow for ipallowlist',
   ])
