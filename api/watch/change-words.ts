@@ -13,7 +13,8 @@ export function changeWords(kind: string, action: string, data: EventData): stri
   if (action === 'created') return createdWords(kind, data);
   if (data.command === 'service.move') return 'tasks moved';
   const parts = kind === 'node' ? nodeParts(data) : [...specParts(data), ...progressParts(data)];
-  return parts.join(', ') || action;
+  const isOfRelease = kind === 'service' && data.command?.startsWith('release.') === true;
+  return parts.join(', ') || (isOfRelease ? 'unchanged' : action);
 }
 
 function createdWords(kind: string, { role, image = '', mode }: EventData): string {

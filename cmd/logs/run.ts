@@ -17,7 +17,9 @@ export async function showLogs(words: readonly string[], flags: LogFlags): Promi
   const { since, until, tail = Number.POSITIVE_INFINITY } = flags;
   if (since && until && until <= since) throw new Error('--until must be later than --since');
   const client = new Client(await findHost(flags.host));
-  const catalog = await Catalog.of(client, words);
+  // Without a leader, this fails after one wait. Lists would come from the last known state, each after a wait of its own.
+  const hasLeader = client.get(`/natswarm/events?since=${Date.now()}`);
+  const [catalog] = await Promise.all([Catalog.of(client, words), hasLeader]);
   await catalog.refresh();
   const source = new LogSource(client, since, until);
   const isFollowing = flags.follow === true && source.period.until > Date.now();

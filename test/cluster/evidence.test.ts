@@ -217,6 +217,10 @@ test('without a leader, a manager finds its own containers, and those that it la
     expect(await second.mustDocker('container', 'logs', container)).toBe('root cause');
   const unknown = `near.1.${'a'.repeat(25)}`;
   expect(said(await second.docker('container', 'logs', unknown))).toMatch(/No such container/);
+  expect(await second.daemon.natswarm({ timeoutMs: 20_000 }, 'logs', 'near')).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/not have a leader/),
+  });
   await first.startDaemon();
   await untilManagers([first, second]);
 });

@@ -114,7 +114,7 @@ test.each(examples)('%s prints the lines that the guide shows', async (command, 
     ...env,
     'sh',
     '-c',
-    `exec ${command.replace('TASKID', crashed)}`,
+    `exec ${command.replace(/\w+@node2/, `${crashed.slice(0, 12)}@h2`)}`,
   ]);
   const missing = (): readonly string[] => {
     const left = shown.map(general);

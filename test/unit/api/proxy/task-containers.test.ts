@@ -34,6 +34,19 @@ test("a kept task is found by its container's name or ID, but never as a slot's 
     expect(taskOfContainer(store, word)).toBeUndefined();
 });
 
+test('a task is found by its name in logs, which has only the start of its ID', () => {
+  const [world, { id, slot }] = twoReplicas();
+  const long = id.padEnd(25, 'x');
+  const { meta: _, ...task } = world.store.task(id) as Task;
+  world.apply([{ op: 'put', kind: 'task', object: { ...task, id: long } }]);
+  const label = `web.${slot}.${long.slice(0, 12)}`;
+  for (const word of [label, `${label}@h1.example.org`]) {
+    expect(mayBeTasks(`/containers/${word}/json`)).toBe(true);
+    expect(taskOfContainer(world.store, word)?.id).toBe(long);
+  }
+  expect(taskOfContainer(world.store, label.replace(`.${slot}.`, '.9.'))).toBeUndefined();
+});
+
 test("a node that reports the ID of another node's container cannot supply its log", () => {
   const [world, ...tasks] = twoReplicas();
   for (const task of tasks) failWithContainer(world, task);

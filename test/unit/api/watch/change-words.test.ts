@@ -89,3 +89,9 @@ test.each([
 ])('a %s that is %s does not read as updated', (kind, action) => {
   expect(changeWords(kind, action, {})).toBe(action);
 });
+
+test('a service that a release writes again is unchanged, unless a field differs', () => {
+  const command = 'release.submit';
+  expect(changeWords('service', 'updated', { command })).toBe('unchanged');
+  expect(changeWords('service', 'updated', { command, changed: ['Env'] })).toBe('changed Env');
+});
