@@ -3,7 +3,8 @@ import type { CommandContext } from '../../domain/commands/command.ts';
 import { commands } from '../../domain/commands/mod.ts';
 import { Fault } from '../../domain/errors.ts';
 import { type Objects, ofKinds } from '../../domain/kinds/table.ts';
-import { type Service, type Task, taskName } from '../../domain/model/objects.ts';
+import { isJob } from '../../domain/model/mode.ts';
+import type { Service, Task } from '../../domain/model/objects.ts';
 import { reasonText } from '../../domain/model/reason.ts';
 import { planService } from '../../domain/orchestrate/plan-service.ts';
 import { type SlotKey, slotsOf, wantedOf } from '../../domain/replicas/slot.ts';
@@ -14,6 +15,7 @@ import { Store } from '../../domain/store/store.ts';
 import type { View } from '../../domain/store/view.ts';
 import { isTerminal, isWanted } from '../../domain/task-state.ts';
 import type { Outcome, PlannedTask } from './answers.ts';
+import { shownTaskName } from './row-of.ts';
 
 /** Limit for the tasks of one list. */
 const listMax = 200;
@@ -64,20 +66,29 @@ export async function rehearse(
     newUnlockKey: refuse,
   };
   rehearsal.apply(command.decide(rehearsal.state, context, body).changes);
-  return rehearsal.run(rest);
+  const reasons = await rehearsal.run(rest);
+  if (!name.startsWith('node.')) return { ...rehearsal.compare(), reasons };
+  // the node's services may have updates of their own under way
+  const control = new Rehearsal(view, now, realUse, rehearsal.services);
+  await control.run(rest);
+  return { ...rehearsal.compare(control.state), reasons };
 }
 
 class Rehearsal {
   readonly state: Store;
   readonly #before: View;
   readonly #scheduler: Scheduler;
-  readonly #services = new Set<string>();
+  /** IDs of the services that are planned. */
+  readonly services: Set<string>;
+  readonly #begunAt: number;
   #now: number;
   #ids = 0;
   #changes = 0;
 
-  constructor(view: View, now: number, realUse: RealUse) {
+  constructor(view: View, now: number, realUse: RealUse, services: Iterable<string> = []) {
+    this.services = new Set(services);
     this.#before = view;
+    this.#begunAt = now;
     this.#now = now;
     const objects = ofKinds<Objects>((kind) => [...view.list(kind)]);
     this.state = Store.load(view.index, objects);
@@ -92,13 +103,14 @@ class Rehearsal {
     const applied = this.state.apply({ index: this.state.index + 1, at: this.#now, changes });
     this.#scheduler.observe(applied);
     for (const { kind, id } of applied)
-      if (kind === 'service') this.#services.add(id);
+      if (kind === 'service') this.services.add(id);
       else if (kind === 'node')
-        for (const { serviceId } of this.state.tasksOfNode(id)) this.#services.add(serviceId);
+        for (const { serviceId } of this.state.tasksOfNode(id)) this.services.add(serviceId);
   }
 
-  async run(rest: () => Promise<void>): Promise<Outcome> {
-    for (const id of this.#services) this.#hurry(id);
+  /** Returns why work remains. */
+  async run(rest: () => Promise<void>): Promise<readonly string[]> {
+    for (const id of this.services) this.#hurry(id);
     let reasons: readonly string[] = [];
     for (let round = 0; round < roundsMax; round++) {
       await rest();
@@ -112,7 +124,7 @@ class Rehearsal {
       this.#advance();
       if (this.state.index === index && this.#now === at) break;
     }
-    return { ...this.#compare(), reasons };
+    return reasons;
   }
 
   /** Updates all tasks at once and without delay: the outcome is the same, after fewer plans. */
@@ -130,14 +142,18 @@ class Rehearsal {
     this.apply([{ op: 'patch', kind: 'service', id, fields: { spec, updateWindow } }]);
   }
 
+  /** Skips the delays of services. Time stands still for jobs: their next runs, deadlines and expiry are not effects of the command. */
   #plan(): readonly string[] {
     const reasons: string[] = [];
     let next = this.#now;
-    for (const id of this.#services) {
-      const plan = planService(this.state, id, { now: this.#now, newId: this.newId });
+    for (const id of this.services) {
+      const service = this.state.service(id);
+      const isOfJob = service !== undefined && isJob(service);
+      const now = isOfJob ? this.#begunAt : this.#now;
+      const plan = planService(this.state, id, { now, newId: this.newId });
       this.apply(plan.changes);
       reasons.push(...(plan.reasons ?? []).map(reasonText));
-      if (plan.wakeAt !== undefined && plan.changes.length === 0)
+      if (!isOfJob && plan.wakeAt !== undefined && plan.changes.length === 0)
         next = Math.max(next, plan.wakeAt);
     }
     this.#now = next;
@@ -160,7 +176,7 @@ class Rehearsal {
 
   #move(isMoved: (task: Task) => boolean, state: Task['status']['state']): void {
     const at = this.#now;
-    const tasks = [...this.#services].flatMap((id) => [...this.state.tasksOfService(id)]);
+    const tasks = [...this.services].flatMap((id) => [...this.state.tasksOfService(id)]);
     this.apply(
       tasks.filter(isMoved).map(({ id, status }) => ({
         op: 'patch',
@@ -171,24 +187,26 @@ class Rehearsal {
     );
   }
 
-  #compare(): Omit<Outcome, 'reasons'> {
+  /** @param control the state that would result without the command; its changes are omitted */
+  compare(control = this.#before): Omit<Outcome, 'reasons'> {
     const created: PlannedTask[] = [];
     const removed: PlannedTask[] = [];
     const replaced: PlannedTask[] = [];
     const waiting: Outcome['waiting'][number][] = [];
-    for (const id of this.#services) {
+    for (const id of this.services) {
       const before = wantedIn(this.#before, id);
       const after = wantedIn(this.state, id);
+      const anyway = wantedIn(control, id);
       for (const [slot, task] of after) {
         const last = before.get(slot);
-        if (last?.id === task.id) continue;
+        if (last?.id === task.id || this.#changesAnyway(last, task, anyway.get(slot))) continue;
         const planned = plannedTask(last, task);
         (last === undefined ? created : replaced).push(planned);
         if (task.status.state === 'pending')
           waiting.push({ ...planned, why: task.status.err ?? 'no node was found yet' });
       }
       for (const [slot, task] of before)
-        if (!after.has(slot)) removed.push(plannedTask(task, undefined));
+        if (!after.has(slot) && anyway.has(slot)) removed.push(plannedTask(task, undefined));
     }
     return {
       created: created.slice(0, listMax),
@@ -203,25 +221,32 @@ class Rehearsal {
       },
     };
   }
+
+  /** Whether the slot also gets a new task without the command, which neither evicts the last one nor makes the next one wait. */
+  #changesAnyway(last: Task | undefined, next: Task, anyway: Task | undefined): boolean {
+    if (anyway === undefined || anyway.id === last?.id) return false;
+    if (next.status.state === 'pending') return anyway.status.state === 'pending';
+    return this.state.node(last?.nodeId ?? '')?.spec.Availability !== 'drain';
+  }
 }
 
 function plannedTask(before: Task | undefined, after: Task | undefined): PlannedTask {
   const task = after ?? before;
   return {
-    name: task === undefined ? '' : taskName(task),
+    name: task === undefined ? '' : shownTaskName(task),
     ...((before?.nodeId ?? '') !== '' && { from: before?.nodeId ?? '' }),
     ...((after?.nodeId ?? '') !== '' && { to: after?.nodeId ?? '' }),
   };
 }
 
-/** The wanted task of each slot. */
+/** The wanted task of each slot, unless it has ended, like that of a finished job. */
 function wantedIn(view: View, id: string): ReadonlyMap<SlotKey, Task> {
   const service = view.service(id);
   if (service === undefined) return new Map();
   const slots = [...slotsOf(service, view.tasksOfService(id)).values()];
   return new Map(
     slots.flatMap((slot) => {
-      const task = wantedOf(slot).at(-1);
+      const task = wantedOf(slot).findLast(({ status }) => !isTerminal(status.state));
       return task === undefined ? [] : [[slot.key, task]];
     }),
   );

@@ -1,5 +1,11 @@
 import { isJob, jobRunOf } from '../../domain/model/mode.ts';
-import type { Network, Node, Service } from '../../domain/model/objects.ts';
+import {
+  type Network,
+  type Node,
+  type Service,
+  type Task,
+  taskName,
+} from '../../domain/model/objects.ts';
 import type { PortConfig } from '../../domain/model/spec.ts';
 import { isActive, isPaused } from '../../domain/orchestrate/update-state.ts';
 import { zoneLabel } from '../../domain/spec/labels.ts';
@@ -20,6 +26,10 @@ import type { PageNetwork, PageNode, PageService, UpdateRow } from './rows.ts';
 export const imageName = (image: string): string => image.replace(/@sha256:.*/s, '');
 
 export const nodeName = ({ id, description }: Node): string => textOf(description?.hostname) || id;
+
+/** The first task of a job has slot 0, so Docker names it after its node. Until it has one, it has the name of its service. */
+export const shownTaskName = (task: Task): string =>
+  task.slot === 0 && task.nodeId === '' ? task.serviceName : taskName(task);
 
 /** Whether the row of a service may change with its tasks. */
 export const countsTasks = ({ spec }: Service): boolean => spec.Mode.Replicated === undefined;

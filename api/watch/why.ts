@@ -1,11 +1,12 @@
 import { entryIn } from '../../domain/maps.ts';
-import { type Node, type Task, taskName } from '../../domain/model/objects.ts';
+import type { Node, Task } from '../../domain/model/objects.ts';
 import { type Filter, filtersOf } from '../../domain/schedule/filter.ts';
 import { loadedNodes } from '../../domain/schedule/load.ts';
 import { type Needs, needsOf } from '../../domain/spec/needs.ts';
 import type { LoadedNode } from '../../domain/schedule/node-set.ts';
 import type { View } from '../../domain/store/view.ts';
 import type { Why } from './answers.ts';
+import { shownTaskName } from './row-of.ts';
 
 type Refusal = Why['filters'][number];
 type Lack = Omit<Refusal['nodes'][number], 'id'>;
@@ -29,7 +30,7 @@ export function whyOf(task: Task, view: View): Why {
     return { filter: kind, text, nodes };
   });
   return {
-    task: taskName(task),
+    task: shownTaskName(task),
     message: task.status.err ?? task.status.message,
     filters: all.sort((a, b) => b.nodes.length - a.nodes.length),
     fits,

@@ -127,7 +127,7 @@ export function taskRow(task: DockerTask, service: string, { hasLogs }: Texts): 
   return {
     id: task.ID,
     service: task.ServiceID,
-    name: `${service}.${Slot > 0 ? Slot : NodeID}`,
+    name: [service, Slot || NodeID].filter(Boolean).join('.'),
     slot: Slot,
     ...(NodeID !== '' && { node: NodeID }),
     image: imageName(containerOf(task.Spec).Image),

@@ -1,12 +1,14 @@
 import { expect, test } from '@jest/globals';
+import { nextRun } from '../../../../actors/manager/leader/next-run.ts';
 import { rehearse } from '../../../../api/watch/preview.ts';
 import { whyOf } from '../../../../api/watch/why.ts';
 import type { Command } from '../../../../domain/commands/command.ts';
 import { commands } from '../../../../domain/commands/mod.ts';
-import type { Task } from '../../../../domain/model/objects.ts';
+import type { Node, Task } from '../../../../domain/model/objects.ts';
 import { unknownUse } from '../../../../domain/schedule/real-use.ts';
+import { scheduleLabel } from '../../../../domain/spec/schedule-labels.ts';
 import { clusterDraft } from '../../domain/commands/helpers.ts';
-import { replicas, World } from '../../domain/orchestrate/world.ts';
+import { forever, replicas, World } from '../../domain/orchestrate/world.ts';
 
 function swarm(nodes: number): World {
   const world = new World(nodes);
@@ -22,7 +24,13 @@ function create(world: World, name: string, more: object = {}): string {
   const refuse = (): never => {
     throw new Error('no keys');
   };
-  const ctx = { ...world.ctx(), random: ports.random, newJoinToken: refuse, newUnlockKey: refuse };
+  const ctx = {
+    ...world.ctx(),
+    nextRun,
+    random: ports.random,
+    newJoinToken: refuse,
+    newUnlockKey: refuse,
+  };
   const made = (commands['service.create'] as Command).decide(world.store, ctx, body);
   world.apply(made.changes);
   world.run(10_000);
@@ -73,13 +81,60 @@ test('tasks that would find no node are named, with the reason', async () => {
 test('draining a node moves its tasks', async () => {
   const world = swarm(2);
   create(world, 'web', replicas(2));
-  const { spec, meta } = world.store.node('n1') as NonNullable<ReturnType<typeof world.store.node>>;
-  const body = { id: 'n1', version: meta.versionOfSpec, spec: { ...spec, Availability: 'drain' } };
-  const { replaced } = await rehearse(world.store, 'node.update', body, {
-    ...ports,
-    now: world.now,
-  });
+  const { replaced } = await setAvailability(world, 'n1', 'drain');
   expect(replaced).toEqual([{ name: 'web.1', from: 'n1', to: 'n2' }]);
+});
+
+function setAvailability(world: World, id: string, Availability: string) {
+  const { spec, meta } = world.store.node(id) as Node;
+  const body = { id, version: meta.versionOfSpec, spec: { ...spec, Availability } };
+  return rehearse(world.store, 'node.update', body, { ...ports, now: world.now });
+}
+
+const job = { Mode: { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } } };
+const none = { created: 0, removed: 0, replaced: 0, waiting: 0 };
+
+test.each(['pause', 'drain', 'active'])(
+  'availability "%s" changes no task of a scheduled job between its runs',
+  async (availability) => {
+    const world = swarm(1);
+    world.fate = ({ serviceName }) =>
+      serviceName === 'cr' ? { runsMs: 1_000, ends: 'complete' } : forever;
+    const id = create(world, 'cr', { ...job, Labels: { [scheduleLabel]: '* * * * *' } });
+    const plan = (nextRunAt: number): void =>
+      world.apply([{ op: 'patch', kind: 'service', id, fields: { nextRunAt } }]);
+    plan(world.now);
+    world.run(5_000);
+    plan(world.now + 55_000);
+    expect(world.tasks(id).map(({ status }) => status.state)).toEqual(['complete']);
+    expect((await setAvailability(world, 'n1', availability)).counts).toEqual(none);
+  },
+);
+
+test('an update that is under way is not an effect of pausing or draining a node', async () => {
+  const world = swarm(3);
+  const web = create(world, 'web', {
+    ...replicas(6),
+    UpdateConfig: { Parallelism: 1, Delay: 600e9 },
+  });
+  world.update(web, { image: 'app:2' });
+  world.run(10_000);
+  expect((await setAvailability(world, 'n1', 'pause')).counts).toEqual(none);
+  const { replaced } = await setAvailability(world, 'n1', 'drain');
+  expect(replaced.map(({ from }) => from)).toEqual(['n1', 'n1']);
+});
+
+test('a running job stays on a paused node, and waits under its own name after a drain', async () => {
+  const world = swarm(1);
+  const id = create(world, 'import', job);
+  expect((await setAvailability(world, 'n1', 'pause')).counts).toEqual(none);
+  expect((await setAvailability(world, 'n1', 'drain')).waiting).toMatchObject([
+    { name: 'import', from: 'n1' },
+  ]);
+  world.node('n1', { spec: { Availability: 'drain' } });
+  world.run(10_000);
+  const pending = world.tasks(id).find(({ nodeId }) => nodeId === '') as Task;
+  expect(whyOf(pending, world.store).task).toBe('import');
 });
 
 test('a command that the manager would refuse is refused, and so is one that is about no tasks', async () => {
