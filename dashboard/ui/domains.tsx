@@ -1,10 +1,13 @@
 import type { ApiDomain } from '../../domain/model/api-domain.ts';
 import { useAnswer } from './answer.ts';
 import { isPast } from './model.ts';
-import { Columns } from './parts.tsx';
+import { Columns, Unknown } from './parts.tsx';
 
 export function Domains() {
-  const { answer = [] } = useAnswer<readonly ApiDomain[]>(isPast.value ? undefined : 'domains');
+  const { answer = [], error } = useAnswer<readonly ApiDomain[]>(
+    isPast.value ? undefined : 'domains',
+  );
+  if (error !== undefined) return <Unknown what="Domains" error={error} />;
   if (answer.length === 0) return null;
   return (
     <table class="domains" aria-label="Domains">

@@ -1,3 +1,5 @@
+import type { PageLogLine } from '../model/protocol.ts';
+
 /** Parses JSON and removes characters that reorder text, so that no name can look like another one. */
 export const parse = <Value>(text: string): Value =>
   JSON.parse(text.replaceAll(/\p{Bidi_Control}/gu, '')) as Value;
@@ -22,3 +24,7 @@ export function inTimeOrder<Line extends { readonly at?: number }>(lines: readon
   const timed = lines.map((line) => ({ line, at: (at = line.at ?? at) }));
   return timed.sort((a, b) => a.at - b.at).map(({ line }) => line);
 }
+
+/** The newest lines. Why a log is incomplete has no time, and comes last. */
+export const lastOf = (lines: readonly PageLogLine[], count: number): readonly PageLogLine[] =>
+  lines.toSorted((a, b) => (a.at ?? Infinity) - (b.at ?? Infinity)).slice(-count);

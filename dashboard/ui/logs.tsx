@@ -2,7 +2,7 @@ import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
 import { errorText } from '../../domain/errors.ts';
 import type { PageLogLine, PageService, PageTask } from '../model/protocol.ts';
-import { inTimeOrder } from './lines.ts';
+import { inTimeOrder, lastOf } from './lines.ts';
 import { access, hrefOf, isLive, isPast, server, shown } from './model.ts';
 import { Gone, Title } from './parts.tsx';
 import { repeat } from './repeat.ts';
@@ -21,11 +21,10 @@ interface Log {
 }
 
 /**
- * Reads a log and keeps its newest lines. Lines that arrive together are rendered once. A new stream begins with the last lines again, so
+ * Follows a log and keeps its newest lines. Lines that arrive together are rendered once. A new stream begins with the last lines again, so
  * they replace the old ones.
- * @param isFollowed false for the log of a task that has ended
  */
-function useLines(path: string, isFollowed: boolean): Log {
+function useLines(path: string): Log {
   const got = useSignal<Log & { readonly path?: string }>({ lines: [] });
   useEffect(() => {
     if (got.peek().path !== path) got.value = { lines: [], path };
@@ -42,14 +41,13 @@ function useLines(path: string, isFollowed: boolean): Log {
       got.value = { lines: got.peek().lines, path };
     };
     const read = async (scope: AbortSignal): Promise<void> => {
-      const url = isFollowed ? `${path}&follow=1` : path;
-      for await (const line of server.lines<PageLogLine>(url, scope, onOpen)) {
+      for await (const line of server.lines<PageLogLine>(`${path}&follow=1`, scope, onOpen)) {
         lines.push(line);
         timer ??= setTimeout(flush, 100);
       }
     };
     const stop = repeat(read, {
-      everyMs: isFollowed ? REOPEN_MS : undefined,
+      everyMs: REOPEN_MS,
       fail: (error) => (got.value = { ...got.peek(), error: errorText(error) }),
     });
     return () => {
@@ -70,6 +68,30 @@ const Line = ({ line, hasTask }: { readonly line: PageLogLine; readonly hasTask:
 );
 
 const SHOWN = 8;
+const POLL_MS = 3000;
+
+/**
+ * Polls the last lines of a log. Following it would hold a second one of the browser's six connections to the server.
+ * @param isGrowing false for the log of a task that has ended
+ */
+function useLastLines(path: string, isGrowing: boolean): Log {
+  const got = useSignal<Log & { readonly path?: string }>({ lines: [] });
+  useEffect(() => {
+    if (got.peek().path !== path) got.value = { lines: [], path };
+    if (!isLive.value) return undefined;
+    const read = async (scope: AbortSignal): Promise<void> => {
+      const lines: PageLogLine[] = [];
+      for await (const line of server.lines<PageLogLine>(`${path}?tail=${SHOWN}`, scope))
+        lines.push(line);
+      got.value = { path, lines: lastOf(lines, SHOWN) };
+    };
+    return repeat(read, {
+      everyMs: isGrowing ? POLL_MS : undefined,
+      fail: (error) => (got.value = { ...got.peek(), error: errorText(error) }),
+    });
+  }, [path, isLive.value]);
+  return got.value.path === path ? got.value : { lines: [] };
+}
 
 export function LastLines(props: {
   readonly service: PageService;
@@ -79,7 +101,7 @@ export function LastLines(props: {
   const path = task
     ? `tasks/${encodeURIComponent(task.id)}`
     : `services/${encodeURIComponent(service.id)}`;
-  const { lines, error } = useLines(`${path}/logs?tail=${SHOWN}`, task === undefined);
+  const { lines, error } = useLastLines(`${path}/logs`, task === undefined);
   const end = task?.exitCode === undefined ? task?.error : `exit code ${task.exitCode}`;
   return (
     <section>
@@ -88,7 +110,7 @@ export function LastLines(props: {
         <a href={hrefOf({ kind: 'logs', id: service.id })}>All logs</a>
       </h3>
       <pre class="log" tabIndex={0} aria-label="Last log lines">
-        {lines.slice(-SHOWN).map((line, i) => (
+        {lines.map((line, i) => (
           <Line key={i} line={line} hasTask={task === undefined} />
         ))}
         {lines.length === 0 && error === undefined && (
@@ -127,7 +149,7 @@ export function Logs({ id }: { readonly id: string }) {
 }
 
 function AllLines({ id }: { readonly id: string }) {
-  const { lines, error } = useLines(`services/${encodeURIComponent(id)}/logs?tail=200`, true);
+  const { lines, error } = useLines(`services/${encodeURIComponent(id)}/logs?tail=200`);
   const text = useRef<HTMLPreElement>(null);
   const isAtEnd = useRef(true);
   const wanted = useSignal('');

@@ -113,6 +113,13 @@ export function Wrong({ trouble }: { readonly trouble: TroubleRow }) {
   );
 }
 
+/** Stands for a list that could not be read, which would otherwise look empty. */
+export const Unknown = (props: { readonly what: string; readonly error: string }) => (
+  <p class="error">
+    {props.what} are unknown: {props.error}
+  </p>
+);
+
 export const Gone = ({ what }: { readonly what: string }) => (
   <>
     <Back />

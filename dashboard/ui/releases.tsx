@@ -2,13 +2,14 @@ import type { ResponseOf } from '../../domain/operations/mod.ts';
 import { moment, releaseNote } from '../model/words.ts';
 import { useAnswer } from './answer.ts';
 import { isPast, minute, shown } from './model.ts';
-import { Columns } from './parts.tsx';
+import { Columns, Unknown } from './parts.tsx';
 
 /** Each stack's current release; its history unfolds. */
 export function Releases() {
-  const { answer = [] } = useAnswer<ResponseOf<'release.list'>>(
+  const { answer = [], error } = useAnswer<ResponseOf<'release.list'>>(
     isPast.value ? undefined : 'releases',
   );
+  if (error !== undefined) return <Unknown what="Releases" error={error} />;
   const stacks = new Set(shown.value?.services.map((service) => service?.stack));
   return answer.map(({ ID, Current, Drift, Releases: releases }) => (
     <details key={ID} class="releases">

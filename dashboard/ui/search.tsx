@@ -17,7 +17,7 @@ export function Search({ onClose }: { readonly onClose: () => void }) {
   const dialog = useModal();
   const words = useSignal('');
   const chosen = useSignal(0);
-  const { answer: files = [] } = useAnswer<readonly FileRow[]>('files');
+  const { answer: files = [], error } = useAnswer<readonly FileRow[]>('files');
   const taskId = taskIdIn(words.value);
   const { answer: task } = useAnswer<PageTask>(taskId && `tasks/${taskId}`);
   const state = present.value;
@@ -68,6 +68,9 @@ export function Search({ onClose }: { readonly onClose: () => void }) {
         ))}
       </ul>
       {found.length === 0 && <p class="none">No matches.</p>}
+      {error !== undefined && (
+        <p class="none">Secrets, configs and task IDs are unknown: {error}</p>
+      )}
       <p class="keys">
         {keys.map(([key, what]) => (
           <span key={key}>

@@ -9,11 +9,19 @@ export interface Server {
   lines<Line>(path: string, signal: AbortSignal, onOpen?: () => void): AsyncGenerator<Line>;
 }
 
+/** How long a response may take to begin, ms. Browsers queue requests silently once six connections to an address are in use. */
+const RESPONSE_MS = 15_000;
+
 /** The token is sent as a header and not as a cookie, so that other sites cannot use it. */
 export function serverAt(token: () => string, request: typeof fetch): Server {
   const ask = async (path: string, init: RequestInit): Promise<Response> => {
     const headers = { authorization: `Bearer ${token()}`, 'content-type': 'application/json' };
-    const response = await request(`/api/${path}`, { ...init, headers });
+    const late = new AbortController();
+    const timer = setTimeout(() => late.abort(new Error(lateText(path))), RESPONSE_MS);
+    const signal = AbortSignal.any(init.signal ? [init.signal, late.signal] : [late.signal]);
+    const response = await request(`/api/${path}`, { ...init, headers, signal }).finally(() =>
+      clearTimeout(timer),
+    );
     if (response.ok) return response;
     throw new HttpError(response.status, await messageOf(response));
   };
@@ -31,6 +39,9 @@ export function serverAt(token: () => string, request: typeof fetch): Server {
     },
   };
 }
+
+const lateText = (path: string): string =>
+  `no response within ${RESPONSE_MS / 1000} s${path === 'actions' ? ', so the outcome is unknown' : ''}; if many windows of the dashboard are visible, close some`;
 
 async function messageOf(response: Response): Promise<string> {
   try {

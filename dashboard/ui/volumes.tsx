@@ -3,10 +3,13 @@ import type { LocalVolume } from '../../domain/operations/local-volume.ts';
 import { bytes, moment } from '../model/words.ts';
 import { useAnswer } from './answer.ts';
 import { isPast, minute } from './model.ts';
-import { Columns } from './parts.tsx';
+import { Columns, Unknown } from './parts.tsx';
 
 export function Volumes() {
-  const { answer = [] } = useAnswer<readonly LocalVolume[]>(isPast.value ? undefined : 'volumes');
+  const { answer = [], error } = useAnswer<readonly LocalVolume[]>(
+    isPast.value ? undefined : 'volumes',
+  );
+  if (error !== undefined) return <Unknown what="Volumes" error={error} />;
   if (answer.length === 0) return null;
   return (
     <table class="volumes" aria-label="Volumes">

@@ -19,6 +19,7 @@ import {
   taskId,
 } from '../support/api.ts';
 import { findChromium, openPage, startBrowser } from '../support/page/browser.ts';
+import { patient } from '../support/patience.ts';
 
 const token = 'the-token';
 const chromium = findChromium();
@@ -163,6 +164,50 @@ inBrowser('the token', () => {
     await first.page.close();
     await heading(await newTab(first, url), 'Access denied');
     await first.page.context().close();
+  });
+});
+
+inBrowser('the browser’s six connections', () => {
+  const hash = `#service/${serviceId}`;
+  const say = (text: string): void => {
+    swarm.logs = async function* ({ id }) {
+      if (id === taskId)
+        yield { stream: 'stdout', data: Buffer.from(`2026-01-01T00:00:00Z  ${text}\n`) };
+    };
+  };
+
+  test('five windows with a service view get new log lines and previews', async () => {
+    say('earlier');
+    const first = await openPage(browser, { url, token }, { hash });
+    const followed: string[] = [];
+    first.page.context().on('request', (request) => {
+      if (request.url().includes('follow=')) followed.push(request.url());
+    });
+    const pages = [first.page];
+    while (pages.length < 5) pages.push(await newTab(first, url + hash));
+    for (const page of pages) await page.getByText('earlier').waitFor();
+    say('later');
+    for (const page of pages) await page.getByText('later').waitFor({ timeout: patient(6_000) });
+    await first.page.getByRole('button', { name: 'Scale' }).click();
+    await first.page.getByText('docker service scale').waitFor();
+    expect(followed).toEqual([]);
+    await first.page.context().close();
+  });
+
+  test('a request that gets none of them shows an error', async () => {
+    const { page } = await openPage(browser, { url, token }, { hash });
+    await heading(page, 'Settings');
+    await page.evaluate(async (authorization) => {
+      const open = () => fetch('/api/watch', { headers: { authorization }, cache: 'no-store' });
+      Object.assign(window, { streams: await Promise.all(Array.from({ length: 5 }, open)) });
+    }, `Bearer ${token}`);
+    await page.clock.install();
+    const asked = page.waitForRequest('**/api/preview');
+    await page.getByRole('button', { name: 'Scale' }).click();
+    await asked;
+    await page.clock.runFor(16_000);
+    await page.getByRole('alert').getByText('no response within 15 s').waitFor();
+    await page.context().close();
   });
 });
 
