@@ -41,14 +41,17 @@ export function verdictOf({ state, connection, count, muted = 0, past }: Seen): 
   if (past === undefined && state.swarm.leader === undefined) return leaderless(state);
   const more = countsOf(state);
   const problems = many(count, 'problem') + (muted > 0 ? ` (${muted} muted)` : '');
-  const title = count > 0 ? problems : calmTitle(state);
+  const title = count > 0 ? problems : calmTitle(state, past !== undefined);
   const sign = count > 0 ? 'failed' : 'well';
   if (past === undefined) return { tone: count > muted ? 'wrong' : 'calm', sign, title, more };
   return { tone: 'past', sign, title: `${clock(past)}: ${title}`, more };
 }
 
-const calmTitle = ({ services }: State): string =>
-  services.some((service) => service !== null) ? 'No problems' : 'Ready for your first service';
+function calmTitle({ services, nodes }: State, isPast: boolean): string {
+  if (services.some(Boolean)) return 'No problems';
+  if (!isPast) return 'Ready for your first service';
+  return nodes.some(Boolean) ? 'No services' : 'No swarm yet';
+}
 
 function countsOf(state: State): string {
   const { nodes, ready, wanted, running, services } = totalsOf(state);

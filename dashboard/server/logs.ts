@@ -6,6 +6,14 @@ import type { PageLogLine } from '../model/protocol.ts';
 /** Limit for the text of a line, characters. */
 const textLengthMax = 10_000;
 
+const graphemes = new Intl.Segmenter('en', { granularity: 'grapheme' });
+
+/** Cuts before the character that crosses the limit, because an emoji has several code units. */
+const truncated = (text: string): string =>
+  text.length <= textLengthMax
+    ? text
+    : text.slice(0, graphemes.segment(text).containing(textLengthMax)?.index);
+
 /** @param task the name of the line's task */
 export function logLine({ time, stream, text }: TaskLine, task: string): PageLogLine {
   const whole = printableText(withoutEscapes(text));
@@ -13,7 +21,7 @@ export function logLine({ time, stream, text }: TaskLine, task: string): PageLog
     at: Date.parse(time),
     task,
     ...(stream === 'stderr' && { isError: true }),
-    text: whole.slice(0, textLengthMax),
+    text: truncated(whole),
     ...(whole.length > textLengthMax && { isCut: true }),
   };
 }
@@ -22,5 +30,5 @@ export function logLine({ time, stream, text }: TaskLine, task: string): PageLog
 export const failureLine = (failure: string): PageLogLine => ({
   task: '',
   isError: true,
-  text: printableText(incompleteLogPrefix + failure).slice(0, textLengthMax),
+  text: truncated(printableText(incompleteLogPrefix + failure)),
 });

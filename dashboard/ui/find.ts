@@ -42,9 +42,12 @@ export interface Fetched {
   readonly task?: PageTask | undefined;
 }
 
+/** Removes the node that logs print after a task's name: `web.1.ID@h3    |`. */
+const withoutNode = (words: string): string => words.replace(/@.*/s, '');
+
 /** Returns what may be a task's ID or its prefix: the end of a container's name, `shop_web.3.ID`, or a word as long as a short ID. */
 export function taskIdIn(words: string): string | undefined {
-  const parts = words.trim().toLowerCase().split('.');
+  const parts = withoutNode(words).trim().toLowerCase().split('.');
   const last = parts.at(-1) ?? '';
   const isLongEnough = parts.length > 2 || last.length >= SHORT_ID;
   return isLongEnough && /^[\da-z]{1,25}$/.test(last) ? last : undefined;
@@ -83,7 +86,7 @@ function candidates(state: State, { files, task }: Fetched, wanted: string): rea
     const { id, name, stack, image } = service;
     const more = [stack, tagOf(image)].filter(Boolean).join(', ');
     const view = { kind: 'service', id } as const;
-    const tasks = taskLabels(state, number, task, wanted).map(
+    const tasks = taskLabels(state, number, task, withoutNode(wanted)).map(
       (label): Found => ({ kind: 'task', label, more: stack ?? '', view }),
     );
     return [{ kind: 'service', label: shortName(service), name, id, more, view }, ...tasks];
@@ -132,7 +135,9 @@ function taskLabels(
   const prefixes = [shortName(service), service.name].map((name) => `${name.toLowerCase()}.`);
   if (task?.service === service.id) {
     const rest = `${task.slot || task.node}.${task.id}`;
-    const names = [task.id, ...prefixes.map((prefix) => prefix + rest)];
+    // `docker service logs` prints slot 0 in place of the node
+    const ends = [rest, `${task.slot}.${task.id}`];
+    const names = [task.id, ...prefixes.flatMap((prefix) => ends.map((end) => prefix + end))];
     if (names.some((name) => name.startsWith(wanted))) return [`${shortName(service)}.${rest}`];
   }
   if (!prefixes.some((prefix) => wanted.startsWith(prefix))) return [];

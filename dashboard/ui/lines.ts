@@ -1,3 +1,4 @@
+import { nodeAwayText } from '../../domain/logs/notices.ts';
 import type { PageLogLine } from '../model/protocol.ts';
 
 /** Parses JSON and removes characters that reorder text, so that no name can look like another one. */
@@ -28,3 +29,12 @@ export function inTimeOrder<Line extends { readonly at?: number }>(lines: readon
 /** The newest lines. Why a log is incomplete has no time, and comes last. */
 export const lastOf = (lines: readonly PageLogLine[], count: number): readonly PageLogLine[] =>
   lines.toSorted((a, b) => (a.at ?? Infinity) - (b.at ?? Infinity)).slice(-count);
+
+/** Docker's API names nodes by ID in its notices about missing lines. The output of tasks stays as it is. */
+export const withHostnames = (
+  { task, text }: PageLogLine,
+  nameOf: (nodeId: string) => string,
+): string =>
+  text.replaceAll(/(?<=\bnode )\w+/g, (id) =>
+    task === '' || text === nodeAwayText(id) ? nameOf(id) : id,
+  );

@@ -2,8 +2,8 @@ import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
 import { errorText } from '../../domain/errors.ts';
 import type { PageLogLine, PageService, PageTask } from '../model/protocol.ts';
-import { inTimeOrder, lastOf } from './lines.ts';
-import { access, hrefOf, isLive, isPast, server, shown } from './model.ts';
+import { inTimeOrder, lastOf, withHostnames } from './lines.ts';
+import { access, hrefOf, isLive, isPast, nodeName, server, shown } from './model.ts';
 import { Gone, Title } from './parts.tsx';
 import { repeat } from './repeat.ts';
 import { numberOf } from '../model/state.ts';
@@ -61,7 +61,7 @@ function useLines(path: string): Log {
 const Line = ({ line, hasTask }: { readonly line: PageLogLine; readonly hasTask: boolean }) => (
   <span class={line.isError ? 'line err' : 'line'}>
     {line.at !== undefined && <time>{clock(line.at, true)}</time>}
-    {hasTask && <span class="quiet"> {line.task}</span>} {plain(line.text)}
+    {hasTask && <span class="quiet"> {line.task}</span>} {plain(withHostnames(line, nodeName))}
     {line.isCut && <b class="quiet"> … [truncated]</b>}
     {'\n'}
   </span>

@@ -16,8 +16,10 @@ import {
   present,
   reviewMutes,
   server,
+  showMutes,
   verdict,
 } from './model.ts';
+import { currentMutes } from './mutes.ts';
 import { followEvents, followMoment } from './past/follow.ts';
 import { confirmToken, dropToken, shareToken, token } from './token.ts';
 import { tabTitle } from '../model/verdict.ts';
@@ -84,6 +86,8 @@ effect(() => {
   document.title = tabTitle(verdict.value, name ?? hostname);
   root.classList.toggle('is-old', isStale.value);
 });
+// another tab has muted or unmuted a problem
+addEventListener('storage', () => showMutes(currentMutes()));
 followAddress();
 shareToken();
 followWhileSeen();

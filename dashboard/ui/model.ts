@@ -62,9 +62,11 @@ export const muted = computed(
   (): ReadonlySet<string> => new Set(isPast.value ? [] : mutedKeys.value.split(' ')),
 );
 
-function setMutes(change: (mutes: Mutes) => Mutes): void {
-  mutedKeys.value = Object.keys(changeMutes(change)).join(' ');
+export function showMutes(mutes: Mutes): void {
+  mutedKeys.value = Object.keys(mutes).join(' ');
 }
+
+const setMutes = (change: (mutes: Mutes) => Mutes): void => showMutes(changeMutes(change));
 
 /** Ends the mutes of problems that have ended. */
 export const reviewMutes = (state: State): void => setMutes((mutes) => lastingMutes(mutes, state));

@@ -23,7 +23,7 @@ let unsaved: Mutes | undefined;
 
 /** Changes the stored mutes, which other tabs change too, and returns the result. */
 export function changeMutes(change: (mutes: Mutes) => Mutes): Mutes {
-  const next = change(unsaved ?? storedMutes());
+  const next = change(currentMutes());
   try {
     localStorage.setItem(ITEM, JSON.stringify(next));
   } catch {
@@ -31,6 +31,8 @@ export function changeMutes(change: (mutes: Mutes) => Mutes): Mutes {
   }
   return next;
 }
+
+export const currentMutes = (): Mutes => unsaved ?? storedMutes();
 
 function storedMutes(): Mutes {
   try {

@@ -2,15 +2,15 @@ import { useSignal } from '@preact/signals';
 import { cellState, type NodeDetails, type PageNode } from '../model/protocol.ts';
 import { NodeActions } from './act/buttons.tsx';
 import { useAnswer } from './answer.ts';
-import { availabilityOf, roleOf } from './map/scene.ts';
-import { hrefOf, isPast, shown, troubles } from './model.ts';
+import { availabilityOf, isDown, roleOf } from './map/scene.ts';
+import { hrefOf, isPast, shown, shownAt, troubles } from './model.ts';
 import { Age, Back, Facts, Gone, Reasons, ShowMore, Title, Wrong } from './parts.tsx';
 import { Sign } from './sign.tsx';
 import { UsageOfNode } from './usage.tsx';
 import { numberOf, type State } from '../model/state.ts';
 import { cellName, doesRun } from '../model/tally.ts';
 import { signOf } from '../model/verdict.ts';
-import { bytes, labelText, many, percent } from '../model/words.ts';
+import { bytes, duration, labelText, many, percent } from '../model/words.ts';
 
 export function Node({ id }: { readonly id: string }) {
   const state = shown.value;
@@ -128,6 +128,10 @@ function Machine(props: {
 }) {
   const { number, node, state, details } = props;
   const load = state.load.get(number);
+  const age =
+    node.since === undefined
+      ? ''
+      : `, before the node went down ${duration(shownAt.value - node.since)} ago`;
   return (
     <section>
       <h3>Machine</h3>
@@ -135,9 +139,9 @@ function Machine(props: {
         facts={[
           ['Size', `${many(node.cpus, 'CPU')}, ${bytes(node.memory)} of memory`],
           [
-            'Load',
+            isDown(node) ? 'Last load' : 'Load',
             load &&
-              `CPU ${percent(load.cpu)}, memory ${percent(load.memory)}, disk ${percent(load.disk)}`,
+              `CPU ${percent(load.cpu)}, memory ${percent(load.memory)}, disk ${percent(load.disk)}${age}`,
           ],
           ['Zone', node.zone],
           ['System', details && `${details.os}, ${details.architecture}`],

@@ -43,7 +43,7 @@ export function Overview() {
           ))}
         </ol>
       )}
-      {services.length > 0 ? <Services services={services} /> : <FirstSteps />}
+      {services.length > 0 ? <Services services={services} /> : <NoServices state={state} />}
       {services.length > 0 && <SwarmUsage />}
       <Releases />
       <Domains />
@@ -247,6 +247,15 @@ export function jobWords({ wanted, done = 0, lastRunAt }: PageService, count: nu
   if (isPast.value) return 'not running';
   if (lastRunAt === undefined && done === 0) return 'scheduled';
   return done >= wanted ? 'done' : `${figure(done)} of ${figure(wanted)} done`;
+}
+
+function NoServices({ state }: { readonly state: State }) {
+  if (!isPast.value) return <FirstSteps />;
+  return (
+    <p class="first">
+      The swarm {state.nodes.some(Boolean) ? 'had no services' : 'did not exist'} at that time.
+    </p>
+  );
 }
 
 const FirstSteps = () => (

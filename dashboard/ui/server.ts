@@ -11,13 +11,16 @@ export interface Server {
 
 /** How long a response may take to begin, ms. Browsers queue requests silently once six connections to an address are in use. */
 const RESPONSE_MS = 15_000;
+/** The manager reconstructs a past state slowly, so that it does not delay commands. */
+const PAST_MS = 120_000;
 
 /** The token is sent as a header and not as a cookie, so that other sites cannot use it. */
 export function serverAt(token: () => string, request: typeof fetch): Server {
   const ask = async (path: string, init: RequestInit): Promise<Response> => {
     const headers = { authorization: `Bearer ${token()}`, 'content-type': 'application/json' };
     const late = new AbortController();
-    const timer = setTimeout(() => late.abort(new Error(lateText(path))), RESPONSE_MS);
+    const ms = path.startsWith('past?') ? PAST_MS : RESPONSE_MS;
+    const timer = setTimeout(() => late.abort(new Error(lateText(path, ms))), ms);
     const signal = AbortSignal.any(init.signal ? [init.signal, late.signal] : [late.signal]);
     const response = await request(`/api/${path}`, { ...init, headers, signal }).finally(() =>
       clearTimeout(timer),
@@ -40,8 +43,8 @@ export function serverAt(token: () => string, request: typeof fetch): Server {
   };
 }
 
-const lateText = (path: string): string =>
-  `no response within ${RESPONSE_MS / 1000} s${path === 'actions' ? ', so the outcome is unknown' : ''}; if many windows of the dashboard are visible, close some`;
+const lateText = (path: string, ms: number): string =>
+  `no response within ${ms / 1000} s${path === 'actions' ? ', so the outcome is unknown' : ''}; if many windows of the dashboard are visible, close some`;
 
 async function messageOf(response: Response): Promise<string> {
   try {

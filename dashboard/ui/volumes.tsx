@@ -1,5 +1,6 @@
 import { listed } from '../../domain/words.ts';
 import type { LocalVolume } from '../../domain/operations/local-volume.ts';
+import { volumeWord } from '../../domain/volumes/directories.ts';
 import { bytes, moment } from '../model/words.ts';
 import { useAnswer } from './answer.ts';
 import { isPast, minute } from './model.ts';
@@ -22,7 +23,7 @@ export function Volumes() {
               class={State === 'live' || State === 'missing' ? undefined : 'quiet'}
             >
               <td>
-                {ID}
+                {volumeWord(ID)}
                 <div class="quiet">
                   {State === 'live'
                     ? Users.length > 0 && `used by ${listed(Users, 5)}`

@@ -2,12 +2,13 @@
 
 import { expect, test } from '@jest/globals';
 import type { Page } from 'playwright-core';
-import { releases } from '../support/page/details.ts';
+import { releases, volumes } from '../support/page/details.ts';
 import { cellState, type Status } from '../../dashboard/model/protocol.ts';
 import { layoutOf } from '../../dashboard/ui/map/layout.ts';
+import { directoryName } from '../../domain/volumes/directories.ts';
 import { type Looks, pageSession } from '../support/page/browser.ts';
 import { type SceneName, scenes } from '../support/page/scenes.ts';
-import { idOf, noon, numberOf, paint } from '../support/page/swarm.ts';
+import { idOf, noon, numberOf, paint, wholeOf } from '../support/page/swarm.ts';
 
 const session = pageSession();
 const { inBrowser, open } = session;
@@ -149,6 +150,77 @@ inBrowser('what the page says', () => {
     expect(await textOf(page, 'h1')).toBe('3 problems (1 muted)');
     await page.reload();
     await page.getByText('3 problems (1 muted)').waitFor();
+    await page.close();
+  });
+
+  test('a node that is down: its last load has an age', async () => {
+    const swarm = scenes.medium();
+    swarm.load.push([16, 0.5, 0.9, 0.1]);
+    session.server.show(swarm);
+    const { page } = await open({ hash: `#node/${idOf('node', 16)}` });
+    await page.getByText('Last load').waitFor();
+    expect(await textOf(page, 'main')).toMatch(
+      /disk \d+ ?%, before the node went down \d+ \w+ ago/,
+    );
+    await page.close();
+  });
+
+  test('a mute reaches another tab without a line from the server', async () => {
+    const page = await opened('medium', { hash: `#node/${idOf('node', 16)}` });
+    const tab = await page.context().newPage();
+    await tab.goto(session.server.url);
+    await tab.getByText('3 problems').waitFor();
+    // no heartbeat, and no new stream
+    session.server.status = { kind: 'age', ms: 0 };
+    await tab.route('**/api/watch*', (route) => route.abort());
+    try {
+      await page.getByRole('button', { name: 'Mute' }).click();
+      await tab.getByText('3 problems (1 muted)').waitFor();
+    } finally {
+      session.server.status = undefined;
+      await page.context().close();
+    }
+  });
+
+  test('a tracked directory has its path, and paths and advice keep their spaces', async () => {
+    const path = '/srv/two  spaces';
+    const why = `Run natswarm volume release '${path}'.`;
+    const swarm = scenes.medium();
+    swarm.volumes = volumes.slice(0, 1).map((one) => ({ ...one, ID: directoryName(path) }));
+    swarm.troubles = swarm.troubles.map((one) => ({ ...one, why }));
+    session.server.show(swarm);
+    const { page } = await open();
+    expect(await page.getByRole('table', { name: 'Volumes' }).innerText()).toContain(path);
+    const problems = page.getByRole('list', { name: 'Problems' });
+    expect(await problems.innerText()).toContain(why);
+    await problems.getByRole('link').first().click();
+    expect(await page.locator('.why').first().innerText()).toContain(why);
+    await page.close();
+  });
+
+  test('a list that cannot be read shows an error', async () => {
+    const page = await opened('medium');
+    await page.route(/api\/(volumes|domains|releases)/, (route) => route.abort());
+    await page.reload();
+    for (const what of ['Volumes', 'Domains', 'Releases'])
+      await page.getByText(`${what} are unknown`).waitFor();
+    await page.close();
+  });
+
+  test.each([
+    [0, 'No swarm yet', 'The swarm did not exist at that time.'],
+    [1, 'No services', 'The swarm had no services at that time.'],
+  ])('a past with %i nodes and no services', async (count, title, words) => {
+    const page = await opened('medium');
+    const at = '2026-03-12T03:04:00Z';
+    const { nodes, services, networks, cells, troubles } = wholeOf(scenes.empty());
+    const then = { nodes: nodes.slice(0, count), services, networks, cells, troubles };
+    await page.route('**/api/past?*', (route) =>
+      route.fulfill({ json: { at: Date.parse(at), ...then } }),
+    );
+    await page.evaluate((hash) => (location.hash = hash), `#?at=${at}`);
+    await page.getByText(words).waitFor();
+    expect(await textOf(page, 'h1')).toBe(`03:04: ${title}`);
     await page.close();
   });
 

@@ -7,7 +7,7 @@ import { type Sign, signOf } from '../../model/verdict.ts';
 import { duration, many, percent, tagOf } from '../../model/words.ts';
 import { cellAt, type Layout } from './layout.ts';
 import type { MapRows } from './rows.ts';
-import { availabilityOf } from './scene.ts';
+import { availabilityOf, isDown } from './scene.ts';
 
 export interface Place {
   readonly row: number;
@@ -87,7 +87,7 @@ export function wordsOf(state: State, { rows, by }: MapRows, at: Place, now: num
     availabilityOf(node),
     many(row.count, 'task'),
     bad > 0 && node.state === 'ready' && `${bad} failed`,
-    load && `CPU ${percent(load.cpu)}, memory ${percent(load.memory)}`,
+    load && !isDown(node) && `CPU ${percent(load.cpu)}, memory ${percent(load.memory)}`,
   ];
   return { name: row.label, words: words.filter(Boolean).join(', ') };
 }

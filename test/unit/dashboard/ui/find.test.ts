@@ -69,6 +69,17 @@ test('a task is found by its ID or its container’s name, if the server knows i
     expect(taskIdIn(words)).toBeUndefined();
 });
 
+test.each([
+  [6, 'shop_api.6.abcdefghijkl@node-01'],
+  [6, 'shop_api.6.abcdefghijkl@h3.example.com    | '],
+  [0, 'shop_api.0.abcdefghijkl@node-01'],
+])('a task in slot %i is found as docker service logs prints it: %s', (slot, words) => {
+  const service = swarm.services.find(({ name }) => name === 'shop_api')?.id ?? '';
+  const task = { id: 'abcdefghijklmnop', service, slot, node: idOf('node', 0) } as PageTask;
+  expect(taskIdIn(words)).toBe('abcdefghijkl');
+  expect(find(words, state, { files: [], task }, now)).toMatchObject([{ kind: 'task' }]);
+});
+
 test.each(['<script>', 'web.99', 'web.0', 'shop_api.06', 'shop_api.6.unknown'])(
   '%s does not exist, and is not found',
   (words) => expect(labels(words)).toEqual([]),
