@@ -3,7 +3,7 @@ import type { CommandContext } from '../../domain/commands/command.ts';
 import { commands } from '../../domain/commands/mod.ts';
 import { Fault } from '../../domain/errors.ts';
 import { type Objects, ofKinds } from '../../domain/kinds/table.ts';
-import { isJob } from '../../domain/model/mode.ts';
+import { isGlobal, isJob } from '../../domain/model/mode.ts';
 import type { Service, Task } from '../../domain/model/objects.ts';
 import { reasonText } from '../../domain/model/reason.ts';
 import { planService } from '../../domain/orchestrate/plan-service.ts';
@@ -104,8 +104,16 @@ class Rehearsal {
     this.#scheduler.observe(applied);
     for (const { kind, id } of applied)
       if (kind === 'service') this.services.add(id);
-      else if (kind === 'node')
-        for (const { serviceId } of this.state.tasksOfNode(id)) this.services.add(serviceId);
+      else if (kind === 'node') this.#addServicesFor(id);
+  }
+
+  /** Adds the services that have tasks on the node, or may get one. */
+  #addServicesFor(nodeId: string): void {
+    for (const task of this.state.list('task'))
+      if (task.nodeId === nodeId || task.status.state === 'pending')
+        this.services.add(task.serviceId);
+    for (const service of this.state.list('service'))
+      if (isGlobal(service)) this.services.add(service.id);
   }
 
   /** Returns why work remains. */
@@ -199,6 +207,10 @@ class Rehearsal {
       const anyway = wantedIn(control, id);
       for (const [slot, task] of after) {
         const last = before.get(slot);
+        if (stopsWaiting(last, task, anyway.get(slot))) {
+          created.push(plannedTask(undefined, task));
+          continue;
+        }
         if (last?.id === task.id || this.#changesAnyway(last, task, anyway.get(slot))) continue;
         const planned = plannedTask(last, task);
         (last === undefined ? created : replaced).push(planned);
@@ -229,6 +241,10 @@ class Rehearsal {
     return this.state.node(last?.nodeId ?? '')?.spec.Availability !== 'drain';
   }
 }
+
+/** Whether a pending task starts, which it would not do without the command. */
+const stopsWaiting = (last: Task | undefined, next: Task, anyway: Task | undefined): boolean =>
+  last?.id === next.id && anyway?.status.state === 'pending' && next.status.state !== 'pending';
 
 function plannedTask(before: Task | undefined, after: Task | undefined): PlannedTask {
   const task = after ?? before;

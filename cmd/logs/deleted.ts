@@ -35,7 +35,7 @@ export async function warnOfDeleted(
   }
   const counts = [...deleted.counts].map(([name, count]) => `${count} of ${name}`);
   const advice =
-    'Their logs are gone; "docker swarm update --task-history-limit" keeps more tasks.';
+    'Their logs are gone; "docker swarm update --task-history-limit" keeps more tasks, and the label natswarm.job.retain keeps jobs longer.';
   if (counts.length > 0)
     showWarning(
       `tasks that ran in this period were deleted (${isSearched ? '' : 'at least '}${listed(counts, namesShown)}). ${advice}`,

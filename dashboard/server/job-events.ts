@@ -1,8 +1,6 @@
 import type { PastPage } from '../../api/watch/past.ts';
 import type { EventData } from '../../domain/events/schemas.ts';
-
-/** The hash that `jobNameOf` appends to the template's name. */
-const jobSuffix = /-[\da-f]{26}$/;
+import { jobSuffix } from '../../domain/spec/job-template.ts';
 
 /**
  * Drops the events of dispatched jobs, which would displace all others from the history. Events have no field for the template and

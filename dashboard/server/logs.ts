@@ -1,5 +1,4 @@
 import type { TaskLine } from '../../domain/logs/merge.ts';
-import { incompleteLogPrefix } from '../../domain/logs/notices.ts';
 import { printableText, withoutEscapes } from '../../domain/printable.ts';
 import type { PageLogLine } from '../model/protocol.ts';
 
@@ -30,5 +29,5 @@ export function logLine({ time, stream, text }: TaskLine, task: string): PageLog
 export const failureLine = (failure: string): PageLogLine => ({
   task: '',
   isError: true,
-  text: truncated(printableText(incompleteLogPrefix + failure)),
+  text: truncated(printableText(`The log is incomplete: ${failure}`)),
 });

@@ -2,6 +2,7 @@
 import type { DataOf } from '../events/schemas.ts';
 import { entryIn } from '../maps.ts';
 import { type ApiService, type ApiTask, withoutEvidence } from '../model/docker-api.ts';
+import { jobSuffix } from '../spec/job-template.ts';
 import { coversTask, type LogTarget, slotOf } from './selection.ts';
 
 export interface TaskEvent {
@@ -15,7 +16,7 @@ export const lifeActions = ['starting', 'complete', 'failed', 'shutdown', 'remov
 
 /** Counts the deleted tasks that ran within a period, from the events since its start. */
 export class DeletedTasks {
-  /** By the name of their service. */
+  /** By the name of their service, or of its job template. */
   readonly counts = new Map<string, number>();
   readonly #targets: readonly LogTarget[];
   readonly #untilMs: number;
@@ -33,11 +34,13 @@ export class DeletedTasks {
   /** Takes the events with `lifeActions`, the oldest first. */
   add({ type, time, data }: TaskEvent): void {
     const { id, service, stack, slot, node = '', state, previousState } = data;
-    const task = { id, service: service.name, stack, slot: slotOf({ Slot: slot, NodeID: node }) };
+    const owner = service.name.replace(jobSuffix, '');
+    const scope = { service: service.name, stack, template: owner };
+    const task = { ...scope, id, slot: slotOf({ Slot: slot, NodeID: node }) };
     if (this.#listed.has(id) || !this.#targets.some((target) => coversTask(target, task))) return;
     if (type === 'natswarm.task.removed') {
       if (this.#ran.get(id) ?? state === 'running')
-        this.counts.set(service.name, (this.counts.get(service.name) ?? 0) + 1);
+        this.counts.set(owner, (this.counts.get(owner) ?? 0) + 1);
       this.#ran.delete(id);
     } else if (state === 'starting') entryIn(this.#ran, id, () => Date.parse(time) < this.#untilMs);
     // a task that was stopped before its start has no log

@@ -34,3 +34,6 @@ export function templateMode(mode: ServiceMode): ServiceMode {
   const isPlain = job !== undefined && job.TotalCompletions === job.MaxConcurrent;
   return isPlain ? { ReplicatedJob: { ...job, TotalCompletions: 0 } } : mode;
 }
+
+/** The hash that a dispatched job's name has after its template's. Events have no labels, so only this shows the template. */
+export const jobSuffix = /-[\da-f]{26}$/;

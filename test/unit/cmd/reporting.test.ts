@@ -10,6 +10,7 @@ import { StackApi } from '../../../compose/stack-api.ts';
 import { userMessage } from '../../../client/user-message.ts';
 import { lookupProgress } from '../../../compose/stack-deploy.ts';
 import { parseJson } from '../../../lib/parse-json.ts';
+import { frame } from '../../../domain/logs/frames.ts';
 
 test.each([
   ['web: rpc error: code = NotFound desc = not found', 'web: not found'],
@@ -40,8 +41,14 @@ test('a slow registry lookup reports progress', () => {
 
 test('a failed deploy blames the dependency and shows its logs in order', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'natswarm-logs-'));
-  const log = '2026-01-02T00:00:00Z no password\n2026-01-01T00:00:00Z starting\n';
-  const frame = Buffer.concat([Buffer.from([2, 0, 0, 0, 0, 0, 0, log.length]), Buffer.from(log)]);
+  const log = Buffer.concat(
+    [
+      ['2026-01-02', 'no password'],
+      ['2026-01-01', 'starting'],
+    ].map(([day, text]) =>
+      frame(2, Buffer.from(`${day}T00:00:00Z com.docker.swarm.task.id=own ${text}\n`)),
+    ),
+  );
   const UpdateStatus = { StartedAt: '2026-01-01T00:00:00Z' };
   const services = ['app', 'db', 'cache'].map((Name) => {
     const Labels = Name === 'app' ? { 'natswarm.start-after': 'db' } : {};
@@ -64,7 +71,7 @@ test('a failed deploy blames the dependency and shows its logs in order', async 
   const server = createServer(({ url = '' }, response) => {
     response.statusCode = url.startsWith('/tasks/unreachable') ? 500 : 200;
     const list = url.startsWith('/services') ? services : tasks;
-    response.end(url.includes('/logs') ? frame : JSON.stringify(list));
+    response.end(url.includes('/logs') ? log : JSON.stringify(list));
   });
   await once(server.listen(join(dir, 'sock')), 'listening');
   const report = await failureReport(
@@ -105,7 +112,7 @@ test('a failed deploy blames the member that took the change, not those that wai
   }));
   const api = Object.assign(new StackApi(socketHost('/nonexistent'), 'shop'), {
     list: (kind: string) => Promise.resolve(kind === 'services' ? services : tasks),
-    logs: ({ Name }: { readonly Name: string }) => Promise.resolve([`log of ${Name}`]),
+    logs: ([id]: readonly string[]) => Promise.resolve([`log of ${id}`]),
   });
   const failed = names.map((name) => [name, { state: 'failed', text: 'paused' }] as const);
   const report = await failureReport(api, 'failed', failed);

@@ -137,6 +137,19 @@ test('a running job stays on a paused node, and waits under its own name after a
   expect(whyOf(pending, world.store).task).toBe('import');
 });
 
+test('activating a node lists the waiting and the global tasks that would start on it', async () => {
+  const world = swarm(1);
+  world.node('n1', { spec: { Availability: 'pause' } });
+  create(world, 'web', replicas(1));
+  create(world, 'agent', { Mode: { Global: {} } });
+  expect((await setAvailability(world, 'n1', 'drain')).counts).toEqual(none);
+  const { created } = await setAvailability(world, 'n1', 'active');
+  expect(created.map(({ name, to }) => `${name} ${to}`).sort()).toEqual([
+    'agent.n1 n1',
+    'web.1 n1',
+  ]);
+});
+
 test('a command that the manager would refuse is refused, and so is one that is about no tasks', async () => {
   const world = swarm(1);
   const web = create(world, 'web');

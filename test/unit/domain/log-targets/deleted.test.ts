@@ -11,13 +11,14 @@ function count(
   steps: string,
   target: LogTarget = { stack: 'shop' },
   listed: readonly string[] = [],
+  name = 'shop_web',
 ): number {
   const deleted = new DeletedTasks([target], 10 * 60_000, new Set(listed));
   let state = before;
   for (const [action, minute] of steps.split(', ').map((step) => step.split(' '))) {
     const previousState = state;
     if (action !== 'removed') state = action as TaskState;
-    const service = { id: 's', name: 'shop_web' };
+    const service = { id: 's', name };
     const task = { id: 't', service, stack: 'shop', slot: 2, image: '', desiredState: '' };
     const data = { ...task, state, previousState, isNewState: state !== previousState };
     deleted.add({ type: `natswarm.task.${action}`, time: at(Number(minute)), data });
@@ -39,6 +40,11 @@ test.each<[string, TaskState, string, number]>([
 
 test('a failed task that has left its slot but is still kept does not count', () => {
   expect(count('running', 'failed 2, removed 5', { stack: 'shop' }, ['t'])).toBe(0);
+});
+
+test('an expired job counts for its template', () => {
+  const job = `shop_web-${'a'.repeat(26)}`;
+  expect(count('running', 'complete 2, removed 5', { service: 'shop_web' }, [], job)).toBe(1);
 });
 
 test('only the selected tasks count', () => {
