@@ -51,7 +51,9 @@ async function pour(manager: Host, worker: Host): Promise<string> {
   const create = 'service create --quiet --no-resolve-image --name pours --constraint'.split(' ');
   const script = `yes ${'x'.repeat(lineBytes - 1)} | head -c ${megabytes}000000; echo >/tmp/done; sleep 10000`;
   const node = `node.id==${await nodeIdOf(worker)}`;
-  await manager.mustDocker(...create, node, 'natswarm-sleep:1', 'sh', '-c', script);
+  // by default, rotation would keep only the last 100 MB
+  const logging = ['--log-driver=json-file', `--log-opt=max-size=${2 * megabytes}m`];
+  await manager.mustDocker(...create, node, ...logging, 'natswarm-sleep:1', 'sh', '-c', script);
   const [id = ''] = (await worker.engine.mustDocker('ps', '-q')).split('\n');
   const isDone = async (): Promise<boolean> =>
     (await worker.engine.docker('exec', id, 'cat', '/tmp/done')).code === 0;
