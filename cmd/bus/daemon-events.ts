@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { PastPage } from '../../api/watch/past.ts';
+import { pastPath } from '../../api/watch/past-path.ts';
 import type { Client } from '../../client/client.ts';
 import { isUnavailable, retry } from '../../client/wait.ts';
-import { placeText } from '../../dashboard/server/event-cache.ts';
 import { errorText } from '../../domain/errors.ts';
 import { generationOf } from '../../domain/model/event-id.ts';
 import type { RecordPlace } from '../../domain/record-place.ts';
@@ -21,11 +21,10 @@ export async function* daemonEvents(
   { since, after, isFollowing }: Pick<EventOptions, 'since' | 'after' | 'isFollowing'>,
   warn: (text: string) => void,
 ): AsyncGenerator<ChangeEvent, void> {
-  const sinceMs = String(Math.max(0, since?.getTime() ?? 0));
   let mayWait = false;
   const readPage = async (from: Partial<RecordPlace>): Promise<PastPage> => {
-    const place = from.after === undefined ? '' : placeText({ ...from, after: from.after });
-    const read = () => client.get<PastPage>(`/natswarm/events?since=${sinceMs}&after=${place}`);
+    const path = pastPath({ since: since?.getTime() ?? 0, after: from });
+    const read = () => client.get<PastPage>(path);
     try {
       return await read();
     } catch (error) {

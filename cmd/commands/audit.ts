@@ -1,10 +1,11 @@
 import { type Command, Option } from 'commander';
 import type { PastPage } from '../../api/watch/past.ts';
+import { pastPath } from '../../api/watch/past-path.ts';
 import { getJson } from '../../client/client.ts';
 import { kinds } from '../../domain/kinds/table.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { printableJson } from '../../domain/printable.ts';
-import { placeText } from '../../dashboard/server/event-cache.ts';
+import type { RecordPlace } from '../../domain/record-place.ts';
 import { daemonCommand } from '../../client/host.ts';
 import { columns } from '../../lib/columns.ts';
 import { reporting } from '../reporting.ts';
@@ -103,11 +104,10 @@ async function* pages(host: string | undefined, since: Date, until: Date): Async
   const { CreatedAt } = await getJson<{ readonly CreatedAt: string }>(host, '/swarm');
   // a swarm that is younger than `since` has no earlier changes
   const begunAt = Date.parse(CreatedAt) + beginMs;
-  const from = String(Math.max(0, since.getTime()));
   let hasGap = false;
-  for (let after = '', isMore = true; isMore;) {
-    const query = new URLSearchParams({ since: from, after, only });
-    const page = await getJson<PastPage>(host, `/natswarm/events?${query.toString()}`);
+  let after: RecordPlace | undefined;
+  for (let isMore = true; isMore;) {
+    const page = await getJson<PastPage>(host, pastPath({ since: since.getTime(), after, only }));
     const events = page.events.filter(({ time }) => Date.parse(time) <= until.getTime());
     hasGap ||= !page.isWhole;
     const [first] = page.events;
@@ -117,7 +117,7 @@ async function* pages(host: string | undefined, since: Date, until: Date): Async
       missingBefore: isGap ? first.time : undefined,
     };
     hasGap &&= first === undefined;
-    after = placeText(page.next);
+    after = page.next;
     isMore = page.isMore && events.length === page.events.length;
   }
 }

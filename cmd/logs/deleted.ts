@@ -1,14 +1,15 @@
 import type { PastPage } from '../../api/watch/past.ts';
+import { pastPath } from '../../api/watch/past-path.ts';
 import { Client } from '../../client/client.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { showWarning } from '../../client/progress.ts';
-import { placeText } from '../../dashboard/server/event-cache.ts';
 import {
   DeletedTasks,
   lifeActions,
   mayHaveLostTasks,
   type TaskEvent,
 } from '../../domain/log-targets/deleted.ts';
+import type { RecordPlace } from '../../domain/record-place.ts';
 import { listed } from '../../domain/words.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import type { Catalog } from './catalog.ts';
@@ -57,19 +58,15 @@ async function search(
   since: number,
   add: (event: TaskEvent) => void,
 ): Promise<number> {
-  const read = (query: Record<string, string>): Promise<PastPage> =>
-    client.get(
-      `/natswarm/events?${new URLSearchParams({ since: String(since), ...query }).toString()}`,
-    );
   let isWhole = true;
-  for (let after = '', isMore = true; isMore;) {
-    const page = await read({ after, only });
+  let after: RecordPlace | undefined;
+  for (let isMore = true; isMore;) {
+    const page = await client.get<PastPage>(pastPath({ since, after, only }));
     for (const event of page.events) add({ ...event, data: event.data as TaskEvent['data'] });
     isWhole &&= page.isWhole;
-    after = placeText(page.next);
-    ({ isMore } = page);
+    ({ next: after, isMore } = page);
   }
   if (isWhole) return since;
-  const [first] = (await read({})).events;
+  const [first] = (await client.get<PastPage>(pastPath({ since }))).events;
   return first === undefined ? Number.POSITIVE_INFINITY : Date.parse(first.time);
 }

@@ -1,3 +1,4 @@
+import { pastPath } from '../../api/watch/past-path.ts';
 import { Client } from '../../client/client.ts';
 import { findHost } from '../../client/ask-daemon.ts';
 import { isForwarded, poolSize } from '../../client/tunnel.ts';
@@ -18,7 +19,7 @@ export async function showLogs(words: readonly string[], flags: LogFlags): Promi
   if (since && until && until <= since) throw new Error('--until must be later than --since');
   const client = new Client(await findHost(flags.host));
   // Without a leader, this fails after one wait. Lists would come from the last known state, each after a wait of its own.
-  const hasLeader = client.get(`/natswarm/events?since=${Date.now()}`);
+  const hasLeader = client.get(pastPath({ since: Date.now() }));
   const [catalog] = await Promise.all([Catalog.of(client, words), hasLeader]);
   await catalog.refresh();
   const source = new LogSource(client, since, until);

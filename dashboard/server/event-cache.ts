@@ -1,4 +1,6 @@
 import type { PastPage } from '../../api/watch/past.ts';
+import { pastPath } from '../../api/watch/past-path.ts';
+import type { RecordPlace } from '../../domain/record-place.ts';
 import { withoutDispatchedJobs } from './job-events.ts';
 import type { DaemonApi } from './ports.ts';
 
@@ -19,7 +21,7 @@ export interface Newest {
 interface Known extends Newest {
   /** The requested time, ms. */
   readonly since: number;
-  readonly next: string;
+  readonly next: RecordPlace | undefined;
   readonly readAt: number;
 }
 
@@ -60,21 +62,15 @@ export class EventCache {
     const last = await before;
     const isUseful = last !== undefined && last.since <= since;
     if (isUseful && this.#now() - last.readAt < freshMs) return last;
-    const from = isUseful ? last : { since, events: [], next: '', hasGap: false };
+    const from = isUseful ? last : { since, events: [], next: undefined, hasGap: false };
     let { events, next, hasGap } = from;
     for (let isMore = true; isMore;) {
-      const query = new URLSearchParams({ since: String(since), after: next, only });
-      const page = await this.#daemon.get<PastPage>(`/natswarm/events?${query.toString()}`);
+      const page = await this.#daemon.get<PastPage>(pastPath({ since, after: next, only }));
       const all = [...events, ...withoutDispatchedJobs(page.events)];
       hasGap ||= !page.isWhole || all.length > newestMax;
       events = all.slice(-newestMax);
-      next = placeText(page.next);
-      ({ isMore } = page);
+      ({ next, isMore } = page);
     }
     return { since: from.since, events, next, hasGap, readAt: this.#now() };
   }
 }
-
-/** In the form of `?after=`. */
-export const placeText = ({ after, part }: PastPage['next']): string =>
-  part === undefined ? String(after) : `${after}.${part}`;
