@@ -4,6 +4,9 @@ import type { EventData } from '../../domain/events/schemas.ts';
 import { counted } from '../../domain/words.ts';
 import { imageName } from './row-of.ts';
 
+/** A release writes these objects again even if their specs are the same. */
+const rewrittenKinds: ReadonlySet<string> = new Set(['service', 'secret', 'config']);
+
 /** Returns what happened, such as `web:1 → web:2, changed Env`, or just the action if the event has no details. */
 export function changeWords(kind: string, action: string, data: EventData): string {
   if (action === 'removed') return action;
@@ -13,7 +16,7 @@ export function changeWords(kind: string, action: string, data: EventData): stri
   if (action === 'created') return createdWords(kind, data);
   if (data.command === 'service.move') return 'tasks moved';
   const parts = kind === 'node' ? nodeParts(data) : [...specParts(data), ...progressParts(data)];
-  const isOfRelease = kind === 'service' && data.command?.startsWith('release.') === true;
+  const isOfRelease = rewrittenKinds.has(kind) && data.command?.startsWith('release.') === true;
   return parts.join(', ') || (isOfRelease ? 'unchanged' : action);
 }
 

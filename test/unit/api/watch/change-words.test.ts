@@ -90,8 +90,11 @@ test.each([
   expect(changeWords(kind, action, {})).toBe(action);
 });
 
-test('a service that a release writes again is unchanged, unless a field differs', () => {
-  const command = 'release.submit';
-  expect(changeWords('service', 'updated', { command })).toBe('unchanged');
-  expect(changeWords('service', 'updated', { command, changed: ['Env'] })).toBe('changed Env');
-});
+test.each(['service', 'secret', 'config'])(
+  'a %s that a release writes again is unchanged, unless a field differs',
+  (kind) => {
+    const command = 'release.submit';
+    expect(changeWords(kind, 'updated', { command })).toBe('unchanged');
+    expect(changeWords(kind, 'updated', { command, changed: ['Labels'] })).toBe('changed Labels');
+  },
+);
