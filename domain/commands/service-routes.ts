@@ -7,6 +7,7 @@ import type { ServiceSpec } from '../model/spec.ts';
 import { proxyNetworkNamed, proxyNetworkNames } from '../proxy/service.ts';
 import { proxyDisabled } from '../proxy/status.ts';
 import { traefikLabelWarnings } from '../proxy/traefik-labels.ts';
+import { sameData } from '../same-data.ts';
 import { compact } from '../spec/compact.ts';
 import { ownerNameOf } from '../spec/compose-labels.ts';
 import { checkDrainLabel } from '../spec/drain-label.ts';
@@ -27,7 +28,7 @@ import type { View } from '../store/view.ts';
 export function withProxyNetwork(view: View, id: string, spec: ServiceSpec): ServiceSpec {
   const routes = checkHttpLabels(spec.Labels);
   const isRouted = routes !== undefined;
-  requireKnownPaths(view, routes ?? []);
+  if (isRouted) requireKnownPaths(view, id, routes);
   checkDrainLabel(spec.Labels);
   const { Networks: given = [] } = spec.TaskTemplate;
   const own = given.filter(({ Target }) => !isProxyNetwork(view, Target));
@@ -47,12 +48,16 @@ export function withProxyNetwork(view: View, id: string, spec: ServiceSpec): Ser
   };
 }
 
-/** An older leader would drop such a route, and an older proxy would not enforce its restrictions. */
-function requireKnownPaths(view: View, routes: readonly HttpRoute[]): void {
+/**
+ * An older leader would drop such a route, and an older proxy would not enforce its restrictions. Unchanged routes pass, so that an older
+ * node that joins later does not block the service's updates.
+ */
+function requireKnownPaths(view: View, id: string, routes: readonly HttpRoute[]): void {
   const path = routes
     .flatMap(({ path, probe }) => [path, probe === 'none' ? '' : (probe ?? '')])
     .find((one) => !isPlainPath(one));
   if (path === undefined) return;
+  if (sameData(routes, httpRoutesOf(view.service(id)?.spec.Labels ?? {}))) return;
   const old = [...view.list('node')].find(
     ({ description }) => description && levelOf(description) < urlPathsLevel,
   );
