@@ -11,7 +11,7 @@ import { type CellState, cellState } from './rows.ts';
 
 /** A cell of the map: a slot of a service, or its former task on a node that is down. */
 export interface Cell {
-  /** 0 for global services. */
+  /** As in Docker: 0 for a global service, and for the first task of a job. */
   readonly slot: number;
   /** '' for none. */
   readonly nodeId: string;
@@ -44,19 +44,17 @@ export function cellsOf(
   const replicas = service.spec.Mode.Replicated?.Replicas ?? Number.POSITIVE_INFINITY;
   const run = isJob(service) ? jobRunOf(service) : undefined;
   const isOnNext = versionCheck(service);
-  // slots of jobs begin with 0
-  const numberOf = isGlobal(service) ? () => 0 : (t: Task) => t.slot + (run === undefined ? 0 : 1);
   const cells = new Map<SlotKey, readonly Cell[]>();
   for (const slot of slotsOf(service, tasks).values()) {
     const shown = shownTask(slot, replicas);
     const isNow = shown !== undefined && (run === undefined || shown.run === run);
     const found = isNow && stateOf(shown, slot, view.node(shown.nodeId), isOnNext);
-    const own: Cell[] = found ? [{ slot: numberOf(shown), nodeId: shown.nodeId, ...found }] : [];
+    const own: Cell[] = found ? [{ slot: shown.slot, nodeId: shown.nodeId, ...found }] : [];
     for (const task of slot.tasks) {
       const node = task === shown ? undefined : lostWith(task, view);
       const since = node && (downSince(node) ?? task.status.at);
       if (since !== undefined)
-        own.push({ slot: numberOf(task), nodeId: task.nodeId, state: cellState.lost, since });
+        own.push({ slot: task.slot, nodeId: task.nodeId, state: cellState.lost, since });
     }
     cells.set(slot.key, own);
   }

@@ -152,7 +152,7 @@ export interface PageNetwork {
 /** Columns of the same length, by the cell's number. An unused number has the service -1. */
 export interface CellColumns {
   readonly service: readonly number[];
-  /** 1 to N; 0 for global services. */
+  /** As in Docker: 0 for a global service, and for the first task of a job. */
   readonly slot: readonly number[];
   /** -1 for none. */
   readonly node: readonly number[];

@@ -37,12 +37,14 @@ export function slotRows(
   const service = state.services[number];
   if (!service) return [];
   const { cells, nodes } = state;
-  const tasks = tasksBySlot(details?.tasks ?? []);
+  const isPerNode = service.mode === 'global' || service.mode === 'global-job';
+  const newestFirst = (details?.tasks ?? []).toSorted((a, b) => b.createdAt - a.createdAt);
+  const tasks = Map.groupBy(newestFirst, ({ slot, node }) => (isPerNode ? node : slot));
   const rows = cellsOf(cells, number).map((cell): SlotRow & { readonly isBad: boolean } => {
     const slot = cells.slot[cell] ?? 0;
     const node = cells.node[cell] ?? -1;
     const of = cells.state[cell] ?? cellState.runs;
-    const [newest, ...older] = tasks.get(slot > 0 ? String(slot) : (nodes[node]?.id ?? '')) ?? [];
+    const [newest, ...older] = tasks.get(isPerNode ? nodes[node]?.id : slot) ?? [];
     const old = of === cellState.last ? service.update?.from : undefined;
     return {
       key: service.jobs ? String(cell) : `${slot}@${slot > 0 && of !== cellState.lost ? '' : node}`,
@@ -60,12 +62,6 @@ export function slotRows(
     };
   });
   return rows.toSorted((a, b) => Number(b.isBad) - Number(a.isBad));
-}
-
-/** By slot, or by node for global services; newest first. */
-function tasksBySlot(tasks: readonly PageTask[]): ReadonlyMap<string, readonly PageTask[]> {
-  const sorted = tasks.toSorted((a, b) => b.createdAt - a.createdAt);
-  return Map.groupBy(sorted, ({ slot, node = '' }) => (slot > 0 ? String(slot) : node));
 }
 
 function previous({ state, exitCode, error }: PageTask): Previous {

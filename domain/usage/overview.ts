@@ -1,6 +1,5 @@
 /** The CPU and memory that services and tasks use. */
 import { compareText } from '../ids.ts';
-import { isGlobal } from '../model/mode.ts';
 import type { Task } from '../model/objects.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
@@ -13,7 +12,7 @@ export interface Used {
 
 export interface TaskUsage {
   readonly id: string;
-  /** `web.3`, or `agent.HOSTNAME` for a global service. */
+  /** `web.3`, or `agent.HOSTNAME` for a global service and the first task of a job. */
   readonly name: string;
   /** The name of its service, or of the template of a dispatched job. */
   readonly service: string;
@@ -88,8 +87,7 @@ export function usageOverview(
     if (used === undefined && !shouldRun) return [];
     const node = view.node(nodeId)?.description?.hostname || nodeId;
     if (!usages.has(nodeId)) silentNodes.add(node);
-    const isPerNode = isGlobal(view.service(task.serviceId) ?? { spec: { Mode: {} } });
-    const name = `${serviceName}.${isPerNode ? node : slot}`;
+    const name = `${serviceName}.${slot || node}`;
     return [{ id, name, service: serviceNameOf(view, task), node, ...(used && { used }) }];
   });
   const services = [...Map.groupBy(tasks, ({ service }) => service)].map(([name, own]) => {

@@ -3,10 +3,12 @@
 import { expect, jest, test } from '@jest/globals';
 import { Picture } from '../../../../api/watch/picture.ts';
 import { type CellState, cellState, type Whole } from '../../../../api/watch/rows.ts';
+import type { ServiceDetails } from '../../../../dashboard/model/protocol.ts';
+import { slotRows } from '../../../../dashboard/ui/slots.ts';
 import { fromWhole, toWhole, withChanges } from '../../../../dashboard/model/state.ts';
 import { serviceRows } from '../../../../cmd/top/rows.ts';
 import { createTemplate, dispatch, templateWorld } from './template-world.ts';
-import { randomOf, replicas, seconds, World } from '../../domain/orchestrate/world.ts';
+import { clusterOf, randomOf, replicas, seconds, World } from '../../domain/orchestrate/world.ts';
 
 const atOnce = (): undefined => undefined;
 
@@ -167,6 +169,22 @@ test('a template has one row with the counts of its jobs, which stays until the 
   for (const id of [template, ...jobs]) remove(id);
   expect(await top()).toEqual([]);
   expect(cellsIn(await look())).toEqual([]);
+});
+
+test('each row of a job shows the task that Docker lists under that name', async () => {
+  const { world, look } = await reader(clusterOf(1));
+  world.create('job', { Mode: { ReplicatedJob: { MaxConcurrent: 3, TotalCompletions: 3 } } });
+  world.run(1_000);
+  const tasks = world
+    .tasks('job')
+    .map(({ id, slot, nodeId }) => ({ id, slot, node: nodeId, createdAt: 0, image: 'app:1' }));
+  const rows = slotRows(fromWhole(await look()), 0, { tasks } as unknown as ServiceDetails);
+  const slotOf = (id?: string) => tasks.find((task) => task.id === id)?.slot;
+  expect(rows.map(({ name, task }) => [name, slotOf(task)])).toEqual([
+    ['n1', 0],
+    ['job.1', 1],
+    ['job.2', 2],
+  ]);
 });
 
 test('an ordinary job that becomes a template still has one row', async () => {

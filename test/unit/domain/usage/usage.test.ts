@@ -54,8 +54,8 @@ test('sums count jobs under their template, and a node’s claims about other ta
     { name: 'agent', unknownTasks: 1 },
   ]);
   expect(tasks.map((task) => [task.name, task.used?.memory])).toEqual([
-    ['mail-2.0', 30],
-    ['mail-1.0', 20],
+    ['mail-2.host1', 30],
+    ['mail-1.host1', 20],
     ['web.1', 10],
     ['web.3', 5],
     ['agent.silent', undefined],
