@@ -7,6 +7,7 @@ import type { Fields } from '../../compose/kept-fields.ts';
 import { partsOf } from '../../compose/parts.ts';
 import { progressOf } from '../../domain/stacks/progress.ts';
 import { type ComposeProject, stackFile } from '../../compose/stack-file.ts';
+import { entryIn } from '../../domain/maps.ts';
 import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { RecordCheck } from './check/audit.ts';
@@ -156,7 +157,15 @@ describe('a compose project', () => {
 });
 
 fullTest('a figure that is sent jumps, falls silent and falls', async () => {
-  const [cluster, nemesis] = await troubled(3, new ScalingCheck().record);
+  const scaling = new ScalingCheck();
+  /** When each leader began, ms, by its epoch. */
+  const leaders = new Map<number, number>();
+  const [cluster, nemesis] = await troubled(3, (seen) => {
+    scaling.record(seen);
+    entryIn(leaders, seen.entry.epoch, () => seen.entry.at);
+  });
+  const longTerms = (): number =>
+    [...leaders.values()].filter((at, n, all) => (all[n + 1] ?? at) - at > 55_000).length;
   const spec = {
     Name: 'workers',
     Labels: { 'natswarm.scale.target': '10', 'natswarm.scale.min': '2', 'natswarm.scale.max': '8' },
@@ -173,6 +182,8 @@ fullTest('a figure that is sent jumps, falls silent and falls', async () => {
     }
     return service()?.spec.Mode.Replicated?.Replicas;
   };
+  // A new leader measures for up to 50 s before it takes a step, and most are killed sooner. Eight replicas are two steps away.
+  for (let minute = 0; minute < 60 && longTerms() < 2; minute++) await after(1, 1e9);
   expect(await after(8, 1e9)).toBe(8);
   expect(await after(7)).toBe(8);
   // each new leader begins the calm time again
