@@ -11,6 +11,9 @@ export function changedFields({ kind, before, after }: Applied): readonly string
   if (before === undefined || after === undefined) return [];
   const names = [...differing(specOf(before), specOf(after))];
   if (kind === 'cluster') names.push(...changedKeys(before, after));
+  // New content is a new version of the object, which replaces this one or has replaced it until a rollback.
+  const isDependency = kind === 'secret' || kind === 'config';
+  if (isDependency && before.replacedBy !== after.replacedBy) names.push('Data');
   return names.slice(0, namesMax);
 }
 

@@ -1,6 +1,8 @@
 import { expect, test } from '@jest/globals';
 import { changeEvent } from '../../../../api/clients/change-event.ts';
+import { changedFields } from '../../../../api/clients/changed-fields.ts';
 import { changeWords } from '../../../../api/watch/change-words.ts';
+import type { Dependency } from '../../../../domain/model/dependency.ts';
 import type { Node, Service } from '../../../../domain/model/objects.ts';
 import type { Release } from '../../../../domain/model/release.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
@@ -96,5 +98,21 @@ test.each(['service', 'secret', 'config'])(
     const command = 'release.submit';
     expect(changeWords(kind, 'updated', { command })).toBe('unchanged');
     expect(changeWords(kind, 'updated', { command, changed: ['Labels'] })).toBe('changed Labels');
+  },
+);
+
+test.each(['secret', 'config'] as const)(
+  'a %s that a release replaces or restores has changed its data',
+  (kind) => {
+    const meta = { version: 1, createdAt: 0, updatedAt: 0 };
+    const current = { id: 'old', meta, spec: { Name: 'key', Labels: {}, Data: 'eA==' } };
+    const replaced = { ...current, replacedBy: 'new' };
+    const words = (before: Dependency, after: Dependency): string => {
+      const changed = [...changedFields({ kind, id: 'old', before, after })];
+      return changeWords(kind, 'updated', { command: 'release.submit', changed });
+    };
+    expect(words(current, replaced)).toBe('changed Data');
+    expect(words(replaced, current)).toBe('changed Data');
+    expect(words(current, current)).toBe('unchanged');
   },
 );
