@@ -24,6 +24,7 @@ export interface Why {
 }
 
 interface Lists {
+  /** They would start, and replace none. */
   readonly created: readonly PlannedTask[];
   /** Ended, without a successor. */
   readonly removed: readonly PlannedTask[];

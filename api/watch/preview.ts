@@ -68,10 +68,11 @@ export async function rehearse(
   rehearsal.apply(command.decide(rehearsal.state, context, body).changes);
   const reasons = await rehearsal.run(rest);
   if (!name.startsWith('node.')) return { ...rehearsal.compare(), reasons };
-  // the node's services may have updates of their own under way
+  // the node's services may have updates and problems of their own
   const control = new Rehearsal(view, now, realUse, rehearsal.services);
-  await control.run(rest);
-  return { ...rehearsal.compare(control.state), reasons };
+  const unrelated = new Set(await control.run(rest));
+  const caused = reasons.filter((reason) => !unrelated.has(reason));
+  return { ...rehearsal.compare(control.state), reasons: caused };
 }
 
 class Rehearsal {
@@ -213,9 +214,10 @@ class Rehearsal {
         }
         if (last?.id === task.id || this.#changesAnyway(last, task, anyway.get(slot))) continue;
         const planned = plannedTask(last, task);
-        (last === undefined ? created : replaced).push(planned);
-        if (task.status.state === 'pending')
-          waiting.push({ ...planned, why: task.status.err ?? 'no node was found yet' });
+        const waits = task.status.state === 'pending';
+        if (last !== undefined) replaced.push(planned);
+        else if (!waits) created.push(planned);
+        if (waits) waiting.push({ ...planned, why: task.status.err ?? 'no node was found yet' });
       }
       for (const [slot, task] of before)
         if (!after.has(slot) && anyway.has(slot)) removed.push(plannedTask(task, undefined));

@@ -74,7 +74,7 @@ test('tasks that would find no node are named, with the reason', async () => {
   const TaskTemplate = { ContainerSpec: { Image: 'db:1' }, Resources };
   const db = create(world, 'db', { ...replicas(2), TaskTemplate });
   const { counts, waiting } = await preview(world, db, replicas(3));
-  expect(counts).toMatchObject({ created: 1, waiting: 1 });
+  expect(counts).toMatchObject({ created: 0, waiting: 1 });
   expect(waiting[0]).toMatchObject({ name: 'db.3', why: expect.stringContaining('resources') });
 });
 
@@ -148,6 +148,15 @@ test('activating a node lists the waiting and the global tasks that would start 
     'agent.n1 n1',
     'web.1 n1',
   ]);
+});
+
+test('a service that has failed for good is not part of a node’s preview', async () => {
+  const world = swarm(1);
+  world.fate = () => ({ runsMs: 1_000, ends: 'failed' });
+  const TaskTemplate = { ContainerSpec: { Image: 'app:1' }, RestartPolicy: { Condition: 'none' } };
+  create(world, 'import', { ...job, TaskTemplate });
+  world.node('n1', { spec: { Availability: 'pause' } });
+  expect(await setAvailability(world, 'n1', 'active')).toMatchObject({ counts: none, reasons: [] });
 });
 
 test('a command that the manager would refuse is refused, and so is one that is about no tasks', async () => {
