@@ -211,6 +211,15 @@ test('a service’s last lines and its log follow, also after a restart of the d
   await logs.close();
 });
 
+test('a service’s last lines name the dead node whose lines are missing, until it is back', async () => {
+  await go('service/agent');
+  await worker.powerOff();
+  await shows('.log', /tick \d+ The log is incomplete: node h2 is not available/);
+  await bootWorker();
+  await shows('.log', /tick \d+\s*$/);
+  await go('service/web');
+});
+
 test('while the daemon is frozen, open and new pages show the age of their data', async () => {
   await manager.pause('daemon');
   try {
