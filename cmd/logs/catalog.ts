@@ -118,7 +118,9 @@ async function targetsOf(
 ): Promise<readonly LogTarget[]> {
   const named = targetsNamed(word, services);
   if (named.length > 0) return named;
-  const target = await (word.includes('.') ? taskNamed : withId)(client, word, services);
+  const target = word.includes('.')
+    ? ((await taskNamed(client, word, services)) ?? (await taskOnHost(client, word, services)))
+    : await withId(client, word, services);
   if (target !== undefined) return [target];
   const names = services.map(scopeOf).flatMap(({ service, stack }) => [service, stack ?? service]);
   const hint =
@@ -157,4 +159,16 @@ async function taskNamed(
   if (id === undefined) return { service, slot };
   if (found.length > 1) throw new Error(`task ${word} is ambiguous; use more of its ID`);
   return { service, task: found[0]?.ID ?? '' };
+}
+
+/** Finds `SERVICE.HOSTNAME`, which is how `natswarm top` and `natswarm events` name a task without a number. */
+async function taskOnHost(
+  client: Client,
+  word: string,
+  services: readonly ApiService[],
+): Promise<LogTarget | undefined> {
+  const [service] = word.split('.');
+  const nodes = await client.get<readonly ApiNode[]>('/nodes');
+  const node = nodes.find(({ Description }) => word === `${service}.${Description?.Hostname}`);
+  return node && taskNamed(client, `${service}.${node.ID}`, services);
 }

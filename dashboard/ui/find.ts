@@ -143,8 +143,10 @@ function taskLabels(
   if (!prefixes.some((prefix) => wanted.startsWith(prefix))) return [];
   const { slot, node } = state.cells;
   const cell = cellsOf(state.cells, number).find((each) => {
-    const place = slot[each] || state.nodes[node[each] ?? -1]?.id;
-    return prefixes.some((prefix) => `${prefix}${place}` === wanted);
+    const host = state.nodes[node[each] ?? -1];
+    const ofHost = host ? [host.id, host.name.toLowerCase()] : [];
+    const places = slot[each] ? [String(slot[each])] : ofHost;
+    return prefixes.some((prefix) => places.some((place) => prefix + place === wanted));
   });
   return cell === undefined ? [] : [cellName(state, cell)];
 }

@@ -45,10 +45,12 @@ export function slotRows(
     const node = cells.node[cell] ?? -1;
     const of = cells.state[cell] ?? cellState.runs;
     const [newest, ...older] = tasks.get(isPerNode ? nodes[node]?.id : slot) ?? [];
+    const host = nodes[node]?.name;
+    const numbered = [shortName(service), slot || host].filter(Boolean).join('.');
     const old = of === cellState.last ? service.update?.from : undefined;
     return {
       key: service.jobs ? String(cell) : `${slot}@${slot > 0 && of !== cellState.lost ? '' : node}`,
-      name: slot > 0 ? `${shortName(service)}.${slot}` : (nodes[node]?.name ?? shortName(service)),
+      name: (isPerNode && host) || numbered,
       sign: signOf[of] ?? 'runs',
       words: words[of] ?? '',
       node,

@@ -138,6 +138,7 @@ test('services, replicas and tasks are selected by name or ID, and none twice', 
   expect(await texts('shop_api', 'other', 'shop_api')).toBe('other 1 4 7');
   expect(await texts(await inspect(api.taskId, 'ServiceID'))).toBe('1 4 7');
   expect(await texts('shop_web.1')).toBe('0 3 6');
+  expect(await texts('shop_api.h3')).toBe('1 4 7');
   for (const word of [web.task, web.taskId, web.taskId.slice(0, 12)])
     expect(await texts(word)).toBe('0 3');
   expect(await texts(`shop_api.0.${api.taskId.slice(0, 12)}@h3`)).toBe('1 4 7');
@@ -146,6 +147,7 @@ test('services, replicas and tasks are selected by name or ID, and none twice', 
 test.each([
   [['shpo'], 'no such stack, service or task: "shpo"; did you mean shop?'],
   [['shop', 'shop_web.99'], 'no such stack, service or task: "shop_web.99"'],
+  [['shop_api.h2'], 'no such stack, service or task: "shop_api.h2"'],
   [['../info'], 'no such stack, service or task'],
   [[''], 'no such stack, service or task'],
   [['shop', '--tail=-1'], 'expected a number of lines'],

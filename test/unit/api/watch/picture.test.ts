@@ -181,7 +181,7 @@ test('each row of a job shows the task that Docker lists under that name', async
   const rows = slotRows(fromWhole(await look()), 0, { tasks } as unknown as ServiceDetails);
   const slotOf = (id?: string) => tasks.find((task) => task.id === id)?.slot;
   expect(rows.map(({ name, task }) => [name, slotOf(task)])).toEqual([
-    ['n1', 0],
+    ['job.n1', 0],
     ['job.1', 1],
     ['job.2', 2],
   ]);

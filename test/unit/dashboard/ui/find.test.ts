@@ -53,9 +53,10 @@ test('Docker’s names and IDs are found', () => {
   expect(labels('SHOP_sea')).toEqual(['service search']);
   expect(labels(idOf('node', 16).slice(0, 12))).toEqual(['node node-17']);
   const global = swarm.services.find(({ mode }) => mode === 'global');
-  expect(labels(`${global?.name}.${idOf('node', 0)}`)).toEqual([
-    expect.stringMatching(/^task \w+ on node-01$/),
-  ]);
+  for (const node of [idOf('node', 0), 'node-01'])
+    expect(labels(`${global?.name}.${node}`)).toEqual([
+      expect.stringMatching(/^task \w+ on node-01$/),
+    ]);
 });
 
 test('a task is found by its ID or its container’s name, if the server knows it', () => {
