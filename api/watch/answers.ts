@@ -24,12 +24,11 @@ export interface Why {
 }
 
 interface Lists {
-  /** They would start, and replace none. */
   readonly created: readonly PlannedTask[];
   /** Ended, without a successor. */
   readonly removed: readonly PlannedTask[];
   readonly replaced: readonly PlannedTask[];
-  /** The new tasks for which there would be no node. */
+  /** The new tasks for which there would be no node. They are in no other list. */
   readonly waiting: readonly (PlannedTask & { readonly why: string })[];
 }
 

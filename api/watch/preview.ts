@@ -5,7 +5,7 @@ import { Fault } from '../../domain/errors.ts';
 import { type Objects, ofKinds } from '../../domain/kinds/table.ts';
 import { isGlobal, isJob } from '../../domain/model/mode.ts';
 import type { Service, Task } from '../../domain/model/objects.ts';
-import { reasonText } from '../../domain/model/reason.ts';
+import { type Reason, reasonText } from '../../domain/model/reason.ts';
 import { planService } from '../../domain/orchestrate/plan-service.ts';
 import { type SlotKey, slotsOf, wantedOf } from '../../domain/replicas/slot.ts';
 import type { RealUse } from '../../domain/schedule/real-use.ts';
@@ -66,14 +66,17 @@ export async function rehearse(
     newUnlockKey: refuse,
   };
   rehearsal.apply(command.decide(rehearsal.state, context, body).changes);
-  const reasons = await rehearsal.run(rest);
-  if (!name.startsWith('node.')) return { ...rehearsal.compare(), reasons };
+  await rehearsal.run(rest);
+  if (!name.startsWith('node.')) return rehearsal.outcome();
   // the node's services may have updates and problems of their own
   const control = new Rehearsal(view, now, realUse, rehearsal.services);
-  const unrelated = new Set(await control.run(rest));
-  const caused = reasons.filter((reason) => !unrelated.has(reason));
-  return { ...rehearsal.compare(control.state), reasons: caused };
+  await control.run(rest);
+  return rehearsal.outcome(control);
 }
+
+type ServiceReason = Reason & { readonly serviceId: string };
+
+const topicOf = ({ serviceId, kind }: ServiceReason): string => `${serviceId} ${kind}`;
 
 class Rehearsal {
   readonly state: Store;
@@ -85,6 +88,8 @@ class Rehearsal {
   #now: number;
   #ids = 0;
   #changes = 0;
+  /** Why work remains. */
+  #reasons: readonly ServiceReason[] = [];
 
   constructor(view: View, now: number, realUse: RealUse, services: Iterable<string> = []) {
     this.services = new Set(services);
@@ -117,23 +122,27 @@ class Rehearsal {
       if (isGlobal(service)) this.services.add(service.id);
   }
 
-  /** Returns why work remains. */
-  async run(rest: () => Promise<void>): Promise<readonly string[]> {
+  async run(rest: () => Promise<void>): Promise<void> {
     for (const id of this.services) this.#hurry(id);
-    let reasons: readonly string[] = [];
     for (let round = 0; round < roundsMax; round++) {
       await rest();
       const { index } = this.state;
       const at = this.#now;
-      reasons = this.#plan();
-      if (this.#changes > changesMax) {
-        reasons = ['there are more changes than this preview shows'];
-        break;
-      }
+      this.#reasons = this.#plan();
+      if (this.#changes > changesMax) break;
       this.#advance();
       if (this.state.index === index && this.#now === at) break;
     }
-    return reasons;
+  }
+
+  /** @param control a rehearsal without the command; its changes and reasons are omitted */
+  outcome(control?: Rehearsal): Outcome {
+    const anyway = new Set(control && control.#reasons.map(topicOf));
+    const reasons =
+      this.#changes > changesMax
+        ? ['there are more changes than this preview shows']
+        : this.#reasons.filter((reason) => !anyway.has(topicOf(reason))).map(reasonText);
+    return { ...this.#compare(control?.state), reasons };
   }
 
   /** Updates all tasks at once and without delay: the outcome is the same, after fewer plans. */
@@ -152,8 +161,8 @@ class Rehearsal {
   }
 
   /** Skips the delays of services. Time stands still for jobs: their next runs, deadlines and expiry are not effects of the command. */
-  #plan(): readonly string[] {
-    const reasons: string[] = [];
+  #plan(): readonly ServiceReason[] {
+    const reasons: ServiceReason[] = [];
     let next = this.#now;
     for (const id of this.services) {
       const service = this.state.service(id);
@@ -161,7 +170,7 @@ class Rehearsal {
       const now = isOfJob ? this.#begunAt : this.#now;
       const plan = planService(this.state, id, { now, newId: this.newId });
       this.apply(plan.changes);
-      reasons.push(...(plan.reasons ?? []).map(reasonText));
+      reasons.push(...(plan.reasons ?? []).map((reason) => ({ ...reason, serviceId: id })));
       if (!isOfJob && plan.wakeAt !== undefined && plan.changes.length === 0)
         next = Math.max(next, plan.wakeAt);
     }
@@ -197,7 +206,7 @@ class Rehearsal {
   }
 
   /** @param control the state that would result without the command; its changes are omitted */
-  compare(control = this.#before): Omit<Outcome, 'reasons'> {
+  #compare(control = this.#before): Omit<Outcome, 'reasons'> {
     const created: PlannedTask[] = [];
     const removed: PlannedTask[] = [];
     const replaced: PlannedTask[] = [];
@@ -214,10 +223,9 @@ class Rehearsal {
         }
         if (last?.id === task.id || this.#changesAnyway(last, task, anyway.get(slot))) continue;
         const planned = plannedTask(last, task);
-        const waits = task.status.state === 'pending';
-        if (last !== undefined) replaced.push(planned);
-        else if (!waits) created.push(planned);
-        if (waits) waiting.push({ ...planned, why: task.status.err ?? 'no node was found yet' });
+        if (task.status.state === 'pending')
+          waiting.push({ ...planned, why: task.status.err ?? 'no node was found yet' });
+        else (last === undefined ? created : replaced).push(planned);
       }
       for (const [slot, task] of before)
         if (!after.has(slot) && anyway.has(slot)) removed.push(plannedTask(task, undefined));

@@ -150,13 +150,32 @@ test('activating a node lists the waiting and the global tasks that would start 
   ]);
 });
 
-test('a service that has failed for good is not part of a node’s preview', async () => {
+test.each([job.Mode, { GlobalJob: {} }])(
+  'a job of the mode %j that has failed for good is not part of a node’s preview',
+  async (Mode) => {
+    const world = swarm(2);
+    world.fate = () => ({ runsMs: 1_000, ends: 'failed' });
+    const TaskTemplate = {
+      ContainerSpec: { Image: 'app:1' },
+      RestartPolicy: { Condition: 'none' },
+    };
+    create(world, 'import', { Mode, TaskTemplate });
+    expect(await setAvailability(world, 'n1', 'pause')).toMatchObject({
+      counts: none,
+      reasons: [],
+    });
+    world.node('n1', { spec: { Availability: 'pause' } });
+    expect(await setAvailability(world, 'n1', 'active')).toMatchObject({
+      counts: none,
+      reasons: [],
+    });
+  },
+);
+
+test('a task that a drain leaves without a node is pending, and not replaced', async () => {
   const world = swarm(1);
-  world.fate = () => ({ runsMs: 1_000, ends: 'failed' });
-  const TaskTemplate = { ContainerSpec: { Image: 'app:1' }, RestartPolicy: { Condition: 'none' } };
-  create(world, 'import', { ...job, TaskTemplate });
-  world.node('n1', { spec: { Availability: 'pause' } });
-  expect(await setAvailability(world, 'n1', 'active')).toMatchObject({ counts: none, reasons: [] });
+  create(world, 'web');
+  expect((await setAvailability(world, 'n1', 'drain')).counts).toEqual({ ...none, waiting: 1 });
 });
 
 test('a command that the manager would refuse is refused, and so is one that is about no tasks', async () => {
