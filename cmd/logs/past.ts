@@ -93,7 +93,10 @@ export class PastLines implements AsyncIterable<readonly TaskLine[]> {
     if (log === undefined)
       return showStatus(`Warning: task ${task.ID} was deleted before its log was read`);
     const remind = (): NodeJS.Timeout =>
-      setTimeout(() => showStatus(`… waiting for node ${printableLine(task.host)}`), silenceMs);
+      setTimeout(() => {
+        if (!source.unavailable.has(task.NodeID))
+          showStatus(`… waiting for node ${printableLine(task.host)}`);
+      }, silenceMs);
     let timer = remind();
     try {
       for await (const lines of log) {
