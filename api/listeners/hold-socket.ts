@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
-import { pipeline } from 'node:stream';
 import { limits } from '../../domain/limits.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
 import { detectPeerClose } from '../../sockets/peer-close.ts';
+import { pipeStreams } from '../../sockets/pipe.ts';
 import { listenUnix } from './listen.ts';
 
 /** How long a connection waits for the daemon, and the pause between attempts, ms. */
@@ -23,8 +23,8 @@ export async function holdSocket(path: string, daemon: string): Promise<() => vo
     connectWhenBack(daemon, gone.signal).then(
       (toDaemon) => {
         // an early end also ends the other side
-        pipeline(client, toDaemon, () => detectPeerClose(client));
-        pipeline(toDaemon, client, () => undefined);
+        pipeStreams(client, toDaemon, () => detectPeerClose(client));
+        pipeStreams(toDaemon, client);
       },
       () => client.destroy(),
     );

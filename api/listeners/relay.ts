@@ -1,7 +1,7 @@
 import type { Server as HttpServer } from 'node:http';
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import { pipeline } from 'node:stream';
 import { limits } from '../../domain/limits.ts';
+import { pipeStreams } from '../../sockets/pipe.ts';
 
 /** Longest first line of a forwarded connection, bytes. */
 const lineMax = 1_024;
@@ -56,8 +56,8 @@ export function forward(client: Socket, sender: string, socketPath: string): voi
   toApi.once('data', () => {
     toApi.off('close', hangUp);
     // an early end also ends the other side
-    pipeline(client, toApi, () => undefined);
-    pipeline(toApi, client, () => undefined);
+    pipeStreams(client, toApi);
+    pipeStreams(toApi, client);
   });
   toApi.write(`${sender}\n`);
 }

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer, get, type IncomingMessage, type ServerResponse } from 'node:http';
-import { pipeline } from 'node:stream';
 import { limits } from '../../domain/limits.ts';
+import { pipeStreams } from '../../sockets/pipe.ts';
 
 /** Limit for a scrape, ms. */
 const patienceMs = 15_000;
@@ -31,7 +31,7 @@ export async function listenMetrics(
     const headers = { accept: req.headers.accept ?? '' };
     const ask = get({ socketPath, path: '/metrics', headers, timeout: patienceMs }, (from) => {
       res.writeHead(from.statusCode ?? 502, { 'Content-Type': from.headers['content-type'] });
-      pipeline(from, res, () => undefined);
+      pipeStreams(from, res);
     });
     ask.on('timeout', () => ask.destroy(new Error('no answer')));
     ask.on('error', fail);

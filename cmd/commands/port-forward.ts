@@ -1,11 +1,11 @@
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
-import { pipeline } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import { askHost, findHost, messageIn, openRequest } from '../../client/ask-daemon.ts';
 import { daemonCommand, type DaemonHost } from '../../client/host.ts';
 import { userMessage } from '../../client/user-message.ts';
+import { pipeStreams } from '../../sockets/pipe.ts';
 
 export function addPortForwardCommand(program: Command): void {
   daemonCommand(
@@ -63,8 +63,8 @@ async function listen(
   const server = createServer({ allowHalfOpen: true }, (client) => {
     connectTask(daemon, task, taskPort).then(
       (socket) => {
-        pipeline(client, socket, () => undefined);
-        pipeline(socket, client, () => undefined);
+        pipeStreams(client, socket);
+        pipeStreams(socket, client);
       },
       (error: unknown) => {
         process.stderr.write(`natswarm: ${userMessage(error)}\n`);
