@@ -104,7 +104,11 @@ async function sendBlob(
   }
   res.flushHeaders();
   await content.fill(blob);
-  const highWaterMark = limits.imageReadBytes;
-  if (start < blob.size) await pipeline(createReadStream(blob.file, { start, highWaterMark }), res);
-  else res.end();
+  if (start === blob.size) {
+    res.end();
+    return;
+  }
+  const bytes = createReadStream(blob.file, { start, highWaterMark: limits.imageReadBytes });
+  // `pipeline` leaves the file open if the engine has hung up already
+  await pipeline(bytes, res).finally(() => bytes.destroy());
 }

@@ -180,9 +180,9 @@ class Sender {
     }
     const highWaterMark = limits.streamBufferBytes;
     const bytes = createReadStream(file, { start: span.start, end: span.end - 1, highWaterMark });
-    await (this.#pace === undefined
-      ? pipeline(bytes, res)
-      : pipeline(bytes, paced(this.#pace), res));
+    const sent = this.#pace ? pipeline(bytes, paced(this.#pace), res) : pipeline(bytes, res);
+    // `pipeline` leaves the file open if the peer has hung up already
+    await sent.finally(() => bytes.destroy());
   }
 }
 

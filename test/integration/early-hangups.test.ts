@@ -1,7 +1,8 @@
-// Clients that hang up while a listener still waits for the API. An exception in a listener would end the daemon.
+// Clients that hang up before a listener has anything to send them. That must neither end the daemon nor leave anything open.
 
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { connect, createServer, type Server, Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,6 +10,9 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { forward } from '../../api/listeners/relay.ts';
 import { listenMetrics } from '../../api/metrics/listen.ts';
 import { pipeStreams } from '../../sockets/pipe.ts';
+import type { Blob } from '../../storage/images/blob.ts';
+import { serveEngine } from '../../storage/images/engine-registry.ts';
+import { until } from '../support/engine.ts';
 import { freePort } from '../support/free-port.ts';
 
 let dir: string;
@@ -35,6 +39,12 @@ async function nextRequest(): Promise<Socket> {
 
 const closeOf = (socket: Socket): Promise<unknown> =>
   new Promise((resolve) => socket.once('close', resolve));
+
+const openFiles = (): readonly string[] =>
+  readdirSync('/proc/self/fd')
+    .map((fd) => `/proc/self/fd/${fd}`)
+    .filter(existsSync)
+    .map((link) => readlinkSync(link));
 
 test('a scraper that hangs up before the response releases its request, and the next one is served', async () => {
   const port = await freePort();
@@ -64,6 +74,35 @@ test('a client that is closed before the relay has confirmed it releases its con
   relayed.write('\n');
   await closeOf(relayed);
   expect(relayed.readableEnded).toBe(true);
+});
+
+test('an engine that cancels its pull while a layer is fetched leaves the layer’s file closed', async () => {
+  const file = join(dir, 'layer');
+  writeFileSync(file, 'data');
+  const digest = `sha256:${'1'.repeat(64)}`;
+  const [fetched, failed] = [Promise.withResolvers<void>(), Promise.withResolvers<string>()];
+  const registry = await serveEngine({
+    manifest: () => Promise.resolve(undefined),
+    layer: () => Promise.resolve({ file, digest, size: 4 } as Blob),
+    fill: () => fetched.promise,
+    onFailure: failed.resolve,
+  });
+  try {
+    const { port, pathname } = new URL(`http://${registry.repository}`);
+    const engine = connect(Number(port), '127.0.0.1');
+    engine.write(`GET /v2${pathname}/blobs/${digest} HTTP/1.1\r\nHost: node\r\n\r\n`);
+    await once(engine, 'data');
+    await closeOf(engine.end());
+    await fetch(`http://127.0.0.1:${port}/v2/`);
+    fetched.resolve();
+    await failed.promise;
+    // by the end of this read, the registry's earlier request has opened the file too
+    await readFile(file);
+    await until(() => !openFiles().includes(file), 1_000, 'the file to be closed');
+    expect(openFiles()).not.toContain(file);
+  } finally {
+    registry.close();
+  }
 });
 
 test('a pipe to a closed stream closes its source, and ends', async () => {
