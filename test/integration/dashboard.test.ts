@@ -222,7 +222,7 @@ test('nothing that may be secret reaches the page', async () => {
   }
   const body = JSON.stringify({ do: 'scale', service: serviceId, replicas: 3 });
   const preview = await ask('/api/preview', known, body);
-  expect([preview.status, preview.text]).toEqual([200, expect.stringContaining('"created":2')]);
+  expect([preview.status, preview.text]).toEqual([200, expect.stringContaining('"waiting":2')]);
   answers.push(preview.text);
   // the daemon has them all
   expect(answers.join('')).not.toMatch(/SECRET/);
