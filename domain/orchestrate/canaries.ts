@@ -1,18 +1,19 @@
 import { takesClients } from '../model/node-state.ts';
-import type { Service, Task } from '../model/objects.ts';
+import type { Service, Task, UpdateProgress } from '../model/objects.ts';
 import { isUnhealthy } from '../model/task-status.ts';
 import type { Template } from '../model/template.ts';
 import { canaryOf } from '../spec/canary-labels.ts';
 import { updateCheckOf } from '../spec/gate-labels.ts';
 import { isMemberSpec } from '../spec/quorum-label.ts';
+import { hostOfNode } from '../store/lookups.ts';
 import { isWanted } from '../task-state.ts';
 import { isUnprepared } from './job-before.ts';
 import { isGated, stableTemplateOf, stableVersionOf } from './gates.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
-import type { Slot } from '../replicas/slot.ts';
+import { type Slot, wantedOf } from '../replicas/slot.ts';
 import { stopUpdate } from './update-failure.ts';
 import { isActive, isPaused, rolloutOf, updateVersionOf } from './update-state.ts';
-import { hasFailedForGood, ranAt } from './update-steps.ts';
+import { awaitsUpgrade, hasFailedForGood, ranAt } from './update-steps.ts';
 
 /** How many slots may run the new spec before the gates have passed. */
 function canaryCountOf({ spec, updateProgress }: Service): number {
@@ -79,9 +80,7 @@ export function canariesFirst(
     if (canaries.length < count && outdated.length > 0)
       return outdated.slice(0, count - canaries.length);
     if (canaries.length === 0 && progress.stableVersion !== undefined) {
-      // nothing can be tested: the update begins again when the service has tasks
-      const { check: _, ...rest } = progress;
-      builder.patchService({ updateStatus: undefined, updateProgress: { ...rest, total: 0 } });
+      awaitCanary(builder, progress);
       return [];
     }
     const waiting = Math.max(1, outdated.length);
@@ -93,6 +92,17 @@ export function canariesFirst(
   }
   builder.patchService({ updateProgress: { ...progress, hasPassed: true } });
   return outdated;
+}
+
+/**
+ * Holds an update that has nothing to test. Without tasks, it begins again when the service has some. With tasks on an outdated node it
+ * stays under way, because it would begin again at once, and so in every plan.
+ */
+function awaitCanary(builder: ServicePlanBuilder, { check: _, ...rest }: UpdateProgress): void {
+  const tasks = [...builder.slots.values()].flatMap(wantedOf);
+  const held = tasks.find((task) => awaitsUpgrade(builder, task) && builder.isDirty(task));
+  if (held) builder.note({ kind: 'update-node', node: hostOfNode(builder.view, held.nodeId) });
+  else builder.patchService({ updateStatus: undefined, updateProgress: { ...rest, total: 0 } });
 }
 
 /** Whether every canary runs, and has done so without interruption for the wait. */

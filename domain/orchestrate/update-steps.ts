@@ -1,5 +1,6 @@
+import { isOutdated } from '../model/node-state.ts';
 import type { Task } from '../model/objects.ts';
-import { endedItself } from '../model/task-phase.ts';
+import { endedItself, isHere } from '../model/task-phase.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { newestOf, type Slot } from '../replicas/slot.ts';
@@ -20,3 +21,7 @@ export function hasFailedForGood(builder: ServicePlanBuilder, slot: Slot): boole
   if (task === undefined || isWanted(task.desired) || !endedItself(task)) return false;
   return (task.takenOverBy ?? task.specVersion) === builder.service.specVersion;
 }
+
+/** Nothing can stop a task on an outdated node. Its successor would run beside it, or wait for its data while it gets no clients. */
+export const awaitsUpgrade = ({ view }: ServicePlanBuilder, task: Task): boolean =>
+  isOutdated(view.node(task.nodeId)) && isHere(task);

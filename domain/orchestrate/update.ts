@@ -1,6 +1,4 @@
-import { isOutdated } from '../model/node-state.ts';
 import type { Task } from '../model/objects.ts';
-import { isHere } from '../model/task-phase.ts';
 import { isMemberSpec } from '../spec/quorum-label.ts';
 import { hostOfNode } from '../store/lookups.ts';
 import { canariesFirst, canaryIn, monitorCanaries } from './canaries.ts';
@@ -21,7 +19,7 @@ import {
   startsFirst,
   updateVersionOf,
 } from './update-state.ts';
-import { hasFailedForGood, isOnItsWay, ranAt, stepOf } from './update-steps.ts';
+import { awaitsUpgrade, hasFailedForGood, isOnItsWay, ranAt, stepOf } from './update-steps.ts';
 
 /**
  * Rolling updates and rollbacks (swarm-compat §4.7) as functions of the store. Their progress is in the tasks (`byUpdate`,
@@ -90,10 +88,6 @@ export function advanceUpdate(
   else if (isOpen && isActive(builder.service) && !stopIfStuck(builder, slots, rollout))
     completeInTime(builder, slots, rollout);
 }
-
-/** Nothing can stop a task on an outdated node. Its successor would run beside it, or wait for its data while it gets no clients. */
-const awaitsUpgrade = ({ view }: ServicePlanBuilder, task: Task): boolean =>
-  isOutdated(view.node(task.nodeId)) && isHere(task);
 
 /** Stops an update that tolerates failures but can never end: a canary has failed for good, or the successor of an old task that still runs. */
 function stopIfStuck(

@@ -175,6 +175,32 @@ test.each([
   },
 );
 
+test.each([{ 'natswarm.update.canary': '1' }, { 'natswarm.update.canary': '50%' }])(
+  'an update with %j whose tasks are all on a refused node writes nothing until the upgrade, and then begins with a canary',
+  (Labels) => {
+    const world = clusterOf(1);
+    world.create('web', {
+      ...replicas(2),
+      Labels: { ...Labels, 'natswarm.update.canary.wait': '5m' },
+    });
+    world.run(minute);
+    refuse(world, 'n1');
+    world.request('web', { image: 'app:2' });
+    world.run(minute);
+    expect(world.plan('web')).toMatchObject({
+      changes: [],
+      reasons: [{ kind: 'update-node', node: 'n1' }],
+    });
+    const updated = (): number =>
+      world.tasks('web').filter(({ spec }) => spec.ContainerSpec.Image === 'app:2').length;
+    world.back('n1');
+    world.run(minute);
+    expect(updated()).toBe(1);
+    world.run(10 * minute);
+    expect([updated(), world.service('web').updateStatus?.state]).toEqual([2, 'completed']);
+  },
+);
+
 test.each([
   [undefined, floorLevel, 1],
   [2, floorLevel, 0],
