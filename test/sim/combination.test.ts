@@ -177,6 +177,7 @@ test.each(
     38,
     63,
     88,
+    ...(isFull ? [476_580_150] : []),
     ...withDatabase,
     ...(hasWholeSweeps ? range(1, 26) : []),
   ]),

@@ -12,7 +12,7 @@ export const isUp = ({ store }: World, nodeId: string): boolean =>
 const hasPower = (world: World, nodeId: string): boolean =>
   isUp(world, nodeId) || isOutdated(world.store.node(nodeId));
 
-export const containersOf = (world: World, { id }: Service): readonly Task[] =>
+export const containersOf = (world: World, { id }: Pick<Service, 'id'>): readonly Task[] =>
   world
     .tasks(id)
     .filter(({ status, nodeId }) => status.state === 'running' && hasPower(world, nodeId));

@@ -25,6 +25,8 @@ export class Visitor {
   readonly #world: World;
   /** What the proxy was last told. */
   #sites: readonly Site[] | undefined;
+  /** The configuration of each proxy, by its task's ID. One on an outdated node keeps serving the last that it got. */
+  readonly #loaded = new Map<string, readonly Site[]>();
 
   constructor(world: World) {
     this.#world = world;
@@ -47,22 +49,30 @@ export class Visitor {
       }
     const sites = this.#sites ?? sitesOf(world.store);
     assert.deepEqual(sites, sitesOf(world.store), 'the proxy has missed a change');
-    const proxies = this.#live(proxyId).filter(({ desired }) => isWanted(desired));
-    for (const { id, nodeId } of proxies) {
+    for (const { id, nodeId } of this.#live(proxyId).filter(({ desired }) => isWanted(desired))) {
+      this.#loaded.set(id, sites);
       const results = sites.map(({ host, digest = 0 }) => ({ host, digest }));
       world.apply(sitesChecked(world.store, nodeId, id, results));
     }
     // the proxies have caught up, so no stopping task has a reason to wait for them
     for (const { id, nodeId } of this.#live('web').filter(({ desired }) => !isWanted(desired)))
       assert(drainTermsOf(world.store, nodeId, id).isDropped, `${id} waits for a proxy`);
+    const proxies = containersOf(world, { id: proxyId }).filter(
+      ({ id, desired }) => isWanted(desired) && this.#loaded.has(id),
+    );
     for (const { ID, Status } of domainsOf(world.store, world.now)) {
-      const [route] = sites.find(({ host }) => host === ID)?.routes ?? [];
+      const siteIn = (all: readonly Site[] = []): Site | undefined =>
+        all.find(({ host }) => host === ID);
+      const [route] = siteIn(sites)?.routes ?? [];
+      const lags = proxies.some(
+        ({ id }) => siteIn(this.#loaded.get(id))?.digest !== siteIn(sites)?.digest,
+      );
       const { backends = [], guardedBackends = backends, isHeld } = route ?? {};
       const answering = guardedBackends.map((backend) => this.#answering(backend));
       const isServed =
         proxies.length > 0 && answering.flat().some(({ desired }) => isWanted(desired));
       const hangs = answering.flat().some((task) => isWanted(task.desired) && isMute(task));
-      assert.equal(Status === 'ok', isServed && !isHeld && !hangs, `${ID} is ${Status}`);
+      assert.equal(Status === 'ok', isServed && !isHeld && !hangs && !lags, `${ID} is ${Status}`);
       // tasks on silent nodes keep their visitors only while no other one can take them
       const isLastResort = guardedBackends.every((backend) => this.#isKeptAt(backend));
       assert(
