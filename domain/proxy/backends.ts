@@ -16,11 +16,13 @@ import { isUnproven } from './responses.ts';
 import { routesOfService, type ServiceRoute } from './routes.ts';
 
 /**
- * Whether the task was created in a restart loop, so that requests should not wait for it. The present time plays no part, because
- * proxies are only updated when the state changes.
+ * Whether the task was created in a restart loop, so that requests should not wait for it. Neither the present time nor the task's node
+ * plays a part, because proxies are not updated for a change of those.
  */
-const isInRestartLoop = (view: View, task: Task): boolean =>
-  healthIn(view, { key: task.slot, tasks: [task] }, task.meta.createdAt).state === 'restart-loop';
+function isInRestartLoop(task: Task): boolean {
+  const slot = { key: task.slot, tasks: [task] };
+  return healthIn({ node: () => undefined }, slot, task.meta.createdAt).state === 'restart-loop';
+}
 
 export interface RouteTasks {
   /** They are healthy, and listen on the route's port. */
@@ -62,7 +64,7 @@ export function tasksOf(view: View, route: ServiceRoute): RouteTasks {
     (task) =>
       (task.nodeId === '' ? mayBePlaced(view, task) : isUp(task)) &&
       !task.sockets?.isSettled &&
-      !isInRestartLoop(view, task),
+      !isInRestartLoop(task),
   );
   return { ready, leaving, unready, coming };
 }

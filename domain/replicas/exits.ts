@@ -61,7 +61,7 @@ export function hasAttempts(slot: Slot): boolean {
   return run !== undefined && restarts <= (spec?.RestartPolicy?.MaxAttempts || -1);
 }
 
-export function healthIn(view: View, slot: Slot, now: number): Health {
+export function healthIn(view: Pick<View, 'node'>, slot: Slot, now: number): Health {
   const {
     status,
     meta,

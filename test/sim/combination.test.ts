@@ -177,7 +177,7 @@ test.each(
     38,
     63,
     88,
-    ...(isFull ? [476_580_150] : []),
+    ...(isFull ? [1_000_262, 476_580_150] : []),
     ...withDatabase,
     ...(hasWholeSweeps ? range(1, 26) : []),
   ]),

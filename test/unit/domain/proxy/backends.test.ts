@@ -1,4 +1,6 @@
 import { expect, test } from '@jest/globals';
+import type { Node } from '../../../../domain/model/objects.ts';
+import { patchNode } from '../../../../domain/store/changes.ts';
 import { sitesOf } from '../../../../domain/proxy/sites.ts';
 import { forever, type World } from '../orchestrate/world.ts';
 import { publish, serve, withProxy } from './world.ts';
@@ -28,4 +30,18 @@ test('requests are not held in a restart loop, but they are when the node is dra
 
 test('requests are held for a replica that crashes only rarely', () => {
   expect(isHeld(afterCrashes(3_600_000))).toBe(true);
+});
+
+test('requests are not held in a restart loop while the daemon of its node is stopped', () => {
+  const world = afterCrashes(1_000);
+  const nodeId = world.tasks('web').at(-1)?.nodeId ?? '';
+  const { status } = world.store.node(nodeId) as Node;
+  const absence = {
+    reason: 'daemon-stopped',
+    since: world.now,
+    until: world.now + 60_000,
+  } as const;
+  const stopped = { stoppedAt: world.now, heldUntil: absence.until, absence };
+  world.apply([patchNode(nodeId, { ...stopped, status: { ...status, state: 'down' } })]);
+  expect(isHeld(world)).toBe(false);
 });
