@@ -135,8 +135,8 @@ export class ReplicatedDatabase {
   }
 
   /** The leader's server loses power just after a deploy. The next leader hears the other nodes, and declares it down after a while. */
-  #loseLeader(): void {
-    const { world, nodeIds } = this.#scenario;
+  async #loseLeader(): Promise<void> {
+    const { world, nodeIds, onCall } = this.#scenario;
     const nodeId = this.#containers.at(-1)?.nodeId;
     if (nodeId === undefined) return;
     this.#deploy({ image: `good:${world.newId()}` });
@@ -144,7 +144,11 @@ export class ReplicatedDatabase {
     world.changeLeader();
     world.apply(memberNodesUnheard(world.store));
     world.back(...nodeIds.filter((id) => id !== nodeId && isUp(world, id)));
-    world.run(15_000);
+    // unobserved, an outage that ends in this time would count as one with the next
+    for (let seconds = 0; seconds < 15; seconds += 5) {
+      world.run(5_000);
+      await onCall.work();
+    }
     world.lose(nodeId);
     this.#darkNodeId = undefined;
   }
