@@ -98,7 +98,8 @@ export function canariesFirst(
  * Holds an update that has nothing to test. Without tasks, it begins again when the service has some. With tasks on an outdated node it
  * stays under way, because it would begin again at once, and so in every plan.
  */
-function awaitCanary(builder: ServicePlanBuilder, { check: _, ...rest }: UpdateProgress): void {
+function awaitCanary(builder: ServicePlanBuilder, progress: UpdateProgress): void {
+  const { check: _, ...rest } = progress;
   const tasks = [...builder.slots.values()].flatMap(wantedOf);
   const held = tasks.find((task) => awaitsUpgrade(builder, task) && builder.isDirty(task));
   if (held) builder.note({ kind: 'update-node', node: hostOfNode(builder.view, held.nodeId) });
