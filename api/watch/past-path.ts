@@ -1,4 +1,5 @@
 import type { RecordPlace } from '../../domain/record-place.ts';
+import type { PastPage } from './past.ts';
 
 interface PastQuery {
   /** ms since 1970; used without `after`. */
@@ -14,4 +15,17 @@ export function pastPath({ since, after = {}, only = '' }: PastQuery): string {
   const place = [after.after, after.part].filter((number) => number !== undefined).join('.');
   const query = new URLSearchParams({ since: String(Math.max(0, since)), after: place, only });
   return `/natswarm/events?${query.toString()}`;
+}
+
+/** Requests one page after the other, until the newest event. */
+export async function* pastPages(
+  get: (path: string) => Promise<PastPage>,
+  query: PastQuery,
+): AsyncGenerator<PastPage, void> {
+  let { after } = query;
+  for (let isMore = true; isMore;) {
+    const page = await get(pastPath({ ...query, after }));
+    yield page;
+    ({ next: after, isMore } = page);
+  }
 }

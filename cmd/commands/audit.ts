@@ -1,11 +1,9 @@
 import { type Command, Option } from 'commander';
-import type { PastPage } from '../../api/watch/past.ts';
-import { pastPath } from '../../api/watch/past-path.ts';
+import { pastPages } from '../../api/watch/past-path.ts';
 import { getJson } from '../../client/client.ts';
 import { kinds } from '../../domain/kinds/table.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { printableJson } from '../../domain/printable.ts';
-import type { RecordPlace } from '../../domain/record-place.ts';
 import { daemonCommand } from '../../client/host.ts';
 import { columns } from '../../lib/columns.ts';
 import { reporting } from '../reporting.ts';
@@ -105,9 +103,10 @@ async function* pages(host: string | undefined, since: Date, until: Date): Async
   // a swarm that is younger than `since` has no earlier changes
   const begunAt = Date.parse(CreatedAt) + beginMs;
   let hasGap = false;
-  let after: RecordPlace | undefined;
-  for (let isMore = true; isMore;) {
-    const page = await getJson<PastPage>(host, pastPath({ since: since.getTime(), after, only }));
+  for await (const page of pastPages((path) => getJson(host, path), {
+    since: since.getTime(),
+    only,
+  })) {
     const events = page.events.filter(({ time }) => Date.parse(time) <= until.getTime());
     hasGap ||= !page.isWhole;
     const [first] = page.events;
@@ -117,8 +116,7 @@ async function* pages(host: string | undefined, since: Date, until: Date): Async
       missingBefore: isGap ? first.time : undefined,
     };
     hasGap &&= first === undefined;
-    after = page.next;
-    isMore = page.isMore && events.length === page.events.length;
+    if (events.length < page.events.length) return;
   }
 }
 

@@ -1,5 +1,5 @@
 import type { PastPage } from '../../api/watch/past.ts';
-import { pastPath } from '../../api/watch/past-path.ts';
+import { pastPages, pastPath } from '../../api/watch/past-path.ts';
 import { Client } from '../../client/client.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { showWarning } from '../../client/progress.ts';
@@ -9,7 +9,6 @@ import {
   mayHaveLostTasks,
   type TaskEvent,
 } from '../../domain/log-targets/deleted.ts';
-import type { RecordPlace } from '../../domain/record-place.ts';
 import { listed } from '../../domain/words.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import type { Catalog } from './catalog.ts';
@@ -59,12 +58,9 @@ async function search(
   add: (event: TaskEvent) => void,
 ): Promise<number> {
   let isWhole = true;
-  let after: RecordPlace | undefined;
-  for (let isMore = true; isMore;) {
-    const page = await client.get<PastPage>(pastPath({ since, after, only }));
+  for await (const page of pastPages((path) => client.get(path), { since, only })) {
     for (const event of page.events) add({ ...event, data: event.data as TaskEvent['data'] });
     isWhole &&= page.isWhole;
-    ({ next: after, isMore } = page);
   }
   if (isWhole) return since;
   const [first] = (await client.get<PastPage>(pastPath({ since }))).events;

@@ -1,5 +1,5 @@
 import type { PastPage } from '../../api/watch/past.ts';
-import { pastPath } from '../../api/watch/past-path.ts';
+import { pastPages } from '../../api/watch/past-path.ts';
 import type { RecordPlace } from '../../domain/record-place.ts';
 import { withoutDispatchedJobs } from './job-events.ts';
 import type { DaemonApi } from './ports.ts';
@@ -64,12 +64,12 @@ export class EventCache {
     if (isUseful && this.#now() - last.readAt < freshMs) return last;
     const from = isUseful ? last : { since, events: [], next: undefined, hasGap: false };
     let { events, next, hasGap } = from;
-    for (let isMore = true; isMore;) {
-      const page = await this.#daemon.get<PastPage>(pastPath({ since, after: next, only }));
+    const pages = pastPages((path) => this.#daemon.get(path), { since, after: next, only });
+    for await (const page of pages) {
       const all = [...events, ...withoutDispatchedJobs(page.events)];
       hasGap ||= !page.isWhole || all.length > newestMax;
       events = all.slice(-newestMax);
-      ({ next, isMore } = page);
+      next = page.next;
     }
     return { since: from.since, events, next, hasGap, readAt: this.#now() };
   }
