@@ -30,7 +30,9 @@ const rehearsed: ReadonlySet<string> = new Set([
   'node.remove',
 ]);
 /** One plan follows another: tasks stop, others are assigned, and start. */
-const roundsMax = 20;
+const roundsMax = 100;
+/** An update keeps its parallelism for so many rounds, which shows where it stalls. Then all other tasks follow at once. */
+const pacedRounds = 80;
 /** A preview stops beyond this: it must be fast and must not delay commands. */
 const changesMax = 4_000;
 
@@ -123,9 +125,10 @@ class Rehearsal {
   }
 
   async run(rest: () => Promise<void>): Promise<void> {
-    for (const id of this.services) this.#hurry(id);
+    this.#hurry({ Delay: 0 });
     for (let round = 0; round < roundsMax; round++) {
       await rest();
+      if (round === pacedRounds) this.#hurry({ Parallelism: 0 });
       const { index } = this.state;
       const at = this.#now;
       this.#reasons = this.#plan();
@@ -145,19 +148,20 @@ class Rehearsal {
     return { ...this.#compare(control?.state), reasons };
   }
 
-  /** Updates all tasks at once and without delay: the outcome is the same, after fewer plans. */
-  #hurry(id: string): void {
-    const service = this.state.service(id);
-    if (service === undefined) return;
-    const all = { Parallelism: 0, Delay: 0 } as const;
-    const { UpdateConfig, RollbackConfig } = service.spec;
-    const spec = {
-      ...service.spec,
-      UpdateConfig: { ...UpdateConfig, ...all },
-      RollbackConfig: { ...RollbackConfig, ...all },
-    } as Service['spec'];
-    const updateWindow = { from: 0, until: Number.MAX_SAFE_INTEGER };
-    this.apply([{ op: 'patch', kind: 'service', id, fields: { spec, updateWindow } }]);
+  /** Lets updates and rollbacks run now, and at this pace. */
+  #hurry(pace: { readonly Delay: 0 } | { readonly Parallelism: 0 }): void {
+    for (const id of this.services) {
+      const service = this.state.service(id);
+      if (service === undefined) continue;
+      const { UpdateConfig, RollbackConfig } = service.spec;
+      const spec = {
+        ...service.spec,
+        UpdateConfig: { ...UpdateConfig, ...pace },
+        RollbackConfig: { ...RollbackConfig, ...pace },
+      } as Service['spec'];
+      const updateWindow = { from: 0, until: Number.MAX_SAFE_INTEGER };
+      this.apply([{ op: 'patch', kind: 'service', id, fields: { spec, updateWindow } }]);
+    }
   }
 
   /** Skips the delays of services. Time stands still for jobs: their next runs, deadlines and expiry are not effects of the command. */

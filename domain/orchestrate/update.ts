@@ -84,7 +84,7 @@ export function advanceUpdate(
     if (builder.isFull) return builder.wake(builder.now);
     take(builder, slot, startFirst);
   }
-  if (waiting.length > 0) builder.note({ kind: 'update-queued' });
+  if (waiting.length > 0) builder.note({ kind: 'update-queued' }, waiting.length);
   else if (isOpen && isActive(builder.service) && !stopIfStuck(builder, slots, rollout))
     completeInTime(builder, slots, rollout);
 }

@@ -56,17 +56,42 @@ test('scaling shows the tasks that come and go, with their nodes, and changes no
   expect(world.tasks(web)).toHaveLength(2);
 });
 
-test('another image replaces all tasks, however slowly the update would go', async () => {
-  const world = swarm(2);
-  const UpdateConfig = { Parallelism: 1, Delay: 600e9 };
-  const web = create(world, 'web', { ...replicas(6), UpdateConfig });
-  const { TaskTemplate } = world.service(web).spec;
+function previewImage(world: World, id: string) {
+  const { TaskTemplate } = world.service(id).spec;
   const ContainerSpec = { ...TaskTemplate.ContainerSpec, Image: 'app:2' };
-  const { counts } = await preview(world, web, {
-    TaskTemplate: { ...TaskTemplate, ContainerSpec },
-  });
-  expect(counts).toEqual({ created: 0, removed: 0, replaced: 6, waiting: 0 });
-});
+  return preview(world, id, { TaskTemplate: { ...TaskTemplate, ContainerSpec } });
+}
+
+test.each([6, 100])(
+  'another image replaces all %d tasks, however slowly the update would go',
+  async (count) => {
+    const world = swarm(2);
+    const UpdateConfig = { Parallelism: 1, Delay: 600e9 };
+    const web = create(world, 'web', { ...replicas(count), UpdateConfig });
+    const { counts } = await previewImage(world, web);
+    expect(counts).toEqual({ created: 0, removed: 0, replaced: count, waiting: 0 });
+  },
+);
+
+test.each([
+  { Order: 'stop-first', count: 3, pending: 'web.3', queued: 2 },
+  { Order: 'start-first', count: 2, pending: 'web.1', queued: 1 },
+])(
+  'a $Order update that would stall at a pending task promises no replacement',
+  async ({ Order, count, pending, queued }) => {
+    const world = swarm(2);
+    const web = create(world, 'web', {
+      ...replicas(count),
+      TaskTemplate: { ContainerSpec: { Image: 'app:1' }, Placement: { MaxReplicas: 1 } },
+      UpdateConfig: { Parallelism: 1, Order },
+    });
+    expect(await previewImage(world, web)).toMatchObject({
+      replaced: [],
+      waiting: [{ name: pending }],
+      reasons: [`queued for update (${queued})`],
+    });
+  },
+);
 
 test('tasks that would find no node are named, with the reason', async () => {
   const world = swarm(1);
