@@ -22,11 +22,13 @@ export function stepsOf(preview: Preview, nodeOf: (id: string) => string): reado
   const { counts, reasons, waiting } = preview;
   const line = (count: number, what: string, tasks: readonly PlannedTask[]): readonly string[] =>
     count === 0 ? [] : [`${many(count, 'task')} ${what}: ${listed(tasks, count, nodeOf)}`];
+  // the node that a pending task leaves would read as the place where it waits
+  const pending = waiting.map(({ name, to }) => ({ name, ...(to !== undefined && { to }) }));
   const steps = [
     ...line(counts.created, 'will start', preview.created),
     ...line(counts.replaced, 'will be replaced', preview.replaced),
     ...line(counts.removed, 'will stop', preview.removed),
-    ...line(counts.waiting, 'will be pending', waiting),
+    ...line(counts.waiting, 'will be pending', pending),
     ...new Set(waiting.map(({ why }) => why)),
     ...reasons,
   ];

@@ -21,7 +21,9 @@ test('what would happen, in words', () => {
       { name: 'web.7', to: '4' },
       { name: 'web.8', to: '21' },
     ],
-    waiting: [{ name: 'web.9', why: 'no suitable node (insufficient resources on 3 nodes)' }],
+    waiting: [
+      { name: 'web.9', from: '1', why: 'no suitable node (insufficient resources on 3 nodes)' },
+    ],
     replaced: [{ name: 'web.1', from: '1', to: '2' }],
     counts: { ...none.counts, created: 2, waiting: 1, replaced: 812 },
     reasons: ['waiting for the update window'],
