@@ -107,7 +107,7 @@ async function* pages(host: string | undefined, since: Date, until: Date): Async
     since: since.getTime(),
     only,
   })) {
-    const events = page.events.filter(({ time }) => Date.parse(time) <= until.getTime());
+    const events = page.events.filter(({ time }) => Date.parse(time) < until.getTime());
     hasGap ||= !page.isWhole;
     const [first] = page.events;
     const isGap = hasGap && first !== undefined && Date.parse(first.time) > begunAt;

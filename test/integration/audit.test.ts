@@ -95,6 +95,9 @@ test('every change names its command and sender, and no secret value appears', a
     .map((line) => JSON.parse(line) as Readonly<Record<string, unknown>>);
   expect(entries).toHaveLength(all.length);
   expect(entries.at(-1)).toMatchObject({ by: 'client ci', kind: 'service', name: 'web' });
+  // adjacent periods share no entry
+  const time = String(entries.at(-1)?.['time']);
+  expect([...(await rows(`--until=${time}`)), ...(await rows(`--since=${time}`))]).toEqual(all);
   for (const output of [json, all.join('\n')])
     expect(output).not.toMatch(new RegExp(`${secret}|SWMTKN|SWMKEY|BEGIN`));
 });
