@@ -48,7 +48,7 @@ export const limits = {
   taskStopWaitMs: 60_000,
   /** How long the tasks of a drained node stay because others of their service find no node. */
   drainWaitMs: 30_000,
-  /** How long a backup, or the last step of a volume's move, waits for a member of a replicated database. */
+  /** How long a backup, or the last step of a volume's move, waits for a member of a replicated database. A move waits as long for room on its target. */
   memberWaitMs: 300_000,
   /** How long such a member keeps running while its health check fails. */
   unhealthyGraceMs: 300_000,

@@ -1,8 +1,3 @@
-import { isGlobal } from '../model/mode.ts';
-import { placeholderTask } from '../orchestrate/new-task.ts';
-import { explainRefusal } from '../schedule/explain.ts';
-import { filtersOf } from '../schedule/filter.ts';
-import { loadedNodes, loadOf } from '../schedule/load.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { type Home, homesOf } from '../store/homes.ts';
 import { hostOfNode, isNodeUp } from '../store/lookups.ts';
@@ -24,7 +19,7 @@ import {
   waysToUnpin,
   wayToMovePath,
 } from '../volumes/host-paths.ts';
-import { bindObstacle, pinningPaths, repinned } from '../transfers/pins.ts';
+import { fitObstacle } from '../transfers/fit.ts';
 import { refuse } from './home-checks.ts';
 
 /** Whether the users of a volume could run on the node to which its data is to go. */
@@ -52,31 +47,9 @@ export function groupOf(
 }
 
 /** Refuses a target on which the users, taken together, could not start. */
-export function requireFit(
-  view: View,
-  users: readonly Claimant[],
-  nodeId: string,
-  now: number,
-  movesPins = false,
-): void {
-  const nodes = loadedNodes(view);
-  const host = nodes.host(nodeId);
-  for (const { serviceId, slot } of users) {
-    const stored = view.service(serviceId);
-    const service = stored && movesPins ? repinned(view, stored, nodeId) : stored;
-    if (host === undefined || service === undefined || isGlobal(service)) continue;
-    // Jobs can wait for each other, so it is enough that their template fits.
-    if (service.dispatch !== undefined) continue;
-    const task = placeholderTask(service, slot, now);
-    const refusal = explainRefusal(filtersOf(task, view), host);
-    const paths = repinned(view, service, nodeId) === service ? [] : pinningPaths(service);
-    if (paths.length > 0) throw refuse(bindObstacle(service, paths));
-    if (refusal !== undefined)
-      throw refuse(
-        `${service.spec.Name} could not run on node ${hostOfNode(view, nodeId)}: ${refusal}`,
-      );
-    nodes.add(host, loadOf(task));
-  }
+export function requireFit(...question: Parameters<typeof fitObstacle>): void {
+  const obstacle = fitObstacle(...question);
+  if (obstacle !== undefined) throw refuse(obstacle);
 }
 
 /** Refuses a move whose users would stay behind with their bind mounts. */

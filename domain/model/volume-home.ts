@@ -169,7 +169,7 @@ export interface VolumeTransfer {
   readonly facts?: VolumeFacts;
   readonly copiedBytes?: number;
   readonly warning?: string;
-  /** Since when, ms, and why the step `stop` waits for another member of a replicated database. */
+  /** Since when, ms, and why the step `stop` of a move waits. */
   readonly waiting?: { readonly since: number; readonly reason: string };
 }
 

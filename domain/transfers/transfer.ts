@@ -1,5 +1,6 @@
 import { limits } from '../limits.ts';
 import { isDown } from '../model/node-state.ts';
+import type { Task } from '../model/objects.ts';
 import {
   type Observation,
   transferSteps,
@@ -19,6 +20,7 @@ import { lastBackupOf } from '../volumes/backup-terms.ts';
 import { evictions, tasksUsing } from '../volumes/claims.ts';
 import { copyOn, newCopy, putHome } from '../volumes/copies.ts';
 import { aborted, arrived, passed, seen, staging } from '../volumes/lifecycle.ts';
+import { fitObstacle } from './fit.ts';
 import { pinsFollowing } from './pins.ts';
 
 /** The steps of a move, an import, a restore or the adoption of a spare. Each is recorded before the next begins, so any leader can continue. */
@@ -90,8 +92,22 @@ export function memberObstacle(
   );
 }
 
-/** Another member may have stopped during the copy. The wait is limited, because the volume's backups wait for the move. */
-function awaitMember(
+/** Why a move may not stop these users now. During the copy, another member may have stopped, or the target may have filled up. */
+function moveObstacle(
+  view: View,
+  homes: readonly Transferred[],
+  users: readonly Task[],
+  to: string,
+  now: number,
+): string | undefined {
+  const serving = [...new Set(users)].filter(
+    ({ desired, displaced }) => desired === 'running' && !displaced,
+  );
+  return memberObstacle(view, homes, now, true) ?? fitObstacle(view, serving, to, now);
+}
+
+/** The wait is limited, because the volume's backups wait for the move. */
+function postponeStop(
   view: View,
   homes: readonly Transferred[],
   reason: string,
@@ -123,7 +139,7 @@ export const transferFailed = (view: View, id: string, error: string): readonly 
 /** The next changes of a transfer, for one transaction. Its volumes advance together. */
 export function advanceTransfer(
   view: View,
-  { id, step, source }: VolumeTransfer,
+  { id, step, source, to }: VolumeTransfer,
   reports: ReadonlyMap<string, StepReport>,
   now: number,
 ): readonly Change[] {
@@ -133,11 +149,11 @@ export function advanceTransfer(
     .find(Boolean);
   if (obstacle !== undefined) return transferFailed(view, id, obstacle);
   if (step === 'stop') {
-    const missing = source.kind === 'move' ? memberObstacle(view, homes, now, true) : undefined;
-    if (missing !== undefined) return awaitMember(view, homes, missing, now);
     const users = homes.flatMap((home) =>
       formerCopies(home).flatMap(({ nodeId }) => tasksUsing(view, home.id, nodeId)),
     );
+    const reason = source.kind === 'move' ? moveObstacle(view, homes, users, to, now) : undefined;
+    if (reason !== undefined) return postponeStop(view, homes, reason, now);
     if (users.some(({ desired, nodeId }) => isWanted(desired) || !isDown(view.node(nodeId))))
       return evictions(users);
   } else if (!homes.every((home) => reports.get(home.id)?.isDone))
