@@ -17,7 +17,13 @@ import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { lastBackupOf } from '../volumes/backup-terms.ts';
-import { evictions, tasksUsing } from '../volumes/claims.ts';
+import {
+  type Claimant,
+  evictions,
+  presentUsers,
+  slotNameOf,
+  tasksUsing,
+} from '../volumes/claims.ts';
 import { copyOn, newCopy, putHome } from '../volumes/copies.ts';
 import { aborted, arrived, passed, seen, staging } from '../volumes/lifecycle.ts';
 import { fitObstacle } from './fit.ts';
@@ -92,18 +98,33 @@ export function memberObstacle(
   );
 }
 
-/** Why a move may not stop these users now. During the copy, another member may have stopped, or the target may have filled up. */
+const usersOf = (view: View, home: Transferred): readonly Task[] =>
+  formerCopies(home).flatMap(({ nodeId }) => tasksUsing(view, home.id, nodeId));
+
+const isServing = ({ desired, displaced }: Task): boolean => desired === 'running' && !displaced;
+
+/** The replicas that moves have already stopped, and that will need room on this node. */
+const arrivingOn = (view: View, nodeId: string): readonly Claimant[] =>
+  [...view.list('home')]
+    .filter((home): home is Home & Transferred => home.transfer?.to === nodeId)
+    .filter(({ transfer }) => transferSteps.indexOf(transfer.step) >= transferSteps.indexOf('stop'))
+    .filter((home) => home.transfer.source.kind === 'move' && !usersOf(view, home).some(isServing))
+    .flatMap((home) => formerCopies(home).flatMap((copy) => presentUsers(view, home.id, copy)));
+
+/** Why a move may not stop its users now. During the copy, another member may have stopped, or the target may have filled up. */
 function moveObstacle(
   view: View,
   homes: readonly Transferred[],
-  users: readonly Task[],
   to: string,
   now: number,
 ): string | undefined {
-  const serving = [...new Set(users)].filter(
-    ({ desired, displaced }) => desired === 'running' && !displaced,
+  const missing = memberObstacle(view, homes, now, true);
+  const serving = homes.flatMap((home) => usersOf(view, home)).filter(isServing);
+  if (missing !== undefined || serving.length === 0) return missing;
+  const bySlot = new Map(
+    [...arrivingOn(view, to), ...serving].map((one) => [slotNameOf(one), one]),
   );
-  return memberObstacle(view, homes, now, true) ?? fitObstacle(view, serving, to, now);
+  return fitObstacle(view, [...bySlot.values()], to, now);
 }
 
 /** The wait is limited, because the volume's backups wait for the move. */
@@ -149,11 +170,9 @@ export function advanceTransfer(
     .find(Boolean);
   if (obstacle !== undefined) return transferFailed(view, id, obstacle);
   if (step === 'stop') {
-    const users = homes.flatMap((home) =>
-      formerCopies(home).flatMap(({ nodeId }) => tasksUsing(view, home.id, nodeId)),
-    );
-    const reason = source.kind === 'move' ? moveObstacle(view, homes, users, to, now) : undefined;
+    const reason = source.kind === 'move' ? moveObstacle(view, homes, to, now) : undefined;
     if (reason !== undefined) return postponeStop(view, homes, reason, now);
+    const users = homes.flatMap((home) => usersOf(view, home));
     if (users.some(({ desired, nodeId }) => isWanted(desired) || !isDown(view.node(nodeId))))
       return evictions(users);
   } else if (!homes.every((home) => reports.get(home.id)?.isDone))

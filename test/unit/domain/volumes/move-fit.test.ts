@@ -7,28 +7,33 @@ import { putHome } from '../../../../domain/volumes/copies.ts';
 import { clusterOf, replicas, type World } from '../orchestrate/world.ts';
 
 const Resources = { Reservations: { MemoryBytes: 10e9 } };
-const homeIn = (world: World): Transferred => world.store.get('home', 'data') as Transferred;
-const advance = (world: World): void =>
-  world.apply(advanceTransfer(world.store, homeIn(world).transfer, new Map(), world.now));
-const isStopped = (world: World): boolean => world.tasks('db').some(({ displaced }) => displaced);
+const homeIn = (world: World, name = 'db'): Transferred =>
+  world.store.get('home', `${name}-data`) as Transferred;
+const advance = (world: World, name = 'db'): void =>
+  world.apply(advanceTransfer(world.store, homeIn(world, name).transfer, new Map(), world.now));
+const isStopped = (world: World, name = 'db'): boolean =>
+  world.tasks(name).some(({ displaced }) => displaced);
 
-/** The data of `db` has been copied from n1 to n2, and its task is about to be stopped. */
-function copied(): World {
-  const world = clusterOf(2);
-  const Mounts = [{ Type: 'volume', Source: 'data', Target: '/data' } as const];
-  world.create('db', { task: { ContainerSpec: { Image: 'db:1', Mounts }, Resources } });
-  world.run(10_000);
-  world.send('home.move', { id: 'data', node: 'n2' });
-  const home = homeIn(world);
-  world.apply([putHome({ ...home, transfer: { ...home.transfer, step: 'stop' } })]);
+/** `db` and `cache` run on n1 and n2. Their data has been copied to n3, and their tasks are about to be stopped. */
+function copied(resources = Resources): World {
+  const world = clusterOf(3);
+  for (const name of ['db', 'cache']) {
+    const Mounts = [{ Type: 'volume', Source: `${name}-data`, Target: '/data' } as const];
+    const ContainerSpec = { Image: 'db:1', Mounts };
+    world.create(name, { task: { ContainerSpec, Resources: resources } });
+    world.run(10_000);
+    world.send('home.move', { id: `${name}-data`, node: 'n3' });
+    const home = homeIn(world, name);
+    world.apply([putHome({ ...home, transfer: { ...home.transfer, step: 'stop' } })]);
+  }
   return world;
 }
 
 describe.each([
   {
     target: 'drained',
-    spoil: (world: World) => world.node('n2', { spec: { Availability: 'drain' } }),
-    repair: (world: World) => world.node('n2', { spec: { Availability: 'active' } }),
+    spoil: (world: World) => world.node('n3', { spec: { Availability: 'drain' } }),
+    repair: (world: World) => world.node('n3', { spec: { Availability: 'active' } }),
   },
   {
     target: 'full',
@@ -46,7 +51,7 @@ describe.each([
 
   test('leaves the service running, and fails after the wait', () => {
     const world = waiting();
-    const reason = expect.stringContaining('db could not run on node n2');
+    const reason = expect.stringContaining('db could not run on node n3');
     expect(homeIn(world).transfer.waiting?.reason).toEqual(reason);
     world.run(limits.memberWaitMs);
     advance(world);
@@ -70,3 +75,19 @@ describe.each([
     expect(homeIn(world).transfer).toMatchObject({ step: 'finish' });
   });
 });
+
+test.each([
+  { MemoryBytes: 10e9, fitsBoth: false },
+  { MemoryBytes: 7e9, fitsBoth: true },
+])(
+  'a second move to the same node counts the first one’s service: %j',
+  ({ MemoryBytes, fitsBoth }) => {
+    const world = copied({ Reservations: { MemoryBytes } });
+    for (let round = 0; round < 3; round++) {
+      advance(world, 'db');
+      advance(world, 'cache');
+      expect([isStopped(world, 'db'), isStopped(world, 'cache')]).toEqual([true, fitsBoth]);
+      world.run(10_000);
+    }
+  },
+);
