@@ -6,11 +6,11 @@ REPO=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 # Binaries that are ours, not the package manager's (see install_binary).
 NATSWARM_BIN=${NATSWARM_BIN:-/usr/local/lib/natswarm/bin}
 # This natswarm's release, and the highest feature level that it supports. The installer needs both before there is a Node.js or a build.
-OWN_VERSION=0.7.0
+OWN_VERSION=0.8.0
 OWN_LEVEL=29
 # The oldest release that it works beside, and that release's feature level.
-FLOOR_VERSION=0.6
-FLOOR_LEVEL=28
+FLOOR_VERSION=0.7
+FLOOR_LEVEL=29
 # Also the release that the installer downloads, and that the Debian package and the image contain.
 NODE_MIN=26
 DOCKER_MIN=28

@@ -14,6 +14,6 @@ export const versionShown = (engine: string, natswarm: string): string =>
     : `${engine}${engine.includes('+') ? '.' : '+'}natswarm-${natswarm.replace('+', '.')}`;
 
 /** The oldest release of a daemon that the CLI and the SDK work with. Its feature level is `floorLevel`. */
-export const floorVersion = '0.6';
+export const floorVersion = '0.7';
 
 export const outdatedManagersText = `the swarm runs a natswarm older than ${floorVersion}, which this version does not support; run "natswarm node upgrade" to upgrade its nodes`;

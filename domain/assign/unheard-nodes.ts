@@ -1,5 +1,4 @@
 /** A server may have failed together with the last leader, so a new leader does not rely on the stored state of members. */
-import { levelOf, safeDefaultsLevel } from '../format/levels.ts';
 import { isHere } from '../model/task-phase.ts';
 import { isMemberSpec } from '../spec/quorum-label.ts';
 import { type Change, patchNode } from '../store/changes.ts';
@@ -7,8 +6,6 @@ import type { View } from '../store/view.ts';
 
 /** Marks the nodes that run members of replicated databases, in a new leader's first record. Their hellos remove the mark. */
 export function memberNodesUnheard(view: View): readonly Change[] {
-  // an earlier leader would never remove it
-  if (levelOf(view.cluster()) < safeDefaultsLevel) return [];
   const nodeIds = [...view.list('service')]
     .filter(({ spec }) => isMemberSpec(spec))
     .flatMap(({ id }) => [...view.tasksOfService(id)].filter(isHere))

@@ -17,7 +17,6 @@ import { waysToReplace } from '../volumes/outage.ts';
 import { pinsFollowing } from '../transfers/pins.ts';
 import { fateOf, pathReports } from '../tracking/directory-checks.ts';
 import { field } from './command.ts';
-import { requireFeature } from './feature.ts';
 import {
   onVolume,
   refuse,
@@ -170,8 +169,8 @@ export const homePrune = onVolume(
 export const homeSeed = onVolume(
   'home.seed',
   { files: volumeOperations['volume.seed'].request.files },
-  (view, home, { files }) => {
-    requireFeature(view, ...volumeOperations['volume.seed'].feature);
-    return { changes: [putHome({ ...home, seed: files })], result: { id: home.id } };
-  },
+  (_view, home, { files }) => ({
+    changes: [putHome({ ...home, seed: files })],
+    result: { id: home.id },
+  }),
 );

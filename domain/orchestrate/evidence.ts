@@ -6,7 +6,6 @@
  *
  * A task is kept only at the moment when its service's plan deletes it, and that plan is otherwise unchanged.
  */
-import { evidenceLevel, levelOf } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import { isJob } from '../model/mode.ts';
 import { type Service, type Task, taskName } from '../model/objects.ts';
@@ -28,8 +27,7 @@ export function withEvidence(view: View, service: Service, plan: Plan, { now }: 
   const deleted = new Set(
     plan.changes.flatMap((one) => (one.op === 'delete' && one.kind === 'task' ? one.id : [])),
   );
-  // A manager of an earlier version could not read the record.
-  if (deleted.size === 0 || levelOf(view.cluster()) < evidenceLevel) return plan;
+  if (deleted.size === 0) return plan;
   const old = view.get('evidence', service.id)?.task;
   let best = old;
   for (const task of candidatesOf(view, service, deleted))

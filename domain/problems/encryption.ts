@@ -1,4 +1,3 @@
-import { levelOf, safeDefaultsLevel } from '../format/levels.ts';
 import type { Node } from '../model/objects.ts';
 import { encryptsTraffic } from '../network/encryption.ts';
 import { obstacleOf, uncheckedLabel } from '../network/tunnel-checks.ts';
@@ -31,11 +30,10 @@ const unchosen: Found = {
   why: 'Anyone on the path can read it. Run "natswarm swarm encrypt", or "natswarm swarm encrypt --off" to keep it so on a trusted network.',
 };
 
-/** Finds a missing choice, which only upgraded managers can store, and the ready nodes of an encrypted swarm that cannot encrypt. */
+/** Finds a missing choice, and the ready nodes of an encrypted swarm that cannot encrypt. */
 export function encryptionProblems(view: View, now: number): readonly Found[] {
-  const cluster = view.cluster();
-  if (view.count('node') < 2 || cluster?.encryptsTraffic === false) return [];
-  if (!encryptsTraffic(view)) return levelOf(cluster) < safeDefaultsLevel ? [] : [unchosen];
+  if (view.count('node') < 2 || view.cluster()?.encryptsTraffic === false) return [];
+  if (!encryptsTraffic(view)) return [unchosen];
   return [...view.list('node')].flatMap((node): readonly Found[] => {
     const cause = isNodeUp(view, node.id) && causeOf(node, now);
     const name = hostOfNode(view, node.id);

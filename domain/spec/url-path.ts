@@ -26,6 +26,3 @@ export function probeIn(text: string): string | undefined {
   const { pathname, search } = new URL(`http://task${text}`);
   return [pathname + search].find(({ length }) => length <= lengthMax);
 }
-
-/** Whether 0.6 accepts it too. */
-export const isPlainPath = (text: string): boolean => /^(?:\/[\w.~-]+)*\/?$/.test(text);

@@ -1,4 +1,3 @@
-import { levelOf, safeDefaultsLevel } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import type { HostPath, PathStorage } from '../model/host-path.ts';
 import { isOutdated } from '../model/node-state.ts';
@@ -60,7 +59,6 @@ function ownPathsOf(view: View, { spec }: Service, task: Task): readonly string[
 
 /** Returns the use of each slot's newest started task. */
 export function pathUsesOf(view: View, service: Service): readonly PathUse[] {
-  if (levelOf(view.cluster()) < safeDefaultsLevel) return [];
   const started = [...view.tasksOfService(service.id)]
     .filter(isStarted)
     .sort((a, b) => a.meta.createdAt - b.meta.createdAt);

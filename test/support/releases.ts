@@ -21,6 +21,7 @@ export const recordedReleases = [
   { commit: '2ba1786b', version: '0.4.0', level: 26 },
   { commit: '4c47de7e', version: '0.5.0', level: 27 },
   { commit: '5ab45661', version: '0.6.0', level: 28 },
+  { commit: 'a0ca1ec2', version: '0.7.0', level: 29 },
 ] as const satisfies readonly Release[];
 
 export const releases: readonly string[] = recordedReleases.map(({ commit }) => commit);

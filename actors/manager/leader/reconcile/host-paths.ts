@@ -1,4 +1,3 @@
-import { levelOf, safeDefaultsLevel } from '../../../../domain/format/levels.ts';
 import type { PathStorage } from '../../../../domain/model/host-path.ts';
 import type { Service, Task } from '../../../../domain/model/objects.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
@@ -37,9 +36,7 @@ export function hostPathsOf(ports: Omit<StoragePorts, 'term'>): ClusterReconcile
   const storageOf = ({ id }: Task, path: string): PathStorage =>
     reports.get(id)?.storages.get(path) ?? 'unknown';
   const isOpen = ({ task, paths }: PathUse): boolean =>
-    isNodeUp(view, task.nodeId) &&
-    levelOf(view.node(task.nodeId)?.description) >= safeDefaultsLevel &&
-    paths.some((path) => storageOf(task, path) === 'unknown');
+    isNodeUp(view, task.nodeId) && paths.some((path) => storageOf(task, path) === 'unknown');
   const isIdle = (): boolean => ids.size + view.count('hostPaths') === 0;
   const dueAt = ({ task }: PathUse): number => (reports.get(task.id)?.at ?? -Infinity) + retryMs;
 
@@ -56,7 +53,6 @@ export function hostPathsOf(ports: Omit<StoragePorts, 'term'>): ClusterReconcile
     if (kind === 'task')
       return ids.has(after?.serviceId ?? '') && before?.status.state !== after?.status.state;
     if (kind === 'node') return !isIdle() && nodeMattersToPlans(change);
-    if (kind === 'cluster') return !isIdle() && levelOf(before) !== levelOf(after);
     if (kind !== 'service') return false;
     const wasListed = ids.delete(id);
     if (after && mayHaveHostPaths(after)) ids.add(id);

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { floorLevel, newestLevel } from '../../../../domain/format/levels.ts';
+import { newestLevel } from '../../../../domain/format/levels.ts';
 import { fault, faultOf } from '../spec/helpers.ts';
 import { nodeDraft, World } from './helpers.ts';
 
@@ -51,9 +51,9 @@ test('a manager tells which feature level it can; the same again is no news', ()
 
 test('a manager below the level of the cluster is not let in', () => {
   const w = world();
-  expect(faultOf(() => w.run('manager.enroll', { ...told, featureLevel: floorLevel }))).toEqual(
-    fault('FailedPrecondition', `level ${newestLevel}`, `level ${floorLevel}`),
-  );
+  expect(
+    faultOf(() => w.run('manager.enroll', { ...told, featureLevel: newestLevel - 1 })),
+  ).toEqual(fault('FailedPrecondition', `level ${newestLevel}`, `level ${newestLevel - 1}`));
   expect(faultOf(() => w.run('manager.enroll', { ...told, featureLevel: 'x' }))).toEqual(
     fault('InvalidArgument', 'manager.enroll', '"featureLevel"'),
   );

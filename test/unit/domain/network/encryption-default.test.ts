@@ -1,5 +1,4 @@
 import { describe, expect, test } from '@jest/globals';
-import { floorLevel } from '../../../../domain/format/levels.ts';
 import { nodesTableId } from '../../../../domain/model/network-rows.ts';
 import type { Cluster, NodeDescription } from '../../../../domain/model/objects.ts';
 import { recoveryId } from '../../../../domain/model/recovery.ts';
@@ -66,9 +65,9 @@ describe('a single node without WireGuard', () => {
 });
 
 describe('a plain swarm of an earlier release', () => {
-  function unchosen(nodes: number, more: Partial<Cluster> = {}): World {
+  function unchosen(nodes: number): World {
     const world = clusterOf(nodes);
-    world.apply([patchOf('cluster', 'c', { encryptsTraffic: undefined, ...more })]);
+    world.apply([patchOf('cluster', 'c', { encryptsTraffic: undefined })]);
     world.run(60_000);
     return world;
   }
@@ -84,9 +83,8 @@ describe('a plain swarm of an earlier release', () => {
     expect(problemsOf(world)).toEqual([]);
   });
 
-  test('has none with one node, or while a manager could not store the choice', () => {
+  test('has none with one node', () => {
     expect(problemsOf(unchosen(1))).toEqual([]);
-    expect(problemsOf(unchosen(2, { featureLevel: floorLevel }))).toEqual([]);
   });
 });
 
@@ -123,13 +121,6 @@ describe('the ingress network of an encrypted swarm', () => {
     expect(indexesIn(world, ingressOf(world.store)?.id)).toContain(undefined);
     expect(indexesIn(world)).not.toContain(undefined);
     expect(statesOfOverlayTasks(world)).toEqual(Array(7).fill('running'));
-  });
-
-  test('stays while a node of the last release needs it', () => {
-    const world = clusterOf(2);
-    create(world, '10.9.0.0/24');
-    describeNode(world, 'n2', { featureLevel: floorLevel });
-    expect(() => remove(world)).toThrow('node n2, which needs an upgrade');
   });
 
   test('is the only list of nodes after --off, until it is removed', () => {

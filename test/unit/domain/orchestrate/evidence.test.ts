@@ -5,7 +5,6 @@ import {
   assignmentsOf,
   keptAssignmentOf,
 } from '../../../../domain/assign/assignments.ts';
-import { floorLevel } from '../../../../domain/format/levels.ts';
 import { imagesInUse } from '../../../../domain/images/in-use.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import { patchNode, patchOf } from '../../../../domain/store/changes.ts';
@@ -244,25 +243,24 @@ test('a plan that is cut after any change loses nothing, and lists no task twice
   expect(keptId(world)).toBe(first);
 });
 
-test.each(range(1, 6))(
-  'tasks are the same as with a manager of the last release, beside which none is kept, seed %i',
-  (seed) => {
-    const play = (featureLevel?: number) => {
-      const world = started(replicas(2), 3);
-      if (featureLevel) world.apply([patchOf('cluster', 'c', { featureLevel })]);
-      const random = randomOf(seed);
-      const seen = range(0, 200).map(() => {
-        const [draw, task] = [random(), runningIn(world)];
-        if (draw < 0.05) world.update('web', replicas(Math.floor(random() * 4)));
-        else if (draw < 0.1) world.update('web', { image: `app:${draw}` });
-        else if (task) world.report(task, 'failed');
-        world.run(random() * 40_000);
-        return world.tasks('web').map((one) => [one.id, one.slot, one.nodeId, one.status.state]);
-      });
-      return { seen, kept: world.store.count('evidence') };
-    };
-    const old = play(floorLevel);
-    expect(old.kept).toBe(0);
-    expect(play()).toEqual({ seen: old.seen, kept: 1 });
-  },
-);
+test.each(range(1, 6))('tasks are the same as in a swarm that keeps none, seed %i', (seed) => {
+  const play = (keepsNone: boolean) => {
+    const world = started(replicas(2), 3);
+    const apply = world.apply.bind(world);
+    if (keepsNone)
+      world.apply = (changes) => apply(changes.filter(({ kind }) => kind !== 'evidence'));
+    const random = randomOf(seed);
+    const seen = range(0, 200).map(() => {
+      const [draw, task] = [random(), runningIn(world)];
+      if (draw < 0.05) world.update('web', replicas(Math.floor(random() * 4)));
+      else if (draw < 0.1) world.update('web', { image: `app:${draw}` });
+      else if (task) world.report(task, 'failed');
+      world.run(random() * 40_000);
+      return world.tasks('web').map((one) => [one.id, one.slot, one.nodeId, one.status.state]);
+    });
+    return { seen, kept: world.store.count('evidence') };
+  };
+  const plain = play(true);
+  expect(plain.kept).toBe(0);
+  expect(play(false)).toEqual({ seen: plain.seen, kept: 1 });
+});

@@ -1,11 +1,9 @@
 import { expect, test } from '@jest/globals';
-import type { NodeDescription, Service, Task } from '../../../../domain/model/objects.ts';
-import type { ServiceSpec } from '../../../../domain/model/spec.ts';
+import type { Service, Task } from '../../../../domain/model/objects.ts';
 import { probesOf } from '../../../../domain/proxy/responses.ts';
 import { checkHttpLabels } from '../../../../domain/spec/http-labels.ts';
 import { probeUrlIn } from '../../../../domain/spec/probe-url.ts';
-import { patchNode } from '../../../../domain/store/changes.ts';
-import { replicas, type World } from '../orchestrate/world.ts';
+import { replicas } from '../orchestrate/world.ts';
 import { http, listen, publish, withProxy } from './world.ts';
 
 const host = 'a.example';
@@ -63,35 +61,4 @@ test.each([
   listen(world, task(), { open: [80] });
   expect(probesOf(world.store.service('web') as Service, task())).toMatchObject([{ path }]);
   expect(new URL(probeUrlIn(`http://10.0.0.2:80${path}`)?.url ?? '').host).toBe('10.0.0.2');
-});
-
-function addOldNode(world: World): void {
-  const before = world.store.node('n2')?.description as NodeDescription;
-  world.apply([patchNode('n2', { description: { ...before, featureLevel: 28 } })]);
-}
-
-test.each([{ path: '/@user' }, { probe: '/up?full=1' }])(
-  '%j is refused while a node runs 0.6, which would misread it',
-  (labels) => {
-    const world = withProxy();
-    addOldNode(world);
-    expect(() => publish(world, 'web', { host, ...labels })).toThrow('needs natswarm 0.7 on node');
-    publish(world, 'web', { host, path: '/app', probe: 'none' });
-    expect(world.store.service('web')).toBeDefined();
-  },
-);
-
-test('a node of 0.6 that joins later blocks only the updates that change such a route', () => {
-  const world = withProxy();
-  publish(world, 'web', { host, path: '/@user' });
-  addOldNode(world);
-  const update = (change: Partial<ServiceSpec>): unknown => {
-    const { spec, meta } = world.service('web');
-    const version = meta.versionOfSpec ?? meta.version;
-    return world.send('service.update', { id: 'web', version, spec: { ...spec, ...change } });
-  };
-  update({ Mode: { Replicated: { Replicas: 5 } } });
-  expect(world.service('web').spec.Mode).toEqual({ Replicated: { Replicas: 5 } });
-  const restricted = http({ host, path: '/@user', allow: '192.0.2.0/24' });
-  expect(() => update({ Labels: restricted })).toThrow('needs natswarm 0.7 on node');
 });

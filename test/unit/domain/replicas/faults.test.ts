@@ -3,7 +3,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { taskReports } from '../../../../domain/assign/reports.ts';
 import { memberNodesUnheard } from '../../../../domain/assign/unheard-nodes.ts';
-import { floorLevel, safeDefaultsLevel } from '../../../../domain/format/levels.ts';
 import { obstacleOn, quorumStatusOf } from '../../../../domain/maintenance/members.ts';
 import type { Task, TaskStatus } from '../../../../domain/model/objects.ts';
 import { reasonText } from '../../../../domain/model/reason.ts';
@@ -16,7 +15,6 @@ import { serviceProblems } from '../../../../domain/problems/services.ts';
 import { PlaceSearch } from '../../../../domain/problems/place-search.ts';
 import { tasksOf } from '../../../../domain/proxy/backends.ts';
 import { routesOfService, type ServiceRoute } from '../../../../domain/proxy/routes.ts';
-import { patchOf } from '../../../../domain/store/changes.ts';
 import { clusterOf, replicas, specOf } from '../orchestrate/world.ts';
 import { serve, withProxy } from '../proxy/world.ts';
 import { Database, imageOf, type Shape } from './database.ts';
@@ -243,12 +241,6 @@ test('two services with two canaries each finish their updates, although a task 
   expect(states).toEqual(['completed', 'completed']);
 });
 
-test('no node is marked as unheard while an earlier version may lead', () => {
-  const { world } = new Database('services');
-  world.apply([patchOf('cluster', 'c', { featureLevel: floorLevel })]);
-  expect(memberNodesUnheard(world.store)).toEqual([]);
-});
-
 describe('a report of a running task’s health', () => {
   function report(db: Database, fields: Partial<TaskStatus>, nodeId = db.task(1).nodeId): void {
     const status: TaskStatus = { state: 'running', message: 'started', at: 0, ...fields };
@@ -272,16 +264,17 @@ describe('a report of a running task’s health', () => {
   });
 });
 
-test('nodes learn that members may outlast a failing check only once every manager takes their reports', () => {
+test('nodes learn for how long members may outlast a failing check, and when that changes', () => {
   const db = new Database('services');
   const { world } = db;
   const monitorMs = () => withMemberMonitor(world.store, db.task(1)).memberMonitorMs;
-  world.apply([patchOf('cluster', 'c', { featureLevel: floorLevel })]);
-  expect(monitorMs()).toBeUndefined();
-  let resent: readonly Task[] = [];
-  world.onApplied = (applied) => (resent = tasksWithNewMonitor(world.store, applied));
-  world.apply([patchOf('cluster', 'c', { featureLevel: safeDefaultsLevel })]);
-  expect([monitorMs(), resent]).toEqual([10_000, db.tasks]);
+  expect(monitorMs()).toBe(10_000);
+  const resent: Task[] = [];
+  world.onApplied = (applied) => resent.push(...tasksWithNewMonitor(world.store, applied));
+  world.update(db.task(1).serviceId, {
+    UpdateConfig: { Parallelism: 1, MaxFailureRatio: 0, Monitor: 30e9 },
+  });
+  expect([monitorMs(), resent]).toEqual([30_000, [db.task(1)]]);
 });
 
 test('the HTTPS proxy and dependent services wait for an unhealthy member to recover', () => {

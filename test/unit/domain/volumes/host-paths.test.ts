@@ -3,7 +3,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { eventOf } from '../../../../api/events/event.ts';
 import { nodeOutdated } from '../../../../domain/assign/outdated-node.ts';
-import { safeDefaultsLevel } from '../../../../domain/format/levels.ts';
 import { limits } from '../../../../domain/limits.ts';
 import { pinnedPathsOn, tenantsOf } from '../../../../domain/maintenance/dependents.ts';
 import type { NodeDescription } from '../../../../domain/model/objects.ts';
@@ -244,13 +243,6 @@ describe('a bind mount', () => {
       limits.removedHostPathsMax,
       undefined,
     ]);
-  });
-
-  test('is not recorded while a manager runs an earlier release', () => {
-    const fields = { featureLevel: safeDefaultsLevel - 1 };
-    world.apply([{ op: 'patch', kind: 'cluster', id: 'c', fields }]);
-    create([bind('/srv/pg')]);
-    expect(world.store.count('hostPaths')).toBe(0);
   });
 
   test('is recorded for a bounded number of paths, of which the present one stays', () => {

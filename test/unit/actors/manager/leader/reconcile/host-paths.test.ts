@@ -1,8 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { hostPathsOf } from '../../../../../../actors/manager/leader/reconcile/host-paths.ts';
-import { safeDefaultsLevel } from '../../../../../../domain/format/levels.ts';
 import { pinnedPathsOn } from '../../../../../../domain/maintenance/dependents.ts';
-import { patchNode } from '../../../../../../domain/store/changes.ts';
 import { clusterOf } from '../../../../domain/orchestrate/world.ts';
 
 /** A running task with a bind mount, and a new leader whose requests get these responses in turn. */
@@ -56,18 +54,4 @@ test.each([
   world.run(10_000);
   await reconciler.plan();
   expect(pinned()).toEqual(['/srv/pg']);
-});
-
-test('a node of an earlier release is queried when it has been upgraded', async () => {
-  const { world, requests, reconciler, pinned } = build(local);
-  const description = world.store.node('n1')!.description!;
-  const setLevel = (featureLevel: number): void =>
-    world.apply([patchNode('n1', { description: { ...description, featureLevel } })]);
-  setLevel(safeDefaultsLevel - 1);
-  expect([(await reconciler.plan()).wakeAt, requests]).toEqual([undefined, []]);
-  let isDue = false;
-  world.onApplied = (applied) => (isDue ||= reconciler.observe(applied));
-  setLevel(safeDefaultsLevel);
-  await reconciler.plan();
-  expect([isDue, pinned()]).toEqual([true, ['/srv/pg']]);
 });
