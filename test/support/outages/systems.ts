@@ -7,7 +7,7 @@ import { daemonOf, releasedProgram } from '../released-program.ts';
 
 /** The last release without an outage grace period. */
 export const baseline = '6a5cef79';
-export const lastRelease = '5ab45661';
+export const lastRelease = 'a0ca1ec2';
 
 /** Docker's swarm mode, the baseline, and the current build. */
 export const systems = ['swarm', baseline, 'natswarm'] as const;
