@@ -75,7 +75,7 @@ export type Picker = Generator<LoadedNode, void>;
 
 export const isFlapping = ({ node }: LoadedNode): boolean => node.restUntil !== undefined;
 
-/** A higher priority may take what is kept for a pinned replica, but only if no other node has room. */
+/** A task that may take what is kept for a pinned replica does so only if no other node has room. */
 export function* pickSparing(
   set: NodeSet,
   ranking: Ranking,

@@ -4,7 +4,8 @@
  * 1. Each replacement records the reservation of its predecessor. The task history may be too short to show it.
  * 2. A pinned replica keeps it against equal and lower priorities, and a member of a replicated database against all.
  * 3. It lasts until the replacement is assigned. What a rollback would need again lasts until the new version has proven itself.
- * 4. It ends if the replica cannot return: it is removed, its data has left the node, or its constraints exclude the node.
+ * 4. What an update frees is withheld only from tasks that waited before it, and that are no step of an update.
+ * 5. It ends if the replica cannot return: it is removed, its data has left the node, or its constraints exclude the node.
  */
 import { isUpdateActive, isUpdatePaused } from '../model/convergence.ts';
 import type { OldReservation } from '../model/needs.ts';
@@ -44,6 +45,21 @@ export function rollbackExpectedUntil({ updateStatus }: Service, task: Task): nu
   if (state === 'rollback_completed' || !isWanted(task.desired)) return 0;
   return provenAt(task);
 }
+
+/** Whether a waiting task may use what an update has freed of the reservation of `keeper`. The update may have been made for that task. */
+export function mayUseFreed(view: View, waiting: Task, keeper: Task): boolean {
+  // an update also waits for the replicas that it adds
+  const isStep =
+    waiting.byUpdate === true ||
+    isUpdateActive(view.service(waiting.serviceId)?.updateStatus?.state);
+  // the service may have changed again since the update, for example by a scale
+  const changedAt = view.service(keeper.serviceId)?.changedAt ?? Number.POSITIVE_INFINITY;
+  return isStep || waiting.meta.createdAt >= Math.min(changedAt, keeper.meta.createdAt);
+}
+
+/** Returns until when a task that does not fit its node may still get room there, ms. In a rollback, the tasks that got its resources are stopping too. */
+export const roomExpectedUntil = ({ byUpdate, meta }: Task): number =>
+  byUpdate ? meta.createdAt + earlyCrashMs : 0;
 
 const provenAt = ({ runningAt = Number.POSITIVE_INFINITY }: Task): number =>
   runningAt + earlyCrashMs;

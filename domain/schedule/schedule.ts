@@ -294,7 +294,7 @@ export class Scheduler {
       prepared: preparedNodes(draft.view, first),
       avoided,
     };
-    const sparing = draft.vacancies.filtersFor(first, Number.NEGATIVE_INFINITY);
+    const sparing = draft.vacancies.sparingFiltersFor(first);
     const picker = pickSparing(this.#nodes, ranking, spec.Placement?.Preferences, sparing);
     const status: TaskStatus = {
       state: 'assigned',

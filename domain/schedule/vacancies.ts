@@ -12,7 +12,13 @@ import { holdsPlace } from './claims.ts';
 import type { Filter } from './filter.ts';
 import { loadOf } from './load.ts';
 import type { LoadedNode } from './node-set.ts';
-import { keptAgainst, reservationOf, rollbackExpectedUntil } from './reservation.ts';
+import {
+  keptAgainst,
+  mayUseFreed,
+  reservationOf,
+  rollbackExpectedUntil,
+  roomExpectedUntil,
+} from './reservation.ts';
 import { startedBefore } from './start-order.ts';
 
 /** Resources of a node that are kept for a replica (`reservation.ts`). */
@@ -27,6 +33,8 @@ interface Vacancy {
   readonly occupant: Task | undefined;
   /** IDs of the services that must run before it. */
   readonly awaited: ReadonlySet<string>;
+  /** Other tasks have yet to return some of what the replica's present task needs. */
+  readonly isOverdrawn?: true;
 }
 
 /**
@@ -80,6 +88,15 @@ const reduced = (vacancy: Vacancy): Vacancy => ({
   needs: combined(vacancy.needs, loadOf(vacancy.task).needs, Math.min),
 });
 
+/** Runs a calculation while the host's capacity lacks the unused parts of these vacancies. */
+function whileKept<T>({ capacity }: LoadedNode, kept: readonly Vacancy[], calculate: () => T): T {
+  const unused = kept.map(unusedOf);
+  for (const needs of unused) capacity.take(needs);
+  const result = calculate();
+  for (const needs of unused) capacity.give(needs);
+  return result;
+}
+
 /** The reservations that one pass of the scheduler keeps. Those of a node are looked up when a task first considers it. */
 export class Vacancies {
   /** One of them has kept a task from a node, so the end of that reservation calls for another pass. */
@@ -109,19 +126,28 @@ export class Vacancies {
     if (all !== undefined) this.#byNode.set(nodeId, all.map(filled));
   }
 
-  /** Refuses the nodes on which the task would take what is kept against its priority, or against the given one. */
-  filtersFor(task: Task, priority = priorityOf(task.serviceLabels)): readonly Filter[] {
+  /** Refuses the nodes on which the task would take what is kept against it. */
+  filtersFor(task: Task): readonly Filter[] {
+    return this.#filters(task, (host) => this.#against(host, task));
+  }
+
+  /** Refuses the nodes on which the task would take anything that is kept for another replica, even if it may. */
+  sparingFiltersFor(task: Task): readonly Filter[] {
+    return this.#filters(task, (host) => this.#ofOthers(host, task));
+  }
+
+  #filters(task: Task, keptOn: (host: LoadedNode) => readonly Vacancy[]): readonly Filter[] {
     if (this.#keepers.isEmpty) return [];
     const needs = needsOf(task);
     if (isEmpty(needs)) return [];
     const accepts = (host: LoadedNode): boolean => {
       if (this.#on(host).length === 0) return true;
-      const hasRoom = this.without(host, task, () => host.capacity.hasRoomFor(needs), priority);
+      const hasRoom = whileKept(host, keptOn(host), () => host.capacity.hasRoomFor(needs));
       this.hasRefused ||= !hasRoom;
       return hasRoom;
     };
     const explain = (count: number, first: LoadedNode): string => {
-      const kept = this.#against(first, task, priority).find((one) => !isEmpty(unusedOf(one)));
+      const kept = keptOn(first).find((one) => !isEmpty(unusedOf(one)));
       return `resources kept for the replacement of ${taskName(kept?.task ?? task)} on ${counted(count, 'node')}`;
     };
     return [{ isAboutRoom: true, accepts, explain }];
@@ -131,30 +157,31 @@ export class Vacancies {
    * Runs a calculation while the host's capacity lacks what is kept against the waiting task.
    * @param calculate receives the tasks whose resources stay kept after they have stopped
    */
-  without<T>(
-    host: LoadedNode,
-    waiting: Task,
-    calculate: (occupants: readonly Task[]) => T,
-    priority = priorityOf(waiting.serviceLabels),
-  ): T {
-    const kept = this.#against(host, waiting, priority);
-    const unused = kept.map(unusedOf);
-    for (const needs of unused) host.capacity.take(needs);
-    const result = calculate(kept.flatMap(({ occupant }) => occupant ?? []));
-    for (const needs of unused) host.capacity.give(needs);
-    return result;
+  without<T>(host: LoadedNode, waiting: Task, calculate: (occupants: readonly Task[]) => T): T {
+    const kept = this.#against(host, waiting);
+    return whileKept(host, kept, () => calculate(kept.flatMap(({ occupant }) => occupant ?? [])));
   }
 
   /**
-   * A replica yields what its new spec does not need to others that are being replaced, and to the services after which it starts.
-   * Otherwise, those that exchange resources in one deploy would wait for each other forever.
+   * Returns what is kept against the waiting task. A replica also yields what its new spec does not need to others that are being
+   * replaced, and to the services after which it starts. Otherwise, those that exchange resources would wait for each other forever.
    */
-  #against(host: LoadedNode, waiting: Task, priority: number): readonly Vacancy[] {
-    const all = this.#on(host);
-    const isKeeper = all.some(({ task }) => isSameReplica(task, waiting));
-    return all
-      .filter(({ task, against }) => against >= priority && !isSameReplica(task, waiting))
-      .map((one) => (isKeeper || one.awaited.has(waiting.serviceId) ? reduced(one) : one));
+  #against(host: LoadedNode, waiting: Task): readonly Vacancy[] {
+    const priority = priorityOf(waiting.serviceLabels);
+    const isKeeper = this.#on(host).some(({ task }) => isSameReplica(task, waiting));
+    return this.#ofOthers(host, waiting).flatMap((one) => {
+      if (one.against < priority) return [];
+      const yields =
+        isKeeper ||
+        one.awaited.has(waiting.serviceId) ||
+        mayUseFreed(this.#view, waiting, one.task);
+      if (!yields) return one;
+      return one.isOverdrawn ? [] : reduced(one);
+    });
+  }
+
+  #ofOthers(host: LoadedNode, waiting: Task): readonly Vacancy[] {
+    return this.#on(host).filter(({ task }) => !isSameReplica(task, waiting));
   }
 
   #on(host: LoadedNode): readonly Vacancy[] {
@@ -163,8 +190,8 @@ export class Vacancies {
   }
 
   /**
-   * After a preemption, the node may be too full for some reservations. Keeping those would block tasks and help nobody, so they
-   * are left out until they fit again. Among equals, the replica that has run there last comes first.
+   * The node may be too full for the present tasks of some replicas, for example after a preemption. Keeping their reservations would
+   * block tasks and help nobody, so they are left out, unless room is expected. Among equals, the replica that has run there last comes first.
    */
   #granted({ node, capacity }: LoadedNode, keepers: ReadonlyMap<string, Task>): readonly Vacancy[] {
     const replicas = new Map(
@@ -173,13 +200,20 @@ export class Vacancies {
     const wanted = [...replicas.values()].flatMap((one) => this.#vacancyOf(one, node.id) ?? []);
     wanted.sort((a, b) => (a.against === b.against ? b.since - a.since : b.against - a.against));
     const granted: Vacancy[] = [];
-    for (const whole of wanted) {
-      const one = [whole, reduced(whole)].find((part) => capacity.hasRoomFor(unusedOf(part)));
-      if (one === undefined) continue;
-      capacity.take(unusedOf(one));
-      granted.push(one);
+    const taken: Needs[] = [];
+    for (const one of wanted) {
+      const needs = unusedOf(reduced(one));
+      const until = roomExpectedUntil(one.task);
+      if (capacity.hasRoomFor(needs)) {
+        capacity.take(needs);
+        taken.push(needs);
+        granted.push(one);
+      } else if (until > this.#now) {
+        this.endsAt = Math.min(this.endsAt, until);
+        granted.push({ ...one, isOverdrawn: true });
+      }
     }
-    for (const one of granted) capacity.give(unusedOf(one));
+    for (const needs of taken) capacity.give(needs);
     return granted;
   }
 

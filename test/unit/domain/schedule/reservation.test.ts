@@ -369,3 +369,107 @@ test('a replica yields what it has given up to a service that must start before 
   });
   expect(running(world)).toEqual(['between', 'db', 'other']);
 });
+
+describe('what an update frees', () => {
+  const nextLeader = (world: World): void => {
+    world.onApplied = () => world.changeLeader();
+  };
+
+  /** Runs for less time than a reservation is kept for a rollback. */
+  function runningSoon(world: World): readonly string[] {
+    world.run(10_000);
+    return running(world);
+  }
+
+  describe.each<[string, (world: World) => void]>([
+    ['one leader', () => {}],
+    ['a new leader after each transaction', nextLeader],
+  ])('with %s', (_, prepare) => {
+    /** `db` has 13 GB and `web` 2 GB. `other` waits for 4 GB, which would leave too little for a rollback. */
+    function full(db: SpecPatch = {}, web: SpecPatch = {}): World {
+      const world = clusterOf(1);
+      world.stopMs = ({ slot, serviceId }) => (slot === 1 && serviceId === 'db' ? 2_000 : 4_000);
+      add(world, 'db', { ...withVolume('db', 13), ...db });
+      add(world, 'web', { task: memory(2), ...web });
+      add(world, 'other', { task: memory(4) });
+      prepare(world);
+      return world;
+    }
+    const split = { ...replicas(2), task: memory(7) };
+
+    test.each<[string, Record<string, string>]>([
+      ['no label', {}],
+      ['the label pinned', pinned],
+    ])('goes to the replica that the update adds, with %s', (_name, Labels) => {
+      const world = full({ Labels });
+      update(world, 'db', split);
+      expect(running(world)).toEqual(['db', 'db', 'web']);
+      expect(world.service('db').updateStatus?.state).toBe('completed');
+    });
+
+    test('goes to that replica although the service changes again while it waits', () => {
+      const world = full();
+      world.request('db', split);
+      world.run(1_000);
+      world.request('db', { Labels: { ...pinned, team: 'data' } });
+      expect(runningSoon(world)).toEqual(['db', 'db', 'web']);
+    });
+
+    test.each<[string, SpecPatch]>([
+      ['a replicated service', {}],
+      ['a global service', { Mode: { Global: {} } }],
+      ['a service with a canary', { Labels: { 'natswarm.update.canary': '1' } }],
+    ])('goes to the update of %s, even if that began first', (_name, web) => {
+      const world = full({}, web);
+      world.request('web', { task: memory(7) });
+      world.run(1_000);
+      world.request('db', { task: memory(8) });
+      expect(runningSoon(world)).toEqual(['db', 'web']);
+    });
+
+    test('goes to a later service, and not to a task that waited before', () => {
+      const world = full();
+      world.request('db', { task: memory(8) });
+      world.run(5_000);
+      add(world, 'later', { task: memory(2) });
+      expect(running(world)).toEqual(['db', 'later', 'web']);
+      expect(taskOf(world, 'other').status.err).toContain('db.1');
+    });
+
+    test('returns in a rollback, although the added replica stops last', () => {
+      const world = full();
+      world.request('db', split);
+      expect(runningSoon(world)).toEqual(['db', 'db', 'web']);
+      world.request('db', {}, 'previous');
+      expect(runningSoon(world)).toEqual(['db', 'web']);
+    });
+
+    test('returns in the rollback of both services, although the other one stops last', () => {
+      const world = full();
+      world.request('db', { task: memory(8) });
+      world.request('web', { task: memory(6) });
+      expect(runningSoon(world)).toEqual(['db', 'web']);
+      for (const id of ['db', 'web']) world.request(id, {}, 'previous');
+      expect(runningSoon(world)).toEqual(['db', 'web']);
+    });
+
+    test('is not kept for long for a rollback that no longer fits', () => {
+      const world = full();
+      world.request('db', { task: memory(8) });
+      world.run(5_000);
+      add(world, 'later', { task: memory(2) });
+      rollBack(world);
+      expect(running(world)).toEqual(['later', 'other', 'web']);
+    });
+  });
+
+  test('is used by a later task only if no other node has capacity', () => {
+    const world = crowded(undefined, { task: onNode('n9') });
+    world.addNode('n2');
+    add(world, 'busy', { ...replicas(3), task: onNode('n2') });
+    world.request('db', { task: memory(4) });
+    world.run(5_000);
+    add(world, 'later', { task: memory(10) });
+    expect(taskOf(world, 'later').nodeId).toBe('n2');
+  });
+});
