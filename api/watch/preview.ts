@@ -7,6 +7,7 @@ import { isGlobal, isJob } from '../../domain/model/mode.ts';
 import type { Service, Task } from '../../domain/model/objects.ts';
 import { type Reason, reasonText } from '../../domain/model/reason.ts';
 import { planService } from '../../domain/orchestrate/plan-service.ts';
+import { mayOverlap } from '../../domain/orchestrate/update-state.ts';
 import { type SlotKey, slotsOf, wantedOf } from '../../domain/replicas/slot.ts';
 import type { RealUse } from '../../domain/schedule/real-use.ts';
 import { Scheduler } from '../../domain/schedule/schedule.ts';
@@ -154,10 +155,13 @@ class Rehearsal {
       const service = this.state.service(id);
       if (service === undefined) continue;
       const { UpdateConfig, RollbackConfig } = service.spec;
+      // an overridden start-first would ignore the parallelism
+      const order = 'Parallelism' in pace &&
+        !mayOverlap(this.state, service) && { Order: 'stop-first' };
       const spec = {
         ...service.spec,
-        UpdateConfig: { ...UpdateConfig, ...pace },
-        RollbackConfig: { ...RollbackConfig, ...pace },
+        UpdateConfig: { ...UpdateConfig, ...pace, ...order },
+        RollbackConfig: { ...RollbackConfig, ...pace, ...order },
       } as Service['spec'];
       const updateWindow = { from: 0, until: Number.MAX_SAFE_INTEGER };
       this.apply([{ op: 'patch', kind: 'service', id, fields: { spec, updateWindow } }]);

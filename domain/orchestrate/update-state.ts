@@ -8,8 +8,6 @@ import { exclusiveDataOf } from '../volumes/exclusive-data.ts';
 
 /** The settings of the running update or rollback, with Swarm's defaults. Times in ms. */
 export interface Rollout {
-  /** Slots updated at the same time; infinity for all. */
-  readonly parallelism: number;
   readonly delayMs: number;
   /** How long after reaching `running` a task's end still counts as a failure of the update. */
   readonly monitorMs: number;
@@ -25,18 +23,24 @@ const configOf = (service: Service): UpdateConfig | undefined =>
 
 export function rolloutOf(service: Service): Rollout {
   const config = configOf(service);
-  const parallelism = config?.Parallelism ?? 1;
   // Swarm does not check a RollbackConfig, so negative durations are possible there.
   const delayMs = Math.max(0, (config?.Delay ?? 0) / nsPerMs);
   const monitorNs = config?.Monitor ?? 0;
   const monitorMs = (monitorNs > 0 ? monitorNs : monitorNsDefault) / nsPerMs;
   return {
-    parallelism: parallelism === 0 ? Number.POSITIVE_INFINITY : parallelism,
     delayMs,
     monitorMs: delayMs >= monitorMs ? delayMs + 1_000 : monitorMs,
     action: config?.FailureAction ?? 'pause',
     failureRatioMax: config?.MaxFailureRatio ?? 0,
   };
+}
+
+/** Returns how many slots the running update or rollback replaces at the same time; infinity for all. */
+export function parallelismOf(view: View, service: Service): number {
+  const { Parallelism = 1, Order } = configOf(service) ?? {};
+  // a user who asks for start-first has not agreed to stop several replicas at once
+  if (Order === 'start-first' && !mayOverlap(view, service)) return 1;
+  return Parallelism === 0 ? Number.POSITIVE_INFINITY : Parallelism;
 }
 
 /** Whether the running update or rollback starts a slot's new task before it stops the old one. */

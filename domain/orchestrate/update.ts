@@ -14,6 +14,7 @@ import {
   isPaused,
   isRollback,
   isWindowOpen,
+  parallelismOf,
   type Rollout,
   rolloutOf,
   startsFirst,
@@ -79,7 +80,7 @@ export function advanceUpdate(
   const waiting = [...begun.sort(downFirst(builder)), ...next];
   const inTurn = isMemberSpec(builder.service.spec)
     ? membersInTurn(builder, slots, waiting)
-    : waiting.slice(0, Math.max(0, rollout.parallelism - busy));
+    : waiting.slice(0, Math.max(0, parallelismOf(builder.view, builder.service) - busy));
   for (const slot of inTurn) {
     if (builder.isFull) return builder.wake(builder.now);
     take(builder, slot, startFirst);

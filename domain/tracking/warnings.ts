@@ -20,8 +20,12 @@ const wantsOverlap = ({ spec }: Draft<'service'>): boolean =>
 export function startFirstWarnings(view: View, service: Draft<'service'>): readonly string[] {
   const data = wantsOverlap(service) ? exclusiveDataOf(view, service) : undefined;
   if (data === undefined) return overlapWarnings(view, service);
+  const isSlowed = [service.spec.UpdateConfig, service.spec.RollbackConfig].some(
+    (config) => config?.Order === 'start-first' && config.Parallelism !== 1,
+  );
+  const pace = isSlowed ? 'It replaces one task at a time, whatever its parallelism. ' : '';
   return [
-    `start-first is ignored: ${service.spec.Name} stops its old task first, because two tasks would write to ${data}. If the application allows that, set the label ${volumeLabels.policy}=prefer and a node constraint`,
+    `start-first is ignored: ${service.spec.Name} stops its old task first, because two tasks would write to ${data}. ${pace}If the application allows two writers, set the label ${volumeLabels.policy}=prefer and a node constraint`,
   ];
 }
 

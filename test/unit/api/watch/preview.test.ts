@@ -73,6 +73,32 @@ test.each([6, 100])(
   },
 );
 
+test('another image replaces all tasks of a service whose volume overrides start-first', async () => {
+  const world = swarm(2);
+  const Mounts = [{ Type: 'volume', Source: 'data', Target: '/data' }];
+  const web = create(world, 'web', {
+    ...replicas(60),
+    TaskTemplate: { ContainerSpec: { Image: 'app:1', Mounts } },
+    UpdateConfig: { Parallelism: 0, Order: 'start-first' },
+  });
+  const { counts } = await previewImage(world, web);
+  expect(counts).toEqual({ created: 0, removed: 0, replaced: 60, waiting: 0 });
+});
+
+test('an update that splits the reservation of a pinned replica leaves no task pending', async () => {
+  const world = swarm(1);
+  const Mounts = [{ Type: 'volume', Source: 'data', Target: '/data' }];
+  const reserving = (MemoryBytes: number) => ({
+    TaskTemplate: {
+      ContainerSpec: { Image: 'app:1', Mounts },
+      Resources: { Reservations: { MemoryBytes } },
+    },
+  });
+  const db = create(world, 'db', reserving(12e9));
+  const { counts } = await preview(world, db, { ...replicas(2), ...reserving(6e9) });
+  expect(counts).toEqual({ created: 1, removed: 0, replaced: 1, waiting: 0 });
+});
+
 test.each([
   { Order: 'stop-first', count: 3, pending: 'web.3', queued: 2 },
   { Order: 'start-first', count: 2, pending: 'web.1', queued: 1 },

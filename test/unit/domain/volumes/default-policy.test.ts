@@ -5,6 +5,7 @@ import { services } from '../../../../actors/manager/leader/reconcile/services.t
 import type { Task } from '../../../../domain/model/objects.ts';
 import type { Mount } from '../../../../domain/model/spec.ts';
 import { problems } from '../../../../domain/problems/problems.ts';
+import { breaks } from '../orchestrate/rollout.ts';
 import { replicas, type SpecPatch } from '../orchestrate/world.ts';
 import {
   world,
@@ -151,6 +152,61 @@ describe.each([
       expect(overlapDuring(() => update({ image: 'app:2' }))).toBe(1);
       expect(overlapDuring(() => world.request('db', {}, 'previous'))).toBe(1);
       expect([places(), wanted()[0]?.spec.ContainerSpec.Image]).toEqual([['n1'], 'app:1']);
+    });
+
+    describe.each([2, 0])('and parallelism %d', (Parallelism) => {
+      const config = { ...startFirst.UpdateConfig, Parallelism };
+      const parallel = { UpdateConfig: config, RollbackConfig: config };
+
+      /** A path pins only a replica that has run alone. */
+      function createTwo(patch: SpecPatch): void {
+        create([mount], patch);
+        if (patch.Mode === undefined) update(replicas(2));
+      }
+
+      /** The fewest containers that have run at once during `event`, with a new leader after each transaction. */
+      function fewestDuring(event: () => void): number {
+        let fewest = Number.POSITIVE_INFINITY;
+        world.onApplied = () => {
+          world.changeLeader();
+          const running = wanted().filter(({ status }) => status.state === 'running');
+          fewest = Math.min(fewest, running.length);
+        };
+        event();
+        world.run(60_000);
+        return fewest;
+      }
+
+      test.each<[string, SpecPatch, number]>([
+        ['two replicas', {}, 1],
+        ['a global service', { Mode: { Global: {} } }, 2],
+        [
+          'two canaries',
+          { Labels: { 'natswarm.update.canary': '2', 'natswarm.update.canary.wait': '1s' } },
+          1,
+        ],
+      ])('updates and rolls back %s one at a time', (_name, patch, fewest) => {
+        createTwo({ ...parallel, ...patch });
+        expect(fewestDuring(() => update({ image: 'app:2' }))).toBe(fewest);
+        expect(world.service('db').updateStatus?.state).toBe('completed');
+        expect(fewestDuring(() => world.request('db', {}, 'previous'))).toBe(fewest);
+        expect(world.service('db').updateStatus?.state).toBe('rollback_completed');
+      });
+
+      test('is told that the parallelism is ignored', () => {
+        expect(create([volume], parallel)).toEqual([expect.stringContaining('one task at a time')]);
+      });
+
+      test('loses only one replica to a version that cannot start', () => {
+        createTwo(parallel);
+        breaks(world, 'broken');
+        expect(fewestDuring(() => update({ image: 'broken' }))).toBe(1);
+      });
+
+      test('keeps that parallelism with the order stop-first', () => {
+        createTwo({ UpdateConfig: { ...config, Order: 'stop-first' } });
+        expect(fewestDuring(() => update({ image: 'app:2' }))).toBe(0);
+      });
     });
 
     test('is told that the order is ignored, and how to keep it', () => {
