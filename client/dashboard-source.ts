@@ -10,7 +10,7 @@ import { Client } from './client.ts';
 import type { DaemonHost } from './host.ts';
 import type { Status } from '../dashboard/model/protocol.ts';
 
-/** Limit for silence of the manager. The last release sends a line only every 10 s. */
+/** Limit for silence of the manager, which sends a line every 3 s. */
 const silenceMs = 15_000;
 
 function refuse(error: unknown): never {

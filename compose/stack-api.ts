@@ -1,6 +1,5 @@
 import { parserFor } from '../api/logs/pieces.ts';
 import { WholeLines } from '../api/logs/whole-lines.ts';
-import { unlessTooOld } from '../client/ask-daemon.ts';
 import { Client } from '../client/client.ts';
 import { filtered, withoutEvidence } from '../domain/model/docker-api.ts';
 import type { Labels, ServiceSpec } from '../domain/model/spec.ts';
@@ -39,10 +38,10 @@ export class StackApi extends Client {
     return withoutEvidence(all).filter(({ Spec }) => !isOneOffJob(Spec));
   }
 
-  /** Asks the nodes about these volumes and directories. The result is empty if the daemon is too old for that. */
+  /** Asks the nodes about these volumes and directories. */
   async survey(names: readonly string[], devices = false): Promise<ResponseOf<'volume.survey'>> {
     if (names.length === 0) return [];
-    return (await this.call('volume.survey', { names, devices }).catch(unlessTooOld)) ?? [];
+    return this.call('volume.survey', { names, devices });
   }
 
   /** The newest log lines across these tasks. */

@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs';
 import { relative } from 'node:path';
-import { unlessTooOld } from '../client/ask-daemon.ts';
 import { waitFor } from '../client/wait.ts';
 import { hasHome, type LocalVolume } from '../domain/operations/local-volume.ts';
 import { directoriesLabel } from '../domain/spec/volume-labels.ts';
 import { listed } from '../domain/words.ts';
+import { HttpError } from '../lib/http-error.ts';
 import { type DirectoryVolume, directoryVolumePrefix } from './portable-mounts.ts';
 import { changesSince, type Seed, seedOf } from './seed.ts';
 import type { StackApi } from './stack-api.ts';
@@ -77,7 +77,10 @@ export async function checkSeeds(
 const refusalText = (volume: string, path: string, changes: readonly string[]): string =>
   `./${path} has changed since it was copied to the volume ${volume} (${listed(changes, 5)}). To send its files with each deploy, mount it with ":ro" in every service. To keep the volume as it is, add "./${path}=none" to the label ${directoriesLabel} in deploy.labels, which also excludes it from backups.`;
 
-/** Call it after the volumes are filled. A swarm that is too old, or a volume in a transfer, gets its seed from a later deploy. */
+/** Call it after the volumes are filled. A volume whose record the swarm refuses, as during a transfer, gets its seed from a later deploy. */
 export async function recordSeeds(api: StackApi, seeds: NewSeeds): Promise<void> {
-  for (const [id, files] of seeds) await api.call('volume.seed', { id, files }).catch(unlessTooOld);
+  for (const [id, files] of seeds)
+    await api.call('volume.seed', { id, files }).catch((error: unknown) => {
+      if (!(error instanceof HttpError && error.status === 400)) throw error;
+    });
 }

@@ -18,6 +18,4 @@ export function usageWords({
 
 /** Returns '' if all nodes have responded. */
 export const silentNodesNote = ({ silentNodes }: UsageOverview): string =>
-  silentNodes.length === 0
-    ? ''
-    : `Usage is unknown on ${listed(silentNodes)}: no response, or an older natswarm.`;
+  silentNodes.length === 0 ? '' : `Usage is unknown on ${listed(silentNodes)}: no response.`;

@@ -119,8 +119,6 @@ export interface FrontSettings {
   /** CIDRs of the load balancers whose X-Forwarded headers count. */
   readonly trusted: readonly string[];
   readonly healthPath?: string;
-  /** Without it, a proxy of 0.6 takes every challenge for the swarm's own, and not only the tokens of the sites. */
-  readonly namesTokens?: true;
 }
 
 /** Agents respond to HTTP-01 challenges on this port of the proxy network's gateway, which only local containers reach. */

@@ -23,14 +23,14 @@ export const encryptionOperations = {
       Encrypted: v.boolean(),
       /** Whether the setting is stored. It is not in a plain swarm of an earlier release, until `encryption.set`. Absent before 0.7. */
       Chosen: v.optional(v.boolean()),
-      /** Whether all nodes run 0.7 or later. Absent before 0.7. */
+      /** Whether no node is too old for this release. Absent before 0.7. */
       AllUpgraded: v.optional(v.boolean()),
       Nodes: v.array(
         v.object({
           NodeID: v.string(),
           Hostname: v.string(),
-          /** `unsupported`: a manager of 0.6 reports that for a node below 0.5.0. `unknown`: it did not respond. */
-          Mode: v.picklist([...trafficModes, 'down', 'unsupported', 'unknown']),
+          /** `unknown`: it did not respond. */
+          Mode: v.picklist([...trafficModes, 'down', 'unknown']),
         }),
       ),
     }),

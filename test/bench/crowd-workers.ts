@@ -3,6 +3,7 @@
 
 import { randomBytes } from 'node:crypto';
 import process from 'node:process';
+import { newestLevel } from '../../domain/format/levels.ts';
 import { Agent } from '../../actors/agent/agent.ts';
 import { BusConnection } from '../../bus/nats/bus.ts';
 import { connectLink, type NatsLink } from '../../bus/nats/link.ts';
@@ -75,6 +76,7 @@ async function work({ addr, token }: WorkersOrder): Promise<void> {
     availability: 'active',
     labels: {},
     addr: '',
+    featureLevel: newestLevel,
   };
   const issued = await join(addr, token, ask);
   const { nodeId, certificate, roots } = issued;

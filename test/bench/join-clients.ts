@@ -3,6 +3,7 @@
 
 import process from 'node:process';
 import { connect, createSecureContext, type SecureContext } from 'node:tls';
+import { newestLevel } from '../../domain/format/levels.ts';
 import { createRequest, generateKeys } from '../../pki/mod.ts';
 
 export interface JoinOrder {
@@ -27,6 +28,7 @@ function join(order: JoinOrder, secureContext: SecureContext, csr: string): Prom
     availability: '',
     labels: {},
     addr: '',
+    featureLevel: newestLevel,
   });
   const head = [
     'POST /v1/join HTTP/1.1',

@@ -86,7 +86,7 @@ test('a node that is down or without WireGuard is named, and nothing changes', a
   await three.startDaemon();
   await untilNode(three, 'ready');
   expect(await readable()).toEqual(['mesh', 'query']);
-  expect(said(await one.doctor())).toMatch(/traffic between nodes +is not encrypted/);
+  expect(said(await one.doctor())).toMatch(/traffic between nodes +not encrypted/);
 });
 
 test.each([
@@ -221,14 +221,13 @@ test('--off works while a node is down, and names it', async () => {
   await swarm.mustEncrypt('--off');
 });
 
-test('the ingress network stays while a node of the last release needs it, and works with its own option "encrypted"', async () => {
+test('the ingress network is removed beside a node of the last release, and works with its own option "encrypted"', async () => {
   const remove = () => one.daemon.dockerWith({ input: 'y\n' }, 'network', 'rm', 'ingress');
   await docker('service rm db web');
   await swarm.mustEncrypt();
   await swarm.downgrade(two);
-  expect(said(await remove())).toContain('h2, which needs an upgrade');
-  await swarm.upgrade(two);
   expect(await remove()).toMatchObject({ code: 0 });
+  await swarm.upgrade(two);
   await swarm.mustEncrypt('--off');
   await docker('network create --driver=overlay --ingress --opt=encrypted ingress');
   await createOn(one, two, 'web', '--publish=8080:80', WEB_1);

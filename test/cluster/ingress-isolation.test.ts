@@ -5,7 +5,6 @@ import { BASH, run, until, WEB_1 } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { inside, on, untilPage } from '../support/network-hosts.ts';
 import { page } from '../support/page.ts';
-import { daemonOf, releasedProgram } from '../support/released-program.ts';
 import { enterNetworkOf, join } from '../support/swarm-hosts.ts';
 import { withoutForcedIpv6 } from '../support/tier.ts';
 
@@ -124,21 +123,6 @@ test('a neighbour that routes 127.0.0.1 to a node does not reach a port on that 
     ip route add 127.0.0.1 via ${one.ip} dev fab0
     curl -s --max-time 3 --interface fab0 http://127.0.0.1:8091/`;
   expect(await hosts.outside([...BASH, script])).toMatchObject({ code: 28, stderr: '' });
-});
-
-test('a worker that runs 0.6 forwards bound ports, and its tasks do not reach their targets', async () => {
-  await two.stopDaemon();
-  const released = daemonOf(two, releasedProgram('5ab45661', hosts.dir));
-  await released.start();
-  try {
-    const hasOldRules = async (): Promise<boolean> =>
-      !(await on(two, 'nft --terse list ruleset')).includes('bound_targets');
-    await until(hasOldRules, 10_000, 'the rules of 0.6');
-    await expectBoundPortsPrivate(two);
-  } finally {
-    await released.signal('SIGTERM');
-  }
-  await two.startDaemon();
 });
 
 test('datagrams to an unpublished port do not arrive', async () => {

@@ -36,13 +36,15 @@ test('a second manager whose route port another program has taken leaves the fir
 test('the last older manager becomes a worker when it is demoted, and then the level rises', async () => {
   hosts = await startHosts(3);
   const [old, other] = hosts.all as [Host, Host];
-  old.daemon.env = { NATSWARM_TEST_FEATURE_LEVEL: String(newestLevel - 1) };
+  const nextLevel = newestLevel + 1;
+  for (const { daemon } of hosts.all.slice(1))
+    daemon.env = { NATSWARM_TEST_FEATURE_LEVEL: String(nextLevel) };
   await hosts.startDaemons();
   await swarmOfManagers(hosts.all);
   await other.mustDocker('node', 'demote', old.name);
   await until(() => isWorker(old), 20_000, 'the worker');
   const level = async () =>
     (await other.daemon.api('GET', '/natswarm/level')).body as { Level: number };
-  await until(async () => (await level()).Level === newestLevel, 20_000, 'the level');
+  await until(async () => (await level()).Level === nextLevel, 20_000, 'the level');
   expect(old.daemon.log()).not.toContain('supports at most');
 });

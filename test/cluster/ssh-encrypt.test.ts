@@ -55,13 +55,17 @@ describe('node upgrade from 0.6', () => {
   });
 
   test('while a node runs 0.6, there is no offer, and --encrypt fails after the upgrade', async () => {
+    const relabel = (flag: string): Promise<string> => on(s1, `docker node update ${flag} s2`);
+    // Only a node that is out of reach may stay outdated.
+    await relabel('--label-rm ssh.destination');
     expect(await run('natswarm node upgrade s1 --encrypt')).toMatchObject(
-      exit(1, /Upgraded 1 node.*\n.*still run natswarm 0\.6/),
+      exit(1, /Upgraded 1 node.*\n.*still run natswarm before/),
     );
     const { code, stdout } = await inTerminal('y\\n', 's1');
     expect(code).toBe(0);
     expect(stdout).not.toMatch(/encrypt/i);
     expect(await setting()).toBe('no choice');
+    await relabel('--label-add ssh.destination=root@s2');
   });
 
   test('a script without an option succeeds, stores no choice, and names both commands', async () => {

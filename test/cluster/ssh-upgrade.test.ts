@@ -1,6 +1,7 @@
 // `natswarm node upgrade` on an autolocked swarm of 0.4.0, with the managers s1 to s3. Each test continues from the previous one.
 
 import { afterAll, test as always, beforeAll, expect } from '@jest/globals';
+import { floorLevel } from '../../domain/format/levels.ts';
 import { version } from '../../daemon/version.ts';
 import { must } from '../support/debian-host.ts';
 import { BASH, type CommandResult, SLEEP, until } from '../support/engine.ts';
@@ -95,7 +96,8 @@ async function deposeEarly(leader: SshHost, followers: readonly SshHost[]): Prom
   await until(haveBegun, 120_000, 'the second installation');
   await on(leader, 'systemctl kill --kill-who=main --signal=STOP natswarm');
   const [first] = begun;
-  await untilOn(first as SshHost, `grep -q '"featureLevel": *28' /var/lib/natswarm/level.json`);
+  const isRaised = `grep -q '"featureLevel": *${floorLevel}' /var/lib/natswarm/level.json`;
+  await untilOn(first as SshHost, isRaised);
   await on(leader, 'systemctl kill --kill-who=main --signal=CONT natswarm');
 }
 

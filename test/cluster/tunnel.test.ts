@@ -6,7 +6,6 @@ import { HostVersions } from '../support/host-versions.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { createOn, untilState } from '../support/images.ts';
 import { inside, on, setUplinkMtu } from '../support/network-hosts.ts';
-import { latestRelease } from '../support/releases.ts';
 import { join, said, swarmOfManagers } from '../support/swarm-hosts.ts';
 
 let hosts: Hosts;
@@ -44,7 +43,8 @@ async function unlock(): Promise<void> {
 beforeAll(async () => {
   hosts = await startHosts(3);
   [manager, two, three] = hosts.all as [Host, Host, Host];
-  versions = new HostVersions(latestRelease, hosts.dir);
+  // 0.6.0 kept its keys outside the state directory.
+  versions = new HostVersions('5ab45661', hosts.dir);
   await Promise.all([hosts.loadImage(), ...hosts.all.map((host) => versions.startReleased(host))]);
   await swarmOfManagers([manager], '--autolock');
   unlockKey = await docker('swarm unlock-key --quiet');
@@ -56,7 +56,7 @@ beforeAll(async () => {
 });
 afterAll(() => hosts?.down());
 
-test('an upgrade adopts the keys, and encrypts that of the manager', async () => {
+test('an upgrade from 0.6.0 adopts the keys, and encrypts that of the manager', async () => {
   for (const host of hosts.all) await versions.upgrade(host);
   await untilReaches(two, manager);
   await unlock();

@@ -18,7 +18,7 @@ import {
   write,
 } from '../support/swarm-hosts.ts';
 
-const [v040, level22] = ['2ba1786b', '60a07b41'];
+const [v060, level22] = ['5ab45661', '60a07b41'];
 /** These daemons did not announce their stop, so a restart had to fit into three heartbeats. */
 const withoutStopNotice = ['8ddd89b', '1506cad'];
 /** Longer than it takes to replace the tasks of a silent node: three heartbeats. */
@@ -41,7 +41,7 @@ async function startSwarm(release: string, managers: number, workers: number, sp
   const create = 'service create --quiet --detach --no-resolve-image --name=web'.split(' ');
   const replicas = `--replicas=${members.length}`;
   // Without a grace period, only the hold keeps a task on a node that is down. Some releases reject the label.
-  const labels = release === v040 ? ['--label=natswarm.outage.grace=0s'] : [];
+  const labels = release === v060 ? ['--label=natswarm.outage.grace=0s'] : [];
   await first.mustDocker(...create, replicas, ...labels, SLEEP);
   await untilReplicas(first, 'web', members.length);
   const containers = await allContainers();
@@ -98,8 +98,8 @@ async function expectUpgraded(count: number, before: readonly (readonly string[]
   }
 }
 
-test('workers of 0.4 are held beside a new manager, and return after their upgrade; no node of 0.4 gets to work', async () => {
-  const before = await startSwarm(v040, 1, 2, 1);
+test('workers of 0.6 are held beside a new manager, and return after their upgrade; no node of 0.6 can join', async () => {
+  const before = await startSwarm(v060, 1, 2, 1);
   const [manager, one, two, late] = hosts.all as [Host, Host, Host, Host];
   await versions.upgrade(manager);
   for (const worker of [one, two]) await untilHeld(manager, worker);
@@ -107,7 +107,8 @@ test('workers of 0.4 are held beside a new manager, and return after their upgra
   expect(report).toMatch(/2 nodes +need an upgrade/);
   expect(report).not.toMatch(/(?:is|are) down/);
 
-  await expect(join(late, manager, 'manager')).rejects.toThrow('Upgrade this node');
+  for (const role of ['manager', 'worker'] as const)
+    await expect(join(late, manager, role)).rejects.toThrow('Upgrade this node');
   expect(existsSync(`${late.daemon.stateDir}/node.json`)).toBe(false);
   expect(await manager.mustDocker('node', 'ls', '--quiet')).toMatch(/^\w+\n\w+\n\w+$/);
 
@@ -121,19 +122,13 @@ test('workers of 0.4 are held beside a new manager, and return after their upgra
   await versions.upgrade(two);
   await expectUpgraded(3, before);
 
-  // Its request is the same as that of 0.6, so only its session can be refused.
-  const token = await manager.mustDocker('swarm', 'join-token', '--quiet', 'worker');
-  await late.docker('swarm', 'join', '--token', token, `${manager.ip}:2377`);
-  const isNamed = async (): Promise<boolean> =>
-    said(await manager.doctor()).includes('needs an upgrade');
-  await until(isNamed, 30_000, 'the new worker’s problem');
-  expect(await containersOn(late)).toEqual([]);
   await versions.upgrade(late);
+  await join(late, manager, 'worker');
   await untilReplicas(manager, 'new', 4);
 });
 
 const outdated = recordedReleases.filter(({ level }) => level < floorLevel);
-const isInFullTier = (commit: string): boolean => [outdated[0]?.commit, v040].includes(commit);
+const isInFullTier = (commit: string): boolean => [outdated[0]?.commit, v060].includes(commit);
 
 test.each(outdated.filter(({ commit }) => isInFullTier(commit) !== isExtended))(
   'three managers and a worker of $commit are upgraded one at a time',

@@ -102,16 +102,16 @@ test('one command names the task with the most memory, with the values of docker
   expect(cpu).toBeLessThan(15);
 });
 
-test('usage is unknown on a node of the last release, and on a silent one', async () => {
+test('usage is known on a node of the last release, and unknown on a silent one', async () => {
   const before = await top();
-  expect(before.text).toContain(`Usage is unknown on ${released.name}:`);
-  expect(before.row(`agent.${released.name}`).slice(2)).toEqual(['-', '-']);
-  expect(before.row('agent')[3]).toMatch(/^≥[\d.]+ MiB$/);
+  expect(before.text).not.toContain('Usage is unknown');
+  expect(before.row(`agent.${released.name}`)[3]).toMatch(/^[\d.]+ MiB$/);
 
   await worker.pause('daemon');
   try {
     const { text, row } = await top();
-    expect(text).toContain(`Usage is unknown on ${worker.name} and ${released.name}:`);
+    expect(text).toContain(`Usage is unknown on ${worker.name}:`);
+    expect(row('agent')[3]).toMatch(/^≥[\d.]+ MiB$/);
     expect(row('hog').slice(2, 4)).toEqual(['-', '-']);
     expect(row(`agent.${manager.name}`)[3]).toMatch(/^[\d.]+ MiB$/);
   } finally {

@@ -6,6 +6,7 @@ import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { connect as connectTls, type ConnectionOptions, type TLSSocket } from 'node:tls';
+import { newestLevel } from '../../domain/format/levels.ts';
 import { createRequest, generateKeys } from '../../pki/mod.ts';
 import { residentBytes } from '../support/daemon.ts';
 import { run, until } from '../support/engine.ts';
@@ -111,7 +112,11 @@ describe.each<Port>(['join', 'bus', 'route'])('%s', (port) => {
 
 describe('join', () => {
   const ask = async (fields: object): Promise<Answer> =>
-    post(ports.join, '/v1/join', JSON.stringify({ token: await pair.token(), ...fields }));
+    post(
+      ports.join,
+      '/v1/join',
+      JSON.stringify({ token: await pair.token(), featureLevel: newestLevel, ...fields }),
+    );
 
   /** Opens TLS and sends `head`, then `drop` every second. */
   async function drip(head: string, drop: string): Promise<TLSSocket> {

@@ -202,13 +202,13 @@ test('a protection that is added to a deployed stack, and would not be in force,
   expect((await run([...engine.enter, 'cat', '/run/vault/file'])).stdout).toBe('rows\nmore\n');
 });
 
-test('a stack whose protections the last release has ignored takes an urgent fix with --allow-unsafe', async () => {
+test('a stack whose protections 0.6.0 has ignored takes an urgent fix with --allow-unsafe', async () => {
   const ignored = {
     service: { security_opt: ['seccomp=strict.json'] },
     network: { internal: true },
     volume: onDevice,
   };
-  const released = releasedProgram(latestRelease, dir);
+  const released = releasedProgram('5ab45661', dir);
   for (const project of [vault(1), vault(1, ignored)]) {
     const args = ['--file', await fileOf(project), 'earlier'];
     expect(await deployWith(released, args)).toMatchObject({ code: 0 });

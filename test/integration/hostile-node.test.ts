@@ -198,7 +198,12 @@ test('who joins tells an address, or nothing', async () => {
   const port = Number(pair.remote.split(':')[1]);
   const token = await pair.token();
   const { privateKey } = generateKeys();
-  const ask = { token, request: createRequest(privateKey), availability: 'drain' };
+  const ask = {
+    token,
+    request: createRequest(privateKey),
+    availability: 'drain',
+    featureLevel: newestLevel,
+  };
   for (const addr of ['a', '10.0.0.1\u001b[2J', '10.0.0.1:80', '9'.repeat(60_000)])
     expect(await post(port, '/v1/join', JSON.stringify({ ...ask, addr }))).toMatchObject({
       status: 400,

@@ -107,7 +107,12 @@ test('a key that was only said is no way back; the one that was issued is, once'
   await expect(
     renewThrough(pair.remote, node, requestOf(other.privateKey), signal),
   ).rejects.toThrow(/has already used this key/);
-  const join = { token: await pair.token(), request: requestOf(own), availability: 'drain' };
+  const join = {
+    token: await pair.token(),
+    request: requestOf(own),
+    availability: 'drain',
+    featureLevel: newestLevel,
+  };
   expect(await post(port, '/v1/join', JSON.stringify(join))).toMatchObject({
     status: 400,
     body: { error: { code: 'AlreadyExists' } },

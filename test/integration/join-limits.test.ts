@@ -1,6 +1,7 @@
 // How many nodes there may be, and how fast they come: labels of the cluster, with the real CLI and raw TLS clients.
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { newestLevel } from '../../domain/format/levels.ts';
 import { createRequest, generateKeys } from '../../pki/mod.ts';
 import { type Answer, joinRaw, post } from '../support/intruder.ts';
 import { type Pair, startPair } from '../support/pair.ts';
@@ -44,7 +45,12 @@ test('one token makes nodes only so fast, and who comes too late hears that', as
   const token = await pair.token();
   const before = (await pair.nodes('{{.ID}}')).length;
   const join = (): Promise<Answer> => {
-    const ask = { token, request: createRequest(generateKeys().privateKey), availability: 'drain' };
+    const ask = {
+      token,
+      request: createRequest(generateKeys().privateKey),
+      availability: 'drain',
+      featureLevel: newestLevel,
+    };
     return post(port, '/v1/join', JSON.stringify(ask));
   };
   const began = performance.now();

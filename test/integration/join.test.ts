@@ -6,6 +6,7 @@ import { createServer, type Server } from 'node:https';
 import { join } from 'node:path';
 import { type AddressInfo, connect as connectTcp } from 'node:net';
 import { connect as connectTls } from 'node:tls';
+import { newestLevel } from '../../domain/format/levels.ts';
 import {
   Authority,
   createCluster,
@@ -236,7 +237,9 @@ describe('the listener', () => {
     ['a wrong availability', { availability: 'maybe' }, /CSR|Availability/],
   ])('%s with a good token: refused, no node added', async (_, fields, reason) => {
     const before = await manager.mustDocker('node', 'ls', '-q');
-    const answer = await exchange(post(JSON.stringify({ token, ...fields })));
+    const answer = await exchange(
+      post(JSON.stringify({ token, featureLevel: newestLevel, ...fields })),
+    );
     expect(answer).toMatch(/^HTTP\/1\.1 400/);
     expect(answer).toMatch(reason);
     expect(await manager.mustDocker('node', 'ls', '-q')).toBe(before);

@@ -78,8 +78,8 @@ const [asManager, asWorker] = [/older workers are shown as Down/, /this worker r
 test.each([
   ['a fresh installation', undefined, undefined, undefined, undefined],
   ['a machine of 0.4 outside a swarm', undefined, undefined, '0.4.0+2ba1786', undefined],
-  ['a manager of 0.6', 'manager', floorLevel, '0.6.0+5ab4566', undefined],
-  ['a worker of 0.6', 'worker', undefined, '0.6.0+5ab4566', undefined],
+  ['a manager of 0.7', 'manager', floorLevel, '0.7.0+a0ca1ec', undefined],
+  ['a worker of 0.7', 'worker', undefined, '0.7.0+a0ca1ec', undefined],
   [
     'an uninstalled manager of 0.1, without a recorded level',
     'manager',
@@ -87,8 +87,8 @@ test.each([
     undefined,
     asManager,
   ],
-  ['a manager of 0.6 in an older swarm', 'manager', floorLevel - 1, '0.6.0+5ab4566', asManager],
-  ['a manager of 0.5 that the level has stopped', 'manager', floorLevel, '0.5.0', asManager],
+  ['a manager of 0.7 in an older swarm', 'manager', floorLevel - 1, '0.7.0+a0ca1ec', asManager],
+  ['a manager of 0.6 that the level has stopped', 'manager', floorLevel, '0.6.0', asManager],
   ['a worker of 0.4', 'worker', undefined, '0.4.0+2ba1786', asWorker],
 ])('the warning of an outdated swarm: %s', async (_, role, level, installed, warning) => {
   const dir = '/var/lib/natswarm';

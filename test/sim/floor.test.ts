@@ -121,7 +121,7 @@ describe('a swarm below the floor', () => {
     const outcome = follower?.command('service.remove', { id: 'some' });
     await calm.cluster.run(1_000);
     expect(await outcome).toMatchObject({
-      message: expect.stringMatching(/feature level 26.*natswarm node upgrade/),
+      message: expect.stringMatching(`feature level ${oldLevel}.*natswarm node upgrade`),
     });
   });
 

@@ -1,4 +1,4 @@
-// A swarm that the last release has created, with a database and a web server on h2, and their client on h1.
+// An unencrypted swarm that the last release has created, with a database and a web server on h2, and their client on h1.
 
 import type { Daemon } from './daemon.ts';
 import { buildDatabase, postgres, postgresBin } from './databases.ts';
@@ -59,6 +59,7 @@ export class SwitchingSwarm {
     await Promise.all(Array.from(this.#released.values(), (daemon) => daemon.start(60_000)));
     await buildDatabase(server.engine, postgres(), 'database:1');
     await swarmOfManagers([manager]);
+    await this.mustEncrypt('--off');
     for (const n of [2, 3]) await join(hosts.host(n), manager, 'worker');
     await manager.mustDocker('network', 'create', '--driver=overlay', 'back');
     await createOn(manager, server, 'db', '--network=back', '--publish=5432:5432', 'database:1');

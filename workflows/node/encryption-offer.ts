@@ -4,6 +4,7 @@ import { answerTo } from '../../client/confirm.ts';
 import { progress } from '../../client/progress.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { waitFor } from '../../client/wait.ts';
+import { floorVersion } from '../../domain/version.ts';
 import type { Summary } from '../summary.ts';
 import { switchEncryption } from './encryption.ts';
 import { membersAt } from './join.ts';
@@ -25,8 +26,7 @@ const undecided =
   'Overlay traffic is not encrypted. Run "natswarm swarm encrypt" to encrypt it, or "natswarm swarm encrypt --off" to keep it so.';
 const alreadyEncrypted =
   'Overlay traffic is already encrypted. Only "natswarm swarm encrypt --off" turns that off.';
-const notAllUpgraded =
-  'Overlay traffic was not encrypted, because some nodes still run natswarm 0.6 or earlier. Upgrade them, and run "natswarm swarm encrypt".';
+const notAllUpgraded = `Overlay traffic was not encrypted, because some nodes still run natswarm before ${floorVersion}. Upgrade them, and run "natswarm swarm encrypt".`;
 
 const note = (text: string): Summary => ({ text, isComplete: true });
 

@@ -17,8 +17,6 @@ const lagTexts: Readonly<Record<NodeMode['Mode'], string>> = {
   switching: 'has not applied the setting; "journalctl -u natswarm" there shows why',
   unknown: 'does not respond, and is cut off from the overlay networks until it switches',
   down: 'is down, and switches when it returns',
-  unsupported:
-    'runs a version below 0.5.0, which follows the setting, but can confirm it only after "natswarm node upgrade"',
 };
 
 /** `natswarm swarm encrypt`. If the setting is in force already, it only checks the nodes. */
@@ -59,7 +57,7 @@ async function untilSwitched(
   call: Client['call'],
   wanted: NodeMode['Mode'],
 ): Promise<readonly NodeMode[]> {
-  const final: readonly NodeMode['Mode'][] = [wanted, 'down', 'unsupported'];
+  const final: readonly NodeMode['Mode'][] = [wanted, 'down'];
   let nodes: readonly NodeMode[] = [];
   const onceSwitched = async (): Promise<true | undefined> => {
     const { Encrypted, Nodes } = await call('encryption.status', {});

@@ -117,7 +117,7 @@ export class ProxyFeed {
     if (this.#isStale) this.#sites.update(sitesOf(store), frontSettingsOf(store));
     this.#isStale = false;
     const page = this.#sites.pageAfter(feed === this.#id ? version : 0);
-    const front = { ...this.#sites.front, namesTokens: true } as const;
+    const { front } = this.#sites;
     return page && { ok: true, feed: this.#id, ...page, gateway, thumbprint, front };
   }
 }

@@ -33,8 +33,8 @@ function run(text: string) {
 
 test.each([
   ['', true],
-  ['0.5.9+0123456', true],
-  ['0.6.0+0123456', false],
+  ['0.6.9+0123456', true],
+  ['0.7.0+0123456', false],
   ['0.10.0', false],
 ])('a node that reports the version "%s" is outdated: %s', (runs, expected) => {
   expect(runsOldVersion(node('w', runs))).toBe(expected);
@@ -43,8 +43,8 @@ test.each([
 test.each([
   ['m4+ w4', true],
   ['m4 w4+ w4', true],
-  ['m6+ w4', true],
-  ['m6 w4+ w4', false],
+  ['m7+ w4', true],
+  ['m7 w4+ w4', false],
   ['m4 w4', false],
 ])('the upgrade "%s" affects the outdated nodes that it leaves out: %s', (text, expected) => {
   const { nodes, upgraded } = run(text);
@@ -55,12 +55,12 @@ test.each([
   ['m4+ w4', true],
   ['m4 w4+', false],
   ['m4+ m4', false],
-  ['m7 m4+', true],
+  ['m8 m4+', true],
   ['m4+ m4+ m4', true],
   ['m4+ m4 m4', false],
-  ['m4+ m6 m4', true],
-  ['m4+ u6 m4', false],
-  ['m7 m7 u4 w4+', true],
+  ['m4+ m7 m4', true],
+  ['m4+ u7 m4', false],
+  ['m8 m8 u4 w4+', true],
   ['m4+ m4+ m4 m4', false],
   ['m4+ m4+ m4+ m4 u4', true],
   ['m4+ m4+ m4 m4 m4', false],
@@ -71,10 +71,10 @@ test.each([
 
 test('the warning names each skipped node, and the consequence for each role once', () => {
   expect(skippedWarning([])).toEqual([]);
-  expect(skippedWarning(run('m4 w4 w5').skipped).slice(1)).toEqual([
+  expect(skippedWarning(run('m4 w4 w6').skipped).slice(1)).toEqual([
     '  m4: a reason',
     '  w4: a reason',
-    '  w5: a reason',
+    '  w6: a reason',
     expect.stringContaining('manager stops serving'),
     expect.stringContaining('worker is shown as Down'),
   ]);

@@ -45,7 +45,7 @@ test('a checkpoint of before, in which each task has its own, is loaded alike', 
   expect(new Set(loaded.objects.task.map(({ spec }) => spec)).size).toBe(1);
 });
 
-test('a checkpoint omits the kind hostPaths while it is empty, because managers of 0.6 would refuse it', () => {
+test('a checkpoint omits a kind without objects, because the last release would refuse a new one', () => {
   expect(Buffer.from(encodeCheckpoint(buildState())).includes('hostPaths')).toBe(false);
 });
 

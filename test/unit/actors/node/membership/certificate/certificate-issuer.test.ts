@@ -113,9 +113,9 @@ test.each([
   ['worker', floorLevel - 1, false],
   ['worker', Number.NaN, false],
   ['worker', floorLevel, true],
-  ['worker', undefined, true],
+  ['worker', undefined, false],
   ['manager', undefined, false],
-  ['manager', floorLevel, false],
+  ['manager', newestLevel - 1, false],
   ['manager', newestLevel, true],
 ] as const)('a %s that states level %s joins: %s', async (role, featureLevel, joins) => {
   const { certificateIssuer: d, store, tokens } = certificateIssuer();
