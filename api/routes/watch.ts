@@ -47,7 +47,7 @@ export function watchRoutes(deps: Deps, metrics?: MetricsPorts): Routes {
       const view = await swarm.read();
       const task = getTask(view, id);
       await turns.next();
-      return ok(whyOf(task, view));
+      return ok(whyOf(task, view, wallNow()));
     },
     'POST /natswarm/preview': async (call) => {
       const { command, body } = fieldsOrNone(await readJson(call.req));

@@ -1,5 +1,6 @@
 import { entryIn } from '../../domain/maps.ts';
 import type { Task } from '../../domain/model/objects.ts';
+import { isStopping } from '../../domain/model/task-phase.ts';
 import type { SlotKey } from '../../domain/replicas/slot.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 import type { View } from '../../domain/store/view.ts';
@@ -47,7 +48,10 @@ class Noted {
       this.nodes.add(id);
       if (change.before?.status.state !== change.after?.status.state) this.moved.add(id);
     } else if (kind === 'task' && isSeen(change)) {
-      for (const task of [change.before, change.after]) if (task !== undefined) this.addTask(task);
+      for (const task of [change.before, change.after].filter((one) => one !== undefined)) {
+        this.addTask(task);
+        if (isStopping(task)) this.nodes.add(task.nodeId);
+      }
     }
   }
 
@@ -112,7 +116,8 @@ export class Picture {
     const nodes: RowChange<PageNode>[] = [];
     for (const id of noted.nodes) {
       const node = view.node(id);
-      const change = node === undefined ? this.#nodes.remove(id) : this.#nodes.put(nodeRow(node));
+      const change =
+        node === undefined ? this.#nodes.remove(id) : this.#nodes.put(nodeRow(node, view));
       if (change !== undefined) nodes.push(change);
       await rest();
     }

@@ -7,6 +7,7 @@ import {
   taskName,
 } from '../../domain/model/objects.ts';
 import type { PortConfig } from '../../domain/model/spec.ts';
+import { isStopping } from '../../domain/model/task-phase.ts';
 import { isActive, isPaused } from '../../domain/orchestrate/update-state.ts';
 import { zoneLabel } from '../../domain/spec/labels.ts';
 import { stackOf } from '../../domain/spec/stack-label.ts';
@@ -34,11 +35,14 @@ export const shownTaskName = (task: Task): string =>
 /** Whether the row of a service may change with its tasks. */
 export const countsTasks = ({ spec }: Service): boolean => spec.Mode.Replicated === undefined;
 
-export function nodeRow(node: Node): PageNode {
+export function nodeRow(node: Node, view: Pick<View, 'tasksOfNode'>): PageNode {
   const { Availability, Labels } = readNodeSpec(node.spec);
   const resources = fieldsOrNone(node.description?.resources);
   const since = downSince(node);
   const zone = Labels[zoneLabel];
+  // The tasks of a node that is down are shown as lost.
+  const tasks = node.status.state === 'down' ? [] : [...view.tasksOfNode(node.id)];
+  const stopping = tasks.filter(isStopping).length;
   return {
     id: node.id,
     name: nodeName(node),
@@ -50,6 +54,7 @@ export function nodeRow(node: Node): PageNode {
     ...(node.manager !== undefined && { manager: node.manager.reachability }),
     ...((Availability === 'pause' || Availability === 'drain') && { availability: Availability }),
     ...(zone !== undefined && { zone }),
+    ...(stopping > 0 && { stopping }),
   };
 }
 

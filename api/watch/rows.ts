@@ -1,4 +1,5 @@
 import type { UpdateState } from '../../domain/model/objects.ts';
+import type { Problem } from '../../domain/problems/problem.ts';
 
 /** The lines of `GET /natswarm/watch`. Times are ms since 1970, by the manager's clock; sizes are bytes. */
 
@@ -95,6 +96,8 @@ export interface PageNode {
   readonly availability?: 'pause' | 'drain';
   /** Its label `natswarm.zone`: nodes of a zone are neighbours on the map. */
   readonly zone?: string;
+  /** How many of its tasks were told to stop, and have not stopped yet. They have no cells. Absent for none. */
+  readonly stopping?: number;
 }
 
 export interface PageService {
@@ -169,8 +172,11 @@ export type CellRow = readonly [
   since: number,
 ];
 
+/** Begins the key of a restart loop. A loop is not listed during its longer runs, and then returns with the same `since`. */
+export const loopKeyPrefix = 'loop/';
+
 /** A problem. Lists begin with the most urgent one. */
-export interface TroubleRow {
+export interface TroubleRow extends Pick<Problem, 'stack' | 'volume' | 'remedy'> {
   /** Identifies the trouble until it changes, for "Mute". */
   readonly key: string;
   /** `service-short`, `node-down` … (`domain/problems/problem.ts`) */

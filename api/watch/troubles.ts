@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto';
 import { nextRun } from '../../actors/manager/leader/next-run.ts';
+import { compact } from '../../domain/spec/compact.ts';
 import { sameData } from '../../domain/same-data.ts';
 import type { KnownState, Problem } from '../../domain/problems/problem.ts';
 import { problems } from '../../domain/problems/problems.ts';
-import type { TroubleRow } from './rows.ts';
+import { loopKeyPrefix, type TroubleRow } from './rows.ts';
 
 /** Minimum pause between two checks, ms. */
 const everyMs = 1_000;
@@ -72,25 +73,30 @@ export class TroubleWatch {
   }
 }
 
-export function troubleRow(
-  { kind, severity, subjects, name, what, since, why, next, ids, missing }: Problem,
-  numbers: Numbered,
-): TroubleRow {
+export function troubleRow(problem: Problem, numbers: Numbered): TroubleRow {
+  const { kind, severity, name, what, since, why, next, ids, stack, volume, remedy } = problem;
   const services = ids.flatMap((id) => numbers.service(id) ?? []);
   const nodes = ids.flatMap((id) => numbers.node(id) ?? []);
-  const same = createHash('sha256')
-    .update([kind, missing, ...(ids.length > 0 ? ids : subjects)].join())
-    .digest('base64url');
   return {
-    key: same.slice(0, 16),
+    key: keyOf(problem),
     kind,
     severity,
     ...(services.length > 0 && { services }),
     ...(nodes.length > 0 && { nodes }),
     title: name,
     what,
-    ...(since !== undefined && { since }),
     why,
     next,
+    ...compact({ since, stack, volume, remedy }),
   };
+}
+
+function keyOf({ kind, subjects, ids, missing }: Problem): string {
+  // Each restart of a crashing task changes the number of missing tasks, but not the problem.
+  const extent = kind === 'tasks-failing' || kind === 'update-stopped' ? 0 : missing;
+  const digest = createHash('sha256')
+    .update([kind, extent, ...(ids.length > 0 ? ids : subjects)].join())
+    .digest('base64url')
+    .slice(0, 16);
+  return kind === 'tasks-failing' ? loopKeyPrefix + digest : digest;
 }

@@ -1,9 +1,13 @@
 import { entryIn } from '../../domain/maps.ts';
 import type { Node, Task } from '../../domain/model/objects.ts';
-import { type Filter, filtersOf } from '../../domain/schedule/filter.ts';
+import { affinityOf, hasAffinity } from '../../domain/schedule/affinity.ts';
+import { type Filter, onNode } from '../../domain/schedule/filter.ts';
 import { loadedNodes } from '../../domain/schedule/load.ts';
 import { type Needs, needsOf } from '../../domain/spec/needs.ts';
 import type { LoadedNode } from '../../domain/schedule/node-set.ts';
+import { filtersIn, newPass } from '../../domain/schedule/pass.ts';
+import { awaitedBy } from '../../domain/schedule/start-order.ts';
+import { Keepers } from '../../domain/schedule/vacancies.ts';
 import type { View } from '../../domain/store/view.ts';
 import type { Why } from './answers.ts';
 import { shownTaskName } from './row-of.ts';
@@ -12,8 +16,8 @@ type Refusal = Why['filters'][number];
 type Lack = Omit<Refusal['nodes'][number], 'id'>;
 
 /** Why the scheduler would refuse each node for the task now. Reads all tasks. */
-export function whyOf(task: Task, view: View): Why {
-  const filters = filtersOf(task, view);
+export function whyOf(task: Task, view: View, now: number): Why {
+  const filters = requirementsOf(task, view, now);
   const needs = needsOf(task);
   const refused = new Map<Filter, LoadedNode[]>();
   const fits: string[] = [];
@@ -37,6 +41,27 @@ export function whyOf(task: Task, view: View): Why {
   };
 }
 
+/** Returns all that the scheduler requires of the task's node: its spec, the place of its data, and whatever it has to wait for. */
+function requirementsOf(task: Task, view: View, now: number): readonly Filter[] {
+  const keepers = new Keepers();
+  for (const one of view.list('task')) keepers.observe(undefined, one);
+  const pass = newPass(view, now, 0, keepers);
+  const filters = [
+    onNode(({ id }) => task.nodeId === '' || id === task.nodeId, 'global task does not belong on'),
+    ...filtersIn(pass, task),
+  ];
+  const withWait = (text: string): readonly Filter[] => [
+    ...filters,
+    { accepts: () => false, explain: () => text },
+  ];
+  const awaited = awaitedBy(task, view);
+  if (awaited !== undefined) return withWait(awaited);
+  if (!hasAffinity(view, task)) return filters;
+  const affinity = affinityOf(view, pass.homes, task, filters, now);
+  if ('err' in affinity) return withWait(affinity.err || 'waiting for its volumes');
+  return affinity.attempts.at(-1) ?? filters;
+}
+
 const kindOf = ({ isAboutRoom }: Filter, { isReady }: LoadedNode): Refusal['filter'] =>
   isReady ? (isAboutRoom === true ? 'room' : 'rule') : 'state';
 
@@ -47,7 +72,7 @@ function lackOf(
   text: string,
 ): Lack {
   if (kind === 'state') return { lacks: stateOf(node) };
-  if (kind === 'rule') return { lacks: text.replace(/ (?:on|of|for) \d+ nodes?\b.*/s, '') };
+  if (kind === 'rule') return { lacks: text.replace(/ (?:on|of|for) \d+ nodes?\b.*/s, ' here') };
   const { memoryBytes, nanoCpus } = capacity.free();
   const missing = { memory: needs.memoryBytes - memoryBytes, cpus: needs.nanoCpus - nanoCpus };
   if (missing.memory > 0)

@@ -62,13 +62,13 @@ export function nodeRows({ nodes, cells, load, swarm }: State): readonly Row[] {
   });
 }
 
-function stateOf({ state, availability, manager }: PageNode, isLeader: boolean): string {
+function stateOf({ state, availability, manager, stopping }: PageNode, isLeader: boolean): string {
   const role = isLeader
     ? 'leader'
     : manager === 'unreachable'
       ? 'unreachable'
       : manager && 'manager';
-  return [state, availability, role].filter(Boolean).join(', ');
+  return [state, availability, stopping && `${stopping} stopping`, role].filter(Boolean).join(', ');
 }
 
 export const serviceTitles = [

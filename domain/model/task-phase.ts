@@ -13,6 +13,10 @@ export const isAssigned = (task: Task | undefined): task is Task =>
 export const isHere = (task: Task | undefined): task is Task =>
   isAssigned(task) && !isTerminal(task.status.state);
 
+/** The task was told to stop, and its node has not reported the end yet. */
+export const isStopping = (task: Task | undefined): boolean =>
+  isHere(task) && !isWanted(task.desired);
+
 /** Its node has put it into service, and has not reported it unhealthy since. */
 export const passesChecks = (task: Task): boolean => task.isServing === true && !isUnhealthy(task);
 

@@ -38,6 +38,8 @@ export interface TaskStatus {
 export interface TaskExit extends Pick<TaskStatus, 'state' | 'at' | 'reason'> {
   readonly ranMs: number;
   readonly exitCode?: number;
+  /** When the restart loop, or the job's series of attempts, began that this exit continues, ms. Only its last exits are kept. */
+  readonly seriesSince?: number;
 }
 
 /** The reason that the API shows. A stranded task looks as if it ran, but its service does not count it. */

@@ -1,7 +1,7 @@
 import { isGlobal, jobEndOf } from '../model/mode.ts';
 import { type Service, taskName } from '../model/objects.ts';
 import { exitsIn, hasAttempts, presentSlots } from '../replicas/exits.ts';
-import { failuresMin } from '../replicas/health.ts';
+import { failuresMin, seriesStartOf } from '../replicas/health.ts';
 import { completionOf, isIdle, type Slot } from '../replicas/slot.ts';
 import { shellWord } from '../shell.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
@@ -15,7 +15,7 @@ const retriedMs = 180_000;
 
 /** The default restart policy retries a job for ever, so it never counts as failed. */
 export function retriedJobProblems(view: View, job: Service, now: number): readonly Found[] {
-  const sinceIn = (slot: Slot): number => job.failingSince ?? exitsIn(slot)[0]?.at ?? now;
+  const sinceIn = (slot: Slot): number => job.failingSince ?? seriesStartOf(exitsIn(slot)) ?? now;
   const failing = presentSlots(view, job).filter((slot) => {
     // a schedule may replace each run before its attempts are used up
     if (hasAttempts(slot) && sinceIn(slot) >= (job.executedAt ?? 0)) return false;

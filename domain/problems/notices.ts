@@ -24,9 +24,10 @@ export function volumeNotices(view: View, others: readonly Found[]): readonly Fo
   const notices = reviewVolumes(view, isReported)
     .filter(({ lostNodeId = '' }) => !isOutdated(view.node(lostNodeId)))
     .map(
-      ({ name, what, remedy, lostNodeId }): Found => ({
+      ({ name, volume, what, remedy, lostNodeId }): Found => ({
         kind: 'volume-notice',
         name,
+        ...(volume !== undefined && { volume }),
         what,
         why: remedy,
         ...(lostNodeId === undefined
@@ -39,6 +40,7 @@ export function volumeNotices(view: View, others: readonly Found[]): readonly Fo
       (what): Found => ({
         kind: 'volume-warning',
         name: `volume ${volumeWord(home.id)}`,
+        volume: home.id,
         what,
         why: '',
       }),

@@ -57,6 +57,9 @@ export type ProblemKind = keyof typeof kinds;
 export const problemKinds = Object.keys(kinds) as readonly ProblemKind[];
 export const kindOf = (kind: ProblemKind): Kind => kinds[kind];
 
+/** What `docker service rollback` and `natswarm release rollback` do. */
+export type Remedy = 'service-rollback' | 'release-rollback';
+
 /** Something that is wrong. Alerts, `natswarm doctor`, the dashboard and the metrics all show these. */
 export interface Problem {
   readonly kind: ProblemKind;
@@ -77,6 +80,12 @@ export interface Problem {
   readonly next: string;
   /** IDs of the services or nodes concerned; empty for the cluster and for this manager. */
   readonly ids: readonly string[];
+  /** The stack whose release has failed. */
+  readonly stack?: string;
+  /** The name of the volume concerned. */
+  readonly volume?: string;
+  /** The action that `why` advises. */
+  readonly remedy?: Remedy;
   /** The subjects whose problems would explain it. */
   readonly causes?: readonly string[];
   /** Tasks that should run and do not. */

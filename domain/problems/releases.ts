@@ -36,19 +36,12 @@ function problemOf(view: View, release: Release, now: number): readonly Found[] 
   );
   const names = listed(failure.services.map(({ name }) => name));
   const cause = `${names} ${failure.what}: ${failed ? failureText(failed) : failure.services[0]?.text}.`;
-  const [what, advice] =
-    outcome === 'rolled-back'
-      ? [
-          'was rolled back',
-          'The stack has its previous services again. Fix the cause, and deploy again.',
-        ]
-      : [
-          undone ? 'was only partly rolled back' : 'has failed',
-          undone ? 'Deploy a fix.' : fixAdvice(view, release),
-        ];
+  const [what, { text: advice, ...action }] = verdictOn(view, release);
   return [
     {
+      ...action,
       kind: 'release-failed',
+      stack,
       ...(now - endedAt >= timeMs.news && { severity: 'notice' }),
       subjects: [`release-failed/${id}`],
       name: `Release ${number} of ${stack}`,
@@ -65,24 +58,44 @@ function problemOf(view: View, release: Release, now: number): readonly Found[] 
   ];
 }
 
-/** It names no release to return to, because that depends on the drift at the time of the rollback. */
-function fixAdvice(view: View, release: Release): string {
-  const { stack, number, content, failure, isUnapplied } = release;
-  if (isGood(release))
-    return `The changes of release ${number} were kept, because it has failed only for unchanged services that already lacked replicas. Repair those services.`;
-  if (isUnapplied) return 'Nothing was changed. Fix the cause, and try again.';
-  const isMix = content.services.length > (failure?.services.length ?? 0);
-  const others = isMix ? `The other services of ${stack} keep release ${number}. ` : '';
-  return historyOf(view, stack).some(isGood)
-    ? `${others}Deploy a fix, or return to the last good release with natswarm release rollback ${shellWord(stack)}.`
-    : 'Deploy a fix.';
+/** What to do about a problem, as a text and as the fields of its action. */
+export interface Advice extends Pick<Found, 'stack' | 'remedy'> {
+  readonly text: string;
 }
 
-/** For a service whose update has failed its release: a rollback of that service alone would leave a mix of two versions. */
-export function stackAdviceFor(view: View, { spec }: Service): string | undefined {
+function verdictOn(view: View, release: Release): readonly [what: string, advice: Advice] {
+  if (release.outcome === 'rolled-back') {
+    const text = 'The stack has its previous services again. Fix the cause, and deploy again.';
+    return ['was rolled back', { text }];
+  }
+  if (release.undone) return ['was only partly rolled back', { text: 'Deploy a fix.' }];
+  return ['has failed', fixAdvice(view, release)];
+}
+
+/** It names no release to return to, because that depends on the drift at the time of the rollback. */
+function fixAdvice(view: View, release: Release): Advice {
+  const { stack, number, content, failure, isUnapplied } = release;
+  if (isGood(release))
+    return {
+      text: `The changes of release ${number} were kept, because it has failed only for unchanged services that already lacked replicas. Repair those services.`,
+    };
+  if (isUnapplied) return { text: 'Nothing was changed. Fix the cause, and try again.' };
+  if (!historyOf(view, stack).some(isGood)) return { text: 'Deploy a fix.' };
+  const isMix = content.services.length > (failure?.services.length ?? 0);
+  const others = isMix ? `The other services of ${stack} keep release ${number}. ` : '';
+  const text = `${others}Deploy a fix, or return to the last good release with natswarm release rollback ${shellWord(stack)}.`;
+  return { text, stack, remedy: 'release-rollback' };
+}
+
+/** Returns the advice for a service whose update is part of a failed release. Its own rollback would leave a mix of two versions. */
+export function stackAdviceFor(view: View, { spec, changedAt = 0 }: Service): Advice | undefined {
   const release = historyOf(view, stackOf(spec.Labels) ?? '').at(-1);
-  const isCause = release?.failure?.services.some(({ name }) => name === spec.Name);
-  return release && isCause && !release.undone ? fixAdvice(view, release) : undefined;
+  if (release?.failure === undefined || release.undone) return undefined;
+  const { failure, meta, endedAt = Number.POSITIVE_INFINITY } = release;
+  const isCause = failure.services.some(({ name }) => name === spec.Name);
+  // A release ends with its first failure, so it does not name the updates that fail later.
+  const isChangedByIt = !failure.isExcused && changedAt >= meta.createdAt && changedAt <= endedAt;
+  return isCause || isChangedByIt ? fixAdvice(view, release) : undefined;
 }
 
 /** Whether a rollback of the service's stack has dealt with what began at this time. Nothing else would resolve that problem. */

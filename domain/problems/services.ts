@@ -1,5 +1,6 @@
 import type { Service } from '../model/objects.ts';
 import { healthIn, loopIn } from '../replicas/exits.ts';
+import { seriesStartOf } from '../replicas/health.ts';
 import { unmatchedText } from '../orchestrate/global.ts';
 import { newestOf, type Slot } from '../replicas/slot.ts';
 import { isPaused, isRollback } from '../orchestrate/update-state.ts';
@@ -11,7 +12,7 @@ import type { View } from '../store/view.ts';
 import { exitCount, failureText, lastExitText, lastFailure } from '../orchestrate/failure.ts';
 import type { PlaceSearch } from './place-search.ts';
 import { downSubject, type Found } from './problem.ts';
-import { isUndone, stackAdviceFor } from './releases.ts';
+import { type Advice, isUndone, stackAdviceFor } from './releases.ts';
 import { type Shortage, shortageOf } from './shortage.ts';
 import { isLacking, isWorking, runsIn, slotsInUse } from './slots.ts';
 
@@ -51,7 +52,7 @@ function stoppedUpdate(
   failing: readonly Slot[],
   now: number,
 ): readonly Found[] {
-  const { updateStatus, previousSpec, specVersion, meta, spec, moving } = service;
+  const { updateStatus, previousSpec, specVersion, meta } = service;
   // a rollback that a client asked for has a previous spec, unless it ended an update before its gates
   const isTakenBack = isRollback(service) && !isPaused(service) && previousSpec === undefined;
   if (!isPaused(service) && !isTakenBack) return [];
@@ -77,19 +78,25 @@ function stoppedUpdate(
     since: updateStatus?.completedAt ?? meta.updatedAt,
     missing,
   } as const;
-  const ofStack = stackAdviceFor(view, service);
+  const { text: advice, ...action } = updateAdvice(view, service, isTakenBack);
   if (isTakenBack) {
     const state = missing + failing.length > 0 ? 'does not run either' : 'is running';
-    const why = `${cause}. The previous version ${state}. ${ofStack ?? 'Fix the new version and update again.'}`;
-    return [{ ...found, what: 'was rolled back', why }];
+    const why = `${cause}. The previous version ${state}. ${advice}`;
+    return [{ ...found, ...action, what: 'was rolled back', why }];
   }
   const what = `${isRollback(service) ? 'rollback' : 'update'} stopped at ${updated.length} of ${slots.length}`;
+  return [{ ...found, ...action, what, why: `${cause}. ${advice}` }];
+}
+
+function updateAdvice(view: View, service: Service, isTakenBack: boolean): Advice {
+  const name = shellWord(service.spec.Name);
+  const ofStack = stackAdviceFor(view, service);
+  if (isTakenBack) return ofStack ?? { text: 'Fix the new version and update again.' };
   // after a move or a rollback, `docker service rollback` would bring back a version that nobody has asked for
-  const advice =
-    moving || isRollback(service)
-      ? `Fix the cause, and run docker service update --force ${shellWord(spec.Name)}.`
-      : (ofStack ?? `Update again, or use docker service rollback ${shellWord(spec.Name)}.`);
-  return [{ ...found, what, why: `${cause}. ${advice}` }];
+  if (service.moving || isRollback(service))
+    return { text: `Fix the cause, and run docker service update --force ${name}.` };
+  const text = `Update again, or use docker service rollback ${name}.`;
+  return ofStack ?? { text, remedy: 'service-rollback' };
 }
 
 function restartLoop(
@@ -113,7 +120,7 @@ function restartLoop(
     ...(isDown && outage(service)),
     kind: 'tasks-failing',
     what: `is in a restart loop (${failing.length}/${slots.length} tasks failing)`,
-    since: Math.min(...failing.map((slot) => loopIn(view, slot, now)[0]?.at ?? now)),
+    since: Math.min(...failing.map((slot) => seriesStartOf(loopIn(view, slot, now)) ?? now)),
     why: `${lastExitText(last)}. ${count} ${noun} since the last update.${logs}`,
     missing: failing.filter((slot) => !isWorking(view, slot, now)).length,
   };

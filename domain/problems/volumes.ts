@@ -26,7 +26,7 @@ export const volumeProblems = (view: View): readonly Found[] =>
   [...view.list('home')].flatMap((home) => {
     const { id } = home;
     const word = volumeWord(id);
-    const about = { name: `volume ${word}` };
+    const about = { name: `volume ${word}`, volume: id };
     const live = homesOf(home);
     const lost = live.find(
       (copy) =>

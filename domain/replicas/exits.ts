@@ -5,7 +5,7 @@ import { endedItself } from '../model/task-phase.ts';
 import { isUnhealthy } from '../model/task-status.ts';
 import { compact } from '../spec/compact.ts';
 import type { View } from '../store/view.ts';
-import { failuresMin, type Health, healthOf, outlives, restartDelayMs } from './health.ts';
+import { type Health, healthOf, outlives, restartDelayMs, withExit } from './health.ts';
 import { isIdle, newestOf, type Slot, slotsOf, wantedOf } from './slot.ts';
 
 /** How the tasks of a slot have ended lately. Each task carries that on, because the task history may be too short to show it. */
@@ -20,8 +20,11 @@ const exitOf = ({ status, runningAt, meta }: Task): TaskExit =>
   });
 
 /** The last exits of the task's slot, ending with its own if it has ended by itself. */
-export const exitsAfter = (task: Task): readonly TaskExit[] =>
-  [...(task.exits ?? []), ...(endedItself(task) ? [exitOf(task)] : [])].slice(-failuresMin);
+export function exitsAfter(task: Task): readonly TaskExit[] {
+  const { exits = [], spec, run } = task;
+  if (!endedItself(task)) return exits;
+  return withExit(exits, exitOf(task), { delayMs: restartDelayMs(spec), isJob: run !== undefined });
+}
 
 /** What the successor of a task carries. A reboot or a lost node does not revive a restart loop that the task has outlived. */
 export function exitsPassedOn(view: View, task: Task, now: number): Task['exits'] {

@@ -62,6 +62,27 @@ export function outlives(runMs: number, exits: readonly TaskExit[]): boolean {
 export const endsSeries = (runMs: number, exits: readonly TaskExit[]): boolean =>
   runMs >= failureWindowMs || (runMs >= earlyCrashMs && outlives(runMs, exits));
 
+const isFaultWith = (delayMs: number, { state, ranMs }: TaskExit): boolean =>
+  state !== 'complete' || (ranMs < shortRunMs && delayMs < scheduleDelayMs);
+
+/** Appends an exit and drops the oldest ones. An exit that continues a restart loop, or a job's attempts, records when they began. */
+export function withExit(
+  before: readonly TaskExit[],
+  exit: TaskExit,
+  { delayMs, isJob }: { readonly delayMs: number; readonly isJob: boolean },
+): readonly TaskExit[] {
+  const kept = before.slice(1 - failuresMin);
+  const faults = [...kept, exit].filter(
+    (one) => isFaultWith(delayMs, one) && exit.at - one.at < failureWindowMs,
+  );
+  const seriesSince = isJob || faults.length === failuresMin ? seriesStartOf(kept) : undefined;
+  return [...kept, seriesSince === undefined ? exit : { ...exit, seriesSince }];
+}
+
+/** Returns when the series began that ends with these exits, ms; undefined without any. */
+export const seriesStartOf = (exits: readonly TaskExit[]): number | undefined =>
+  exits.at(-1)?.seriesSince ?? exits[0]?.at;
+
 /** The clock of a replica stops when its node goes down, because nobody would report an exit. */
 export function healthOf(replica: Replica, now: number): Health {
   const health = reportedHealthOf(replica, now);
@@ -74,8 +95,7 @@ function reportedHealthOf(replica: Replica, now: number): Health {
   const { isWanted, isRunning, since, delayMs, hasAttempts } = replica;
   const exits = replica.exits.slice(-failuresMin);
   const isSchedule = delayMs >= scheduleDelayMs;
-  const isFault = ({ state, ranMs }: TaskExit): boolean =>
-    state !== 'complete' || (ranMs < shortRunMs && !isSchedule);
+  const isFault = (exit: TaskExit): boolean => isFaultWith(delayMs, exit);
   const isRecent = ({ at }: TaskExit): boolean => now - at < failureWindowMs;
   const faults = exits.filter(isRecent).filter(isFault);
   const { state: end, ranMs = 0, at: endedAt = 0 } = exits.at(-1) ?? {};

@@ -17,6 +17,8 @@ import { refillAdvice, wayToMove } from './outage.ts';
 export interface Notice {
   /** `volume data`, `backup job data-backup`. */
   readonly name: string;
+  /** The name of the volume, if the notice is about one. */
+  readonly volume?: string;
   /** Continues the name: `cannot run: …`. */
   readonly what: string;
   readonly remedy: string;
@@ -79,6 +81,7 @@ export function strandedVolume(
   };
   return {
     name: `volume ${id}`,
+    volume: home.id,
     what: `is ${onNode(host, condition)} (${protectionOf(view, home, copy.nodeId)})`,
     remedy: remedies[condition],
     ...(condition === 'down' && { lostNodeId: copy.nodeId }),
@@ -145,6 +148,7 @@ export class Leftovers {
     return [
       {
         name: `volume ${volumeWord(id)}`,
+        volume: id,
         what: `is kept on ${hosts} after the removal of ${listed(recordedUsers(home))} (${protectionOf(this.#view, home, first.nodeId)})`,
         remedy: anonymousOf
           ? `delete it with "natswarm volume prune ${shellWord(id)}"`

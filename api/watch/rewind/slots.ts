@@ -1,5 +1,5 @@
-import type { TaskExit } from '../../../domain/model/objects.ts';
-import { failuresMin, outlives } from '../../../domain/replicas/health.ts';
+import type { Service, TaskExit } from '../../../domain/model/objects.ts';
+import { outlives, restartDelayMs, withExit } from '../../../domain/replicas/health.ts';
 import type { Histories, Step } from './history.ts';
 import { reconfiguredAt } from './service.ts';
 
@@ -12,7 +12,10 @@ export interface Succession {
 }
 
 /** By the task's ID. A restart loop deletes its tasks within a minute, so only their events show it. */
-export function successions(histories: Histories): ReadonlyMap<string, Succession> {
+export function successions(
+  histories: Histories,
+  serviceOf: (id: string) => Service | undefined,
+): ReadonlyMap<string, Succession> {
   const lives = [...histories.task.values()]
     .map(({ before, after }) => [...before, ...after].filter(({ action }) => action !== 'removed'))
     .filter((steps): steps is [Step, ...Step[]] => steps.length > 0)
@@ -27,18 +30,24 @@ export function successions(histories: Histories): ReadonlyMap<string, Successio
       const changedAt = reconfiguredAt(histories.service.get(service?.id ?? ''), at);
       if (previous?.image !== image || (previous?.at ?? at) < changedAt) exits = [];
       found.set(id, { exits, replacedAt: slot[i + 1]?.[0].at });
-      exits = exitsAfter(exits, steps);
+      const delayMs = restartDelayMs(serviceOf(service?.id ?? '')?.spec.TaskTemplate);
+      exits = exitsAfter(exits, steps, delayMs);
     }
   }
   return found;
 }
 
 /** What a task with these events passed on to its successor. */
-function exitsAfter(exits: readonly TaskExit[], steps: readonly Step[]): readonly TaskExit[] {
+function exitsAfter(
+  exits: readonly TaskExit[],
+  steps: readonly Step[],
+  delayMs: number,
+): readonly TaskExit[] {
   const end = steps.find(({ action }) => ['complete', 'failed', 'rejected'].includes(action));
   const { at } = end ?? (steps.at(-1) as Step);
   const runningAt = steps.find(({ action }) => action === 'running')?.at;
   const ranMs = at - (runningAt ?? at);
-  if (end) return [...exits, { state: end.action, at, ranMs } as TaskExit].slice(-failuresMin);
+  if (end)
+    return withExit(exits, { state: end.action, at, ranMs } as TaskExit, { delayMs, isJob: false });
   return runningAt !== undefined && outlives(ranMs, exits) ? [] : exits;
 }

@@ -89,7 +89,7 @@ async function viewAt(
     ]),
   );
   const nodes = new Map(node.map((one) => [one.id, one]));
-  const slots = successions(histories);
+  const slots = successions(histories, (id) => services.get(id)?.service);
   await rest();
   const task = each('task').flatMap(([id, history]) => {
     const known = present.task(id);

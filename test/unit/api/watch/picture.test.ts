@@ -6,7 +6,7 @@ import { type CellState, cellState, type Whole } from '../../../../api/watch/row
 import type { ServiceDetails } from '../../../../dashboard/model/protocol.ts';
 import { slotRows } from '../../../../dashboard/ui/slots.ts';
 import { fromWhole, toWhole, withChanges } from '../../../../dashboard/model/state.ts';
-import { serviceRows } from '../../../../cmd/top/rows.ts';
+import { nodeRows, serviceRows } from '../../../../cmd/top/rows.ts';
 import { createTemplate, dispatch, templateWorld } from './template-world.ts';
 import { clusterOf, randomOf, replicas, seconds, World } from '../../domain/orchestrate/world.ts';
 
@@ -212,4 +212,23 @@ test('with 3,000 jobs, an update sends one row and reads no tasks of finished jo
   const { services } = await picture.update(world.store, atOnce);
   expect(services).toMatchObject([[0, { jobs: { queued: 1, succeeded: 2_999 } }]]);
   expect(reads).toHaveBeenCalledTimes(1);
+});
+
+test('a node counts its tasks that are stopping, but not those that were lost with it', async () => {
+  const { world, look } = await reader(new World(2));
+  const states = async () => nodeRows(fromWhole(await look())).map(({ cells }) => cells[1]);
+  world.stopMs = () => 45_000;
+  world.create('db', replicas(2));
+  world.run(1_000);
+  expect(await states()).toEqual(['ready', 'ready']);
+  world.node('n1', { spec: { Availability: 'drain' } });
+  world.run(44_000);
+  expect(await states()).toEqual(['ready, drain, 1 stopping', 'ready']);
+  world.run(2_000);
+  expect(await states()).toEqual(['ready, drain', 'ready']);
+  world.update('db', replicas(0));
+  world.run(1_000);
+  expect(await states()).toEqual(['ready, drain', 'ready, 2 stopping']);
+  world.lose('n2');
+  expect(await states()).toEqual(['ready, drain', 'down']);
 });

@@ -185,7 +185,7 @@ test('a running job stays on a paused node, and waits under its own name after a
   world.node('n1', { spec: { Availability: 'drain' } });
   world.run(10_000);
   const pending = world.tasks(id).find(({ nodeId }) => nodeId === '') as Task;
-  expect(whyOf(pending, world.store).task).toBe('import');
+  expect(whyOf(pending, world.store, world.now).task).toBe('import');
 });
 
 test('activating a node lists the waiting and the global tasks that would start on it', async () => {
@@ -249,7 +249,7 @@ test('why says of each node what it lacks, the nearest with the least', () => {
   world.create('db', { task: { Placement } });
   world.create('large', { task: { Placement, Resources } });
   world.run(1_000);
-  const whyFor = (id: string) => whyOf(world.tasks(id)[0] as Task, world.store);
+  const whyFor = (id: string) => whyOf(world.tasks(id)[0] as Task, world.store, world.now);
   expect(whyFor('db').fits).toEqual(['n4']);
   const { filters, task, fits } = whyFor('large');
   const lacks = filters.flatMap(({ filter, nodes }) => nodes.map((node) => ({ filter, ...node })));
@@ -261,4 +261,38 @@ test('why says of each node what it lacks, the nearest with the least', () => {
       { filter: 'room', id: 'n4', lacks: '14.9 GiB free', missing: 2 ** 35 - 16e9 },
     ]),
   );
+});
+
+const Mounts = [{ Type: 'volume', Source: 'data', Target: '/data' }] as const;
+
+function whyPending(world: World, id: string) {
+  const pending = world.tasks(id).find(({ status }) => status.state === 'pending') as Task;
+  const { filters, fits } = whyOf(pending, world.store, world.now);
+  const lacks = filters.flatMap(({ nodes }) => nodes.map((node) => `${node.id}: ${node.lacks}`));
+  return { lacks: lacks.toSorted(), fits };
+}
+
+test('why names the volume that keeps a task from the other nodes', () => {
+  const world = swarm(2);
+  world.create('db', { task: { ContainerSpec: { Image: 'db:1', Mounts } } });
+  world.run(1_000);
+  world.node('n1', { spec: { Availability: 'drain' } });
+  world.run(1_000);
+  expect(whyPending(world, 'db')).toEqual({
+    lacks: ['n1: drained', 'n2: volume data is not here'],
+    fits: [],
+  });
+});
+
+test('why offers no other node for the task of a global service', () => {
+  const world = swarm(2);
+  const Resources = { Reservations: { MemoryBytes: 10e9 } };
+  world.create('db', { task: { Resources } });
+  world.run(1_000);
+  world.create('agent', {
+    Mode: { Global: {} },
+    task: { Resources: { Reservations: { MemoryBytes: 7e9 } } },
+  });
+  world.run(1_000);
+  expect(whyPending(world, 'agent').fits).toEqual([]);
 });
