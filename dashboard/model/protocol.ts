@@ -208,7 +208,7 @@ export interface PastEvent
   readonly previousReplicas?: number;
 }
 
-export type Action = ServiceAction | NodeAction | { readonly do: 'rebalance' };
+export type Action = ServiceAction | NodeAction | StackAction | { readonly do: 'rebalance' };
 interface ServiceAction {
   readonly do: 'scale' | 'image' | 'rollback' | 'restart';
   /** ID. */
@@ -225,11 +225,16 @@ interface NodeAction {
   readonly node: string;
   readonly version?: number;
 }
+export interface StackAction {
+  readonly do: 'release-rollback';
+  readonly stack: string;
+  readonly version?: number;
+}
 
 /** The effect of an action. */
 export interface Preview extends Outcome {
   /** For `Action.version`. */
   readonly version: number;
-  /** The equivalent docker command. */
+  /** The equivalent command. */
   readonly command: string;
 }

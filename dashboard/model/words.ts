@@ -81,7 +81,8 @@ export function releaseNote(
   const loop = RestartLoop && `${RestartLoop.Service} entered a restart loop`;
   if (Failure?.Excused) return `changes kept; ${loop ?? `${names} already lacked replicas`}`;
   if (loop) return loop;
-  if (Failure) return `${names} ${Failure.What}`;
+  const cause = Failure?.Services[0]?.Text;
+  if (Failure) return `${names} ${Failure.What}${cause ? `: ${cause}` : ''}`;
   if (Restores !== undefined) return `rollback to ${Restores}`;
   return listed([...new Set(Object.values(Images).map((image) => image.replace(/@.*/, '')))]);
 }

@@ -27,17 +27,28 @@ const id = (value: unknown): string => {
   throw new HttpError(400, 'the ID is missing or malformed');
 };
 
+/** Throws an `HttpError` unless the action was confirmed with a preview of this version. */
+export function assertPreviewed(action: { readonly version?: number }, version: number): void {
+  if (action.version !== version)
+    throw new HttpError(409, 'The target changed after this preview. Review it and try again.');
+}
+
 /** Throws an `HttpError` for an invalid action. */
 export function actionFrom(body: Readonly<Record<string, unknown>>): Action {
-  const { do: verb, replicas, image, version } = body;
+  const { do: verb, replicas, image, stack, version } = body;
   const known = Number.isSafeInteger(version) ? { version: Number(version) } : {};
   if (verb === 'rebalance') return { do: 'rebalance' };
+  if (verb === 'release-rollback') {
+    if (typeof stack !== 'string' || stack === '')
+      throw new HttpError(400, '"stack" must be the name of a stack');
+    return { do: verb, stack, ...known };
+  }
   if (typeof verb === 'string' && Object.hasOwn(availabilities, verb))
     return { do: verb as keyof typeof availabilities, node: id(body['node']), ...known };
   if (typeof verb !== 'string' || !serviceVerbs.includes(verb))
     throw new HttpError(
       400,
-      `unknown action; valid: ${[...serviceVerbs, ...Object.keys(availabilities), 'rebalance'].join(', ')}`,
+      `unknown action; valid: ${[...serviceVerbs, ...Object.keys(availabilities), 'rebalance', 'release-rollback'].join(', ')}`,
     );
   const common = { do: verb as ServiceVerb, service: id(body['service']), ...known };
   if (verb === 'scale') {

@@ -54,7 +54,9 @@ export class Relay {
     clearTimeout(this.#linger);
     const missed = from && this.#recent?.after(from);
     const known = missed ?? (this.#state ? lineOf(toWhole(this.#state)) : '');
-    const age = this.#state ? lineOf({ kind: 'age', ms: performance.now() - this.#heardAt }) : '';
+    // The page adds this to its clock, and the daemon accepts only whole milliseconds.
+    const ms = Math.round(performance.now() - this.#heardAt);
+    const age = this.#state ? lineOf({ kind: 'age', ms }) : '';
     const first = known + age + (this.#status ? lineOf(this.#status) : '');
     if (first !== '') page.write(first);
     this.#pages.add(page);

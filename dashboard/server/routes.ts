@@ -1,8 +1,9 @@
 import type { TreeOfNode } from '../../api/routes/tree.ts';
 import { filtered } from '../../domain/model/docker-api.ts';
 import { callOver } from '../../domain/operations/http-call.ts';
+import { printableLine } from '../../domain/printable.ts';
 import { HttpError } from '../../lib/http-error.ts';
-import { actionFrom, nodeStep, type Step, serviceStep } from './actions.ts';
+import { actionFrom, assertPreviewed, nodeStep, type Step, serviceStep } from './actions.ts';
 import {
   fileRows,
   networkDetails,
@@ -17,6 +18,7 @@ import { EventCache } from './event-cache.ts';
 import { pastEvents } from './past-events.ts';
 import type { Action, Outcome, PastState, Preview, Why } from '../model/protocol.ts';
 import type { DaemonApi } from './ports.ts';
+import { previewRollback, rollBack } from './release-rollback.ts';
 
 export interface Asked {
   /** The value of `ID` in the path. */
@@ -61,7 +63,10 @@ export function readRoutes(daemon: DaemonApi, texts: Texts): Readonly<Record<str
           // the errors of tasks may quote their output
           Failure: Failure && {
             ...Failure,
-            Services: Failure.Services.map(({ Name }) => ({ Name })),
+            Services: Failure.Services.map(({ Name, Text }) => ({
+              Name,
+              Text: texts.hasLogs ? printableLine(Text) : '',
+            })),
           },
         })),
       })),
@@ -100,7 +105,9 @@ export function writeRoutes(
   daemon: DaemonApi,
   { mayWrite }: { readonly mayWrite: boolean },
 ): Readonly<Record<string, Write>> {
-  const stepOf = async (action: Exclude<Action, { do: 'rebalance' }>): Promise<Step> =>
+  const stepOf = async (
+    action: Exclude<Action, { do: 'rebalance' | 'release-rollback' }>,
+  ): Promise<Step> =>
     'node' in action
       ? nodeStep(await daemon.get<DockerNode>(`/nodes/${action.node}`), action.do)
       : serviceStep(await daemon.get<DockerService>(`/services/${action.service}`), action);
@@ -108,6 +115,7 @@ export function writeRoutes(
     preview: async (body) => {
       const action = actionFrom(body);
       if (action.do === 'rebalance') return rebalancing(daemon);
+      if (action.do === 'release-rollback') return previewRollback(operationsOf(daemon), action);
       const { command, commandBody, version, words } = await stepOf(action);
       const asked = { command, body: commandBody };
       const outcome = await daemon.ask<Outcome>({
@@ -128,9 +136,12 @@ export function writeRoutes(
         await operationsOf(daemon)('service.rebalance', {});
         return {};
       }
+      if (action.do === 'release-rollback') {
+        await rollBack(operationsOf(daemon), action);
+        return {};
+      }
       const step = await stepOf(action);
-      if (action.version !== step.version)
-        throw new HttpError(409, 'The target changed after this preview. Review it and try again.');
+      assertPreviewed(action, step.version);
       await daemon.ask({ method: 'POST', path: step.path, body: step.body });
       return {};
     },

@@ -3,8 +3,7 @@
 import type { By } from './map/layout.ts';
 
 export type View =
-  | { readonly kind: 'overview' }
-  | { readonly kind: 'service' | 'node' | 'network' | 'logs' | 'file'; readonly id: string };
+  { readonly kind: 'overview' } | { readonly kind: (typeof kinds)[number]; readonly id: string };
 
 export interface Address {
   readonly view: View;
@@ -13,7 +12,7 @@ export interface Address {
   readonly at?: number;
 }
 
-const kinds = ['service', 'node', 'network', 'logs', 'file'] as const;
+const kinds = ['service', 'node', 'network', 'logs', 'file', 'stack', 'volume'] as const;
 const overview: View = { kind: 'overview' };
 
 export function parseAddress(hash: string): Address {

@@ -8,10 +8,12 @@ import { Node } from './node.tsx';
 import { Overview } from './overview.tsx';
 import { PastNotice } from './past/notice.tsx';
 import { Strip } from './past/strip.tsx';
+import { Stack } from './releases.tsx';
 import { Search } from './search.tsx';
 import { Service } from './service.tsx';
 import { WhatToDo } from './states.tsx';
 import { Top } from './top.tsx';
+import { Volume } from './volumes.tsx';
 
 function Left() {
   const { view } = address.value;
@@ -26,6 +28,10 @@ function Left() {
       return <Network key={view.id} id={view.id} />;
     case 'file':
       return <File key={view.id} id={view.id} />;
+    case 'stack':
+      return <Stack key={view.id} name={view.id} />;
+    case 'volume':
+      return <Volume key={view.id} name={view.id} />;
     case 'logs':
       return <Logs key={view.id} id={view.id} />;
     case 'overview':

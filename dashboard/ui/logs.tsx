@@ -18,6 +18,8 @@ const REOPEN_MS = 2000;
 interface Log {
   readonly lines: readonly PageLogLine[];
   readonly error?: string;
+  /** All requested lines have arrived. A log that is followed has no such point. */
+  readonly isComplete?: true;
 }
 
 /**
@@ -83,7 +85,7 @@ function useLastLines(path: string, isGrowing: boolean): Log {
       const lines: PageLogLine[] = [];
       for await (const line of server.lines<PageLogLine>(`${path}?tail=${SHOWN}`, scope))
         lines.push(line);
-      got.value = { path, lines: lastOf(lines, SHOWN) };
+      got.value = { path, lines: lastOf(lines, SHOWN), isComplete: true };
     };
     return repeat(read, {
       everyMs: isGrowing ? POLL_MS : undefined,
@@ -101,7 +103,7 @@ export function LastLines(props: {
   const path = task
     ? `tasks/${encodeURIComponent(task.id)}`
     : `services/${encodeURIComponent(service.id)}`;
-  const { lines, error } = useLastLines(`${path}/logs`, task === undefined);
+  const { lines, error, isComplete } = useLastLines(`${path}/logs`, task === undefined);
   const end = task?.exitCode === undefined ? task?.error : `exit code ${task.exitCode}`;
   return (
     <section>
@@ -114,7 +116,7 @@ export function LastLines(props: {
           <Line key={i} line={line} hasTask={task === undefined} />
         ))}
         {lines.length === 0 && error === undefined && (
-          <span class="quiet">{'No log lines.\n'}</span>
+          <span class="quiet">{isComplete ? 'No log lines.\n' : 'Loading…\n'}</span>
         )}
         {end !== undefined && <b>{plain(end)}</b>}
       </pre>
@@ -185,7 +187,11 @@ function AllLines({ id }: { readonly id: string }) {
         ))}
       </pre>
       {error !== undefined && <p class="error">{error}</p>}
-      {found.length === 0 && error === undefined && <p class="quiet">No log lines.</p>}
+      {found.length === 0 && error === undefined && (
+        <p class="quiet">
+          {lines.length > 0 ? 'No line matches the filter.' : 'Waiting for log lines…'}
+        </p>
+      )}
     </>
   );
 }

@@ -79,6 +79,9 @@ export const toggleMuted = ({ key, since = 0 }: TroubleRow): void =>
 
 export const troubles = computed(() => shown.value?.troubles ?? []);
 
+/** The problems and the notices. */
+export const findings = computed(() => [...troubles.value, ...(shown.value?.notices ?? [])]);
+
 export const verdict = computed(() => {
   const { at } = address.value;
   const seen = {

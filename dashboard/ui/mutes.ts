@@ -1,19 +1,23 @@
 /** The problems that are muted in this browser. */
 
+import { loopKeyPrefix } from '../model/protocol.ts';
 import type { State } from '../model/state.ts';
+import { DAY } from '../model/words.ts';
 
 /** When each muted problem was last seen, by its key; ms by the manager's clock. */
 export type Mutes = Readonly<Record<string, number>>;
 
 /**
  * Returns the mutes whose problems still last. A problem that began after it was last seen is a new one: the muted one has ended while
- * no page was watching.
+ * no page was watching. A restart loop that is not listed may only be in a longer run, so its mute waits a day for its return.
  */
 export const lastingMutes = (mutes: Mutes, { troubles, at }: State): Mutes =>
   Object.fromEntries(
-    troubles.flatMap(({ key, since = 0 }) => {
-      const seenAt = mutes[key];
-      return typeof seenAt === 'number' && since <= seenAt ? [[key, Math.max(seenAt, at)]] : [];
+    Object.entries(mutes).flatMap(([key, seenAt]) => {
+      if (typeof seenAt !== 'number') return [];
+      const trouble = troubles.find((one) => one.key === key);
+      if (trouble) return (trouble.since ?? 0) <= seenAt ? [[key, Math.max(seenAt, at)]] : [];
+      return key.startsWith(loopKeyPrefix) && at - seenAt < DAY ? [[key, seenAt]] : [];
     }),
   );
 

@@ -1,4 +1,10 @@
 import { useSignal } from '@preact/signals';
+import {
+  type DesiredState,
+  isTerminal,
+  isWanted,
+  type TaskState,
+} from '../../domain/task-state.ts';
 import { cellState, type NodeDetails, type PageNode } from '../model/protocol.ts';
 import { NodeActions } from './act/buttons.tsx';
 import { useAnswer } from './answer.ts';
@@ -17,7 +23,7 @@ export function Node({ id }: { readonly id: string }) {
   const number = state ? numberOf(state.nodes, id) : -1;
   const node = state?.nodes[number];
   const path = node && !isPast.value ? `nodes/${encodeURIComponent(node.id)}` : undefined;
-  const revision = `${node?.state} ${node?.availability} ${node?.manager}`;
+  const revision = `${node?.state} ${node?.availability} ${node?.manager} ${node?.stopping}`;
   const { answer: details, error } = useAnswer<NodeDetails>(path, revision);
   if (!state) return null;
   if (!node) return <Gone what="node" />;
@@ -40,6 +46,7 @@ export function Node({ id }: { readonly id: string }) {
       {details && details.reasons.length > 0 && wrong.length === 0 && (
         <Reasons reasons={details.reasons} />
       )}
+      {node.stopping !== undefined && <Stopping count={node.stopping} details={details} />}
       <Tasks number={number} node={node} state={state} />
       <UsageOfNode id={node.id} />
       <Machine number={number} node={node} state={state} details={details} />
@@ -50,6 +57,32 @@ export function Node({ id }: { readonly id: string }) {
 
 const SHOWN = 60;
 
+/** The tasks whose containers may still run, although their slots have moved on. The past view has only their number. */
+function Stopping(props: { readonly count: number; readonly details: NodeDetails | undefined }) {
+  const { count, details } = props;
+  const tasks = (details?.tasks ?? []).filter(
+    ({ desired, state }) => !isWanted(desired as DesiredState) && !isTerminal(state as TaskState),
+  );
+  return (
+    <section>
+      <h3 id="stopping">
+        {many(count, 'task')} {count === 1 ? 'is' : 'are'} stopping
+      </h3>
+      <table class="slots" aria-labelledby="stopping">
+        <tbody>
+          {tasks.slice(0, SHOWN).map(({ id, service, name }) => (
+            <tr key={id}>
+              <td>
+                <a href={hrefOf({ kind: 'service', id: service })}>{name}</a>
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </section>
+  );
+}
+
 /** The node's tasks, or its former ones with their present nodes. */
 function Tasks(props: { readonly number: number; readonly node: PageNode; readonly state: State }) {
   const { number, node, state } = props;
@@ -58,6 +91,7 @@ function Tasks(props: { readonly number: number; readonly node: PageNode; readon
   const own = cells.node.flatMap((at, cell) =>
     at === number && (cells.service[cell] ?? -1) >= 0 ? [cell] : [],
   );
+  if (own.length === 0 && node.stopping !== undefined) return null;
   if (own.length === 0)
     return (
       <section>

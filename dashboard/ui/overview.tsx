@@ -1,7 +1,9 @@
+import { useEffect } from 'preact/hooks';
 import type { PageService, TroubleRow } from '../model/protocol.ts';
 import { cellState } from '../model/protocol.ts';
+import type { View } from './address.ts';
 import { hovered, hrefOf, isPast, muted, running, shown, shownAt, troubles } from './model.ts';
-import { Age, Columns, signOfTrouble } from './parts.tsx';
+import { Age, Columns, Mute, signOfTrouble } from './parts.tsx';
 import { Recent } from './past/recent.tsx';
 import { Sign } from './sign.tsx';
 import type { State } from '../model/state.ts';
@@ -75,9 +77,18 @@ const Encryption = ({ state }: { readonly state: State }) => (
   </section>
 );
 
+/** Returns the view that explains the problem; undefined for a problem of the whole swarm. */
+function viewOf({ services, nodes, stack, volume }: TroubleRow, state: State): View | undefined {
+  const service = state.services[services?.[0] ?? -1];
+  const node = state.nodes[nodes?.[0] ?? -1];
+  if (service) return { kind: 'service', id: service.id };
+  if (node) return { kind: 'node', id: node.id };
+  if (stack !== undefined) return { kind: 'stack', id: stack };
+  return volume === undefined ? undefined : { kind: 'volume', id: volume };
+}
+
 function Trouble({ trouble, state }: { readonly trouble: TroubleRow; readonly state: State }) {
-  const service = state.services[trouble.services?.[0] ?? -1];
-  const node = state.nodes[trouble.nodes?.[0] ?? -1];
+  const view = viewOf(trouble, state);
   const isMuted = muted.value.has(trouble.key);
   const row = (
     <>
@@ -88,13 +99,10 @@ function Trouble({ trouble, state }: { readonly trouble: TroubleRow; readonly st
       <Age at={trouble.since} />
       <p>
         {trouble.why}
-        {isMuted && ' Muted until it changes or ends.'}
+        {isMuted && ' Muted until it changes or ends.'} {!view && <Mute trouble={trouble} />}
       </p>
     </>
   );
-  const view = service
-    ? ({ kind: 'service', id: service.id } as const)
-    : node && ({ kind: 'node', id: node.id } as const);
   return (
     <li class={isMuted || trouble.severity === 'notice' ? 'known' : undefined}>
       {view ? (
@@ -211,6 +219,13 @@ function Service(props: {
   const point = (at?: number) => () => {
     hovered.value = at;
   };
+  // A row that is removed under the pointer gets no `mouseleave`.
+  useEffect(
+    () => () => {
+      if (hovered.peek() === number) hovered.value = undefined;
+    },
+    [number],
+  );
   return (
     <tr class={isFirst ? 'first' : undefined} onMouseEnter={point(number)} onMouseLeave={point()}>
       <td class="stack">{isFirst ? service.stack : ''}</td>

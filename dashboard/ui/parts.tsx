@@ -87,29 +87,38 @@ export function signOfTrouble({ kind, severity }: TroubleRow): Kind {
   return kind === 'service-short' || severity === 'notice' ? 'waits' : 'failed';
 }
 
-/** A trouble in the view of its service or node, with the reason and what to do. */
+/** A trouble in the view of its service, node, stack or volume, with the reason and what to do. */
 export function Wrong({ trouble }: { readonly trouble: TroubleRow }) {
+  // A stack's view has the name of the stack, but not the number of the release.
+  const heading =
+    trouble.kind === 'release-failed' ? `${trouble.title} ${trouble.what}` : trouble.what;
   const isMuted = muted.value.has(trouble.key);
   return (
     <div class={isMuted ? 'why known' : 'why'}>
       <Sign kind={signOfTrouble(trouble)} />
-      <h3>{trouble.what.replace(/^./, (first) => first.toUpperCase())}</h3>
+      <h3>{heading.replace(/^./, (first) => first.toUpperCase())}</h3>
       <Age at={trouble.since} />
       <p>
-        {trouble.why}{' '}
-        {!isPast.value && (
-          <button
-            type="button"
-            class="link"
-            aria-pressed={isMuted}
-            title="In this browser, until it changes or ends"
-            onClick={() => toggleMuted(trouble)}
-          >
-            {isMuted ? 'Unmute' : 'Mute'}
-          </button>
-        )}
+        {trouble.why} <Mute trouble={trouble} />
       </p>
     </div>
+  );
+}
+
+/** A notice needs no mute, because it does not turn the header red. */
+export function Mute({ trouble }: { readonly trouble: TroubleRow }) {
+  if (isPast.value || trouble.severity === 'notice') return null;
+  const isMuted = muted.value.has(trouble.key);
+  return (
+    <button
+      type="button"
+      class="link"
+      aria-pressed={isMuted}
+      title="In this browser, until it changes or ends"
+      onClick={() => toggleMuted(trouble)}
+    >
+      {isMuted ? 'Unmute' : 'Mute'}
+    </button>
   );
 }
 

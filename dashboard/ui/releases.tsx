@@ -1,18 +1,38 @@
 import type { ResponseOf } from '../../domain/operations/mod.ts';
 import { moment, releaseNote } from '../model/words.ts';
+import { StackActions } from './act/buttons.tsx';
 import { useAnswer } from './answer.ts';
-import { isPast, minute, shown } from './model.ts';
-import { Columns, Unknown } from './parts.tsx';
+import { findings, isPast, minute, shown } from './model.ts';
+import { Back, Columns, Title, Unknown, Wrong } from './parts.tsx';
 
-/** Each stack's current release; its history unfolds. */
-export function Releases() {
+/** A stack: the problems of its releases, their rollback, and its history. */
+export const Stack = ({ name }: { readonly name: string }) => (
+  <>
+    <Back />
+    <Title name={name}>stack</Title>
+    {findings.value
+      .filter(({ kind, stack }) => kind === 'release-failed' && stack === name)
+      .map((trouble) => (
+        <Wrong key={trouble.key} trouble={trouble} />
+      ))}
+    {!isPast.value && <StackActions stack={name} />}
+    <Releases only={name} />
+  </>
+);
+
+/** Each stack's current release; its history unfolds. With `only`, the unfolded history of that stack. */
+export function Releases({ only }: { readonly only?: string }) {
+  // A release that begins or fails changes the problems.
+  const revision = findings.value.map(({ key, stack }) => (stack ? key : '')).join('');
   const { answer = [], error } = useAnswer<ResponseOf<'release.list'>>(
     isPast.value ? undefined : 'releases',
+    revision,
   );
   if (error !== undefined) return <Unknown what="Releases" error={error} />;
   const stacks = new Set(shown.value?.services.map((service) => service?.stack));
-  return answer.map(({ ID, Current, Drift, Releases: releases }) => (
-    <details key={ID} class="releases">
+  const histories = answer.filter(({ ID }) => only === undefined || ID === only);
+  return histories.map(({ ID, Current, Drift, Releases: releases }) => (
+    <details key={ID} class="releases" {...(only !== undefined && { open: true })}>
       <summary>
         Releases of {ID}
         <span class="quiet">
@@ -39,6 +59,14 @@ export function Releases() {
               <td>
                 {release.Outcome}
                 <div class="quiet">{releaseNote(release)}</div>
+                {release.Failure?.Services.slice(1).map(
+                  ({ Name, Text }) =>
+                    Text && (
+                      <div key={Name} class="quiet">
+                        {Name}: {Text}
+                      </div>
+                    ),
+                )}
               </td>
             </tr>
           ))}

@@ -51,7 +51,7 @@ export function Service({ id }: { readonly id: string }) {
         </div>
       )}
       {!isPast.value && !service.isRemoved && (
-        <ServiceActions service={service} details={details} />
+        <ServiceActions service={service} details={details} troubles={wrong} />
       )}
       {error !== undefined && <p class="error">{error}</p>}
       {taskDetails && taskDetails.reasons.length > 0 && wrong.length === 0 && (

@@ -1,13 +1,13 @@
 /** The CPU and memory usage of services and tasks. Nodes measure it only while one of these sections is visible. */
 
-import { useSignal } from '@preact/signals';
+import { signal, useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { errorText } from '../../domain/errors.ts';
-import type { ServiceUsage, UsageOverview } from '../../domain/usage/overview.ts';
+import type { ServiceUsage, UsageOverview, Used } from '../../domain/usage/overview.ts';
 import { numberOf } from '../model/state.ts';
 import { silentNodesNote, usageEveryMs, usageWords } from '../model/usage-words.ts';
 import { hrefOf, isLive, isPast, server, shown } from './model.ts';
-import { Columns, ShowMore } from './parts.tsx';
+import { ShowMore } from './parts.tsx';
 import { repeat } from './repeat.ts';
 
 interface Measured {
@@ -41,6 +41,20 @@ interface Row extends Partial<ServiceUsage> {
 
 const SHOWN = 5;
 
+/** The column by which all usage tables are sorted, the largest value first. */
+const sortedBy = signal<keyof Used>('memory');
+
+const sorted = (rows: readonly Row[]): readonly Row[] =>
+  rows.toSorted((a, b) => (b.used?.[sortedBy.value] ?? -1) - (a.used?.[sortedBy.value] ?? -1));
+
+const SortHeader = ({ by, title }: { readonly by: keyof Used; readonly title: string }) => (
+  <th scope="col" aria-sort={sortedBy.value === by ? 'descending' : 'none'}>
+    <button type="button" onClick={() => (sortedBy.value = by)}>
+      {title}
+    </button>
+  </th>
+);
+
 function Usage(props: {
   readonly query: string;
   readonly column: string;
@@ -48,7 +62,7 @@ function Usage(props: {
 }) {
   const { overview, error } = useUsage(props.query);
   const isOpen = useSignal(false);
-  const rows = overview ? props.rowsOf(overview) : [];
+  const rows = overview ? sorted(props.rowsOf(overview)) : [];
   const note = overview
     ? silentNodesNote(overview)
     : error
@@ -59,7 +73,13 @@ function Usage(props: {
       <h3 id="usage">CPU and memory</h3>
       {rows.length > 0 && (
         <table aria-labelledby="usage">
-          <Columns names={[props.column, 'CPU', 'Memory']} />
+          <thead>
+            <tr>
+              <th scope="col">{props.column}</th>
+              <SortHeader by="cpu" title="CPU" />
+              <SortHeader by="memory" title="Memory" />
+            </tr>
+          </thead>
           <tbody>
             {rows.slice(0, isOpen.value ? rows.length : SHOWN).map((row) => (
               <UsageRow key={row.key} row={row} />
@@ -99,7 +119,7 @@ const totalAndTaskRows = ({ services, tasks }: UsageOverview): readonly Row[] =>
 const taskRows = ({ tasks }: UsageOverview): readonly Row[] =>
   tasks.map((task) => ({ ...task, key: task.id }));
 
-/** All services, those with the most memory first. The past has no usage. */
+/** All services. The past has no usage. */
 export const SwarmUsage = () =>
   isPast.value ? null : <Usage query="sums=1" column="Service" rowsOf={serviceRows} />;
 

@@ -3,20 +3,36 @@ import type { LocalVolume } from '../../domain/operations/local-volume.ts';
 import { volumeWord } from '../../domain/volumes/directories.ts';
 import { bytes, moment } from '../model/words.ts';
 import { useAnswer } from './answer.ts';
-import { isPast, minute } from './model.ts';
-import { Columns, Unknown } from './parts.tsx';
+import { findings, isPast, minute } from './model.ts';
+import { Back, Columns, Title, Unknown, Wrong } from './parts.tsx';
 
-export function Volumes() {
+/** A volume: its problems and its copies. */
+export const Volume = ({ name }: { readonly name: string }) => (
+  <>
+    <Back />
+    <Title name={volumeWord(name)}>volume</Title>
+    {findings.value
+      .filter(({ volume }) => volume === name)
+      .map((trouble) => (
+        <Wrong key={trouble.key + trouble.what} trouble={trouble} />
+      ))}
+    <Volumes only={name} />
+  </>
+);
+
+/** The copies of all volumes, or of one. */
+export function Volumes({ only }: { readonly only?: string }) {
   const { answer = [], error } = useAnswer<readonly LocalVolume[]>(
     isPast.value ? undefined : 'volumes',
   );
   if (error !== undefined) return <Unknown what="Volumes" error={error} />;
-  if (answer.length === 0) return null;
+  const volumes = answer.filter(({ ID }) => only === undefined || ID === only);
+  if (volumes.length === 0) return null;
   return (
     <table class="volumes" aria-label="Volumes">
       <Columns names={['Volume', 'Node', 'Size', 'Last backup']} />
       <tbody>
-        {answer.flatMap(({ ID, Copies, LastBackupAt }) =>
+        {volumes.flatMap(({ ID, Copies, LastBackupAt }) =>
           Copies.map(({ NodeID, Hostname, Volume = ID, State, Size, Users }) => (
             <tr
               key={`${Volume} ${NodeID}`}

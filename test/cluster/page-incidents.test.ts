@@ -2,6 +2,7 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { writeFile } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { Browser, Page } from 'playwright-core';
@@ -179,6 +180,7 @@ test('after a scale, the time of the change is right, and the rollback names the
   const before = Date.now();
   await page.getByRole('button', { name: 'Scale' }).click();
   await page.getByRole('textbox', { name: 'Tasks' }).fill('3');
+  await shows('dialog', /docker service scale late=3/);
   await page.keyboard.press('Enter');
   await shows('.acts', /Roll back to 2 tasks Restart/);
   await manager.mustDocker('service', 'scale', '-d', 'late=1');
@@ -234,4 +236,60 @@ test('while the daemon is frozen, open and new pages show the age of their data'
   }
   await shows('.live', /live \d\d:/);
   await follows(page);
+});
+
+test('a drained node shows its database until that has stopped, and the volume keeps it from other nodes', async () => {
+  await manager.mustDocker('service', 'rm', 'web', 'agent', 'late', 'pinned');
+  await manager.mustDocker('node', 'update', '--availability=pause', 'h1');
+  const flags = ['--name=db', '--mount=src=data,dst=/data', '--stop-grace-period=10s'];
+  const slow = ['sh', '-c', 'trap "" TERM; sleep 3600'];
+  await manager.mustDocker(
+    'service',
+    'create',
+    '-q',
+    '--no-resolve-image',
+    ...flags,
+    image,
+    ...slow,
+  );
+  await manager.mustDocker('node', 'update', '--availability=active', 'h1');
+  await go('node/h2');
+  await setAvailability('drain');
+  await shows('main', /draining.* 1 task is stopping db\.1/);
+  await shows('main', /drained.* No tasks/);
+  expect(await worker.engine.mustDocker('ps', '-q', '--filter=name=db')).toBe('');
+  await go('service/db');
+  await shows('.reasons', /volume data is not on 1 node h1/);
+  expect(await textOf('main')).not.toContain('could run it now');
+  await manager.mustDocker('service', 'rm', 'db');
+});
+
+test('the main action after a failed deploy restores both services, and the history keeps the cause', async () => {
+  const deploy = async (api: string, web: string): Promise<number | null> => {
+    const file = `${manager.dir}/compose.yaml`;
+    const running = (script: string) => ({
+      image: SLEEP,
+      command: ['sh', '-c', script],
+      stop_grace_period: '0s',
+    });
+    await writeFile(
+      file,
+      JSON.stringify({ name: 'shop', services: { api: running(api), web: running(web) } }),
+    );
+    return (await manager.daemon.natswarm({}, 'deploy', '--resolve-image=never', '--file', file))
+      .code;
+  };
+  expect(await deploy('sleep 1000', 'sleep 1000')).toBe(0);
+  expect(await deploy('exit 3', 'sleep 2000')).not.toBe(0);
+  await go('service/shop_api');
+  await shows('.acts .main', /^Roll back release$/);
+  await page.locator('.acts .main').click();
+  await shows('dialog', /Restores release 1.*shop_api.*shop_web/);
+  await page.locator('dialog .main').click();
+  await go('stack/shop');
+  await shows('.releases', /succeeded rollback to 1 .* failed shop_api failed: .*exit \(3\)/);
+  const format = '--format={{.Spec.TaskTemplate.ContainerSpec.Args}}';
+  expect(await manager.mustDocker('service', 'inspect', format, 'shop_api', 'shop_web')).toBe(
+    '[sh -c sleep 1000]\n[sh -c sleep 1000]',
+  );
 });

@@ -250,6 +250,7 @@ inBrowser('a service of a stack', () => {
       expect(await page.locator('dialog button.main').isDisabled()).toBe(true);
     }
     await field.fill('3');
+    await page.getByText('docker service scale shop_api=3').waitFor();
     await field.press('Enter');
     await page.locator('dialog').waitFor({ state: 'detached' });
     expect(swarm.commands.splice(0)).toMatchObject([

@@ -110,6 +110,28 @@ inBrowser('CPU and memory', () => {
     await page.close();
   });
 
+  test('sorting by CPU reveals a busy service with little memory', async () => {
+    const names = ['a', 'b', 'c', 'd', 'e', 'busy'];
+    const services = names.map((name) => ({
+      name,
+      used: name === 'busy' ? { cpu: 1, memory: MiB } : { cpu: 0, memory: 9 * MiB },
+      unknownTasks: 0,
+    }));
+    const page = await open();
+    await page.route('**/api/usage?*', (route) =>
+      route.fulfill({ json: { services, tasks: [], silentNodes: [] } }),
+    );
+    await page.reload();
+    const idle = names.slice(0, 5).map((name) => `${name} 0.0% 9 MiB`);
+    await expectRows(page, idle);
+    await page.getByRole('button', { name: 'CPU' }).click();
+    await expectRows(page, ['busy 100.0% 1 MiB', ...idle.slice(0, 4)]);
+    expect(await page.locator('[aria-sort=descending]').innerText()).toBe('CPU');
+    await page.getByRole('button', { name: 'Memory' }).click();
+    await expectRows(page, idle);
+    await page.close();
+  });
+
   test('a node lists its tasks, also on a phone', async () => {
     const page = await open({ hash: `#node/${nodeId}`, width: 360 });
     await expectRows(page, ['db.1 200.0% 500 MiB', 'web.1 12.5% 10 MiB']);

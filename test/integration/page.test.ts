@@ -153,6 +153,16 @@ inBrowser('what the page says', () => {
     await page.close();
   });
 
+  test('a problem without a view is muted in the list', async () => {
+    const disk = { key: 'k', kind: 'disk-low', severity: 'warning', title: 'This manager' };
+    const troubles = [{ ...disk, what: 'is low on disk space', why: '' }];
+    session.server.show({ ...scenes.fine(), troubles });
+    const { page } = await open();
+    await page.getByRole('button', { name: 'Mute' }).click();
+    expect(await textOf(page, 'h1')).toBe('1 problem (1 muted)');
+    await page.close();
+  });
+
   test('a node that is down: its last load has an age', async () => {
     const swarm = scenes.medium();
     swarm.load.push([16, 0.5, 0.9, 0.1]);

@@ -1,25 +1,44 @@
 import { useSignal } from '@preact/signals';
-import type { PageNode, ServiceDetails, PageService } from '../../model/protocol.ts';
+import type { PageNode, ServiceDetails, PageService, TroubleRow } from '../../model/protocol.ts';
 import { isJob } from '../../model/tally.ts';
+import { findings } from '../model.ts';
 import { ActionDialog, type Wanted } from './dialog.tsx';
 import { rollbackTitle } from './steps.ts';
 
-/** The actions on a service. Each opens a dialog with a preview. */
+/** Returns the rollback of the stack's release if a problem advises it. */
+function releaseRollback(stack: string | undefined): readonly Wanted[] {
+  const isAdvised = findings.value.some(
+    (one) => one.remedy === 'release-rollback' && one.stack === stack,
+  );
+  if (stack === undefined || !isAdvised) return [];
+  return [{ do: 'release-rollback', stack, title: 'Roll back release' }];
+}
+
+export function StackActions({ stack }: { readonly stack: string }) {
+  const actions = releaseRollback(stack);
+  return actions.length > 0 && <Buttons actions={actions} main="release-rollback" />;
+}
+
+/** The actions on a service. Each opens a dialog with a preview. The main one is what the problems advise. */
 export function ServiceActions(props: {
   readonly service: PageService;
   readonly details: ServiceDetails | undefined;
+  readonly troubles: readonly TroubleRow[];
 }) {
-  const { service, details } = props;
-  const isStopped = service.update?.state === 'paused';
+  const { service, details, troubles } = props;
+  const ofRelease = releaseRollback(service.stack);
+  const advisesOwnRollback = troubles.some(({ remedy }) => remedy === 'service-rollback');
+  const main = advisesOwnRollback ? 'rollback' : ofRelease[0]?.do;
   const { id } = service;
   const back = details?.rollback && rollbackTitle(details.rollback, details.image);
   const actions: readonly Wanted[] = [
+    ...ofRelease,
     ...(service.mode === 'replicated' ? [{ do: 'scale', service, title: 'Scale' } as const] : []),
     { do: 'image', service, title: 'Change image' },
     ...(back === undefined ? [] : [{ do: 'rollback', service, title: back } as const]),
     ...(isJob(service) ? [] : [{ do: 'restart', service, title: 'Restart tasks' } as const]),
   ];
-  return <Buttons key={id} actions={actions} main={isStopped ? 'rollback' : undefined} />;
+  return <Buttons key={id} actions={actions} main={main} />;
 }
 
 export function NodeActions({ node }: { readonly node: PageNode }) {

@@ -11,6 +11,7 @@ import { buttonOf, stepsOf } from './steps.ts';
 export type Wanted = { readonly title: string } & (
   | { readonly do: 'scale' | 'image' | 'rollback' | 'restart'; readonly service: PageService }
   | { readonly do: 'drain' | 'pause' | 'activate'; readonly node: PageNode }
+  | { readonly do: 'release-rollback'; readonly stack: string }
   | { readonly do: 'rebalance' }
 );
 
@@ -24,6 +25,7 @@ const hints = {
 /** Undefined while a field is empty or invalid. */
 function actionOf(wanted: Wanted, field: string): Action | undefined {
   if (wanted.do === 'rebalance') return { do: 'rebalance' };
+  if ('stack' in wanted) return { do: wanted.do, stack: wanted.stack };
   if ('node' in wanted) return { do: wanted.do, node: wanted.node.id };
   const service = wanted.service.id;
   if (wanted.do === 'scale')
@@ -40,37 +42,41 @@ const firstField = (wanted: Wanted): string =>
       ? wanted.service.image
       : '';
 
-/** Requests a preview after each change of a field, and carries out the action. */
+/** Requests a preview after each change of a field, and carries out the action only while its own preview is shown. */
 function usePreview(action: Action | undefined, close: () => void) {
-  const preview = useSignal<Preview | undefined>(undefined);
+  const key = JSON.stringify(action);
+  const last = useSignal<{ readonly key: string; readonly preview: Preview } | undefined>(
+    undefined,
+  );
+  const preview = action && last.value?.key === key ? last.value.preview : undefined;
   const error = useSignal('');
   const isBusy = useSignal(false);
-  const show = async (signal?: AbortSignal): Promise<Preview | undefined> =>
-    (preview.value = action && (await server.post<Preview>('preview', action, signal)));
+  const show = async (signal?: AbortSignal): Promise<void> => {
+    if (action)
+      last.value = { key, preview: await server.post<Preview>('preview', action, signal) };
+  };
   useEffect(() => {
     const scope = new AbortController();
+    error.value = '';
     const ask = (): void => {
-      error.value = '';
       show(scope.signal).catch((reason: unknown) => {
         if (scope.signal.aborted) return;
-        preview.value = undefined;
+        last.value = undefined;
         error.value = errorText(reason);
       });
     };
-    const timer = setTimeout(ask, preview.peek() ? PAUSE_MS : 0);
+    const timer = setTimeout(ask, last.peek() ? PAUSE_MS : 0);
     return () => {
       clearTimeout(timer);
       scope.abort();
     };
-  }, [JSON.stringify(action)]);
+  }, [key]);
 
   const start = async (): Promise<void> => {
-    if (!action || isBusy.value) return;
+    if (!preview || isBusy.value) return;
     isBusy.value = true;
     try {
-      // Enter may be faster than the preview
-      const shown = preview.value ?? (await show());
-      await server.post('actions', { ...action, version: shown?.version });
+      await server.post('actions', { ...action, version: preview.version });
       close();
     } catch (reason) {
       error.value = errorText(reason);
@@ -86,11 +92,14 @@ function usePreview(action: Action | undefined, close: () => void) {
   const carryOut = (): void => {
     start().catch(() => {});
   };
-  return { preview: preview.value, error: error.value, isBusy: isBusy.value, carryOut };
+  return { preview, error: error.value, isBusy: isBusy.value, carryOut };
 }
 
-const nameOf = (wanted: Wanted): string =>
-  'service' in wanted ? shortName(wanted.service) : 'node' in wanted ? wanted.node.name : '';
+function nameOf(wanted: Wanted): string {
+  if ('service' in wanted) return shortName(wanted.service);
+  if ('node' in wanted) return wanted.node.name;
+  return 'stack' in wanted ? wanted.stack : '';
+}
 
 /** The preview, the equivalent docker command, and with `--write` the button that carries out the action. */
 export function ActionDialog(props: { readonly wanted: Wanted; readonly onClose: () => void }) {
@@ -124,7 +133,8 @@ export function ActionDialog(props: { readonly wanted: Wanted; readonly onClose:
           />
         </label>
       )}
-      {preview && action && <Steps preview={preview} />}
+      {preview && <Steps preview={preview} />}
+      {!preview && message === '' && <p class="quiet">Loading the preview…</p>}
       {message !== '' && (
         <p class="error" role="alert">
           {message}
@@ -138,16 +148,11 @@ export function ActionDialog(props: { readonly wanted: Wanted; readonly onClose:
       )}
       <div class="acts">
         {mayWrite && (
-          <button
-            type="button"
-            class="main"
-            disabled={isBusy || !action || !preview}
-            onClick={carryOut}
-          >
+          <button type="button" class="main" disabled={isBusy || !preview} onClick={carryOut}>
             {action ? buttonOf(action) : wanted.title}
           </button>
         )}
-        {preview && action && <Copy command={preview.command} isMain={!mayWrite} />}
+        {preview && <Copy command={preview.command} isMain={!mayWrite} />}
         <button type="button" onClick={close}>
           Cancel
         </button>

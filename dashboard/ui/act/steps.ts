@@ -39,6 +39,7 @@ export function buttonOf(action: Action): string {
   const words = {
     image: 'Update',
     rollback: 'Roll back',
+    'release-rollback': 'Roll back',
     restart: 'Restart',
     rebalance: 'Rebalance',
     drain: 'Drain',

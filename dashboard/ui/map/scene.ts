@@ -46,6 +46,8 @@ export function worstOf(state: State, row: MapRow, node: PageNode | null | undef
 export const roleOf = (state: State, number: number, node: PageNode): string =>
   state.swarm.leader === number ? 'leader' : node.manager === undefined ? '' : 'manager';
 
-/** '' for an active node. */
-export const availabilityOf = ({ availability }: PageNode): string =>
-  availability === undefined ? '' : { pause: 'paused', drain: 'drained' }[availability];
+/** '' for an active node. A node is drained only when its tasks have stopped. */
+export function availabilityOf({ availability, stopping }: PageNode): string {
+  if (availability === undefined) return '';
+  return { pause: 'paused', drain: stopping ? 'draining' : 'drained' }[availability];
+}

@@ -196,6 +196,8 @@ export function previewOf({ services, nodes, cells }: Draft, action: Action): Pr
   const none = { created: [], removed: [], replaced: [], waiting: [], reasons: [], version: 12 };
   if (action.do === 'rebalance')
     return { ...none, counts: countsOf({}), command: 'natswarm rebalance' };
+  if (action.do === 'release-rollback')
+    return { ...none, counts: countsOf({}), command: `natswarm release rollback ${action.stack}` };
   if ('node' in action) {
     const number = nodes.findIndex(({ id }) => id === action.node);
     const own = cells.filter(([, , , node]) => node === number);

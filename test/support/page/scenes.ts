@@ -298,6 +298,7 @@ export function medium(): Draft {
     {
       key: 'b',
       kind: 'update-stopped',
+      remedy: 'service-rollback',
       severity: 'warning',
       services: [api],
       title: 'api',

@@ -1,0 +1,49 @@
+/** The action that does what `natswarm release rollback` does. */
+
+import { crc32 } from 'node:zlib';
+import type { callOver } from '../../domain/operations/http-call.ts';
+import type { ResponseOf } from '../../domain/operations/mod.ts';
+import { shellWord } from '../../domain/shell.ts';
+import type { Preview, StackAction } from '../model/protocol.ts';
+import { assertPreviewed } from './actions.ts';
+
+type Call = ReturnType<typeof callOver>;
+type Plan = ResponseOf<'release.rollback'>;
+
+const verbs = { '+': 'Creates', '~': 'Changes', '-': 'Removes' } as const;
+
+/** A stack has no version, so the checksum of the plan shows whether a preview is outdated. */
+const versionOf = ({ Restores, Changes }: Plan): number =>
+  crc32(JSON.stringify([Restores, Changes]));
+
+/** Omits the details of each change, because they may quote commands and labels. */
+export async function previewRollback(call: Call, { stack }: StackAction): Promise<Preview> {
+  const plan = await call('release.rollback', { id: stack, dryRun: true });
+  return {
+    version: versionOf(plan),
+    command: `natswarm release rollback ${shellWord(stack)}`,
+    created: [],
+    removed: [],
+    replaced: [],
+    waiting: [],
+    counts: { created: 0, removed: 0, replaced: 0, waiting: 0 },
+    reasons: [
+      `Restores release ${plan.Restores}. Volumes keep their present data.`,
+      ...plan.Changes.map(({ Mark, Text }) => `${verbs[Mark]} ${Text}`),
+      ...(plan.Warnings ?? []).map((warning) => `Warning: ${warning}`),
+    ],
+  };
+}
+
+export async function rollBack(call: Call, action: StackAction): Promise<void> {
+  // The images are checked by the rollback itself.
+  const plan = await call('release.rollback', {
+    id: action.stack,
+    dryRun: true,
+    ignoreImages: true,
+  });
+  assertPreviewed(action, versionOf(plan));
+  // With a number, a rollback that has nothing to undo would reset the scale.
+  const to = plan.Changes.length > 0 ? plan.Restores : undefined;
+  await call('release.rollback', { id: action.stack, to, detach: true });
+}
