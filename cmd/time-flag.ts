@@ -1,14 +1,16 @@
 import { InvalidArgumentError } from 'commander';
 import { durationIn } from '../domain/duration.ts';
+import { timestampIn } from '../domain/timestamp.ts';
 
-/** Parses the value of a flag such as `--since`: a time, or how long ago. */
+/** Parses the value of a flag such as `--since`: a timestamp, or how long ago. */
 export function timeFlag(text: string): Date {
-  const ago = durationIn(text);
-  const isSeconds = /^\d{9,11}(?:\.\d+)?$/.test(text.trim());
-  const at = isSeconds ? Number(text) * 1_000 : Date.parse(text);
-  const ms = ago === undefined ? at : Date.now() - ago;
-  if (!Number.isNaN(new Date(ms).getTime())) return new Date(ms);
-  throw new InvalidArgumentError(`expected 90s, 30m, 2h, 3d or a time, got "${text}".`);
+  // A number needs a unit. Even 0 could mean now, or 1970 as in Docker.
+  const ago = text.trim() === '0' ? undefined : durationIn(text);
+  const ms = ago === undefined ? timestampIn(text) : Math.max(0, Date.now() - ago);
+  if (ms !== undefined) return new Date(ms);
+  throw new InvalidArgumentError(
+    'expected 90s, 30m, 2h, 3d, or a valid timestamp such as 2026-12-24T18:00 (local time) or 2026-12-24T18:00:00Z.',
+  );
 }
 
 /** Parses the value of a flag for a wait that 0 skips, ms. */

@@ -11,6 +11,7 @@ import type { Node } from '../../domain/model/objects.ts';
 import type { RecordPlace } from '../../domain/record-place.ts';
 import type { RequestOf } from '../../domain/operations/mod.ts';
 import { plainFields } from '../../domain/same-data.ts';
+import { timestampIn } from '../../domain/timestamp.ts';
 import type { Queue } from '../../lib/async.ts';
 import type { PastPage, PastQuestion } from '../watch/past.ts';
 import type { EventFeed, EventPage, PlacedEvent } from './event-feed.ts';
@@ -107,7 +108,7 @@ export class MissedEvents {
 
   #known(client: Client, { after = 0, part, since, filter }: Asked): Promise<PastPage> {
     const { archive } = this.#options;
-    const sinceMs = since === undefined ? 0 : Date.parse(since);
+    const sinceMs = timestampIn(since ?? '') ?? 0;
     const isWanted = isWantedBy(client, filter);
     const from = since === undefined ? { after, part } : archive.placeAt(sinceMs);
     return this.#read(from, (event) => event.at >= sinceMs && isWanted(event));

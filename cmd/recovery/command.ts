@@ -59,7 +59,11 @@ export function addRecoveryCommands(program: Command): void {
       'the server that replaces a lost node; repeatable',
       repeatable,
     )
-    .option('--before <TIME>', 'use the last backups before this time, or this long ago', timeFlag)
+    .option(
+      '--before <TIME>',
+      'use the last backups before a relative time (2h, 3d) or timestamp (2026-12-24T18:00)',
+      timeFlag,
+    )
     .option('--overwrite', 'replace volumes that the servers already have')
     .option('--advertise-addr <IFACE>', 'interface for traffic between nodes')
     .option('-f, --force', 'do not prompt for confirmation')

@@ -1,6 +1,7 @@
 /** The address identifies the view: `#service/ID?by=network&at=2026-03-12T03:04:00Z`; settings stand before the `#`. */
 
 import type { By } from './map/layout.ts';
+import { timestampIn } from '../../domain/timestamp.ts';
 
 export type View =
   { readonly kind: 'overview' } | { readonly kind: (typeof kinds)[number]; readonly id: string };
@@ -21,11 +22,11 @@ export function parseAddress(hash: string): Address {
   const found = kinds.find((each) => each === kind);
   const parameters = new URLSearchParams(query);
   const by = parameters.get('by');
-  const at = Date.parse(parameters.get('at') ?? '');
+  const at = timestampIn(parameters.get('at') ?? '');
   return {
     view: found && id !== '' ? { kind: found, id: decoded(id) } : overview,
     by: by === 'service' || by === 'network' ? by : 'node',
-    ...(Number.isFinite(at) && { at }),
+    ...(at !== undefined && { at }),
   };
 }
 

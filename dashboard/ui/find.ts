@@ -5,6 +5,7 @@ import type { View } from './address.ts';
 import type { State } from '../model/state.ts';
 import { cellName, cellsOf, shortName } from '../model/tally.ts';
 import { DAY, tagOf } from '../model/words.ts';
+import { timestampIn } from '../../domain/timestamp.ts';
 
 export interface Found {
   readonly kind: 'service' | 'task' | 'node' | 'network' | 'secret' | 'config' | 'time';
@@ -27,7 +28,9 @@ export function momentIn(words: string, now: number): number | undefined {
   if (!match) return undefined;
   const [, day, hours, minutes] = match;
   if (Number(hours) > 23 || Number(minutes) > 59) return undefined;
-  const time = day?.startsWith('2') ? new Date(`${day}T00:00`) : new Date(now);
+  const dayAt = day === undefined || day === 'yesterday' ? now : timestampIn(`${day}T00:00`);
+  if (dayAt === undefined) return undefined;
+  const time = new Date(dayAt);
   time.setHours(Number(hours), Number(minutes), 0, 0);
   if (day === 'yesterday') time.setDate(time.getDate() - 1);
   else if (day === undefined && time.getTime() > now) time.setDate(time.getDate() - 1);

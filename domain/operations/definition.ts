@@ -1,6 +1,7 @@
 import * as v from 'valibot';
 import type { FieldSchemas } from '../read-fields.ts';
 import { isRecord } from '../same-data.ts';
+import { timestampIn } from '../timestamp.ts';
 
 /** Everything that routes, bus handlers, permission checks, clients and the manual know about an operation. */
 export interface Definition {
@@ -69,7 +70,10 @@ export const whole = v.pipe(
 export const objectOf = <T extends object = object>() =>
   v.pipe(v.custom<T>(isRecord, 'object'), v.metadata({ type: 'object' }));
 export const time = v.pipe(
-  v.custom<string>((value) => !Number.isNaN(Date.parse(String(value))), 'string'),
+  v.custom<string>(
+    (value) => typeof value === 'string' && timestampIn(value) !== undefined,
+    'timestamp such as 2026-12-24T18:00:00Z',
+  ),
   v.metadata({ type: 'string', format: 'date-time' }),
 );
 

@@ -172,14 +172,18 @@ test.each(['lost', 'unknown', '*', 'm0.command x', 7, null, {}])(
   },
 );
 
-test.each([null, 'text', {}, { request: { id: 7 } }, { request: { id: serviceId, since: 'now' } }])(
-  'the invalid forwarded request %j gets no page',
-  async (body) => {
-    const cluster = new Cluster();
-    const response = cluster.bus.request(subjects.manager('m0', 'logs'), body, forwardTimeoutMs);
-    expect(await cluster.run(response)).toBeNull();
-  },
-);
+test.each([
+  null,
+  'text',
+  {},
+  { request: { id: 7 } },
+  { request: { id: serviceId, since: 'now' } },
+  { request: { id: serviceId, since: '3600' } },
+])('the invalid forwarded request %j gets no page', async (body) => {
+  const cluster = new Cluster();
+  const response = cluster.bus.request(subjects.manager('m0', 'logs'), body, forwardTimeoutMs);
+  expect(await cluster.run(response)).toBeNull();
+});
 
 test('a log is complete although its node restarts between pages', async () => {
   const cluster = new Cluster();

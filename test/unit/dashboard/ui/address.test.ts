@@ -23,12 +23,18 @@ test.each(addresses)('%s is read and written', (hash, address) => {
   expect(formatAddress(address)).toBe(hash);
 });
 
-test.each(['', '#nothing/x', '#service/', '#service', '#?by=moon&at=soon', '#<script>', '#%'])(
-  'what is no address shows the overview: %s',
-  (hash) => {
-    expect(parseAddress(hash)).toEqual({ view: { kind: 'overview' }, by: 'node' });
-  },
-);
+test.each([
+  '',
+  '#nothing/x',
+  '#service/',
+  '#service',
+  '#?by=moon&at=soon',
+  '#?at=3600',
+  '#<script>',
+  '#%',
+])('what is no address shows the overview: %s', (hash) => {
+  expect(parseAddress(hash)).toEqual({ view: { kind: 'overview' }, by: 'node' });
+});
 
 test('a broken escape is text', () => {
   expect(parseAddress('#node/100%').view).toEqual({ kind: 'node', id: '100%' });

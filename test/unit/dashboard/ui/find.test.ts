@@ -35,7 +35,7 @@ test('a time shows the swarm as it was', () => {
   expect(momentIn('23:10', now)).toBe(new Date(2026, 2, 11, 23, 10).getTime());
   expect(momentIn('yesterday 3:04', now)).toBe(new Date(2026, 2, 11, 3, 4).getTime());
   expect(momentIn('2026-03-01 08:00', now)).toBe(new Date(2026, 2, 1, 8).getTime());
-  for (const words of ['25:00', '3:99', '2026-04-01 08:00', 'web', '304'])
+  for (const words of ['25:00', '3:99', '2026-04-01 08:00', '2026-02-30 08:00', 'web', '304'])
     expect(momentIn(words, now)).toBeUndefined();
 });
 
