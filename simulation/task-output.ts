@@ -1,4 +1,5 @@
-import type { LogItem, LogReading } from '../actors/manager/remote/task-logs.ts';
+import type { LogItem } from '../actors/manager/remote/log-items.ts';
+import type { LogReading } from '../actors/manager/remote/task-logs.ts';
 import { logNanosOf, timeOf } from '../domain/logs/place.ts';
 import type { SimulatedEngine } from './container-engine.ts';
 

@@ -39,7 +39,8 @@ import {
   snapshotsOn,
   volumeDevicesOf,
 } from '../manager/remote/storage.ts';
-import { type LogReading, type LogItem, TaskLogs } from '../manager/remote/task-logs.ts';
+import type { LogItem } from '../manager/remote/log-items.ts';
+import { type LogReading, TaskLogs } from '../manager/remote/task-logs.ts';
 import { type NodeTree, treesOf, treesOfClients } from '../manager/remote/trees.ts';
 import { openTunnel } from '../manager/remote/tunnel.ts';
 import { usageOn } from '../manager/remote/usage.ts';

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { isLines } from '../../actors/manager/remote/log-items.ts';
 import type { LogReading } from '../../actors/manager/remote/task-logs.ts';
 import type { ReadLine } from '../../domain/logs/page.ts';
 import { timeOf } from '../../domain/logs/place.ts';
@@ -67,7 +68,7 @@ async function* batchesOf(swarm: Swarm, reading: LogReading): AsyncGenerator<Rea
   // Data without a time counts for the next line, because a line keeps the node's whole response in memory.
   let bytes = 0;
   for await (const item of swarm.taskLogs(reading)) {
-    if ('away' in item) continue;
+    if (!isLines(item)) continue;
     const lines: ReadLine[] = [];
     for (const { stream, data } of item) {
       bytes += data.length;

@@ -9,6 +9,7 @@ import { kinds as objectKinds } from '../../domain/kinds/table.ts';
 import { meant } from '../../domain/nearest.ts';
 import { printableJson, printableLine } from '../../domain/printable.ts';
 import type { ChangeEvent } from '../../sdk/mod.ts';
+import { exitWithClosedPipe } from '../closed-pipe.ts';
 import { reporting } from '../reporting.ts';
 import { timeFlag } from '../time-flag.ts';
 import { eventKind, printedEvent } from './event-line.ts';
@@ -77,6 +78,7 @@ async function showEvents(dir: string | undefined, flags: Flags): Promise<undefi
   const { since, after, follow: isFollowing, host, context } = flags;
   const begin = since !== undefined ? { since } : after !== undefined ? { after } : {};
   const options = { ...begin, isFollowing };
+  if (isFollowing) exitWithClosedPipe();
   if (dir === undefined) {
     const { daemonEvents } = await import('./daemon-events.ts');
     const client = await Client.at(host);

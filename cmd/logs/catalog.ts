@@ -8,6 +8,7 @@ import {
   slotOf,
   targetsNamed,
 } from '../../domain/log-targets/selection.ts';
+import { stoppedAt } from '../../domain/log-targets/stopped.ts';
 import {
   type ApiNode,
   type ApiService,
@@ -27,6 +28,10 @@ export interface LogTask extends ApiTask {
 }
 
 export const hasEnded = ({ Status }: ApiTask): boolean => isTerminal(Status.State as TaskState);
+
+/** Returns when the task's container stopped, in ms; infinite if it may still run. */
+export const endOf = ({ Status: { State, Timestamp = '' } }: ApiTask): number =>
+  stoppedAt({ state: State as TaskState, at: Date.parse(Timestamp), message: '' });
 
 /** Whether there is, or was, a container that may have written something. */
 export const hasLog = ({ Status }: ApiTask): boolean =>

@@ -1,8 +1,8 @@
 import type { WholeLines } from '../../api/logs/whole-lines.ts';
 import { progress } from '../../client/progress.ts';
 import { poolSize } from '../../client/tunnel.ts';
-import type { TaskLine } from '../../domain/logs/merge.ts';
-import { nodeAwayText } from '../../domain/logs/notices.ts';
+import type { Lines, TaskLine } from '../../domain/logs/merge.ts';
+import { linesDeletedText, nodeAwayText } from '../../domain/logs/notices.ts';
 import { SeenLines } from '../../domain/logs/seen.ts';
 import { setNewest } from '../../domain/maps.ts';
 import { filtered, withoutEvidence } from '../../domain/model/docker-api.ts';
@@ -11,7 +11,7 @@ import { Queue, Rounds } from '../../lib/async.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
 import { linesOf } from '../../lib/lines.ts';
 import { type Catalog, hasEnded, hasLog, type LogTask } from './catalog.ts';
-import { type Format, print } from './output.ts';
+import { type Format, labelOf, print } from './output.ts';
 import { chunksOf, type LogSource } from './source.ts';
 
 /** Pieces of earlier lines with which the first streams begin. They bridge the moment until a node has opened its log. */
@@ -75,7 +75,8 @@ export class Follower {
     const { signal } = this.#stopping;
     this.#format = format;
     for (const task of this.#catalog.tasks.values()) {
-      if (hasEnded(task) && !unavailable.has(task.NodeID)) this.#finished.add(task.ID);
+      const isRead = hasEnded(task) && !unavailable.has(task.NodeID);
+      if (isRead || this.#source.isLongOver(task)) this.#finished.add(task.ID);
       if (task.Status.Reason === 'unhealthy') this.#checked.add(task.ID);
     }
     this.#followServices();
@@ -194,11 +195,21 @@ export class Follower {
   async #finish(task: LogTask): Promise<void> {
     const { signal } = this.#stopping;
     const log = await this.#source.open({ of: task, tail: Number.POSITIVE_INFINITY, signal });
-    await this.#relay(log);
+    await this.#relay(log && this.#checkingOverlap(log, task));
     if (log?.failure !== undefined) this.#source.noteFailure(task, log.failure);
   }
 
-  async #relay(log: WholeLines | undefined): Promise<void> {
+  /** Passes on a task's whole log, and warns if it begins after the last line that was read before. */
+  async *#checkingOverlap(log: WholeLines, task: LogTask): AsyncGenerator<readonly TaskLine[]> {
+    let last = this.seen.lastTimeOf(task.ID);
+    for await (const lines of log) {
+      if (last !== undefined && (lines[0]?.time ?? '') > last) warnOfRotation(task);
+      last = undefined;
+      yield lines;
+    }
+  }
+
+  async #relay(log: Lines | undefined): Promise<void> {
     const isNew = this.seen.filter();
     /** Tasks that were deleted before they could be listed. */
     const ignored = new Map<string, true>();
@@ -216,10 +227,14 @@ export class Follower {
     return this.#catalog.tasks.get(id) ?? this.#deleted.get(id);
   }
 
-  /** Whether a selected task wrote the line. The daemon's notice of an absent node is printed as a warning instead. */
+  /** Whether a selected task wrote the line. The daemon's notices of missing lines are printed as warnings instead. */
   #isOfContainer({ task: id, text }: TaskLine): boolean {
     const task = this.#taskOf(id);
     if (task === undefined) return false;
+    if (text === linesDeletedText) {
+      warnOfRotation(task);
+      return false;
+    }
     const { NodeID, host } = task;
     if (text !== nodeAwayText(NodeID)) {
       this.#away.delete(NodeID);
@@ -238,3 +253,6 @@ export class Follower {
     await print(texts.join(''));
   }
 }
+
+const warnOfRotation = (task: LogTask): boolean =>
+  progress(`Warning: log rotation has deleted lines of ${labelOf(task)} before they were read`);

@@ -1,17 +1,16 @@
-import { showStatus } from '../../client/progress.ts';
+import { showStatus, showWarning } from '../../client/progress.ts';
 import { lineTimeAt, merged, skipping, type TaskLine } from '../../domain/logs/merge.ts';
 import { nodeUnavailableText } from '../../domain/logs/notices.ts';
 import type { SeenLines } from '../../domain/logs/seen.ts';
+import { skewMs } from '../../domain/log-targets/stopped.ts';
 import { printableLine } from '../../domain/printable.ts';
 import { Queue } from '../../lib/async.ts';
-import { hasEnded, hasLog, type LogTask } from './catalog.ts';
+import { endOf, hasEnded, hasLog, type LogTask } from './catalog.ts';
 import type { LogSource } from './source.ts';
 import { Spool, type StoredLog } from './spool.ts';
 
 /** A task's stdout and stderr are written concurrently, so its lines can be out of order by this much, ms. */
 const disorderMs = 1_000;
-/** The times of tasks and of lines come from different clocks, ms. */
-const skewMs = 60_000;
 /** A silent node is named after this time, ms. */
 const silenceMs = 5_000;
 /** The pieces of the longest whole line, and one more. */
@@ -43,7 +42,7 @@ export class PastLines implements AsyncIterable<readonly TaskLine[]> {
 
   async *[Symbol.asyncIterator](): AsyncGenerator<readonly TaskLine[]> {
     const { source, tail, streamsMax } = this.#options;
-    const tasks = this.#options.tasks.filter(hasLog);
+    const tasks = this.#options.tasks.filter((task) => hasLog(task) && !source.isLongOver(task));
     const streamed = Number.isFinite(tail) ? [] : tasks.splice(-streamsMax);
     await using spool = new Spool();
     const queue = new Queue(streamsMax);
@@ -90,8 +89,11 @@ export class PastLines implements AsyncIterable<readonly TaskLine[]> {
     const done = new AbortController();
     const dropsUnfinished = seen !== undefined && !hasEnded(task);
     const log = await source.open({ of: task, tail, dropsUnfinished, signal: done.signal });
-    if (log === undefined)
-      return showStatus(`Warning: task ${task.ID} was deleted before its log was read`);
+    if (log === undefined) {
+      if (endOf(task) >= source.period.since)
+        showWarning(`task ${task.ID} was deleted before its log was read`);
+      return;
+    }
     const remind = (): NodeJS.Timeout =>
       setTimeout(() => {
         if (!source.unavailable.has(task.NodeID))

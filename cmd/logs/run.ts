@@ -2,6 +2,7 @@ import { pastPath } from '../../api/watch/past-path.ts';
 import { Client } from '../../client/client.ts';
 import { findHost } from '../../client/ask-daemon.ts';
 import { isForwarded, poolSize } from '../../client/tunnel.ts';
+import { exitWithClosedPipe } from '../closed-pipe.ts';
 import { Catalog, type LogTask } from './catalog.ts';
 import type { LogFlags } from './command.ts';
 import { warnOfDeleted } from './deleted.ts';
@@ -25,6 +26,7 @@ export async function showLogs(words: readonly string[], flags: LogFlags): Promi
   const source = new LogSource(client, since, until);
   const isFollowing = flags.follow === true && source.period.until > Date.now();
   const follower = isFollowing ? new Follower(source, catalog) : undefined;
+  if (isFollowing) exitWithClosedPipe();
   await follower?.open();
   const format = flags.json ? jsonFormat : textFormat(catalog.tasks.values());
   // each stream of a tunnel that sshd does not forward takes one of its few sessions

@@ -7,10 +7,11 @@ import { failedCheckOf } from '../../compose/health-output.ts';
 import { limits } from '../../domain/limits.ts';
 import { lineTime, lineTimeAt, type TaskLine } from '../../domain/logs/merge.ts';
 import { nodeUnavailableText } from '../../domain/logs/notices.ts';
+import { skewMs } from '../../domain/log-targets/stopped.ts';
 import { printableLine } from '../../domain/printable.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { HttpError, ifNotFound } from '../../lib/http-error.ts';
-import type { LogTask } from './catalog.ts';
+import { endOf, type LogTask } from './catalog.ts';
 import { labelOf } from './output.ts';
 
 /** How long a request waits for a leader, or for one of the daemon's limited streams, ms. */
@@ -56,6 +57,11 @@ export class LogSource {
 
   readonly isInPeriod = ({ time }: TaskLine): boolean =>
     time >= this.#since && (this.#until === undefined || time < this.#until);
+
+  /** Whether the task stopped so long before the period that its log need not be opened. */
+  isLongOver(task: LogTask): boolean {
+    return endOf(task) < this.period.since - skewMs;
+  }
 
   /** Resolves with undefined if the task or service has been removed. The caller must abort the signal if it stops reading. */
   async open(request: LogRequest): Promise<WholeLines | undefined> {

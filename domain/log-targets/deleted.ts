@@ -38,14 +38,17 @@ export class DeletedTasks {
     const scope = { service: service.name, stack, template: owner };
     const task = { ...scope, id, slot: slotOf({ Slot: slot, NodeID: node }) };
     if (this.#listed.has(id) || !this.#targets.some((target) => coversTask(target, task))) return;
+    // A shutdown request repeats the state of a task that may have ended long before.
+    const isNewEnd = state !== previousState;
+    // A task that was stopped before its start has no log.
+    const hasRun =
+      state !== 'shutdown' || previousState === 'running' || previousState === 'starting';
     if (type === 'natswarm.task.removed') {
       if (this.#ran.get(id) ?? state === 'running')
         this.counts.set(owner, (this.counts.get(owner) ?? 0) + 1);
       this.#ran.delete(id);
     } else if (state === 'starting') entryIn(this.#ran, id, () => Date.parse(time) < this.#untilMs);
-    // a task that was stopped before its start has no log
-    else if (state !== 'shutdown' || previousState === 'running' || previousState === 'starting')
-      entryIn(this.#ran, id, () => true);
+    else if (isNewEnd && hasRun) entryIn(this.#ran, id, () => true);
   }
 }
 

@@ -9,3 +9,6 @@ export const nodeUnavailableText = (node: string): string => `node ${node} is no
 /** A followed log has this line in place of an error, which would end the client's reading. */
 export const nodeAwayText = (node: string): string =>
   `natswarm: ${nodeUnavailableText(node)}; its lines follow when it is back`;
+
+/** A followed log has this line where its reader has fallen behind by more than the log's size. */
+export const linesDeletedText = 'natswarm: log rotation has deleted lines before they were read';

@@ -9,6 +9,7 @@ interface Last {
 
 /** The engine writes the two streams concurrently, so lines can be slightly out of order. */
 const disorderNanos = 1_000_000_000n;
+const shortOverlapNanos = 20_000_000n;
 const space = 0x20;
 /** Length of `2026-11-30T14:25:04.123456789Z`, or five characters more with a time zone. */
 const timeLengthMin = 20;
@@ -43,11 +44,31 @@ export class LogPosition {
         since: latest(asked.since, BigInt(this.#caughtUpAt) * 1_000_000n),
       };
     }
-    const times = [...this.#last.values()].map(({ time }) => logNanosOf(time));
-    const newest = times.reduce((a, b) => (a > b ? a : b));
+    const newest = newestOf(this.#lastTimes);
     const lasts = new Map([...this.#last].map(([stream, last]) => [stream, { ...last }]));
     this.#repeated = { lasts, until: newest + disorderNanos };
     return { ...asked, tail: 'all', since: latest(asked.since, newest - disorderNanos) };
+  }
+
+  /**
+   * Returns the options for a request that repeats only each stream's last line and the moment before it, because a second of a busy log
+   * is a lot to repeat. It needs a line to have been taken. Call `begin` before taking the response's lines.
+   */
+  atLastLines(): LogQuery {
+    const newest = newestOf(this.#lastTimes);
+    const recent = this.#lastTimes.filter((time) => time > newest - disorderNanos);
+    const oldest = recent.reduce((a, b) => (a < b ? a : b));
+    const since = latest(this.#asked.since, oldest - shortOverlapNanos);
+    return { ...this.#asked, timestamps: true, tail: 'all', since };
+  }
+
+  /** Whether a response that begins with this line leaves out no unread one. */
+  isReachedFrom({ data }: LogChunk): boolean {
+    return logNanosOf(timeOf(data) ?? '') <= newestOf(this.#lastTimes);
+  }
+
+  get #lastTimes(): readonly bigint[] {
+    return [...this.#last.values()].map(({ time }) => logNanosOf(time));
   }
 
   /** Records that the node began to read at `at`, by its own clock. */
@@ -61,8 +82,7 @@ export class LogPosition {
   }
 
   /** Returns the line for the client; undefined if the client already has it. */
-  take({ stream, data }: LogChunk): LogChunk | undefined {
-    const time = timeOf(data);
+  take({ stream, data }: LogChunk, time = timeOf(data)): LogChunk | undefined {
     if (time === undefined) return { stream, data };
     if (this.#isRepeated(stream, time)) return undefined;
     this.#first ??= time;
@@ -89,6 +109,8 @@ export class LogPosition {
     return true;
   }
 }
+
+const newestOf = (times: readonly bigint[]): bigint => times.reduce((a, b) => (a > b ? a : b));
 
 /** The engine splits long lines into pieces of this size, each with a timestamp. */
 export const pieceBytes = 16_384;

@@ -20,6 +20,15 @@ export class SeenLines {
     this.#of(task, time).last[stream] = { time, length: text.length };
   }
 
+  /** Returns the time of the task's newest line that was read, if there is one. */
+  lastTimeOf(task: string): string | undefined {
+    const marks = Object.values(this.#tasks.get(task)?.last ?? {});
+    return marks
+      .map(({ time }) => time)
+      .toSorted()
+      .at(-1);
+  }
+
   /** Returns a filter for a new stream, which passes the lines after those that were added, and adds them. */
   filter(): (line: TaskLine) => boolean {
     /** For each task, the marks that the stream has yet to pass. After that, even a clock that steps back hides no line. */

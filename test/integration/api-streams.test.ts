@@ -196,6 +196,25 @@ test('a node that is away while its tasks are followed is named once, in a line 
   stream.req.destroy();
 });
 
+test('the log of a task that stopped long before `since` is not opened', async () => {
+  const asked: string[] = [];
+  swarm.logs = async function* (task) {
+    asked.push(task.id);
+    yield line('x\n');
+  };
+  const container = { id: 'c', pid: 0, exitCode: 1 };
+  for (const [id, state, ageMs] of [
+    ['old', 'failed', 3_600_000],
+    ['recent', 'failed', 30_000],
+    ['orphaned', 'orphaned', 3_600_000],
+  ] as const) {
+    const status = { state, at: wall - ageMs, message: '', container };
+    swarm.apply({ op: 'put', kind: 'task', object: aTask({ id, status }) });
+  }
+  await ask(front.socket, 'GET', `/services/web/logs?stdout=1&since=${Math.floor(wall / 1_000)}`);
+  expect(asked.toSorted()).toEqual(['orphaned', 'recent', taskId]);
+});
+
 test('tasks that have nothing to tell are not asked', async () => {
   const asked: string[] = [];
   swarm.logs = async function* (task) {

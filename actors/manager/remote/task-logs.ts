@@ -15,6 +15,8 @@ import { taskOrKept } from '../../../domain/store/evidence.ts';
 import { type Backoff, backoffMs } from '../../../lib/async.ts';
 import { pause } from '../../../lib/clock.ts';
 import { ask as askActor, type Reach, tell } from '../../mailboxes.ts';
+import { FollowedLog, type LogRead } from './followed-log.ts';
+import type { LogItem } from './log-items.ts';
 
 export interface TaskLogsPorts extends Reach {
   /** The local state, however old; undefined while no manager runs. */
@@ -22,14 +24,6 @@ export interface TaskLogsPorts extends Reach {
   readonly random: () => number;
   readonly newId: () => string;
 }
-
-/** The node with a followed log does not reply; the lines continue when it is back. */
-export interface NodeAway {
-  readonly away: string;
-}
-
-/** A batch of lines, or the absence of their node. */
-export type LogItem = readonly LogChunk[] | NodeAway;
 
 export interface LogReading {
   readonly task: Task;
@@ -73,13 +67,14 @@ export class TaskLogs {
   }
 
   /** Throws a `Fault`, `Unavailable` when the node does not reply. A followed log waits for the node instead. */
-  async *read(reading: LogReading): AsyncGenerator<LogItem> {
-    const reader = new Reader(this.#ports, reading, (wake) => this.#watch(reading, wake));
-    try {
-      yield* reader.run();
-    } finally {
-      reader.close();
-    }
+  read(reading: LogReading): AsyncGenerator<LogItem, void> {
+    const open = (options: LogQuery): LogRead => {
+      const watch = (wake: () => void): (() => void) => this.#watch(reading, wake);
+      const reader = new Reader(this.#ports, { ...reading, options }, watch);
+      return { items: reader.run(), delivery: reader.delivery };
+    };
+    const { options } = reading;
+    return options.follow ? new FollowedLog(options, open).run() : open(options).items;
   }
 
   #watch({ task: { nodeId } }: LogReading, wake: () => void): () => void {
@@ -97,6 +92,7 @@ class NoAnswer extends Error {
 }
 
 class Reader {
+  readonly delivery = { openedAt: 0, sentAt: 0 };
   readonly #ports: TaskLogsPorts;
   readonly #reading: LogReading;
   /** Calls `wake` on every change of the node, until the returned function is called. */
@@ -120,11 +116,20 @@ class Reader {
     this.#place = new LogPosition(reading.options);
   }
 
-  async *run(): AsyncGenerator<LogItem> {
+  async *run(): AsyncGenerator<LogItem, void> {
+    try {
+      yield* this.#items();
+    } finally {
+      this.#close();
+    }
+  }
+
+  async *#items(): AsyncGenerator<LogItem, void> {
     const { scope, task } = this.#reading;
     while (!scope.aborted) {
       try {
-        const { frames, end } = await (this.#isOpen ? this.#next() : this.#open());
+        const { at, frames, end } = await (this.#isOpen ? this.#next() : this.#open());
+        this.delivery.sentAt = at;
         this.#failures = 0;
         this.#isAwayReported = false;
         yield* this.#lines(frames);
@@ -138,7 +143,7 @@ class Reader {
     }
   }
 
-  close(): void {
+  #close(): void {
     if (this.#stream !== '') this.#notify({ ask: 'close', stream: this.#stream });
     this.#stream = '';
     this.#isOpen = false;
@@ -154,6 +159,7 @@ class Reader {
     const ask = { ask: 'open', stream: this.#stream, taskId, options, ...whole } as const;
     const answer = await this.#ask(ask, openLimitMs);
     this.#place.opened(answer.at);
+    this.delivery.openedAt = answer.at;
     // The node has closed the stream itself.
     if (answer.end) this.#stream = '';
     this.#isOpen = true;
@@ -232,7 +238,7 @@ class Reader {
     if (answer.ok) return answer;
     const { code, message } = answer.error;
     if (code !== 'NotFound' && code !== 'Unavailable') throw faultOf(answer.error);
-    this.close();
+    this.#close();
     // the node's daemon has restarted, and replies
     if (code === 'NotFound') this.#failures = 0;
     throw new NoAnswer(message);

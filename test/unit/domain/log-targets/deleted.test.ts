@@ -32,6 +32,7 @@ test.each<[string, TaskState, string, number]>([
   ['was removed with its node', 'running', 'removed 5', 1],
   ['still exists', 'ready', 'starting 1, failed 2', 0],
   ['ended before the period', 'failed', 'removed 5', 0],
+  ['ended before the period, and got a shutdown request in it', 'failed', 'failed 4, removed 5', 0],
   ['started after the period', 'ready', 'starting 11, failed 12, removed 13', 0],
   ['never started', 'pending', 'shutdown 1, removed 2', 0],
 ])('deleted logs: a task that %s', (_, before, steps, expected) => {

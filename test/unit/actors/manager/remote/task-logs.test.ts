@@ -87,7 +87,9 @@ function build() {
         const texts =
           'away' in item
             ? [`(${item.away} away)`]
-            : item.map(({ data }) => Buffer.from(data).toString().trim());
+            : 'deletedAfter' in item
+              ? ['(deleted)']
+              : item.map(({ data }) => Buffer.from(data).toString().trim());
         for (const text of texts) {
           out.push(text);
           await pace();

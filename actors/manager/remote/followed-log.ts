@@ -1,0 +1,154 @@
+import { Fault } from '../../../domain/errors.ts';
+import { limits } from '../../../domain/limits.ts';
+import { Backlog, type Delivery } from '../../../domain/logs/backlog.ts';
+import type { LogChunk } from '../../../domain/logs/frames.ts';
+import type { LogQuery } from '../../../domain/logs/options.ts';
+import { LogPosition, timeOf } from '../../../domain/logs/place.ts';
+import { isLines, type LogItem } from './log-items.ts';
+
+/** One read of a log on its node. */
+export interface LogRead {
+  readonly items: AsyncGenerator<LogItem, void>;
+  /** Describes the item that was yielded last. */
+  readonly delivery: Delivery;
+}
+
+/** A read whose first lines have arrived. */
+interface Reopened {
+  readonly read: LogRead;
+  readonly lines: readonly LogChunk[];
+}
+
+/** The engine searches a log from its start, unless it has a tail. So a reopened log's tail grows until it includes the last line. */
+const tails = [16_384, 65_536, 262_144, limits.logTailLinesMax, 'all'].map(String);
+
+/**
+ * Follows a log without the gaps that the engine leaves when the log rotates ahead of a slow reader. Where `Backlog` suspects one, it
+ * reopens the log at the last line. The earlier read stays open until then, because it may still have lines of deleted files.
+ */
+export class FollowedLog {
+  readonly #open: (options: LogQuery) => LogRead;
+  readonly #position: LogPosition;
+  readonly #backlog = new Backlog();
+  /** The reads that are not closed. */
+  readonly #reads = new Set<LogRead>();
+  #read: LogRead;
+  /** Older lines are known to be deleted, so reopening the log cannot return them, ms. */
+  #storedFrom = Number.NEGATIVE_INFINITY;
+
+  constructor(options: LogQuery, open: (options: LogQuery) => LogRead) {
+    this.#open = open;
+    this.#position = new LogPosition(options);
+    this.#read = this.#begin(this.#position.begin());
+  }
+
+  async *run(): AsyncGenerator<LogItem, void> {
+    try {
+      for (;;) {
+        const { done, value } = await this.#read.items.next();
+        if (done) return;
+        if (isLines(value)) yield* this.#pass(value);
+        else yield value;
+      }
+    } finally {
+      for (const read of this.#reads) await this.#close(read);
+    }
+  }
+
+  async *#pass(batch: readonly LogChunk[]): AsyncGenerator<LogItem, void> {
+    for (let unread = batch, isChecked = false; unread.length > 0; isChecked = true) {
+      const { lines, rest } = this.#takeUntilSuspect(unread, isChecked);
+      if (lines.length > 0) yield lines;
+      unread = rest.length === 0 ? rest : yield* this.#bridge(rest);
+    }
+  }
+
+  /** @param isChecked whether the first line is known to be the next one that can be had */
+  #takeUntilSuspect(
+    batch: readonly LogChunk[],
+    isChecked: boolean,
+  ): { readonly lines: readonly LogChunk[]; readonly rest: readonly LogChunk[] } {
+    const { delivery } = this.#read;
+    const lines: LogChunk[] = [];
+    let [millisecond, time] = ['none', Number.NaN];
+    for (const [at, chunk] of batch.entries()) {
+      const text = timeOf(chunk.data);
+      // Parsing each line's time would slow down a busy log.
+      if (text?.startsWith(millisecond) === false)
+        [millisecond, time] = [text.slice(0, 23), Date.parse(text)];
+      const needsCheck = at > 0 || !isChecked;
+      if (needsCheck && this.#backlog.maySkipTo(time, delivery))
+        return { lines, rest: batch.slice(at) };
+      const line = this.#position.take(chunk, text);
+      if (line === undefined) continue;
+      if (!Number.isNaN(time)) this.#backlog.add(time, chunk.data.length, delivery);
+      lines.push(line);
+    }
+    return { lines, rest: [] };
+  }
+
+  /** Returns the lines with which the log continues: those of a new read, or else `rest`. Yields a notice if lines before them are gone. */
+  async *#bridge(rest: readonly LogChunk[]): AsyncGenerator<LogItem, readonly LogChunk[]> {
+    const { lastTime } = this.#backlog;
+    const next = firstTimeOf(rest);
+    const reopened = next < this.#storedFrom ? undefined : yield* this.#reopen();
+    const from = reopened ? firstTimeOf(reopened.lines) : Number.POSITIVE_INFINITY;
+    if (this.#backlog.fitsFileBefore(Math.min(from, next))) yield { deletedAfter: lastTime };
+    if (reopened === undefined) return rest;
+    if (from > next) {
+      this.#storedFrom = from;
+      await this.#close(reopened.read);
+      return rest;
+    }
+    await this.#close(this.#read);
+    this.#read = reopened.read;
+    this.#position.begin();
+    return reopened.lines;
+  }
+
+  /** Opens the log at the last line, or at its start if that line is deleted. Returns undefined if the node cannot read it any more. */
+  async *#reopen(): AsyncGenerator<LogItem, Reopened | undefined> {
+    for (const tail of tails) {
+      const read = this.#begin({ ...this.#position.atLastLines(), tail });
+      const lines = yield* firstLines(read);
+      if (lines === undefined) {
+        this.#storedFrom = this.#read.delivery.sentAt;
+        await this.#close(read);
+        break;
+      }
+      const [first] = lines;
+      if (tail === 'all' || (first && this.#position.isReachedFrom(first))) return { read, lines };
+      await this.#close(read);
+    }
+    return undefined;
+  }
+
+  #begin(options: LogQuery): LogRead {
+    const read = this.#open(options);
+    this.#reads.add(read);
+    return read;
+  }
+
+  async #close(read: LogRead): Promise<void> {
+    this.#reads.delete(read);
+    await read.items.return();
+  }
+}
+
+const firstTimeOf = ([line]: readonly LogChunk[]): number =>
+  Date.parse((line && timeOf(line.data)) ?? '');
+
+/** Returns a read's first batch, or undefined if the read ends or fails before. Yields its notices. */
+async function* firstLines({
+  items,
+}: LogRead): AsyncGenerator<LogItem, readonly LogChunk[] | undefined> {
+  try {
+    for (let item = await items.next(); !item.done; item = await items.next()) {
+      if (isLines(item.value)) return item.value;
+      yield item.value;
+    }
+  } catch (error) {
+    if (!(error instanceof Fault)) throw error;
+  }
+  return undefined;
+}

@@ -1,0 +1,109 @@
+import { expect, test } from '@jest/globals';
+import { FollowedLog } from '../../../../../actors/manager/remote/followed-log.ts';
+import { isLines, type LogItem } from '../../../../../actors/manager/remote/log-items.ts';
+import { Fault } from '../../../../../domain/errors.ts';
+import type { LogChunk } from '../../../../../domain/logs/frames.ts';
+import { lineTimeAt } from '../../../../../domain/logs/merge.ts';
+import type { LogQuery } from '../../../../../domain/logs/options.ts';
+import { allLines } from '../../agent/log-engine.ts';
+
+const start = Date.UTC(2026, 10, 30);
+const range = (from: number, to: number): number[] =>
+  Array.from({ length: to - from }, (_, n) => from + n);
+
+interface Scenario {
+  /** The numbers of the lines that the first read delivers. */
+  readonly first: readonly number[];
+  /** Those that a later read finds, or its failure. */
+  readonly stored: readonly number[] | Fault;
+  /** When a line was written, ms after the start. By default, each millisecond has ten lines. */
+  readonly timeOf?: (line: number) => number;
+  /** The reader gets each line when it is written. By default, it reads all of them much later. */
+  readonly isPrompt?: boolean;
+}
+
+/** Returns the runs of consecutive lines and the notices that the reader gets, and the tails of the later reads. */
+async function follow({ first, stored, timeOf = (n) => n / 10, isPrompt }: Scenario) {
+  const at = (line: number): number => start + Math.floor(timeOf(line));
+  const chunk = (line: number): LogChunk => ({
+    stream: line % 7 === 0 ? 'stderr' : 'stdout',
+    data: Buffer.from(`${lineTimeAt(at(line))} ${line}\n`),
+  });
+  const queries: LogQuery[] = [];
+  let openCount = 0;
+  const log = new FollowedLog({ ...allLines, follow: true }, (query) => {
+    const isFirst = queries.push(query) === 1;
+    const later = start + 3_600_000;
+    const delivery = { openedAt: isFirst ? start : later, sentAt: later };
+    const found = (): readonly number[] => {
+      if (stored instanceof Fault) throw stored;
+      const tail = query.tail === 'all' ? stored : stored.slice(-Number(query.tail));
+      return tail.filter((line) => at(line) >= Number(query.since) * 1_000);
+    };
+    async function* items(): AsyncGenerator<LogItem, void> {
+      openCount += 1;
+      try {
+        const lines = isFirst ? first : found();
+        for (let from = 0; from < lines.length; from += 100) {
+          const batch = lines.slice(from, from + 100);
+          if (isPrompt) delivery.sentAt = at(batch.at(-1) ?? 0);
+          yield batch.map(chunk);
+        }
+      } finally {
+        openCount -= 1;
+      }
+    }
+    return { items: items(), delivery };
+  });
+  const got: ([from: number, to: number] | 'deleted')[] = [];
+  for await (const item of log.run()) {
+    if (!isLines(item)) got.push('deleted');
+    for (const { data } of isLines(item) ? item : []) {
+      const line = Number(Buffer.from(data).toString());
+      const run = got.at(-1);
+      if (Array.isArray(run) && run[1] === line) run[1] += 1;
+      else got.push([line, line + 1]);
+    }
+  }
+  expect(openCount).toBe(0);
+  return { got, tails: queries.slice(1).map(({ tail }) => tail) };
+}
+
+const skipping = [...range(0, 5_000), ...range(29_000, 30_000)];
+
+test('lines that the engine skips are read from a tail that is just long enough', async () => {
+  expect(await follow({ first: skipping, stored: range(0, 30_000) })).toEqual({
+    got: [[0, 30_000]],
+    tails: ['16384', '65536'],
+  });
+});
+
+test('a gap is reported where lines are deleted, and the stored ones follow', async () => {
+  const { got } = await follow({ first: skipping, stored: range(20_000, 30_000) });
+  expect(got).toEqual([[0, 5_000], 'deleted', [20_000, 30_000]]);
+});
+
+test('nothing is reported if only lines that were read are deleted', async () => {
+  const { got } = await follow({ first: skipping, stored: range(5_000, 30_000) });
+  expect(got).toEqual([[0, 30_000]]);
+});
+
+test('the lines of a deleted file that the engine still has open are kept, without a warning', async () => {
+  const slow = { first: range(0, 6_000), stored: range(5_000, 6_000) };
+  const { got } = await follow({ ...slow, timeOf: (line) => line * 10 });
+  expect(got).toEqual([[0, 6_000]]);
+});
+
+test('the first read continues if the log cannot be reopened', async () => {
+  const { got } = await follow({ first: skipping, stored: new Fault('Unknown', 'no container') });
+  expect(got).toEqual([[0, 5_000], 'deleted', [29_000, 30_000]]);
+});
+
+test.each([
+  ['keeps up', 5_000, true],
+  ['has few lines to catch up on', 1_000, false],
+])('the log is not reopened for a reader that %s', async (_, count, isPrompt) => {
+  const lines = range(0, count);
+  const scenario = { first: lines, stored: lines, timeOf: (line: number) => line * 10, isPrompt };
+  expect(await follow(scenario)).toEqual({ got: [[0, count]], tails: [] });
+});
