@@ -7,6 +7,8 @@ import type { Service } from '../model/objects.ts';
 import { withSortedPorts } from '../model/ports.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { type Template, templateFrom } from '../model/template.ts';
+import { replicasIn } from '../replicas/exits.ts';
+import { earlyCrashMs, isWell } from '../replicas/health.ts';
 import { sameData } from '../same-data.ts';
 import { canaryOf } from '../spec/canary-labels.ts';
 import { jobBefore, updateCheckOf } from '../spec/gate-labels.ts';
@@ -82,15 +84,31 @@ export function scaledDuringRollout(service: Service, spec: ServiceSpec) {
   return resized({ ...service, spec }, Mode);
 }
 
-/** The fields for a change of only the count, which leaves every unfinished update as it is, also one that has yet to begin. */
-export function scaledDuringUpdate(view: View, service: Service, { Mode }: ServiceSpec) {
+/**
+ * The fields for a change of only the count, which leaves every unfinished update as it is, also one that has yet to begin. It only
+ * clears an obsolete pause, because the docker CLI would report the scale as failed.
+ */
+export function scaledDuringUpdate(
+  view: View,
+  service: Service,
+  { Mode }: ServiceSpec,
+  now: number,
+) {
   const isUnfinished =
     isActive(service) ||
     isPaused(service) ||
     (service.updateStatus === undefined && outdatedTasksOf(view, service).length > 0);
-  return isUnfinished && service.moving === undefined && !isJob(service)
-    ? resized(service, Mode)
-    : undefined;
+  if (!isUnfinished || service.moving !== undefined || isJob(service)) return undefined;
+  const cleared = { updateStatus: undefined, updateProgress: undefined };
+  return { ...resized(service, Mode), ...(hasObsoletePause(view, service, now) && cleared) };
+}
+
+/** Whether the update is paused although it holds nothing back, and all replicas have been healthy for a minute. */
+function hasObsoletePause(view: View, service: Service, now: number): boolean {
+  if (!isPaused(service) || isGated(service)) return false;
+  if (outdatedTasksOf(view, service).length > 0) return false;
+  const replicas = replicasIn(view, service, now);
+  return replicas.length > 0 && replicas.every((one) => isWell(one) && one.forMs >= earlyCrashMs);
 }
 
 const resized = ({ spec, previousSpec }: Service, Mode: ServiceSpec['Mode']) => ({
