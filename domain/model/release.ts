@@ -152,6 +152,8 @@ export interface ReleaseFailure {
     readonly text: string;
     /** A task waited for a node with its volume, so the text may advise to give that data up. */
     readonly awaitsVolume?: true;
+    /** How many replicas of an excused service were well at the end. Earlier releases do not record that. */
+    readonly well?: number;
   }[];
   /** All these services are excused (`domain/stacks/excuses.ts`), so the release has kept its changes. */
   readonly isExcused?: true;

@@ -73,8 +73,19 @@ export function isExcused(view: View, { work }: Release, name: string, now: numb
       status.state === 'running' && wasFailingAt(view.node(nodeId), countedAt),
   );
   const wellBefore = counted.well - miscounted.length;
-  const wellNow = replicasIn(view, service, now).filter(isWell).length;
-  return wellBefore < counted.wanted && wellNow >= wellBefore;
+  return wellBefore < counted.wanted && wellCountOf(view, name, now) >= wellBefore;
+}
+
+/** Counts the replicas of the named service that are well. */
+export function wellCountOf(view: View, name: string, now: number): number {
+  const service = view.serviceByName(name);
+  return service ? replicasIn(view, service, now).filter(isWell).length : 0;
+}
+
+/** Whether a finished release has excused this service, which has no fewer replicas now. No later release can have broken it. */
+export function staysExcused(view: View, { failure }: Release, name: string, now: number): boolean {
+  const excused = failure?.isExcused && failure.services.find((one) => one.name === name);
+  return excused !== undefined && wellCountOf(view, name, now) >= (excused.well ?? 0);
 }
 
 /** Returns the excused services of a finished release that had the same version in the last release that ran well before it. */

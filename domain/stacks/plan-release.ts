@@ -7,7 +7,7 @@ import { isMemberSpec } from '../spec/quorum-label.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { contentOf, driftedIn, isSameContent, servicesOf } from './content.ts';
-import { isExcused } from './excuses.ts';
+import { isExcused, staysExcused, wellCountOf } from './excuses.ts';
 import { currentOf, historyOf, isGood, predecessorOf, releasesOf } from './history.ts';
 import { servicesToFetch } from './likely-nodes.ts';
 import { lacksOnlyNodes } from './review.ts';
@@ -205,7 +205,8 @@ function isGoodDespite(
   const { stack } = release;
   const names = failure.services.map(({ name }) => name);
   // a broken version must not become a target of rollbacks just because it was deployed twice
-  const proven = historyOf(view, stack).findLast(isGood)?.content ?? noContent;
+  const lastGood = historyOf(view, stack).findLast(isGood);
+  const proven = lastGood?.content ?? noContent;
   if (driftedIn(proven, contentOf(view, stack)).some(({ name }) => names.includes(name)))
     return false;
   const predecessor = predecessorOf(view, release);
@@ -213,6 +214,7 @@ function isGoodDespite(
   // The failed predecessor may have broken these services by changing others, and this release may still have that change.
   return servicesOf(view, stack)
     .filter(({ spec }) => names.includes(spec.Name))
+    .filter(({ spec }) => !(lastGood && staysExcused(view, lastGood, spec.Name, now)))
     .every((service) => lacksOnlyNodes(view, service, now));
 }
 
@@ -224,7 +226,16 @@ function excuse(
   now: number,
 ): readonly Change[] {
   const isUnproven = !isGoodDespite(view, release, failure, now);
-  const excused = { ...failure, isExcused: true, ...(isUnproven && { isUnproven }) } as const;
+  const services = failure.services.map((one) => ({
+    ...one,
+    well: wellCountOf(view, one.name, now),
+  }));
+  const excused = {
+    ...failure,
+    services,
+    isExcused: true,
+    ...(isUnproven && { isUnproven }),
+  } as const;
   return [
     ...keepChanges(view, release),
     patchOf('release', release.id, { failure: excused }),

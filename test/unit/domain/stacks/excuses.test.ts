@@ -359,6 +359,7 @@ describe('beside a service that loops for its own reasons', () => {
   test.each([
     ['another sound deploy', () => deploy('web:2')],
     ['a wrong tag', () => deploy('missing:2')],
+    ['a sound deploy and a failed one', () => (deploy('web:2'), deploy('broken:3'))],
     ['a deploy that was rolled back automatically', () => deploy('broken:2', undoing)],
     ['a deploy that was rolled back by a command', () => (deploy('broken:2'), rollBack())],
     [
@@ -374,6 +375,29 @@ describe('beside a service that loops for its own reasons', () => {
     rollBack();
     expect(imageOf('web')).toBe('web:4');
   });
+
+  test('sound deploys stay good after a detached one was replaced', () => {
+    deploy('web:2');
+    shop.submit([web('web:3'), api], { detach: true, timeoutMs: 600_000 });
+    pass(70);
+    shop.world.changeLeader();
+    const sound = range(4, 7).map((n) => deploy(`web:${n}`));
+    expect([shop.history()[2], sound.every(isGood)]).toEqual(['3 replaced', true]);
+    rollBack();
+    expect(imageOf('web')).toBe('web:5');
+  });
+});
+
+test('a service that the last good release excused does not stay so if it has lost more replicas since', () => {
+  deploy('web:1');
+  loseNode();
+  expect(isGood(deploy('web:2'))).toBe(true);
+  const incompatible = shop.submit([web('incompatible:3'), api]);
+  spoil('api:1');
+  shop.finish(incompatible);
+  pass(40);
+  const fix = deploy('incompatible:4');
+  expect([isKept(fix), isGood(fix)]).toEqual([true, false]);
 });
 
 test.each([
