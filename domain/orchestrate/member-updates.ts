@@ -15,7 +15,7 @@ import { hasAffinity } from '../schedule/affinity.ts';
 import { isRebooting } from '../spec/reboot-labels.ts';
 import { hostOfNode, isNodeUp } from '../store/lookups.ts';
 import { isGated, stableVersionOf } from './gates.ts';
-import { failsWithNewest, membersOfPlan, needsRepair } from './member-versions.ts';
+import { failsWithNewest, isForcedRestart, membersOfPlan, needsRepair } from './member-versions.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { isActive, rolloutOf } from './update-state.ts';
 
@@ -27,7 +27,8 @@ interface Awaited extends QuorumMember {
 
 /**
  * Returns those of the `waiting` slots that may be updated now: all that do not run, or else one whose peers are all up. An unhealthy
- * member does not wait for other unhealthy ones, because the update may be their repair.
+ * member does not wait for other unhealthy ones, because the update may be their repair. If it is only restarted, it does not wait for
+ * dead ones either, because its node would restart it within minutes anyway.
  * Plans are committed one after the other, so no lock is needed: a member ceases to be up with the change that replaces it.
  * @param slots all slots of the service
  */
@@ -46,9 +47,13 @@ export function membersInTurn(
   if (stopped.length > 0) return stopped;
   const missing = members.flatMap((member) => awaited(builder, member) ?? []);
   const areAllUnhealthy = !isFailing && missing.every((member) => isUnhealthy(builder, member));
+  const areAllUnhealthyOrDead = missing.every((one) => isUnhealthy(builder, one) || isDead(one));
+  const mayGoFirst = (member: Awaited): boolean =>
+    isUnhealthy(builder, member) &&
+    (areAllUnhealthy || (areAllUnhealthyOrDead && isForcedRestart(builder, member.slot)));
   const next =
     waiting.find((slot) => missing.every((member) => member.slot === slot)) ??
-    waiting.find((slot) => areAllUnhealthy && missing.some((member) => member.slot === slot));
+    waiting.find((slot) => missing.some((member) => member.slot === slot && mayGoFirst(member)));
   if (next !== undefined) return [next];
   builder.wake(nextLookAt(missing, builder.now));
   for (const { reportDueAt } of missing) if (reportDueAt > builder.now) builder.wake(reportDueAt);
@@ -63,6 +68,10 @@ const isUnhealthy = ({ view, now }: ServicePlanBuilder, member: QuorumMember): b
   member.isRunning &&
   now >= member.reportDueAt &&
   !isHeldByBackup(view, member);
+
+/** Whether the member has failed or is down with its node, and no wait of a rollout will bring it back. */
+const isDead = ({ health, isRoutine }: Awaited): boolean =>
+  !isRoutine && ['down', 'ended', 'restart-loop', 'unknown'].includes(health.state);
 
 /** Explains why an update waits for the member; undefined if it does not. */
 function awaited(builder: ServicePlanBuilder, member: QuorumMember): Awaited | undefined {

@@ -3,7 +3,8 @@ import { currentIn, exitsIn, healthIn } from '../replicas/exits.ts';
 import { membersIn, type QuorumMember, servicesOfQuorum } from '../replicas/quorum.ts';
 import type { Slot } from '../replicas/slot.ts';
 import { isMemberSpec, quorumOf } from '../spec/quorum-label.ts';
-import { DirtyCheck } from './dirty.ts';
+import { DirtyCheck, specDifference } from './dirty.ts';
+import { isSameApartFromCount } from './next-version.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { keepsOldVersions } from './update-state.ts';
 
@@ -39,6 +40,19 @@ export function needsRepair({ view, now }: ServicePlanBuilder, slot: Slot): bool
   const { runningAt, byUpdate = false, replaces } = currentIn(slot) ?? {};
   const isFirstStart = runningAt === undefined && (byUpdate || replaces === undefined);
   return state === 'ended' || loop.length > 0 || isFirstStart;
+}
+
+/** Whether the update would replace the slot's task only because of `--force`, and so brings no version that could fail. */
+export function isForcedRestart({ service }: ServicePlanBuilder, slot: Slot): boolean {
+  const { spec } = service;
+  const { ForceUpdate } = spec.TaskTemplate;
+  const task = currentIn(slot);
+  if (task === undefined || task.spec.ForceUpdate === ForceUpdate) return false;
+  // the docker CLI reorders and completes the template that it sends back, which only the first comparison ignores
+  return (
+    isSameApartFromCount(spec, { ...spec, TaskTemplate: { ...task.spec, ForceUpdate } }) &&
+    !specDifference(service, { ...task, spec: spec.TaskTemplate }).rest
+  );
 }
 
 /** Whether an outdated slot restarts with its own spec. */

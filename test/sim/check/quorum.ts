@@ -49,8 +49,14 @@ export function checkQuorum(view: View, applied: readonly Applied[]): void {
       [...view.tasksOfNode(after.nodeId)].some(isHoldingBackup);
     if (!isStopped || isExempt) continue;
     const stopped = `${after.serviceName}.${after.slot} was stopped`;
+    // the user may restart an unhealthy member with its own version, as its node would soon
+    const { ForceUpdate, ContainerSpec } = view.service(after.serviceId)?.spec.TaskTemplate ?? {};
+    const isForced =
+      isUnhealthy(before) &&
+      ForceUpdate !== before.spec.ForceUpdate &&
+      ContainerSpec?.Image === before.spec.ContainerSpec.Image;
     assert(
-      serving().length >= size - 1,
+      isForced || serving().length >= size - 1,
       `${stopped}, and only ${serving().length} of ${size} members run`,
     );
     assert(

@@ -65,6 +65,41 @@ describe.each<Shape>(['services', 'slots'])('members as %s', (shape) => {
       expect(db.starts.map(([second]) => second)).toEqual([0, 13, 26]);
     });
 
+    describe('while another member is dead', () => {
+      const forced = { task: { ForceUpdate: 1 } };
+
+      /** Member 1 is down with its node, and the last two members are unhealthy. */
+      function degraded(): { readonly db: Database; readonly replaced: () => readonly number[] } {
+        const db = new Database(shape, {}, { size: 5, nodes: 5 });
+        db.lose(1);
+        setHealth(db, [4, 5], false);
+        const before = db.tasks.map(({ id }) => id);
+        const replaced = () => [2, 3, 4, 5].filter((n) => !before.includes(db.task(n).id));
+        return { db, replaced };
+      }
+
+      test('are replaced one at a time by a forced update, which leaves the healthy ones running', () => {
+        const { db, replaced } = degraded();
+        db.submit(forced);
+        db.run(5_000);
+        expect(replaced()).toHaveLength(1);
+        db.world.changeLeader();
+        db.run(60_000);
+        expect(replaced()).toEqual([4, 5]);
+        expect(db.starts.map(([second]) => second)).toEqual([0, 13]);
+      });
+
+      test.each([
+        ['an update', { image: 'good:2' }],
+        ['a forced update', { ...forced, image: 'good:2' }],
+      ])('do not take a new version with %s', (_, version) => {
+        const { db, replaced } = degraded();
+        db.submit(version);
+        db.run(60_000);
+        expect(replaced()).toEqual([]);
+      });
+    });
+
     test('are not replaced before a new leader has heard of them', () => {
       const db = new Database(shape);
       setHealth(db, [1, 2, 3], false);
