@@ -75,7 +75,7 @@ export async function checkSeeds(
 }
 
 const refusalText = (volume: string, path: string, changes: readonly string[]): string =>
-  `./${path} has changed since it was copied to the volume ${volume} (${listed(changes, 5)}). To send its files with each deploy, mount it with ":ro" in every service. To keep the volume as it is, add "./${path}=none" to the label ${directoriesLabel} in deploy.labels, which also excludes it from backups.`;
+  `./${path} has changed since it was copied to the volume ${volume} (${listed(changes, 5)}). To send its files with each deploy, mount it with ":ro" in every service. If the application writes a file itself, stop tracking it with "git rm --cached FILE". To keep the volume as it is, add "./${path}=none" to the label ${directoriesLabel} in deploy.labels, which also excludes it from backups.`;
 
 /** Call it after the volumes are filled. A volume whose record the swarm refuses, as during a transfer, gets its seed from a later deploy. */
 export async function recordSeeds(api: StackApi, seeds: NewSeeds): Promise<void> {

@@ -60,6 +60,12 @@ test.each<[string, string, Partial<DirectoryVolume>?]>([
   expect(await deployTwice(committed, script, more)).toHaveLength(3);
 });
 
+test('the refusal advises to stop tracking a file that the application writes', async () => {
+  const edit = 'echo 3 >html/index';
+  await expect(deployTwice(committed, edit)).rejects.toThrow('git rm --cached');
+  await deployTwice(committed, `${edit}; git rm -q --cached -f html/index`);
+});
+
 test('files that were copied before their first commit count as changed only after an edit', async () => {
   const uncommitted = committed.replace('; git add .', '');
   await deployTwice(uncommitted, 'git add .');
