@@ -1,5 +1,6 @@
 import { isJob } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
+import type { Labels } from '../model/spec.ts';
 import { runsHealthy } from '../model/task-status.ts';
 import { isWaiting } from '../model/task-phase.ts';
 import { hasFinished } from '../spec/compose-labels.ts';
@@ -11,21 +12,56 @@ import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { hasCompleted } from './job-state.ts';
 
-/** Yields the services after which a task starts, with the names in its label. */
-function* namedBy(
-  { serviceId, serviceLabels }: Task,
-  view: View,
-): Generator<[string, Service | undefined]> {
+/** A name in a start label, and the service that it means. */
+type Dependency = readonly [name: string, service: Service | undefined];
+
+const dependenciesIn = (labels: Labels, view: View): readonly Dependency[] =>
+  startsAfter(labels).map((name) => [name, serviceMeant(view, labels, name)]);
+
+/** Yields the services after which a task starts. */
+function* namedBy(task: Task, view: View): Generator<Dependency> {
   // a change of the label replaces no task, and must still end a wait
-  const spec = view.service(serviceId)?.spec;
-  const present = startsAfter(spec?.Labels ?? serviceLabels);
-  for (const name of startsAfter(serviceLabels)) {
-    const service = serviceMeant(view, serviceLabels, name);
+  const own = view.service(task.serviceId);
+  const present = startsAfter(own?.spec.Labels ?? task.serviceLabels);
+  const direct = dependenciesIn(task.serviceLabels, view).filter(([name]) =>
+    present.includes(name),
+  );
+  const isRestart = task.replaces !== undefined && !task.byUpdate;
+  const indirect = own && !isRestart ? restoredBehindJobs(own, direct, view) : [];
+  for (const [name, service] of [...direct, ...indirect]) {
     // the cluster needs this member most while the other one is down
-    const isPeer = isMemberSpec(spec) && quorumOf(service?.spec) === quorumOf(spec);
-    if (present.includes(name) && !isPeer) yield [name, service];
+    const isPeer = isMemberSpec(own?.spec) && quorumOf(service?.spec) === quorumOf(own?.spec);
+    if (!isPeer) yield [name, service];
   }
 }
+
+/**
+ * Returns the dependencies of finished jobs that the service's rollback has restored too. A rollback does not run a job again, so the job
+ * cannot keep the order itself. Other dependencies of a job are left out, because the service may work without them.
+ */
+function restoredBehindJobs(
+  own: Service,
+  direct: readonly Dependency[],
+  view: View,
+): readonly Dependency[] {
+  const startedAt = rollbackStartOf(own);
+  if (startedAt === undefined) return [];
+  const reached = new Set(direct.flatMap(([, service]) => service ?? []));
+  const restored: Dependency[] = [];
+  for (const job of reached) {
+    if (!isJob(job) && ![...view.tasksOfService(job.id)].some(hasFinished)) continue;
+    for (const [name, service] of dependenciesIn(job.spec.Labels, view)) {
+      if (service === undefined || service.id === own.id) continue;
+      reached.add(service);
+      if (rollbackStartOf(service) === startedAt) restored.push([name, service]);
+    }
+  }
+  return restored;
+}
+
+/** All services that the rollback of a release restores have the same start time. */
+const rollbackStartOf = ({ updateStatus }: Service): number | undefined =>
+  updateStatus?.state.startsWith('rollback') ? updateStatus.startedAt : undefined;
 
 /** Names a service that must run before the task and does not; undefined if there is none. */
 export function awaitedBy(task: Task, view: View): string | undefined {
