@@ -2,6 +2,7 @@ import { limits } from '../limits.ts';
 import type { Task } from '../model/objects.ts';
 import { quorumOfTask } from '../replicas/quorum.ts';
 import { priorityOf } from '../spec/labels.ts';
+import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { holdsPlace } from './claims.ts';
 import type { Filter } from './filter.ts';
@@ -38,12 +39,7 @@ export function makeRoom(
   const needs = needsOf(waiting);
   const others = filters.filter(({ isAboutRoom }) => isAboutRoom !== true);
   const priority = rankOf(waiting);
-  const needed = neededBy(waiting, view);
-  const mayGo = (task: Task): boolean =>
-    rankOf(task) < priority &&
-    comesBack(task) &&
-    !needed.has(task.serviceId) &&
-    quorumOfTask(view, task) === undefined;
+  const mayGo = preemptionTest(waiting, view);
   const offers: Offer[] = [];
   if (others.length === filters.length) return [];
   for (const host of hosts) {
@@ -61,6 +57,21 @@ export function makeRoom(
   return offers.slice(0, count);
 }
 
+/** Returns a test for the tasks that the waiting one may preempt. */
+export function preemptionTest(waiting: Task, view: View): (task: Task) => boolean {
+  const priority = rankOf(waiting);
+  const needed = neededBy(waiting, view);
+  return (task) =>
+    rankOf(task) < priority &&
+    comesBack(task) &&
+    !needed.has(task.serviceId) &&
+    quorumOfTask(view, task) === undefined;
+}
+
+/** Whether the task is about to free its resources. */
+export const isLeaving = ({ desired, displaced }: Task): boolean =>
+  !isWanted(desired) || displaced === true;
+
 /** Returns undefined if there is not enough room even without all tasks of lower priority. */
 function offerOf(
   host: LoadedNode,
@@ -76,7 +87,7 @@ function offerOf(
   const lesser: Task[] = [];
   for (const task of tasks) {
     if (!holdsPlace(task)) continue;
-    if (!isWanted(task.desired) || task.displaced === true) leaving.push(task);
+    if (isLeaving(task)) leaving.push(task);
     else if (mayGo(task)) lesser.push(task);
   }
   leaving.forEach(give);
