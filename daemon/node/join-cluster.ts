@@ -1,4 +1,3 @@
-import './key-exchange.ts';
 import type { KeyObject } from 'node:crypto';
 import { Agent, request } from 'node:https';
 import type { TLSSocket } from 'node:tls';
