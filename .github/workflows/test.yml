@@ -26,12 +26,12 @@ jobs:
       options: --privileged --init --cgroupns=host
       volumes: [/tmp, '/lib/modules:/lib/modules:ro']
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
           # The extended tier compares earlier releases.
           fetch-depth: 0
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
@@ -52,7 +52,7 @@ jobs:
     timeout-minutes: 120
     container: node:26-bookworm
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: npm ci --ignore-scripts --no-audit --no-fund

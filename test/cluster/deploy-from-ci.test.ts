@@ -1,4 +1,4 @@
-// The shell steps of the guide "Deploy from CI", run by an ordinary user without a terminal. Each test continues from the previous one.
+// The steps of the guide "Deploy from CI", run by an ordinary user without a terminal. Each test continues from the previous one.
 
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -16,7 +16,10 @@ type Values = Record<string, string>;
 
 const test = canRunSystemd ? always : always.skip;
 const page = 'docs/guides/deploy-from-ci.md';
-const steps = programs(page, 'yaml').join('').split('- name: ').slice(1);
+const steps = programs(page, 'yaml')
+  .join('')
+  .split(/^ {6}- /m)
+  .slice(1);
 const registry = '127.0.0.1:5000';
 /** The values of the workflow's expressions. */
 const settings: Values = {
@@ -47,6 +50,15 @@ touch "$GITHUB_ENV" "$GITHUB_PATH"
 . "$GITHUB_ENV"
 for dir in $(cat "$GITHUB_PATH"); do PATH=$dir:$PATH; done`;
 
+/** Stands in for an action: the project is checked out already, and the runner must have the requested Node.js. */
+async function runAction(step: string): Promise<void> {
+  const action = /uses: (\S+)@/.exec(step)?.[1];
+  if (action === 'actions/checkout') return;
+  expect(action).toBe('actions/setup-node');
+  const major = await onLaptop(`node -p 'parseInt(process.versions.node)'`);
+  expect(/node-version: (\d+)/.exec(step)?.[1]).toBe(major);
+}
+
 /** Runs the job up to its first failure, and returns the name and output of its last step. */
 async function runJob(given: Values = {}): Promise<object> {
   const valueOf = (expression: string): string => {
@@ -63,13 +75,17 @@ async function runJob(given: Values = {}): Promise<object> {
   let last = {};
   for (const step of selected) {
     const [head = '', script] = step.split('run: |\n');
+    if (script === undefined) {
+      await runAction(step);
+      continue;
+    }
     const env: Values = { CI: 'true', RUNNER_TEMP: temp };
     for (const [, name = '', expression = ''] of head.matchAll(/ ([A-Z_]+): \$\{\{ (\S+) \}\}/g))
       env[name] = valueOf(expression);
     const argv = [...BASH, `${prelude}\n${script}`];
     const { code, stdout } = await hosts.laptop.exec(argv, { env, timeoutMs: 240_000 });
     expect(stdout).not.toMatch(/pull-token|PRIVATE KEY/);
-    last = { step: head.split('\n')[0], code, stdout };
+    last = { step: /^name: (.*)/.exec(head)?.[1], code, stdout };
     if (code !== 0) break;
   }
   return last;

@@ -4,6 +4,7 @@ import { expect, test } from '@jest/globals';
 import type { Command } from 'commander';
 import { relative } from 'node:path';
 import { addCommands, program } from '../../cmd/program.ts';
+import { requirements } from '../../domain/requirements.ts';
 import { guides, matchesOf } from '../support/documents.ts';
 import { programs } from '../support/page-examples.ts';
 import { readProjectFile } from '../support/project-files.ts';
@@ -25,6 +26,11 @@ test.each(guides.filter((page) => page !== 'docs/tutorial.md'))(
   '%s says what to do if the task fails',
   (page) => expect(readProjectFile(page)).toContain('\n## If it fails\n'),
 );
+
+test('the CI guide’s workflow installs the Node.js that natswarm needs', () => {
+  const workflow = programs('docs/guides/deploy-from-ci.md', 'yaml').join('');
+  expect(matchesOf(workflow, /node-version: (\S+)/g)).toEqual([requirements.node.oldest]);
+});
 
 /** Whether the subcommand that the words name exists, and has all of their options. */
 function isValid(command: Command, words: readonly string[]): boolean {
