@@ -6,12 +6,12 @@ export interface Clock {
   clearTimeout(id: number | undefined): void;
 }
 
-/** Above this, Node's timers fire at once. */
-const timerMsMax = 2 ** 31 - 1;
+/** Limits a delay to the range of Node's timers. Outside of it, they print a warning and fire at once. */
+const clampDelay = (ms: number): number => Math.min(Math.max(ms, 0), 2 ** 31 - 1);
 
 export const systemClock: Clock = {
   now: () => performance.now(),
-  setTimeout: (fn, ms) => Number(setTimeout(fn, Math.min(ms, timerMsMax))),
+  setTimeout: (fn, ms) => Number(setTimeout(fn, clampDelay(ms))),
   clearTimeout: (id) => clearTimeout(id),
 };
 
@@ -56,7 +56,7 @@ export function aborted(scope: AbortSignal): Promise<undefined> {
 
 /** Like `AbortSignal.timeout`, but takes any number, such as the time that is left until a deadline. */
 export const timeoutSignal = (ms: number): AbortSignal =>
-  AbortSignal.timeout(Math.min(Math.max(Math.ceil(ms), 0), timerMsMax));
+  AbortSignal.timeout(clampDelay(Math.ceil(ms)));
 
 export function timeoutOn(clock: Pick<Clock, 'setTimeout'>, ms: number): AbortSignal {
   const end = new AbortController();

@@ -1,3 +1,5 @@
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, test } from '@jest/globals';
@@ -21,6 +23,14 @@ test('the system clock takes times beyond what Node takes', async () => {
   await new Promise<void>((resolve) => systemClock.setTimeout(resolve, 5));
   systemClock.clearTimeout(timer);
   expect(fired).toBe(false);
+});
+
+test('a deadline that has passed fires without a warning from Node.js', async () => {
+  // Node.js warns only once in a process, so the test needs one of its own.
+  const script = `import { systemClock } from './lib/clock.ts';
+    systemClock.setTimeout(() => console.log('fired'), -5);`;
+  const output = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', script]);
+  expect(output).toEqual({ stdout: 'fired\n', stderr: '' });
 });
 
 test('the virtual clock runs chained timers one deadline at a time', () => {
