@@ -1,4 +1,5 @@
 import { get, type IncomingMessage } from 'node:http';
+import { isIP } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import type { ProbeAnswer } from '../actors/agent/probe-handler.ts';
@@ -34,17 +35,20 @@ export async function probeTask(
   }
   const signal = timeoutSignal(limits.probeMs);
   const isTls = protocol === 'https:';
+  const target = hostname.replace(/[[\]]/g, '');
   try {
     const plain =
       ownPort === undefined
         ? await connectFrom(
             engineSocket,
             taskId,
-            { host: hostname.replace(/[[\]]/g, ''), port: Number(port) || (isTls ? 443 : 80) },
+            { host: target, port: Number(port) || (isTls ? 443 : 80) },
             signal,
           )
         : await connectToTask(engineSocket, taskId, ownPort, signal);
-    const socket = isTls ? connectTls({ socket: plain, servername: hostname }) : plain;
+    // SNI allows no IP address. Without it, the certificate is verified against `host`.
+    const sni = isIP(target) === 0 ? { servername: target } : {};
+    const socket = isTls ? connectTls({ socket: plain, host: target, ...sni }) : plain;
     return await answerOn(socket, { host, path: pathname + search }, signal);
   } catch (error) {
     if (signal.aborted)

@@ -3,15 +3,18 @@
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { createServer, type IncomingMessage, type Server } from 'node:http';
+import { createServer as createHttpsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { getCACertificates, setDefaultCACertificates, type TLSSocket } from 'node:tls';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { probeTask } from '../../daemon/probe-task.ts';
 import { limits } from '../../domain/limits.ts';
 import { probePorts } from '../../domain/proxy/streams.ts';
 import { type ProbeUrl, probeUrlIn } from '../../domain/spec/probe-url.ts';
 import { until } from '../support/engine.ts';
+import { selfSigned } from '../support/pebble.ts';
 import { range } from '../support/tier.ts';
 
 let dir: string;
@@ -69,6 +72,34 @@ test('a task is asked at its own address, or from inside its network', async () 
   expect(await probe('inside', `http://:${port}/ready?a=b`)).toEqual(own);
   const other = { status: 200, text: `127.0.0.1:${port} /` };
   expect(await probe('own', `http://127.0.0.1:${port}`)).toEqual(other);
+});
+
+test.each([
+  ['127.0.0.1', 'IP:127.0.0.1', 'SNI false'],
+  ['[::1]', 'IP:::1', 'SNI false'],
+  ['localhost', 'DNS:localhost', 'SNI localhost'],
+  ['127.0.0.1', 'DNS:localhost', 'ERR_TLS_CERT_ALTNAME_INVALID'],
+])('https://%s with a certificate for %s results in %s', async (host, altName, expected) => {
+  const tls = await selfSigned(dir, 'web', altName);
+  const server = createHttpsServer(tls, ({ socket }, answer) =>
+    answer.end(`SNI ${(socket as TLSSocket).servername}`),
+  );
+  await once(server.listen(0, host === '[::1]' ? '::1' : '127.0.0.1'), 'listening');
+  const roots = getCACertificates();
+  setDefaultCACertificates([tls.cert]);
+  try {
+    const result = await probe(
+      'own',
+      `https://${host}:${(server.address() as AddressInfo).port}`,
+    ).then(
+      ({ text }) => text,
+      ({ code }: NodeJS.ErrnoException) => code,
+    );
+    expect(result).toBe(expected);
+  } finally {
+    setDefaultCACertificates(roots);
+    server.close();
+  }
 });
 
 const asProxy = (path: string) =>
