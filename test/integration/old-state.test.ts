@@ -154,6 +154,26 @@ async function completesRelease(daemon: Daemon): Promise<void> {
   await until(hasSucceeded, 30_000, 'the release to succeed');
 }
 
+/** Checks that the choice not to encrypt and the record of a volume's project files are still there. */
+async function keepsRecords(daemon: Daemon): Promise<void> {
+  const encryption = await daemon.api('GET', '/natswarm/encryption');
+  expect(encryption.body).toMatchObject({ Encrypted: false, Chosen: true });
+  const survey = await daemon.api('POST', '/natswarm/survey', { names: ['notes'] });
+  expect(survey.body).toMatchObject([{ Seed: ['0123456789abcdef'] }]);
+}
+
+/** Checks that replicas wait for the local path and the volume on the former manager once that is drained. */
+async function waitsForData(daemon: Daemon, nodeId: string): Promise<void> {
+  await daemon.mustDocker('node', 'update', '--availability=drain', nodeId);
+  await daemon.mustDocker('service', 'scale', '--detach', 'ledger=1', 'notes=1');
+  for (const name of ['ledger', 'notes']) {
+    const tasks = ['service', 'ps', '--no-trunc', '--format={{.CurrentState}} {{.Error}}', name];
+    const waits = async (): Promise<boolean> =>
+      /^Pending .* node fixture, which is drained/m.test(await daemon.mustDocker(...tasks));
+    await until(waits, 30_000, `${name} to wait for its data`);
+  }
+}
+
 describe.each(isFull ? releasesOfTier(versions) : [latestRelease])('%s', (version) => {
   const file = (name: string): string => join(fixtures, version, name);
   const shown = JSON.parse(readFileSync(file('shown.json'), 'utf8')) as Shown;
@@ -184,6 +204,7 @@ describe.each(isFull ? releasesOfTier(versions) : [latestRelease])('%s', (versio
       if (isFrom('2ba1786b')) await continuesQueue(daemon, own);
       if (isFrom('4c47de7e')) await reportsFailedStart(daemon);
       if (isFrom('5ab45661')) await completesRelease(daemon);
+      if (isFrom('a0ca1ec2')) await keepsRecords(daemon);
       await works(daemon);
     });
   });
@@ -207,6 +228,7 @@ describe.each(isFull ? releasesOfTier(versions) : [latestRelease])('%s', (versio
       );
       expect(await stateShown(daemon, restoredAs)).toEqual({ ...shown, nodes });
       const lost = shown.nodes.find(({ hostname }) => hostname === 'fixture')?.ID ?? '';
+      if (isFrom('a0ca1ec2')) await waitsForData(daemon, lost);
       await daemon.mustDocker('node', 'rm', '--force', lost);
       await works(daemon);
     });

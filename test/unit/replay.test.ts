@@ -15,6 +15,7 @@ import { planNode } from '../../domain/orchestrate/plan-node.ts';
 import { planService } from '../../domain/orchestrate/plan-service.ts';
 import { Scheduler } from '../../domain/schedule/schedule.ts';
 import type { Change } from '../../domain/store/changes.ts';
+import { tasksWithKept } from '../../domain/store/evidence.ts';
 import type { Store } from '../../domain/store/store.ts';
 import { projectRoot } from '../support/project-files.ts';
 import { recordedReleases, releases } from '../support/releases.ts';
@@ -32,6 +33,7 @@ const digests: Readonly<Record<string, string>> = {
   '2ba1786b': '0f636001fe8858a6',
   '4c47de7e': 'c55a2e98ec0e6bd4',
   '5ab45661': 'd8d5dbcee8e972b2',
+  a0ca1ec2: 'b41298cba6d7e9d6',
 };
 
 const dir = mkdtempSync(join(tmpdir(), 'natswarm-replay-'));
@@ -124,4 +126,12 @@ test.each(Object.entries(digests))('the log of %s', async (version, digest) => {
   // the swarm had settled, and an upgrade leaves it alone
   expect(planned(store, replica.at)).toEqual([]);
   expect(scheduler.pass(store, { now: replica.at }).changes).toEqual([]);
+});
+
+test('the failed task that 0.7.0 has kept is listed with its service', async () => {
+  const { replica, records } = await recordedBy('a0ca1ec2');
+  for (const record of records) replica.accept(record);
+  const { store } = replica;
+  const [kept] = tasksWithKept(store, store.serviceByName('looping')?.id ?? '');
+  expect(kept).toMatchObject({ isEvidence: true, status: { state: 'failed' } });
 });
