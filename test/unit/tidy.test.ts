@@ -94,7 +94,8 @@ test('api/ and storage/ call the engine through engine/, except to forward a cli
 });
 
 test('a feature level has a constant only until the floor reaches it', () => {
-  const { floorLevel, levelBefore: _, ...others } = levels;
+  // The newest level is the floor until a release adds one.
+  const { floorLevel, levelBefore: _, newestLevel: __, ...others } = levels;
   const reached = Object.entries(others).filter(
     ([, value]) => typeof value === 'number' && value <= floorLevel,
   );
