@@ -7,7 +7,7 @@ REPO=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 NATSWARM_BIN=${NATSWARM_BIN:-/usr/local/lib/natswarm/bin}
 # This natswarm's release, and the highest feature level that it supports. The installer needs both before there is a Node.js or a build.
 OWN_VERSION=0.8.0
-OWN_LEVEL=29
+OWN_LEVEL=30
 # The oldest release that it works beside, and that release's feature level.
 FLOOR_VERSION=0.7
 FLOOR_LEVEL=29

@@ -71,7 +71,9 @@ export function pathAdoption(view: View, path: string, to: string): readonly Cha
       overlaps(one.path, path) &&
       stopped.some((pin) => pin.serviceName === name && pin.slot === one.slot);
     const paths = (view.get('hostPaths', name)?.paths ?? []).map((one) =>
-      isMoved(one) ? { ...one, nodeId: to, hostname: hostOfNode(view, to) } : one,
+      isMoved(one)
+        ? { slot: one.slot, path: one.path, nodeId: to, hostname: hostOfNode(view, to) }
+        : one,
     );
     return patchOf('hostPaths', name, { paths });
   });

@@ -15,6 +15,7 @@ import type { View } from '../store/view.ts';
 import { isTerminal } from '../task-state.ts';
 import { nodeLossNote, nodeWarnings, withNote } from '../tracking/consequences.ts';
 import { abandonedOn } from '../tracking/host-paths.ts';
+import { unpinScaledAway } from '../tracking/scaled-away.ts';
 import { conditionOf } from '../volumes/notices.ts';
 import { type Command, type CommandContext, command, field } from './command.ts';
 import { checkSpecVersion, existing } from './faults.ts';
@@ -136,8 +137,9 @@ export const nodeRemove: Command = command(
         'FailedPrecondition',
         `node ${id} is being demoted: the state log still needs it. See "docker node inspect" of the managers, and try again`,
       );
+    const changes: Change[] = [...orphans(view, id, ctx), { op: 'delete', kind: 'node', id }];
     return {
-      changes: [...orphans(view, id, ctx), { op: 'delete', kind: 'node', id }],
+      changes: [...changes, ...unpinScaledAway(view, id)].slice(0, limits.transactionChangesMax),
       result: nodeWarnings(view, id, 'removed'),
     };
   },

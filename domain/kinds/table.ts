@@ -49,6 +49,9 @@ export const table = {
     indexes: {
       anonymousOf: ({ anonymousOf }) => anonymousOf,
       transfer: ({ transfer }) => transfer?.id,
+      /** `new`: a home on which no container has started yet. */
+      stage: ({ copies }) =>
+        copies.some(({ firstTasks }) => firstTasks?.length) ? 'new' : undefined,
     },
   }),
   hostPaths: kindRow<HostPaths>()({ hasVersionOfSpec: false, indexes: {} }),

@@ -16,7 +16,9 @@ export interface HostPath {
   readonly nodeId: string;
   /** For messages after the node was removed. */
   readonly hostname: string;
-  /** A user who retires the node has given up the files. That ends if the node becomes active again. */
+  /** The task for which it was recorded, until its container has started. If that never happens, the record is dropped. */
+  readonly firstTask?: string | undefined;
+  /** A user who retires or removes the node has given up the files. That ends if the node becomes active again. */
   readonly isAbandoned?: true | undefined;
 }
 

@@ -15,6 +15,7 @@ const texts = {
   'restart-delay': 'waiting for the restart delay',
   'restart-policy': 'not restarted by its restart policy',
   'old-task-stopping': 'waiting for the old task to stop',
+  'stand-in': 'a higher slot stays until a lower one is healthy',
   'earlier-run-stopping': 'waiting for the previous run to stop',
   'job-queued': 'waiting for earlier jobs of its template',
   'schedule-finished': 'schedule finished',

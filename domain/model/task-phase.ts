@@ -39,6 +39,17 @@ export const isStartFailure = ({ state, err = '', container }: Task['status']): 
   (state === 'rejected' && !container?.exitCode) ||
   (state === 'failed' && err.startsWith('starting container failed'));
 
+/** Whether the task is known to have ended without a container that ran. From `starting` on, a status names the container. */
+export function endedUnstarted({ runningAt, status }: Task): boolean {
+  if (runningAt !== undefined) return false;
+  if (status.state === 'failed') return isStartFailure(status);
+  return ['rejected', 'shutdown'].includes(status.state) && status.container === undefined;
+}
+
+/** Whether it is still open if the task's container will start. A container that is not healthy yet counts as open too. */
+export const awaitsStart = ({ runningAt, status }: Task): boolean =>
+  runningAt === undefined && !isTerminal(status.state);
+
 /** Whether the task's container is known to have started. A short task may never be reported as running. */
 export const hasStarted = (task: Task): boolean =>
   task.runningAt !== undefined || (endedItself(task) && !isStartFailure(task.status));

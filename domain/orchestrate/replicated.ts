@@ -4,6 +4,7 @@ import type { View } from '../store/view.ts';
 import { sidecarsOf } from '../volumes/claims.ts';
 import { heldTemplate } from './canaries.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
+import { standInsFor } from './stand-ins.ts';
 import { newestOf, runs, type Slot, wantedOf } from '../replicas/slot.ts';
 
 /**
@@ -21,11 +22,23 @@ export function reconcileReplicas(builder: ServicePlanBuilder): readonly Slot[] 
       (hasAffinity(builder.view, task) || sidecarsOf(builder.view, task.serviceName).length > 0),
   );
   const leaving = isOrdered
-    ? slots.toSorted((a, b) => Number(a.key) - Number(b.key)).slice(replicas)
+    ? highest(builder, slots, replicas)
     : surplus(builder.view, slots, replicas);
   for (const slot of leaving) for (const task of slot.tasks) builder.remove(slot, task);
   const gone = new Set(leaving);
   return slots.filter((slot) => !gone.has(slot));
+}
+
+/** Chooses the slots above the lowest `count`, except for stand-ins. */
+function highest(
+  builder: ServicePlanBuilder,
+  slots: readonly Slot[],
+  count: number,
+): readonly Slot[] {
+  const sorted = slots.toSorted((a, b) => Number(a.key) - Number(b.key));
+  const higher = sorted.slice(count);
+  const standIns = standInsFor(builder, sorted.slice(0, count), higher);
+  return higher.filter((slot) => !standIns.includes(slot));
 }
 
 /** Creates slots with the lowest free numbers. */

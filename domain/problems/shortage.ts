@@ -62,6 +62,8 @@ export function shortageOf(
   );
   if (now - since < patienceMs) return undefined;
   const running = slots.filter((slot) => isWorking(view, slot, now)).length;
+  // stand-ins run for the slots that wait
+  if (running >= wanted) return undefined;
   const [cause, concerned] = mostFrequent([
     ...lacking.map((slot) => causeOf(view, slot, places)),
     ...Array<Cause>(absent).fill(

@@ -8,7 +8,7 @@ import { tasksOfRun } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isFailure } from '../task-state.ts';
 import { presentUsers } from '../volumes/claims.ts';
-import { copiesIn, hostOfCopy } from '../volumes/copies.ts';
+import { areOnNetwork, foundCopies, hostOfCopy } from '../volumes/copies.ts';
 import { volumeWord } from '../volumes/directories.ts';
 import { protectionOf } from '../volumes/notices.ts';
 import { homeProblem } from '../volumes/outage.ts';
@@ -33,9 +33,12 @@ export const volumeProblems = (view: View): readonly Found[] =>
         (copy.state === 'missing' || isAway(view.node(copy.nodeId))) &&
         presentUsers(view, id, copy).length > 0,
     );
+    // a home without an ID has not been measured yet
+    const differs = (copy: VolumeCopy): boolean =>
+      !areOnNetwork([copy, ...live.filter(({ dataId }) => dataId !== undefined)]);
     const left =
-      home.copies.find(({ leftBy }) => leftBy) ??
-      (live.length > 0 ? copiesIn(home, 'found')[0] : undefined);
+      home.copies.filter(({ leftBy }) => leftBy).find(differs) ??
+      (live.length > 0 ? foundCopies(home).find(differs) : undefined);
     const found: Found[] = [];
     if (lost)
       found.push({

@@ -23,9 +23,13 @@ import { constraintsAllow } from '../volumes/homes.ts';
 import { pinnedPathsOf } from '../volumes/host-paths.ts';
 import { loadOf } from './load.ts';
 
+/** Whether a volume or a local path ties the replica to a node. */
+export const isPinned = (view: View, task: Task): boolean =>
+  localClaimsOf(view, task).some((claim) => claim.isPinned) || pinnedPathsOf(view, task).length > 0;
+
 /** Returns the highest priority against which a replica keeps its reservation on this node; undefined if it keeps none there. */
 export function keptAgainst(view: View, task: Task, nodeId: string): number | undefined {
-  const pinned = localClaimsOf(view, task).filter(({ isPinned }) => isPinned);
+  const pinned = localClaimsOf(view, task).filter((claim) => claim.isPinned);
   const paths = pinnedPathsOf(view, task);
   const data = [...pinned.flatMap(({ name }) => homesOf(view.get('home', name))), ...paths];
   const isMember = quorumOfTask(view, task) !== undefined;

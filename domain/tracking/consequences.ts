@@ -67,7 +67,7 @@ export const nodeWarnings = (
       const volume = strandedVolume(view, home, copy, condition);
       // by the time of a move, the home would be the new, empty volume
       const remedy = `its tasks continue on another node without this data. To return to it, activate the node and run "natswarm volume adopt ${shellWord(home.id)} --node ${shellWord(hostOfNode(view, nodeId))}"`;
-      if (leaving?.has(home.id)) return [{ ...volume, remedy }];
+      if (leaving?.has(home.id)) return copy.isOnNetwork ? [] : [{ ...volume, remedy }];
       const job = backupJobOf(view, home.id);
       return job ? [volume, strandedJob(view, job, home, copy, condition)] : [volume];
     });

@@ -1,7 +1,9 @@
+import { firstStartLevel, levelOf } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import type { HostPath, PathStorage } from '../model/host-path.ts';
 import { isOutdated } from '../model/node-state.ts';
 import type { Service, Task } from '../model/objects.ts';
+import { awaitsStart, endedUnstarted } from '../model/task-phase.ts';
 import { sameData } from '../same-data.ts';
 import { compact } from '../spec/compact.ts';
 import { isMemberSpec } from '../spec/quorum-label.ts';
@@ -10,15 +12,16 @@ import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { dataPathsOf } from '../volumes/bound-data.ts';
-import { stableName } from '../volumes/claims.ts';
 import { directoryNamesOf } from '../volumes/directories.ts';
 import { overlaps, writtenPathsOf } from '../volumes/host-paths.ts';
+import { isPerSlot } from '../volumes/interchangeable.ts';
 
 /*
  * Keeps the records of host paths in line with where the replicas run. The rules:
  *
  * 1. A path is recorded once its task has started, and its node has reported a local disk. An outdated node cannot report, so its paths
  *    count as local until it does: an update that waits for its upgrade would otherwise move the replica before the report.
+ *    A container writes before it is healthy, so the record is made while the task is `starting`, and is dropped if the start fails.
  * 2. It must be that replica's own. Replicas that mount the same path are interchangeable, unless they are members of a database.
  * 3. The record follows the replica under every policy, so that it is never outdated when a label changes.
  * 4. A tracked directory has its home instead, which commands can move.
@@ -48,10 +51,7 @@ function ownPathsOf(view: View, { spec }: Service, task: Task): readonly string[
     spec.Mode.Replicated?.Replicas === 1 ||
     isMemberSpec(spec) ||
     recordedFor(view, spec.Name).some(({ slot }) => slot === task.slot);
-  const neighbour = { ...task, slot: task.slot + 1 };
-  const isPerSlot = (source: string): boolean =>
-    stableName(source, task) !== stableName(source, neighbour);
-  const own = writtenPathsOf(task).filter(({ source }) => ownsAll || isPerSlot(source));
+  const own = writtenPathsOf(task).filter(({ source }) => ownsAll || isPerSlot(source, task));
   return [...new Set(own.map(({ path }) => path))]
     .filter((path) => path.length <= limits.hostPathLengthMax)
     .slice(0, limits.directoriesMax);
@@ -104,6 +104,7 @@ function nextPaths(
   let records = recordedFor(view, name)
     // once the service and the node are both gone, nobody waits for the files
     .filter(({ nodeId }) => view.node(nodeId) ?? service)
+    .flatMap((one) => afterFirstTask(view, one))
     .map((one) =>
       view.node(one.nodeId)?.spec.Availability === 'active'
         ? compact({ ...one, isAbandoned: undefined })
@@ -120,13 +121,21 @@ function nextPaths(
   return bounded(records, uses);
 }
 
+/** Drops a record whose first task could not start. A task that is deleted may have started. */
+function afterFirstTask(view: View, record: HostPath): readonly HostPath[] {
+  const task = view.task(record.firstTask ?? '');
+  if (task && endedUnstarted(task)) return [];
+  return [task && awaitsStart(task) ? record : compact({ ...record, firstTask: undefined })];
+}
+
 function withUse(
   view: View,
   records: readonly HostPath[],
-  { slot, nodeId }: Task,
+  task: Task,
   path: string,
   storage: PathStorage,
 ): HostPath[] {
+  const { id, slot, nodeId } = task;
   const isSame = (one: HostPath): boolean => one.slot === slot && one.path === path;
   const isSuperseded = (one: HostPath): boolean =>
     one.nodeId === nodeId
@@ -134,7 +143,9 @@ function withUse(
       : one.slot === slot && overlaps(one.path, path);
   const kept = records.filter((one) => !isSuperseded(one));
   if (storage !== 'local' || kept.some(isSame)) return kept;
-  return [...kept, { slot, path, nodeId, hostname: hostOfNode(view, nodeId) }];
+  const isOpen = awaitsStart(task) && levelOf(view.cluster()) >= firstStartLevel;
+  const record = { slot, path, nodeId, hostname: hostOfNode(view, nodeId) };
+  return [...kept, isOpen ? { ...record, firstTask: id } : record];
 }
 
 /** Drops the oldest records that no task uses, and then the newest others. */

@@ -1,3 +1,4 @@
+import type { VolumeCopy } from '../model/volume-home.ts';
 import { shellWord } from '../shell.ts';
 import { isMemberSpec } from '../spec/quorum-label.ts';
 import { volumeLabels } from '../spec/volume-labels.ts';
@@ -6,8 +7,8 @@ import type { Home } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
 import { awaitsConsent, consentAdvice } from '../backups/backup.ts';
-import { chosenPolicyOf, localMountsOf, presentUsers } from '../volumes/claims.ts';
-import { copiesIn, hostOfCopy, replacedSets } from '../volumes/copies.ts';
+import { chosenPolicyOf, type Claimant, localMountsOf, presentUsers } from '../volumes/claims.ts';
+import { areOnNetwork, copiesIn, hostOfCopy, replacedSets } from '../volumes/copies.ts';
 import { volumeWord } from '../volumes/directories.ts';
 import { exclusiveDataOf } from '../volumes/exclusive-data.ts';
 
@@ -48,11 +49,7 @@ export function volumeWarnings(view: View, home: Home): readonly string[] {
   );
   const services = [...ids].flatMap((id) => view.service(id) ?? []);
   return [
-    ...(live.length > 1
-      ? [
-          `volume ${volumeWord(home.id)} is split: ${listed(live.map((copy) => hostOfCopy(view, copy)))} each have their own data`,
-        ]
-      : []),
+    ...splitWarnings(view, home, live),
     ...services.flatMap((service) => overlapWarnings(view, service)),
     ...(home.backup?.warning
       ? [`the last backup of volume ${volumeWord(home.id)} is complete, but ${home.backup.warning}`]
@@ -61,6 +58,23 @@ export function volumeWarnings(view: View, home: Home): readonly string[] {
       ? [`${volumeWord(home.id)} is not backed up: ${consentAdvice}`]
       : []),
     ...replacedWarnings(view, home),
+  ];
+}
+
+/** Names the copies that no replica uses, because a stand-in may have written to one what the other replicas lack. */
+function splitWarnings(view: View, home: Home, live: readonly VolumeCopy[]): readonly string[] {
+  if (live.length < 2 || areOnNetwork(live)) return [];
+  const hostsOf = (copies: readonly VolumeCopy[]): string =>
+    listed(copies.map((copy) => hostOfCopy(view, copy)));
+  const hasTask = ({ serviceId, slot }: Claimant): boolean =>
+    [...view.tasksOfService(serviceId)].some((task) => task.slot === slot);
+  const idle = live.filter((copy) => !presentUsers(view, home.id, copy).some(hasTask));
+  const kept =
+    idle.length > 0 && idle.length < live.length
+      ? `. The data on ${hostsOf(idle)} is kept, but no replica uses it`
+      : '';
+  return [
+    `volume ${volumeWord(home.id)} is split: ${hostsOf(live)} each have their own data${kept}`,
   ];
 }
 

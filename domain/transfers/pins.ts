@@ -2,7 +2,7 @@ import { jobRunOf } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { withSpec } from '../orchestrate/next-version.ts';
-import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
+import { constraintText, nodeMatches, parseConstraints } from '../spec/constraint.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
@@ -19,9 +19,17 @@ const constraintsOf = ({ spec }: Service): readonly string[] =>
 /** The service as it is once a directory of it has its home on this node. */
 export function repinned(view: View, service: Service, nodeId: string): Service {
   const node = view.node(nodeId);
-  const before = constraintsOf(service);
   const isOutdated = (one: string): boolean =>
     isPin(one) && node !== undefined && !nodeMatches(parseConstraints([one]), node);
+  return withPins(service, isOutdated, nodeId);
+}
+
+function withPins(
+  service: Service,
+  isOutdated: (constraint: string) => boolean,
+  nodeId: string,
+): Service {
+  const before = constraintsOf(service);
   if (!before.some(isOutdated)) return service;
   const Constraints = before.map((one) => (isOutdated(one) ? `node.id==${nodeId}` : one));
   const { TaskTemplate: task } = service.spec;
@@ -43,12 +51,40 @@ export const pinsFollowing = (
 ): readonly Change[] =>
   (isDirectory(name) ? slotsMounting(view, name) : []).flatMap(({ serviceId }) => {
     const service = view.service(serviceId) as Service;
-    const next = repinned(view, service, nodeId);
-    if (next === service) return [];
-    if (service.dispatch) return repinnedJob(view, service, next.spec);
-    // a new spec would run a one-off job again
-    return service.jobDigest ? [] : withSpec(service, next.spec, now);
+    return changesTo(view, service, repinned(view, service, nodeId), now);
   });
+
+/** A service's constraints on the node `from`, which has joined again as `to`. */
+export interface PinRename {
+  readonly serviceId: string;
+  readonly from: string;
+  readonly to: string;
+}
+
+/** Rewrites the constraints that name a server's old node ID. Each service changes once, however many of its volumes have followed. */
+export const pinsRenamed = (
+  view: View,
+  renames: readonly PinRename[],
+  now: number,
+): readonly Change[] =>
+  [...Map.groupBy(renames, ({ serviceId }) => serviceId)].flatMap(([id, own]) => {
+    const service = view.service(id) as Service;
+    const next = own.reduce(
+      (last, { from, to }) => withPins(last, (one) => pinsTo(one, from), to),
+      service,
+    );
+    return changesTo(view, service, next, now);
+  });
+
+const pinsTo = (constraint: string, nodeId: string): boolean =>
+  parseConstraints([constraint]).some((one) => constraintText(one) === `node.id==${nodeId}`);
+
+function changesTo(view: View, service: Service, next: Service, now: number): readonly Change[] {
+  if (next === service) return [];
+  if (service.dispatch) return repinnedJob(view, service, next.spec);
+  // a new spec would run a one-off job again
+  return service.jobDigest ? [] : [withSpec(service, next.spec, now)];
+}
 
 /** Repins a dispatched job within its present run, unless it has reached a node. With the old pin, it would block its queue forever. */
 function repinnedJob(view: View, job: Service, spec: ServiceSpec): readonly Change[] {

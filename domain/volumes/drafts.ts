@@ -1,3 +1,4 @@
+import { firstStartLevel, levelOf } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import { sameData } from '../same-data.ts';
 import type { Change } from '../store/changes.ts';
@@ -6,7 +7,13 @@ import type { View } from '../store/view.ts';
 import { serviceOfUser, type VolumeClaim } from './claims.ts';
 import { copyOn, isUnfinished, newCopy, putHome, recordOf } from './copies.ts';
 import { isDirectory } from './directories.ts';
-import { bound } from './lifecycle.ts';
+import { awaiting, bound } from './lifecycle.ts';
+
+/** Adds a task to the first ones of a new copy. Beyond the limit, the copy counts as used. */
+function withTask(ids: readonly string[] | undefined, id: string): readonly string[] | undefined {
+  if (ids === undefined || ids.includes(id)) return ids;
+  return ids.length < limits.volumeUsersMax ? [...ids, id] : undefined;
+}
 
 /** Changes to records, which later steps of the same decision see. */
 export class HomeDrafts {
@@ -36,18 +43,41 @@ export class HomeDrafts {
       this.#changed.set(home.id, home);
   }
 
+  /** Records that the scheduler has placed a task on this node. A copy that is created for it pins only if a container starts on it. */
+  place(claim: VolumeClaim, nodeId: string, taskId: string): void {
+    const isNew = this.#createsCopy(claim, nodeId);
+    this.bind(claim, nodeId, taskId, isNew);
+  }
+
+  /** A volume that was released, or that the slot has left on another node, keeps its new home, so that the old data stays given up. */
+  #createsCopy({ name, user }: VolumeClaim, nodeId: string): boolean {
+    const { copies = [], survey, isReleased } = this.get(name) ?? {};
+    return (
+      levelOf(this.#view.cluster()) >= firstStartLevel &&
+      !isReleased &&
+      !survey?.silent.includes(nodeId) &&
+      !copies.some((copy) => copy.nodeId === nodeId || copy.users.includes(user))
+    );
+  }
+
   /** Records that a slot uses the volume on this node from now on. */
-  bind({ name, user }: VolumeClaim, nodeId: string): void {
+  bind({ name, user }: VolumeClaim, nodeId: string, taskId: string, isNew = false): void {
     const home = this.get(name) ?? { id: name, copies: [] };
-    const own = copyOn(home, nodeId) ?? newCopy(this.#view, nodeId, 'live');
-    if (home.isShared || own.users.includes(user) || isUnfinished(own)) return;
+    const known = copyOn(home, nodeId) ?? newCopy(this.#view, nodeId, 'live');
+    if (home.isShared || isUnfinished(known)) return;
+    const firstTasks = withTask(isNew ? [] : known.firstTasks, taskId);
+    if (known.users.includes(user)) {
+      if (firstTasks !== known.firstTasks) this.set(awaiting(home, known, firstTasks));
+      return;
+    }
+    const own = { ...known, firstTasks };
     const isFull = own.users.length >= limits.volumeUsersMax;
     const others = isFull
       ? own.users.filter((other) => serviceOfUser(this.#view, other))
       : own.users;
     // the same path on other nodes is no leftover of this directory
     const copies = home.copies.filter(
-      (copy) => copy === own || copy.state !== 'found' || !isDirectory(name),
+      (copy) => copy === known || copy.state !== 'found' || !isDirectory(name),
     );
     this.set(
       bound({ ...home, copies }, own, user, [...others, user].slice(0, limits.volumeUsersMax)),

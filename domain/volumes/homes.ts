@@ -21,7 +21,7 @@ import {
   userNameOf,
   type VolumeClaim,
 } from './claims.ts';
-import { copiesIn, copyOn, isUnfinished, hostOfCopy } from './copies.ts';
+import { copiesIn, copyOn, foundCopies, isUnfinished, hostOfCopy } from './copies.ts';
 import { isDirectory, volumeWord } from './directories.ts';
 import { isRequired } from './expectations.ts';
 import { claimProblem, waysToReplace } from './outage.ts';
@@ -64,7 +64,7 @@ function candidatesFor(
   claim: VolumeClaim,
   home: Home,
 ): readonly VolumeCopy[] | Wait {
-  const [live, found] = [homesOf(home), copiesIn(home, 'found').filter(({ volume }) => !volume)];
+  const [live, found] = [homesOf(home), foundCopies(home).filter(({ volume }) => !volume)];
   if (backupPlanOf(task.spec))
     return live.length === 1
       ? live

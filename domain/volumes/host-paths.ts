@@ -16,6 +16,7 @@ import {
   isWithin,
 } from './directories.ts';
 import { conditionOf } from './notices.ts';
+import { adoptionAdvice } from './outage.ts';
 
 /*
  * A replica stays on the node whose local disk has the files of its writable bind mounts. The swarm records where that is
@@ -89,9 +90,10 @@ export function pathProblem(view: View, pin: PinnedPath, refusal?: string): stri
   const node = view.node(pin.nodeId);
   if (isOutdated(node))
     return `${pin.path} is on node ${hostOfCopy(view, pin)}, which ${needsUpgrade}`;
+  const rejoin = adoptionAdvice(view, pin.path, pin);
   const state = {
-    removed: 'was removed',
-    down: 'is down: bring it back',
+    removed: rejoin ? `was removed: ${rejoin}its files are out of reach` : 'was removed',
+    down: `is down: ${rejoin}bring it back`,
     drained: 'is drained: activate it',
     paused: 'is paused: activate it',
     active: `does not fit (${refusal}): change the service`,

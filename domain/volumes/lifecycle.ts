@@ -7,7 +7,7 @@ import type {
   VolumeTransfer,
 } from '../model/volume-home.ts';
 import { type Home, homesOf, isHome, isSameCopy } from '../store/homes.ts';
-import { copiesIn, copyOn, isUnfinished, replacedSets, spareOf } from './copies.ts';
+import { copiesIn, copyOn, isUnfinished, isUnused, replacedSets, spareOf } from './copies.ts';
 
 /*
  * Every transition of a volume's copies. The rules:
@@ -39,6 +39,8 @@ const leftover = (copy: VolumeCopy, state: CopyState): VolumeCopy => ({
   ...copy,
   state,
   users: [],
+  scaledAway: undefined,
+  firstTasks: undefined,
   leftBy: undefined,
 });
 
@@ -129,6 +131,19 @@ export function bound(home: Home, own: VolumeCopy, user: string, users: readonly
 export const confirmed = (home: Home, copy: VolumeCopy, now: number): Home =>
   withCopy(home, { ...copy, confirmedAt: now });
 
+/**
+ * Updates the tasks that may yet be the first to start on a new home. Without any left, it is unused, and its slots may run elsewhere.
+ * @param firstTasks undefined if a container may have started on it
+ */
+export function awaiting(
+  home: Home,
+  copy: VolumeCopy,
+  firstTasks: readonly string[] | undefined,
+): Home {
+  if (firstTasks?.length !== 0) return withCopy(home, { ...copy, firstTasks });
+  return withCopy(home, { ...leftover(copy, 'found'), firstTasks, bytes: undefined });
+}
+
 /** A task that ignores homes has started on a leftover, which the home therefore no longer continues. */
 export const diverged = (home: Home, copy: VolumeCopy): Home =>
   withCopy(home, { ...spared(copy), state: copy.state === 'moved' ? 'found' : copy.state });
@@ -155,6 +170,13 @@ export function deleted(home: Home, copy: VolumeCopy): Home {
 export const vanished = (home: Home, copy: VolumeCopy): Home =>
   withCopy(home, { ...copy, state: 'missing', bytes: undefined });
 
+/** The home's server has joined again as another node. Slots that were placed there meanwhile use the same data. */
+export function rejoined(home: Home, copy: VolumeCopy, nodeId: string): Home {
+  const users = [...copy.users, ...(copyOn(home, nodeId)?.users ?? [])];
+  const fields = { nodeId, users: users.slice(0, limits.volumeUsersMax), scaledAway: undefined };
+  return withCopy(forgotten(home, copy), { ...copy, ...fields, firstTasks: undefined });
+}
+
 /** Smaller changes of a size are not worth a record in the log. */
 const sizeChangeMin = 0.02;
 
@@ -162,7 +184,7 @@ const sizeChangeMin = 0.02;
 export function seen(
   home: Home,
   copy: VolumeCopy,
-  { size, dataId = copy.dataId, isEmpty, realPath }: Observation,
+  { size, dataId = copy.dataId, isEmpty, realPath, isOnNetwork }: Observation,
   now: number,
 ): Home {
   const isOther = copy.dataId !== undefined && dataId !== copy.dataId;
@@ -172,8 +194,10 @@ export function seen(
   const next: VolumeCopy = {
     ...copy,
     dataId,
-    // a node that could not look at the files reports neither
-    ...(isEmpty !== undefined && { realPath }),
+    // a node that could not look at the files reports none of these
+    ...(isEmpty !== undefined && { realPath, isOnNetwork }),
+    // someone else has written to an unused copy
+    ...(isUnused(copy) && (isOther || (isResized && bytes >= 0)) && { firstTasks: undefined }),
     state: wasMissing ? 'live' : copy.state,
     ...(isResized && { bytes: size, confirmedAt: copy.confirmedAt ?? now }),
   };
@@ -212,6 +236,10 @@ export function givenUp(home: Home, homes: readonly VolumeCopy[]): Home {
   const former = [...homes, ...copiesIn(home, 'found')];
   return { ...retired(superseded(home), former, 'replaced'), isReleased: true, survey: undefined };
 }
+
+/** These users of a home do not wait for its node, which is being removed. */
+export const dispensed = (home: Home, copy: VolumeCopy, scaledAway: readonly string[]): Home =>
+  withCopy(home, { ...copy, scaledAway });
 
 /** The home's data has begun its backup history. */
 export const historyBegun = (home: Home, copy: VolumeCopy): Home =>

@@ -4,12 +4,12 @@ import type { VolumeCopy } from '../model/volume-home.ts';
 import { canRefill } from '../replicas/quorum.ts';
 import { shellWord } from '../shell.ts';
 import { backupPlanOf, copiesFiles } from '../spec/backup-labels.ts';
-import type { Home } from '../store/homes.ts';
+import { type Home, homesOf } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
 import { lastBackupOf } from './backup-terms.ts';
 import { isOrphanedVolume, localMountsOf } from './claims.ts';
-import { copiesIn, hostOfCopy, servicesOfCopy } from './copies.ts';
+import { copiesIn, hostOfCopy, isUnused, servicesOfCopy } from './copies.ts';
 import { isDirectory, volumeWord } from './directories.ts';
 import { refillAdvice, wayToMove } from './outage.ts';
 
@@ -39,8 +39,10 @@ export function conditionOf(
   ];
 }
 
-export const holdsData = ({ state, isPruned }: VolumeCopy): boolean =>
-  !isPruned && ['live', 'found', 'abandoned', 'replaced', 'moved'].includes(state);
+export const holdsData = (copy: VolumeCopy): boolean =>
+  !copy.isPruned &&
+  !isUnused(copy) &&
+  ['live', 'found', 'abandoned', 'replaced', 'moved'].includes(copy.state);
 
 /** What remains if this node is lost: `only copy, never backed up`. */
 export function protectionOf(view: View, home: Home, nodeId: string): string {
@@ -73,11 +75,16 @@ export function strandedVolume(
     ? `, or ${refillAdvice(home.id)}`
     : `${restore}, or give up the data with "natswarm volume release ${shellWord(id)}"`;
   const move = `${wayToMove(home.id)}, or "docker node update --availability active ${shellWord(host)}"`;
+  // `adopt` would merge several homes
+  const adopt =
+    homesOf(home).length > 1
+      ? ''
+      : ` and run "natswarm volume adopt ${shellWord(id)} --node ${shellWord(host)}"`;
   const remedies: Readonly<Record<NodeCondition, string>> = {
     drained: move,
     paused: move,
     down: `bring the node back${replace}`,
-    removed: `rejoin the node and run "natswarm volume adopt ${shellWord(id)} --node ${shellWord(host)}"${replace}`,
+    removed: `rejoin the node${adopt}${replace}`,
   };
   return {
     name: `volume ${id}`,

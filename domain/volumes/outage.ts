@@ -11,7 +11,7 @@ import { homesOf } from '../store/homes.ts';
 import { isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import type { VolumeClaim } from './claims.ts';
-import { hostOfCopy, isAdoptable } from './copies.ts';
+import { hostOfCopy, isAdoptable, namesakesOf } from './copies.ts';
 import { isDirectory, volumeWord } from './directories.ts';
 
 /** Until when a task that prefers this node waits for it, ms. */
@@ -32,6 +32,27 @@ const hasHomeEverywhere = (view: View, id: string): boolean =>
   homesOf(view.get('home', id)).filter(({ nodeId }) => view.node(nodeId)).length ===
     view.count('node');
 
+/** Returns the first advice if another node has the hostname of the one that is gone, or else ''. It ends with "Otherwise". */
+export function adoptionAdvice(
+  view: View,
+  name: string,
+  place: Pick<VolumeCopy, 'nodeId' | 'hostname'>,
+): string {
+  const [namesake, other] = namesakesOf(view, place);
+  if (namesake === undefined) return '';
+  // while the old node is listed, its hostname is ambiguous
+  const node = other ? 'NODE' : view.node(place.nodeId) ? namesake.id : place.hostname;
+  return `if it has joined again with its data, run "natswarm volume adopt ${shellWord(name)} --node ${shellWord(node)}". Otherwise `;
+}
+
+/** `adopt` would merge several homes. One of them follows its server by itself, once the old node is removed. */
+function rejoinAdvice(view: View, id: string, copy: VolumeCopy): string {
+  if (!isSplit(view, id)) return adoptionAdvice(view, volumeWord(id), copy);
+  return view.node(copy.nodeId) && namesakesOf(view, copy).length > 0
+    ? `if it has joined again with its data, run "docker node rm ${shellWord(copy.nodeId)}". Otherwise `
+    : '';
+}
+
 /** Why a task cannot run where its volume is, and the ways out. */
 export function homeProblem(view: View, id: string, copy: VolumeCopy, refusal?: string): string {
   const [node, name] = [view.node(copy.nodeId), volumeWord(id)];
@@ -42,18 +63,13 @@ export function homeProblem(view: View, id: string, copy: VolumeCopy, refusal?: 
     isSplit(view, id) ? ` --node ${shellWord(hostOfCopy(view, copy))}` : '',
   );
   const move = hasHomeEverywhere(view, id) ? '' : `, or ${wayToMoveCopy(view, id, copy)}`;
-  if (node === undefined) {
-    const hasRejoined = [...view.list('node')].some(
-      (one) => one.description?.hostname === copy.hostname,
-    );
-    const adopt = `if it has joined again with its data, run "natswarm volume adopt ${shellWord(name)} --node ${shellWord(copy.hostname)}". Otherwise `;
-    return `${where}, which was removed: ${hasRejoined ? adopt : ''}${replace}`;
-  }
+  if (node === undefined)
+    return `${where}, which was removed: ${rejoinAdvice(view, id, copy)}${replace}`;
   if (copy.state === 'missing')
     return `volume ${name} is missing on its node ${hostOfCopy(view, copy)}: ${replace}`;
   if (isOutdated(node)) return `${where}, which ${needsUpgrade}`;
   if (node.status.state !== 'ready')
-    return `${where}, which is down: bring it back, ${canRefill(view, id) ? 'or ' : ''}${replace}`;
+    return `${where}, which is down: ${rejoinAdvice(view, id, copy)}bring it back, ${canRefill(view, id) ? 'or ' : ''}${replace}`;
   const { Availability } = node.spec;
   if (Availability === 'active')
     return `${where}, which does not fit (${refusal}): change the service${move}`;

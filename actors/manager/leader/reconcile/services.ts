@@ -51,7 +51,8 @@ function isUnderWay({ status, desired, isStranded }: Task): boolean {
 
 /**
  * The services whose plan may change with a task. From its acceptance by a node to its end that is only the case for updates and
- * the proxy, which wait until it runs, and for displaced tasks. A task that gets no node or address may block others.
+ * the proxy, which wait until it runs, and for displaced tasks. A task that gets no node or address may block others, or have a
+ * stand-in.
  */
 function ofTask(view: View, { before, after }: TaskChange): readonly string[] {
   const task = after ?? before;
@@ -63,6 +64,7 @@ function ofTask(view: View, { before, after }: TaskChange): readonly string[] {
     before.desired !== after.desired ||
     before.displaced !== after.displaced ||
     (before.status.err === undefined && after.status.err !== undefined) ||
+    (before.status.err !== undefined && before.nodeId !== after.nodeId) ||
     isTerminal(after.status.state) ||
     (after.status.state === 'running' &&
       (view.service(serviceId)?.updateStatus !== undefined ||
