@@ -99,7 +99,7 @@ install_tool() (
     qemu) from_apt qemu-system-x86 && unpack_kernel ;;
     python) from_apt python3 ;;
     ssh) with_no_service_start from_apt openssh-client openssh-server sudo ;;
-    pebble | openssl | sqlite3 | strace | tcpdump | ufw) from_apt "$1" ;;
+    pebble | openssl | sqlite3 | sshfs | strace | tcpdump | ufw) from_apt "$1" ;;
     cfssl) from_apt golang-cfssl ;;
     prometheus | docker-registry) apt_get update && unpack_binary "$1" "$1" ;;
     debian) test/support/bare-root.sh "${TMPDIR:-/tmp}" && lts_node ;;

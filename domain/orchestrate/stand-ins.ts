@@ -24,6 +24,9 @@ import type { ServicePlanBuilder } from './service-plan-builder.ts';
 /** Interval at which a lower slot that is starting is checked, because its progress does not wake the plan, ms. */
 const healthCheckMs = 1_000;
 
+/** How long a node that has returned may take to report the containers that have exited meanwhile, ms. */
+const reportWaitMs = 15_000;
+
 /** Returns those of the `higher` slots that stay although the service is scaled down to the `lower` ones. */
 export function standInsFor(
   builder: ServicePlanBuilder,
@@ -46,11 +49,15 @@ export function standInsFor(
   return standIns;
 }
 
-/** A task on a drained node, or one that is preempted, still runs when the plan that stops it begins. */
-function isHealthy(builder: ServicePlanBuilder, slot: Slot): boolean {
-  const isLeaving = (task: Task): boolean =>
-    task.displaced === true || builder.nodeOf(task)?.spec.Availability === 'drain';
-  return isWell(healthIn(builder.view, slot, builder.now)) && !wantedOf(slot).some(isLeaving);
+const isHealthy = (builder: ServicePlanBuilder, slot: Slot): boolean =>
+  isWell(healthIn(builder.view, slot, builder.now)) &&
+  wantedOf(slot).every((task) => isReliable(builder, task));
+
+/** A task also counts as running when the plan that stops it begins, and until a node that has returned reports its exit. */
+function isReliable(builder: ServicePlanBuilder, task: Task): boolean {
+  const { spec, backAt = Number.NEGATIVE_INFINITY } = builder.nodeOf(task) ?? {};
+  const isCurrent = (task.runningAt ?? 0) > backAt || builder.now >= backAt + reportWaitMs;
+  return isCurrent && !task.displaced && spec?.Availability !== 'drain';
 }
 
 /** The task history may be too short to show the task that ran, so a replacement counts too. */

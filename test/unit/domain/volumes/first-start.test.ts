@@ -34,6 +34,8 @@ function createStarting(mount: Mount, patch?: SpecPatch): Task {
   world.startMs = ({ serviceId, nodeId }) => (serviceId === 'db' && nodeId === 'n1' ? Infinity : 0);
   create([mount], patch);
   expect(wanted()).toMatchObject([{ nodeId: 'n1', status: { state: 'starting' } }]);
+  // the engine creates the volume with the container
+  world.disks.set('n1', new Map([['data', false]]));
   return wanted()[0]!;
 }
 

@@ -62,7 +62,7 @@ describe.each([
     const kinds = problems({ view: world.store }, world.now).map(({ kind }) => kind);
     expect(kinds).not.toContain('service-short');
     comeBack('n1');
-    world.run(5_000);
+    world.run(20_000);
     expect([running(), places()]).toEqual([['1 on n1'], ['n1']]);
   });
 
@@ -75,6 +75,18 @@ describe.each([
     expect([running(), wanted()[0]?.status.state]).toEqual([['2 on n2'], 'starting']);
     world.run(32_000);
     expect(places()).toEqual(['n1']);
+  });
+
+  test('keeps the stand-in while a node that has returned has yet to report an exit', () => {
+    spread(mount);
+    loseForAnHour('n1');
+    update(replicas(1));
+    world.back('n1');
+    world.run(3_000);
+    world.startMs = () => 90_000;
+    world.report(wanted()[0]!, 'failed');
+    world.run(60_000);
+    expect(running()).toEqual(['2 on n2']);
   });
 
   test('keeps a replica if the drain and the scale reach the same plan', () => {
