@@ -31,7 +31,7 @@ function measure(reportOf: (nodeId: string) => Partial<Observation> = () => ({})
       ? { size: 4_096, isEmpty: false, dataId: nodeId, ...reportOf(nodeId) }
       : undefined;
   world.apply(planRejoins(store, [...store.list('home')], () => reports, now));
-  for (const home of [...store.list('home')]) world.apply(measured(store, home, reports, now));
+  world.apply([...store.list('home')].flatMap((home) => measured(store, home, reports, now)));
   world.run(60_000);
 }
 
