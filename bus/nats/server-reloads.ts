@@ -12,7 +12,7 @@ interface Settling {
 const never: Settling = { quietMs: Number.POSITIVE_INFINITY, latestMs: Number.POSITIVE_INFINITY };
 
 /**
- * How long a change of the server's files waits for others: each reload closes every node's connection, and a root rotation
+ * How long a change of the server's files waits for others: a reload may close every node's connection, and a root rotation
  * changes much at once. Certificates of a new root follow soon after it; certificates of a removed root are refused by the auth
  * callout already.
  */

@@ -1,3 +1,4 @@
+import { limits } from '../../domain/limits.ts';
 import { authTimeoutSeconds } from './config.ts';
 import type { NatsLink } from './link.ts';
 
@@ -8,6 +9,8 @@ export interface ListedConnection {
   readonly cid: number;
   readonly ip: string;
   readonly start: string;
+  /** The user's name or public key. Only a request with `auth` returns it. */
+  readonly authorized_user?: string;
 }
 
 /** Selects connections: all, those of one user or those of one account. */
@@ -55,6 +58,22 @@ export async function kickMany(system: NatsLink, cids: readonly number[]): Promi
   for (const cid of cids)
     connection.publish(subject, JSON.stringify({ cid }), { reply: '_unread' });
   await connection.flush();
+}
+
+/**
+ * Closes the server's connections that are older than `system`, except those of the users `kept`. Rejects with `BusError` when the
+ * server does not respond.
+ */
+export async function kickOlderThanLink(system: NatsLink, kept: readonly string[]): Promise<void> {
+  const own = system.connection().info?.client_id ?? Number.POSITIVE_INFINITY;
+  const all = await connectionsOf(system, { auth: true }, limits.busConnectionsMax);
+  const old = all.filter(
+    ({ cid, authorized_user: user = '' }) => cid < own && !kept.includes(user),
+  );
+  await kickMany(
+    system,
+    old.map(({ cid }) => cid),
+  );
 }
 
 const subjectOf = (system: NatsLink, verb: 'CONNZ' | 'KICK'): string =>

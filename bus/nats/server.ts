@@ -4,7 +4,7 @@ import { mkdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { Latch, Queue } from '../../lib/async.ts';
-import { pause, systemClock } from '../../lib/clock.ts';
+import { pause, systemClock, timeoutSignal } from '../../lib/clock.ts';
 import { type Child, type Exit, startProcess } from '../../lib/process.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
 import { replaceFile } from '../durable-file.ts';
@@ -20,6 +20,7 @@ import type { BusTls } from './dialer.ts';
 import { ServerError } from './errors.ts';
 import { callJetStream } from './jetstream.ts';
 import { connectLink, type NatsLink } from './link.ts';
+import { kickOlderThanLink } from './server-requests.ts';
 import type { OwnUsers } from './users.ts';
 import { writeErrorIn } from './write-errors.ts';
 
@@ -40,7 +41,7 @@ export interface ServerOptions extends Omit<ConfigOptions, 'serverName' | 'tlsFi
   readonly tls: BusTls;
   readonly users: OwnUsers;
   readonly logger: (level: LogLevel, line: string) => void;
-  /** Called right before a reload, which closes every connection that a certificate has opened. */
+  /** Called right before a reload, which may close every connection that a certificate has opened. */
   readonly onReload?: () => void;
   readonly signal?: AbortSignal;
 }
@@ -106,6 +107,8 @@ export class NatsServer {
   /** The server's last error: the reason when it ends. */
   #complaint = '';
   #ended = false;
+  /** Whether connections from before a change of the roots may still be open. */
+  #hasStaleConnections = false;
   #onReload: (text: string) => void = () => {};
 
   constructor(options: ServerOptions, name: string, files: Files) {
@@ -153,9 +156,9 @@ export class NatsServer {
 
   /**
    * Applies new certificates, roots, routes and pinned keys; routes with a key that is no longer pinned close right after.
-   * nats-server authenticates everybody again, so it closes every connection that a certificate has opened: they all return at
-   * once. So nothing is done without a change. Without `changes` routes and pinned keys stay. False when there was nothing to
-   * do. Throws `ServerError`. One at a time: the lines of a reload do not identify it.
+   * New roots close every connection that a certificate has opened, and before nats-server 2.15.3 any reload does: they all return
+   * at once. So nothing is done without a change. Without `changes` routes and pinned keys stay. False when there was nothing to
+   * do. After a failure, call it again. One at a time: the lines of a reload do not identify it.
    */
   reload(tls: BusTls, changes: Partial<ClusterChanges> = {}): Promise<boolean> {
     return this.#reloads.run(() => this.#reload(tls, changes));
@@ -168,12 +171,39 @@ export class NatsServer {
       tls,
       ...(cluster === undefined ? {} : { cluster: { ...cluster, ...changes } }),
     };
-    if (this.#ended || isSame(options, this.#options)) return false;
-    await writeConfig(options, this.name, this.#files);
-    options.onReload?.();
-    await this.#hangUp();
-    this.#options = options;
+    const isChanged = !isSame(options, this.#options);
+    if (this.#ended || !(isChanged || this.#hasStaleConnections)) return false;
+    if (isChanged) {
+      await writeConfig(options, this.name, this.#files);
+      options.onReload?.();
+      await this.#hangUp();
+      this.#hasStaleConnections ||= tls.ca !== this.#options.tls.ca;
+      this.#options = options;
+    }
+    if (this.#hasStaleConnections && !this.#ended) await this.#closeStaleConnections();
     return !this.#ended;
+  }
+
+  /**
+   * Disconnects all nodes and clients, which nats-server 2.15.3 and later keep connected during a reload. A certificate of a removed
+   * root then loses its access. After a root was added, clients renew their certificates when they reconnect.
+   */
+  async #closeStaleConnections(): Promise<void> {
+    const { tls, users } = this.#options;
+    const system = await connectLink(
+      { servers: [this.address], name: 'reload', tls: () => tls, user: users.system },
+      () => {},
+      timeoutSignal(reloadTimeoutMs),
+    );
+    try {
+      await kickOlderThanLink(
+        system,
+        Object.values(users).map(({ publicKey }) => publicKey),
+      );
+      this.#hasStaleConnections = false;
+    } finally {
+      await system.close();
+    }
   }
 
   /** Lets the server read its configuration again. */

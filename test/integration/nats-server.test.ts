@@ -10,6 +10,7 @@ import { boundCommand } from '../../lib/bound-command.ts';
 import { storeKeyVariable } from '../../bus/nats/config.ts';
 import { ServerError } from '../../bus/nats/errors.ts';
 import { startServer } from '../../bus/nats/server.ts';
+import { trustRoots } from '../../pki/mod.ts';
 import { until } from '../support/engine.ts';
 import { TestBus, TestPki } from '../support/nats.ts';
 
@@ -142,6 +143,37 @@ describe('one server', () => {
     await expect(bus.server.reload({ cert: 'none', key, ca })).rejects.toThrow('Failed to reload');
     // Past TLS now, and refused by the cluster's own check.
     expect(await bus.denied(stranger)).toMatchObject({ reason: 'certificate: unknown-issuer' });
+  });
+
+  test('a change of the roots disconnects clients, and one of a removed root stays out', async () => {
+    const next = new TestPki();
+    let roots = bus.pki.roots + next.roots;
+    await bus.serveAuth({ roots: () => trustRoots(roots) });
+    const own = await bus.link('log');
+    const old = await bus.connectWith(
+      'w1',
+      { ...bus.pki.identity('w1', 'worker'), ca: roots },
+      10_000,
+    );
+    const seen: string[] = [];
+    own.onConnection((isConnected) => seen.push(`own ${isConnected}`));
+    old.onConnection((isConnected) => seen.push(`old ${isConnected}`));
+
+    await bus.server.reload({ ...bus.options.tls, ca: roots });
+    await until(() => seen.includes('old true') && old.isConnected(), 5_000, 'the reconnection');
+
+    const renewed = await bus.connectWith(
+      'w2',
+      { ...next.identity('w2', 'worker'), ca: roots },
+      10_000,
+    );
+    roots = next.roots;
+    await bus.server.reload(next.identity('manager1', 'manager'));
+    await until(() => !old.isConnected(), 5_000, 'the old certificate to be cut off');
+    await bus.said('TLS handshake error');
+    await until(() => renewed.isConnected(), 5_000, 'the renewed node');
+    expect(old.isConnected()).toBe(false);
+    expect(seen).not.toContain('own false');
   });
 
   test('a wrong store key is refused, and the store is not harmed', async () => {

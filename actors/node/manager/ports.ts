@@ -123,7 +123,7 @@ export interface ManagerPorts extends Omit<Runtime, 'report'> {
   mendCertificate(identity: NodeIdentity, report: Report): Promise<void>;
   /**
    * Rejects when it cannot start.
-   * @param onReload the server closes connections of nodes on purpose
+   * @param onReload the server may close connections of nodes on purpose
    */
   startServer(
     identity: NodeIdentity,
