@@ -16,6 +16,9 @@ NODE_MIN=26
 DOCKER_MIN=28
 NATS_MIN=2.15.1
 RESTIC_MIN=0.19.1
+# The newest tested versions, which are installed where they can be downloaded. The minimum versions are tested too.
+NATS_PREFERRED=2.15.4
+RESTIC_PREFERRED=0.20.0
 # The Debian suite that has what Debian 12 is too old for. Its packages run on Debian 12.
 SUITE=forky
 SUITE_PACKAGES='docker.io docker-cli containerd tini-static nats-server'
@@ -426,32 +429,55 @@ unpack_release() {
   fi && rm "$dir"/archive* "$dir/sums"
 }
 
-# install_binary NAME VERSION RELEASES ARCHIVE [TEST]: from apt if its version passes TEST, otherwise from the upstream release, or if
-# that is unreachable, from the suite.
+# fetch_release NAME VERSION DIR: takes exactly this version of nats-server or restic from apt, or else from its upstream release, and puts
+# it into the scratch directory DIR. Returns 1 if neither has it.
+fetch_release() {
+  local cpu
+  cpu=$(dpkg --print-architecture)
+  # apt would resume what a failed download of another version has left.
+  rm -f "$3"/{sums,archive}
+  if is_release "$(apt_candidate "$1")" "$2"; then
+    NATSWARM_BIN=$3 unpack_binary "$1" "$1"
+  elif [ "$1" = restic ]; then
+    unpack_release "$RESTIC_RELEASES/v$2" SHA256SUMS "restic_$2_linux_$cpu.bz2" "$3"
+  else
+    unpack_release "$NATS_RELEASES/v$2" SHA256SUMS "nats-server-v$2-linux-$cpu.tar.gz" "$3"
+  fi
+}
+
+# install_binary NAME PREFERRED MINIMUM: installs the preferred version, or else the minimum, which a mirror may still have, or else any
+# version from apt that is new enough, or else the suite's.
 install_binary() (
   work=$(mktemp -d)
   trap 'rm -rf "$work"' EXIT
-  if "${5:-at_least}" "$(apt_candidate "$1")" "$2"; then
-    unpack_binary "$1" "$1"
-  elif unpack_release "$3/v$2" SHA256SUMS "$4" "$work"; then
+  if fetch_release "$1" "$2" "$work" || fetch_release "$1" "$3" "$work"; then
     put_binary "$work/$1" "$1"
+  elif at_least "$(apt_candidate "$1")" "$3"; then
+    unpack_binary "$1" "$1"
   else
-    say "could not download $1 from $3" >&2
+    say "could not download $1 $2 or $3" >&2
     unpack_from_suite "$1"
   fi
 )
 
-install_nats() { install_binary nats-server "$NATS_MIN" "$NATS_RELEASES" "nats-server-v$NATS_MIN-linux-$(dpkg --print-architecture).tar.gz" "$@"; }
+# binary_version NAME PATH: the version of nats-server or restic.
+binary_version() { version_of "$2" "$([ "$1" = restic ] && echo version || echo --version)"; }
 
-# Puts the tested nats-server before a newer one, which would disable fast elections. The suite may have any version, so it is checked.
-prefer_tested_nats() (
-  ! is_release "$(version_of "$(nats_path)" --version)" "$NATS_MIN" || exit 0
+# replace_binary NAME VERSION: replaces a working program, but only if this version can be downloaded in time and runs here.
+replace_binary() (
   [ "$(id -u)" = 0 ] && have apt-get || exit
-  step "installing the tested nats-server $NATS_MIN into $NATSWARM_BIN"
+  download_deadline=$((SECONDS + NODE_UPDATE_SECONDS))
+  # The release is tried in its final directory, because /tmp may be mounted with noexec.
   trial=$NATSWARM_BIN/trial
   trap 'rm -rf "$trial"' EXIT
-  NATSWARM_BIN=$trial install_nats is_release && is_release "$(version_of "$trial/nats-server" --version)" "$NATS_MIN" && mv -f "$trial"/* "$NATSWARM_BIN"
+  (umask 022 && mkdir -p "$trial") && fetch_release "$1" "$2" "$trial" && chmod 755 "$trial/$1" || exit
+  [ "$(binary_version "$1" "$trial/$1")" = "$2" ] && sync "$trial/$1" && mv -f "$trial/$1" "$NATSWARM_BIN" && step "installed $1 $2"
 )
+
+# update_binary NAME PATH PREFERRED: replaces an older version. A failure is no warning, because the current version is supported.
+update_binary() {
+  at_least "$(binary_version "$1" "$2")" "$3" || replace_binary "$1" "$3" || say "could not update $1 to $3; the current version stays"
+}
 
 # Only backups need restic, and they also work with the distribution's. So a failure here does not block an installation or an upgrade.
 install_restic() {
@@ -462,7 +488,7 @@ install_restic() {
 
 fetch_restic() {
   apt_get update || true # the upstream release does not need it
-  install_binary restic "$RESTIC_MIN" "$RESTIC_RELEASES" "restic_${RESTIC_MIN}_linux_$(dpkg --print-architecture).bz2"
+  install_binary restic "$RESTIC_PREFERRED" "$RESTIC_MIN"
 }
 
 have_node() { at_least "$(version_of node --version)" "$NODE_MIN"; }
@@ -561,9 +587,12 @@ install_servers() {
   hash -r
   have_engine || die "no Docker Engine >= $DOCKER_MIN after the installation; found: $(docker_engine_version)"
   nats_path >/dev/null || die "no nats-server >= $NATS_MIN after the installation"
-  # An upgrade keeps its nats-server, because an older one may not read what that has stored.
-  [ -n "$earlier_files" ] || prefer_tested_nats ||
-    say "warning: the tested nats-server $NATS_MIN could not be installed, so natswarm uses a newer one without fast elections. See natswarm doctor"
+  # A nats-server that was installed just now has come from the best source already.
+  [ "${binaries[0]:-}" = nats-server ] || update_binary nats-server "$(nats_path)" "$NATS_PREFERRED"
+  # A newer one would disable fast elections. An upgrade keeps it, because an older one may not read what that has stored.
+  [ -n "$earlier_files" ] || at_least "$NATS_PREFERRED" "$(version_of "$(nats_path)" --version)" || replace_binary nats-server "$NATS_PREFERRED" ||
+    say "warning: the tested nats-server $NATS_PREFERRED could not be installed, so natswarm uses a newer one without fast elections. See natswarm doctor"
+  ! restic_path >/dev/null || update_binary restic "$(restic_path)" "$RESTIC_PREFERRED"
   say "Docker Engine $(docker_engine_version) ($(command -v dockerd)), docker CLI $(docker_cli_version) ($(command -v docker))"
   say "nats-server $(version_of "$(nats_path)" --version) ($(nats_path))"
   if restic_path >/dev/null || { install_restic && restic_path >/dev/null; }; then
@@ -584,7 +613,7 @@ install_packages() (
   apt_get update || exit
   have_engine && have_docker_cli || at_least "$(apt_candidate docker.io)" "$DOCKER_MIN" ||
     add_suite || die "apt has no Docker Engine $DOCKER_MIN here; install it yourself, then run this again"
-  nats_path >/dev/null || install_nats || die "found no nats-server >= $NATS_MIN; install it yourself, then run this again"
+  nats_path >/dev/null || install_binary nats-server "$NATS_PREFERRED" "$NATS_MIN" || die "found no nats-server >= $NATS_MIN; install it yourself, then run this again"
   static_busybox >/dev/null || unpack_binary busybox-static busybox || exit
   [ ${#packages[@]} -gt 0 ] || exit 0
   # --no-remove: a Docker from elsewhere is never thrown out for the distribution's

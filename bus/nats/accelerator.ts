@@ -170,8 +170,8 @@ export class Accelerator {
   }
 }
 
-/** Tested versions of nats-server: its raft messages are undocumented, and may change in any other version. */
-export const testedServers: readonly string[] = ['2.15.1'];
+/** Tested versions of nats-server, oldest first: its raft messages are undocumented, and may change in any other version. */
+export const testedServers: readonly string[] = ['2.15.1', '2.15.4'];
 
 /** Watches the log's group and the servers' own until the scope ends, while all servers have a tested version. */
 export function accelerateElections(

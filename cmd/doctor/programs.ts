@@ -38,16 +38,27 @@ export async function programFindings(
   ];
 }
 
-/** An untested version works, so it is only a warning. */
+/** The version that the installer prefers. */
+const newestTested = testedServers.at(-1) ?? '';
+const updateToDo = `run "natswarm node upgrade --reinstall", or install nats-server ${newestTested} as /usr/local/lib/natswarm/bin/nats-server and restart natswarm, one manager at a time`;
+const keepToDo =
+  'keep it, because an older version may not read its store; upgrade natswarm when a release has tested it';
+
+/** An untested version works, so it is only a warning. It never advises a downgrade. */
 export function natsServerFinding(output: string | undefined): Finding {
   const finding = programFinding(requirements.natsServer, output);
   const version = versionIn(output ?? '') ?? '';
-  if (finding.verdict !== 'ok' || testedServers.includes(version)) return finding;
+  if (finding.verdict !== 'ok' || version === newestTested) return finding;
+  if (testedServers.includes(version))
+    return {
+      ...finding,
+      said: `${version}; ${newestTested} is recommended, because it fixes lost writes`,
+    };
   return {
     ...finding,
     verdict: 'warning',
     said: `${version} is not tested: while any manager runs it, fast elections are disabled, and a failover delays commands by 4 s to 9 s`,
-    todo: `install nats-server ${testedServers.join(' or ')} as /usr/local/lib/natswarm/bin/nats-server or set NATSWARM_NATS_SERVER, then restart natswarm, one manager at a time`,
+    todo: isOlder(version, newestTested) ? updateToDo : keepToDo,
   };
 }
 

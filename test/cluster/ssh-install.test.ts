@@ -47,7 +47,7 @@ test('a server without Node.js gets the release, through sudo with a password', 
     1,
     `echo 'ops ALL=(ALL) ALL' >/etc/sudoers.d/ops
     echo 'Defaults env_file=/etc/environment' >>/etc/sudoers.d/ops
-    echo NODE_RELEASES=copy:/srv >/etc/environment
+    echo NODE_RELEASES=copy:/srv >>/etc/environment
     mkdir -p /srv/latest-v26.x/node/bin && cd /srv/latest-v26.x
     cp /usr/local/bin/node node/bin
     tar -c node | gzip -1 >node-v26.0.0-linux-${process.arch}.tar.gz

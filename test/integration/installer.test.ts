@@ -24,12 +24,15 @@ import { requirements } from '../../domain/requirements.ts';
 import { bareRoot } from '../support/bare-root.ts';
 import { must } from '../support/debian-host.ts';
 import { run } from '../support/engine.ts';
+import { installerValue } from '../support/project-files.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'natswarm-installer-'));
 const { oldest } = requirements.natsServer;
+const preferred = installerValue('NATS_PREFERRED');
+const preferredRestic = installerValue('RESTIC_PREFERRED');
 const server = createServer(({ url = '' }, res) => {
   // This mirror sends its archives so slowly that they never finish, but never times out either.
-  if (url.startsWith('/slow/') && url.endsWith('.gz')) {
+  if (url.startsWith('/slow/') && /\.(gz|bz2)$/.test(url)) {
     const timer = setInterval(() => res.write('x'), 100);
     res.on('close', () => clearInterval(timer));
     return;
@@ -118,17 +121,24 @@ const sha256 = (path: string, damage = ''): string =>
     .digest('hex');
 
 /** The upstream releases of nats-server and restic, with their real file names and formats. */
-async function release(name: string, damage = ''): Promise<void> {
+async function release(
+  name: string,
+  {
+    natsVersion = preferred,
+    resticVersion = preferredRestic,
+    damage = '',
+    program = printing,
+  } = {},
+): Promise<void> {
   for (const arch of ['amd64', 'arm64']) {
-    const tarball = `www/${name}/v${oldest}/nats-server-v${oldest}-linux-${arch}.tar.gz`;
-    put('release/nats-server', printing(`v${oldest} ${arch}`));
+    const tarball = `www/${name}/v${natsVersion}/nats-server-v${natsVersion}-linux-${arch}.tar.gz`;
+    put('release/nats-server', program(`v${natsVersion} ${arch}`));
     put(tarball, '');
     await must(['tar', '-czf', join(dir, tarball), '-C', dir, 'release']);
-    const version = resticRequirement.oldest;
-    const program = `www/${name}/v${version}/restic_${version}_linux_${arch}`;
-    put(program, printing(`restic ${version} ${arch}`));
-    await must(['bzip2', join(dir, program)]);
-    for (const path of [tarball, `${program}.bz2`])
+    const file = `www/${name}/v${resticVersion}/restic_${resticVersion}_linux_${arch}`;
+    put(file, program(`restic ${resticVersion} ${arch}`));
+    await must(['bzip2', join(dir, file)]);
+    for (const path of [tarball, `${file}.bz2`])
       appendFileSync(
         join(dir, dirname(path), 'SHA256SUMS'),
         `${sha256(path, damage)}  ${basename(path)}\n`,
@@ -153,7 +163,10 @@ beforeAll(async () => {
   await archive('future', '28.2.2', '28.1.0');
   await archive('broken', '28.2.2', undefined, 'false');
   await release('releases');
-  await release('tampered', 'x');
+  await release('tampered', { damage: 'x' });
+  await release('unusable', { program: () => '#!/missing/loader\n' });
+  await release('earlier', { natsVersion: oldest, resticVersion: resticRequirement.oldest });
+  await release('slow');
   await nodeRelease('releases', printing('v26.1.0'));
   await nodeRelease('tampered', printing('v26.1.0'), 'x');
   await nodeRelease('releases', printing('v28.1.0'), '', 28);
@@ -217,7 +230,7 @@ async function install(
 }
 
 const docker = { 'usr/bin/dockerd': printing('28.0.0'), 'usr/bin/docker': printing('28.0.0') };
-const currentRestic = { 'usr/bin/restic': printing(resticRequirement.oldest) };
+const currentRestic = { 'usr/bin/restic': printing(preferredRestic) };
 
 test.each([
   ['ubuntu jammy amd64', {}],
@@ -236,7 +249,7 @@ test.each([
 });
 
 test('a Debian that lacks only WireGuard gets no suite', async () => {
-  const files = { ...docker, ...currentRestic, 'usr/bin/nats-server': printing(oldest) };
+  const files = { ...docker, ...currentRestic, 'usr/bin/nats-server': printing(preferred) };
   expect(await install('debian bookworm amd64', { files })).toMatchObject({
     code: 0,
     added: ['usr/bin/wg'],
@@ -246,8 +259,8 @@ test('a Debian that lacks only WireGuard gets no suite', async () => {
 const newerNats = { ...docker, ...currentRestic, 'usr/bin/nats-server': printing('9.0.0') };
 
 test.each([
-  ['in apt', oldest, { packages: 'future', files: currentRestic }],
-  ['on the PATH', oldest, { files: newerNats }],
+  ['in apt', preferred, { packages: 'future', files: currentRestic }],
+  ['on the PATH', preferred, { files: newerNats }],
   [
     'in apt, without the release',
     '9.0.0',
@@ -258,7 +271,7 @@ test.each([
   const { code, stdout } = await install('ubuntu noble amd64', sources);
   expect(code).toBe(0);
   expect(stdout).toContain(`\nnats-server ${used} (`);
-  expect(stdout.includes('without fast elections')).toBe(used !== oldest);
+  expect(stdout.includes('without fast elections')).toBe(used !== preferred);
 });
 
 test.each([nats, 'var/lib/natswarm/node.json', 'etc/systemd/system/natswarm.service'])(
@@ -271,6 +284,43 @@ test.each([nats, 'var/lib/natswarm/node.json', 'etc/systemd/system/natswarm.serv
     });
   },
 );
+
+const oldestVersions = [oldest, resticRequirement.oldest];
+
+test.each([
+  ['releases', [preferred, preferredRestic]],
+  ['missing', oldestVersions],
+  ['tampered', oldestVersions],
+  ['unusable', oldestVersions],
+  ['slow', oldestVersions],
+])(
+  'an upgrade with the mirror "%s" ends with nats-server and restic %j',
+  async (releases, versions) => {
+    const files = {
+      ...docker,
+      [nats]: printing(oldest),
+      [restic]: printing(resticRequirement.oldest),
+    };
+    const before = releases === 'slow' ? 'NODE_UPDATE_SECONDS=2' : ':';
+    const { inside, code, stdout } = await install('ubuntu noble amd64', {
+      releases,
+      files,
+      before,
+    });
+    expect(code).toBe(0);
+    expect(stdout).not.toContain('warning');
+    expect((await inside(`/${nats}; /${restic}`)).stdout.match(/\d+\.\d+\.\d+/g)).toEqual(versions);
+    expect(await inside(`test -e /${dirname(nats)}/trial`)).toMatchObject({ code: 1 });
+  },
+);
+
+test('a mirror that has only the minimum versions still serves a first installation', async () => {
+  const { inside, code } = await install('ubuntu noble amd64', { releases: 'earlier' });
+  expect(code).toBe(0);
+  expect((await inside(`/${nats}; /${restic}`)).stdout.match(/\d+\.\d+\.\d+/g)).toEqual(
+    oldestVersions,
+  );
+});
 
 /** Holds one of apt's locks, and releases it when the installer has started to wait. */
 const holding = (lock: string): string => `
@@ -326,16 +376,19 @@ test.each([
   });
 });
 
-const withNats = { ...docker, 'usr/bin/nats-server': printing(oldest) };
+const withNats = { ...docker, 'usr/bin/nats-server': printing(preferred) };
 const withOldRestic = { ...withNats, 'usr/bin/restic': printing('0.14.0') };
 
-test.each(['releases', 'missing'])(
+test.each([
+  ['releases', preferredRestic],
+  ['missing', resticRequirement.oldest],
+])(
   "an upgrade adds a current restic, and keeps the system's restic and apt sources (upstream: %s)",
-  async (releases) => {
+  async (releases, version) => {
     const files = { ...withOldRestic, ...unsigned };
     const { inside, ...result } = await install('debian bookworm amd64', { releases, files });
     expect(result).toMatchObject({ code: 0, added: [restic, 'usr/bin/wg'] });
-    expect((await inside(`/${restic}`)).stdout).toContain(resticRequirement.oldest);
+    expect((await inside(`/${restic}`)).stdout).toContain(version);
     expect((await inside('/usr/bin/restic')).stdout).toContain('0.14.0');
   },
 );

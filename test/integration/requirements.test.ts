@@ -2,6 +2,7 @@ import { expect, test } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { testedServers } from '../../bus/nats/accelerator.ts';
 import {
   natsServerFinding,
   restic,
@@ -12,7 +13,7 @@ import type { Finding } from '../../domain/model/finding.ts';
 import { requirements } from '../../domain/requirements.ts';
 import { builtEntry } from '../support/daemon.ts';
 import { run } from '../support/engine.ts';
-import { projectRoot } from '../support/project-files.ts';
+import { installerValue, projectRoot } from '../support/project-files.ts';
 
 const read = (file: string): string => readFileSync(join(projectRoot, file), 'utf8');
 
@@ -45,6 +46,14 @@ test('the manual, the installer and natswarm itself want the same versions', () 
   ] as const;
   for (const [variable, { oldest }] of installer)
     expect(read('deploy/lib.sh')).toContain(`\n${variable}=${oldest}\n`);
+  expect(testedServers).toEqual([natsServer.oldest, installerValue('NATS_PREFERRED')]);
+});
+
+test('doctor advises the newest tested nats-server, and never a downgrade', () => {
+  expect(natsServerFinding('v2.15.4')).toMatchObject({ verdict: 'ok' });
+  expect(natsServerFinding('v2.15.1').said).toContain('2.15.4');
+  expect(natsServerFinding('v2.15.2').todo).toContain('2.15.4');
+  expect(natsServerFinding('v2.16.0').todo).not.toContain('2.15');
 });
 
 test.each([

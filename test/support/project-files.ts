@@ -36,3 +36,7 @@ export function generatedPage(path: string, wanted: string): string {
   if (process.env['UPDATE_DOCS'] === '1') writeFileSync(join(projectRoot, path), wanted);
   return readProjectFile(path);
 }
+
+/** Returns the value of a constant in the installer's library. */
+export const installerValue = (name: string): string =>
+  new RegExp(`^${name}=(.*)`, 'm').exec(readProjectFile('deploy/lib.sh'))?.[1] ?? '';

@@ -79,6 +79,8 @@ if [ "${IMAGE_STORE:-}" = containerd ]; then
   printf '[Manager]\nDefaultEnvironment=TEST_INTEGRATION_USE_SNAPSHOTTER=1\n' >etc/systemd/system.conf.d/store.conf
 fi
 echo "$HOSTNAME" >etc/hostname
+# The installer keeps this machine's nats-server and restic, and does not look for newer ones on the internet.
+printf '%s=file:///none\n' NATS_RELEASES RESTIC_RELEASES >>etc/environment
 mkdir old
 pivot_root . old
 umount -l old
