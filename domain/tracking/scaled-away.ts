@@ -11,6 +11,7 @@ import { isWanted } from '../task-state.ts';
 import { claimantsOf, ownClaimsOf, serviceOfUser, slotOfUser } from '../volumes/claims.ts';
 import { copyOn, putHome } from '../volumes/copies.ts';
 import { isDirectory } from '../volumes/directories.ts';
+import { overlaps, writtenPathsOf } from '../volumes/host-paths.ts';
 import { hasInterchangeableReplicas } from '../volumes/interchangeable.ts';
 import { dispensed } from '../volumes/lifecycle.ts';
 
@@ -49,16 +50,19 @@ export function freshStartWarnings(view: View, service: Omit<Service, 'meta'>): 
   const { paths = [] } = view.get('hostPaths', Name) ?? {};
   const warning = (slot: number, data: string, hostname: string): string =>
     `${Name}.${slot} starts without its earlier data: ${data} was on node ${hostname}, which was removed`;
-  return claimantsOf(service).flatMap((slot) => [
-    ...ownClaimsOf(view, slot)
-      .filter(({ isPinned }) => !isPinned)
-      .flatMap(({ name, user }) =>
-        homesOf(view.get('home', name))
-          .filter(({ users, scaledAway }) => users.includes(user) && scaledAway?.includes(user))
-          .map(({ hostname }) => warning(slot.slot, `volume ${name}`, hostname)),
-      ),
-    ...paths
-      .filter((one) => one.slot === slot.slot && one.isAbandoned && !view.node(one.nodeId))
-      .map(({ path, hostname }) => warning(slot.slot, path, hostname)),
-  ]);
+  return claimantsOf(service)
+    .slice(1)
+    .flatMap((slot) => [
+      ...ownClaimsOf(view, slot)
+        .filter(({ isPinned }) => !isPinned)
+        .flatMap(({ name, user }) =>
+          homesOf(view.get('home', name))
+            .filter(({ users, scaledAway }) => users.includes(user) && scaledAway?.includes(user))
+            .map(({ hostname }) => warning(slot.slot, `volume ${name}`, hostname)),
+        ),
+      ...paths
+        .filter((one) => one.slot === slot.slot && one.isAbandoned && !view.node(one.nodeId))
+        .filter((one) => writtenPathsOf(slot).some(({ path }) => overlaps(path, one.path)))
+        .map(({ path, hostname }) => warning(slot.slot, path, hostname)),
+    ]);
 }
