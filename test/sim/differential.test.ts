@@ -2,11 +2,13 @@
 
 import { describe, expect, test } from '@jest/globals';
 import { range } from '../support/tier.ts';
+import { FreeCapacity, type Shortage } from './check/free-capacity.ts';
 import { openSwarm } from './differential/adapter.ts';
 import { compare } from './differential/compare.ts';
 import { scenarioOf } from './differential/generator.ts';
 import { findDifferences, type Finding, shrink, type Side } from './differential/judge.ts';
 import type { JobReport, Report, ServiceReport } from './differential/observer.ts';
+import { rules } from './differential/oracle.ts';
 import { play } from './differential/play.ts';
 import type { Scenario } from './differential/scenario.ts';
 import { groupsOf } from './differential/search.ts';
@@ -130,6 +132,14 @@ describe('a difference', () => {
     expect(findings).toMatchObject([{ isConfirmed }]);
   });
 
+  test('is confirmed at once if it breaks a rule of the oracle, even on both sides', async () => {
+    const violations = [{ rule: rules.lastReplica, service: 'shop_web' }];
+    const side: Side = async (_, seed) => [{ ...report(), ...(seed === 1 && { violations }) }];
+    expect(await findDifferences({ baseline: side, candidate: side }, scenario, 1)).toMatchObject([
+      { what: rules.lastReplica, isConfirmed: true },
+    ]);
+  });
+
   test('is grouped with equal ones, if it is confirmed', () => {
     const finding = (what: string, seed: number, isConfirmed = true): Finding => ({
       what,
@@ -164,9 +174,35 @@ test('the scenarios have every feature, and survive printing', () => {
     '"managers":3',
     '"atS":3',
     '"on":"leader"',
+    '"data":"volume"',
+    '"data":"path"',
+    '"set":{"db":{"replicas":2,"gib"',
+    '"set":{"web":{"parallel"',
+    '"keepsOldNode"',
   ];
   expect(features.filter((feature) => !json.includes(feature))).toEqual([]);
   expect(JSON.parse(json)).toStrictEqual(scenarios);
+});
+
+describe('the rule about free capacity', () => {
+  const servers = [{ id: 'a', freeBytes: 4 }];
+  const web: Shortage = { service: 'web', count: 2, bytes: 2, allowed: ['a'], homes: [] };
+  const waitingAfterAMinute = (shortages: readonly Shortage[], laterTemplates = 'v1') => {
+    const rule = new FreeCapacity();
+    rule.sample(0, 'v1', servers, shortages);
+    rule.sample(1_000, laterTemplates, servers, shortages);
+    return rule.sample(60_000, laterTemplates, servers, shortages);
+  };
+
+  test('reports replicas that would fit', () => {
+    expect(waitingAfterAMinute([web])).toEqual(['web']);
+  });
+
+  test('allows a wait for capacity, for data, or for what a later update frees', () => {
+    expect(waitingAfterAMinute([web, { ...web, service: 'db' }])).toEqual([]);
+    expect(waitingAfterAMinute([{ ...web, homes: ['drained'] }])).toEqual([]);
+    expect(waitingAfterAMinute([web], 'v2')).toEqual([]);
+  });
 });
 
 describe('on the simulation', () => {

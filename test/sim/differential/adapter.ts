@@ -11,6 +11,7 @@ import { boot } from '../world/boot.ts';
 import { Cluster } from '../world/cluster.ts';
 import type { SimHost } from '../world/daemon.ts';
 import { SimVolumes } from '../world/volumes.ts';
+import { leave } from './leave.ts';
 import type { Container, Host, OpenSwarm, Surroundings } from './swarm.ts';
 
 const dayMs = 86_400_000;
@@ -81,6 +82,7 @@ function connect(view: View, host: SimHost, index: number, surroundings: Surroun
     stopEngine: () => engine.down(),
     hangEngine: () => engine.hang(),
     killDaemon: () => host.kill(),
+    leave: (nodeId) => leave(host, nodeId),
     repair() {
       if (!engine.isUp) {
         engine.up();

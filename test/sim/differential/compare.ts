@@ -11,6 +11,8 @@ export interface Difference {
   readonly what: string;
   readonly baseline: unknown;
   readonly candidate: unknown;
+  /** The candidate breaks a rule of oracle.ts. That counts even if the baseline does too, and is never noise. */
+  readonly isViolation?: true;
 }
 
 export interface Comparison {
@@ -121,8 +123,17 @@ const stateOf = ({ crash, results, services }: Report): unknown => [
   entriesOf(services).map(([, { spec, runs, secrets }]) => [spec, runs, secrets]),
 ];
 
+const violationsIn = ({ step, violations = [], services }: Report, old?: Report): Difference[] =>
+  violations.map(({ rule, service }) => ({
+    step,
+    what: rule,
+    baseline: old?.services,
+    candidate: { service, ...services },
+    isViolation: true,
+  }));
+
 export function compare(baseline: readonly Report[], candidate: readonly Report[]): Comparison {
-  const differences: Difference[] = [];
+  const differences = candidate.flatMap((now, index) => violationsIn(now, baseline[index]));
   let lastStep = 0;
   for (const [index, old] of baseline.entries()) {
     const now = candidate[index];

@@ -2,6 +2,7 @@
 
 import { Random } from '../../../simulation/random.ts';
 import { range } from '../../support/tier.ts';
+import { capacityScenario, dataScenario } from './replica-generator.ts';
 import {
   type Action,
   appNames,
@@ -29,7 +30,12 @@ const editWeights: Readonly<Record<Edit, number>> = {
   missing: 2,
 };
 
-export const scenarioOf = (seed: number): Scenario => new Generator(seed).scenario();
+/** Of five consecutive seeds, one is about replicas with data, and one about reservations. */
+export function scenarioOf(seed: number): Scenario {
+  if (seed % 5 === 2) return dataScenario(new Random(seed, 'data'));
+  if (seed % 5 === 3) return capacityScenario(new Random(seed, 'capacity'));
+  return new Generator(seed).scenario();
+}
 
 class Generator {
   readonly #random: Random;
@@ -207,7 +213,7 @@ class Generator {
     return {
       do: 'deploy',
       ...this.#maybe(0.9, 'edits', [Object.fromEntries(edits)]),
-      ...this.#maybe(0.1, 'place', [{ [edited]: this.#placement(0.5) }]),
+      ...this.#maybe(0.1, 'set', [{ [edited]: this.#placement(0.5) }]),
       ...this.#maybe(0.15, 'newSecret', [true]),
       ...this.#maybe(0.2, 'keepsDefects', [true]),
       ...this.#maybe(0.6, 'undo', ['flag', 'flag', 'script']),

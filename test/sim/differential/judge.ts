@@ -47,7 +47,7 @@ export async function findDifferences(
   const firsts = differences.filter(
     ({ what }, index) => differences.findIndex((one) => one.what === what) === index,
   );
-  const returns = new Map(firsts.map((difference) => [difference, 0]));
+  const returns = new Map(firsts.map((one) => [one, one.isViolation ? repeats.needed : 0]));
   for (const repeat of range(1, repeats.most + 1)) {
     const open = [...returns].filter(([, count]) => count < repeats.needed);
     if (open.length === 0) break;

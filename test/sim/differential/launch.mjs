@@ -1,7 +1,7 @@
 // Builds the differential search and the versions that it compares in a temporary folder, and runs it.
 
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { build } from 'esbuild';
@@ -15,6 +15,14 @@ function dependenciesOf(root) {
   return JSON.stringify({ ...packages, '': undefined });
 }
 
+/** Adds `Host.leave` to the adapter of a release that lacks it. @type {(path: string) => void} */
+function addLeave(path) {
+  const source = readFileSync(path, 'utf8');
+  if (source.includes('leave')) return;
+  const header = `import { leave } from ${JSON.stringify(resolve('test/sim/differential/leave.ts'))};\n`;
+  writeFileSync(path, header + source.replace('repair() {', 'leave: (nodeId) => leave(host, nodeId), $&'));
+}
+
 /** Writes a commit's files and dependencies into a new folder. @type {(ref: string, root: string) => void} */
 function checkOut(ref, root) {
   const { status, stdout } = spawnSync('git', ['rev-parse', '--verify', '--end-of-options', `${ref}^{commit}`], { encoding: 'utf8' });
@@ -23,6 +31,7 @@ function checkOut(ref, root) {
   execFileSync('git', ['archive', `--output=${root}.tar`, stdout.trim()]);
   execFileSync('tar', ['-xf', `${root}.tar`, '-C', root]);
   if (!existsSync(join(root, adapter))) throw new Error(`"${ref}" is too old. The search needs 0.6.0 or later.`);
+  addLeave(join(root, adapter));
   // Otherwise, Node.js finds this version's packages in the parent folder.
   if (dependenciesOf(root) !== dependenciesOf('.'))
     execFileSync('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd: root, stdio: ['ignore', 2, 2] });

@@ -1,6 +1,7 @@
 // Measures what a user can see: on the hosts, through the API, and of the jobs.
 
-import { fullName, versionOf } from './project.ts';
+import type { Violation } from './oracle.ts';
+import { fullName, specIn, versionOf } from './project.ts';
 import { entriesOf, type Name, type Scenario } from './scenario.ts';
 import type { Container, Swarm } from './swarm.ts';
 import type { Job, Result } from './user.ts';
@@ -19,7 +20,7 @@ export interface ServiceReport {
   readonly replaced: number;
   /** Time without a working container. It is 0 if there was none before the step either. */
   readonly downS: number;
-  /** A container runs on another host than the one that has its volume. */
+  /** A container runs on a host that lacks its volume or path. */
   readonly lacksData: boolean;
 }
 
@@ -40,17 +41,13 @@ export interface Report {
   readonly results: readonly Result[];
   readonly services: Readonly<Partial<Record<Name, ServiceReport>>>;
   readonly jobs?: JobReport;
+  readonly violations?: readonly Violation[];
   /** natswarm has crashed, or broken an invariant. No further report follows. */
   readonly crash?: string;
 }
 
 interface Placed extends Container {
   readonly host: number;
-}
-interface ShownSpec {
-  readonly TaskTemplate: {
-    readonly ContainerSpec: { Image: string; Env: string[]; Args: string[] };
-  };
 }
 
 const releaseOf = ({ image, env, secrets }: Container): string =>
@@ -59,7 +56,8 @@ const releaseOf = ({ image, env, secrets }: Container): string =>
 export class Observer {
   readonly #swarm: Swarm;
   readonly #world: World;
-  readonly #names: readonly Name[];
+  readonly #stack: Scenario['stack'];
+  readonly #mostReplicas = new Map<Name, number>();
   readonly #downS = new Map<string, number>();
   readonly #jobEnds = new Map<string, { readonly outcome: string; readonly at: number }>();
   #before: readonly Placed[] = [];
@@ -67,7 +65,7 @@ export class Observer {
   constructor(swarm: Swarm, world: World, { stack }: Scenario) {
     this.#swarm = swarm;
     this.#world = world;
-    this.#names = entriesOf(stack).map(([name]) => name);
+    this.#stack = stack;
   }
 
   /** Called each second. */
@@ -88,8 +86,8 @@ export class Observer {
   /** Reports on the time since the last call. */
   services(): Report['services'] {
     const working = this.#working();
-    const reports = this.#names.map(
-      (name) => [name, this.#service(fullName(name), working)] as const,
+    const reports = entriesOf(this.#stack).map(
+      ([name]) => [name, this.#service(name, working)] as const,
     );
     this.#before = working;
     this.#downS.clear();
@@ -117,7 +115,8 @@ export class Observer {
       .filter((container) => !defectOf(container) && !this.#world.runS.has(container.service));
   }
 
-  #service(service: string, working: readonly Placed[]): ServiceReport {
+  #service(name: Name, working: readonly Placed[]): ServiceReport {
+    const service = fullName(name);
     const [before = [], now = []] = [this.#before, working].map((all) =>
       all.filter((one) => one.service === service),
     );
@@ -127,9 +126,8 @@ export class Observer {
           !others.some(({ id }) => id === one.id) &&
           others.some((other) => releaseOf(other) === releaseOf(one)),
       ).length;
-    const spec = (this.#swarm.service(service)?.Spec as ShownSpec | undefined)?.TaskTemplate
-      .ContainerSpec;
-    const [home] = this.#world.placements.get(service) ?? [];
+    const spec = specIn(this.#swarm, service)?.TaskTemplate.ContainerSpec;
+    const homes = this.#homesOf(name);
     return {
       spec: spec ? versionOf(spec.Image, spec.Env) : 'none',
       hasDefect: defectOf({ args: spec?.Args ?? [] }) !== undefined,
@@ -138,8 +136,17 @@ export class Observer {
       spread: this.#spreadOf(now.map(({ host }) => host)),
       replaced: Math.min(replacedIn(before, now), replacedIn(now, before)),
       downS: this.#downS.get(service) ?? 0,
-      lacksData: now.some(({ volumes, host }) => volumes.length > 0 && host !== home),
+      lacksData: now.some(({ volumes, host }) => volumes.length > 0 && !homes.includes(host)),
     };
+  }
+
+  /** Returns the hosts with the service's data. Without a policy, each replica that it has ever had may have its own. */
+  #homesOf(name: Name): readonly number[] {
+    const replicas = specIn(this.#swarm, fullName(name))?.Mode.Replicated?.Replicas ?? 0;
+    const most = Math.max(replicas, this.#mostReplicas.get(name) ?? 1);
+    this.#mostReplicas.set(name, most);
+    const hosts = [...new Set(this.#world.placements.get(fullName(name)))];
+    return hosts.slice(0, this.#stack[name]?.volume ? 1 : most);
   }
 
   #spreadOf(hosts: readonly (number | undefined)[]): readonly number[] {

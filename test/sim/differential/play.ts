@@ -1,6 +1,7 @@
 // Plays one scenario on one version.
 
 import { Observer, type Report } from './observer.ts';
+import { Oracle } from './oracle.ts';
 import type { Scenario, Step } from './scenario.ts';
 import type { OpenSwarm, Swarm } from './swarm.ts';
 import { type Result, User } from './user.ts';
@@ -18,6 +19,7 @@ export async function play(
 ): Promise<readonly Report[]> {
   const world = new World(scenario, seed);
   const swarm = await open(world);
+  world.nodeIds.push(...swarm.hosts.map(({ id }) => id));
   const player = new Player(swarm, world, scenario);
   let isDone = false;
   const played = player.play(scenario.steps).finally(() => (isDone = true));
@@ -37,12 +39,14 @@ class Player {
   readonly #world: World;
   readonly #user: User;
   readonly #observer: Observer;
+  readonly #oracle: Oracle;
 
   constructor(swarm: Swarm, world: World, scenario: Scenario) {
     this.#swarm = swarm;
     this.#world = world;
     this.#user = new User(swarm, world, scenario);
     this.#observer = new Observer(swarm, world, scenario);
+    this.#oracle = new Oracle(swarm, world, scenario);
   }
 
   async play(steps: readonly Step[]): Promise<void> {
@@ -53,6 +57,7 @@ class Player {
     for (const [number, step] of [{ do: 'deploy' } as Step, ...steps].entries()) {
       this.step = number;
       const faultEndsAt = await this.#scheduleFault(step);
+      this.#oracle.begin(step);
       running.push(user.perform(step, number));
       if (step.nextInS !== undefined) {
         await user.sleep(step.nextInS);
@@ -61,12 +66,14 @@ class Player {
       const results = (await Promise.all(running.splice(0))).flat();
       const jobs = step.do === 'dispatch' && (await this.#finishJobs());
       await user.sleep(settleS + Math.max(0, faultEndsAt - this.#swarm.now()) / 1_000);
-      this.reports.push({ step: number, results, services: this.#observer.services(), ...jobs });
+      const [services, violations] = [this.#observer.services(), this.#oracle.violations()];
+      this.reports.push({ step: number, results, services, violations, ...jobs });
     }
   }
 
   #sample(): void {
     this.#observer.sample(this.#user.jobs);
+    this.#oracle.sample();
     this.#swarm.setTimeout(() => this.#sample(), 1_000);
   }
 

@@ -10,6 +10,7 @@ import {
   type Scenario,
   type ServiceShape,
 } from './scenario.ts';
+import type { Container, Swarm } from './swarm.ts';
 
 export const stackName = 'shop';
 export const fullName = (name: string): string => `${stackName}_${name}`;
@@ -31,6 +32,21 @@ export interface Submission {
 export const versionOf = (image: string, env: readonly string[]): string =>
   [image, ...env].join(' ');
 
+/** The fields of `#specOf` that are read back from the API. */
+export interface ShownSpec {
+  readonly Mode: { readonly Replicated?: { readonly Replicas: number } };
+  readonly TaskTemplate: {
+    readonly ContainerSpec: { Image: string; Env: string[]; Args: string[]; Mounts?: object[] };
+    readonly Placement?: { readonly Constraints?: string[]; readonly MaxReplicas?: number };
+  };
+}
+
+export const specIn = (swarm: Swarm, service: string): ShownSpec | undefined =>
+  swarm.service(service)?.Spec as ShownSpec | undefined;
+
+/** Returns the memory that a container reserves. It is passed as an argument too, because adapters show no reservations. */
+export const gibOf = ({ args }: Pick<Container, 'args'>): number => Number(args[1]);
+
 function edited(name: Name, version: Version, edit: Edit, step: number): Version {
   const { env } = version;
   if (edit === 'absent') return version;
@@ -49,6 +65,7 @@ export class Project {
   readonly #absent = new Set<Name>();
   #secret = 'first';
 
+  /** @param hostIds the present node IDs, which change when a host joins again */
   constructor({ stack, subnet }: Scenario, hostIds: readonly string[]) {
     this.#subnet = subnet;
     this.#hostIds = hostIds;
@@ -56,7 +73,7 @@ export class Project {
   }
 
   /** Edits the files as the step says, and returns their `release.submit`. */
-  edit({ edits = {}, place = {}, keepsDefects, newSecret }: Deploy, step: number): Submission {
+  edit({ edits = {}, set = {}, keepsDefects, newSecret }: Deploy, step: number): Submission {
     if (newSecret) this.#secret = `deployed${step}`;
     for (const [name, shape] of this.#shapes) {
       const edit = edits[name];
@@ -65,7 +82,7 @@ export class Project {
         env: 'V=0',
       };
       const version = edit ? edited(name, known, edit, step) : known;
-      this.#shapes.set(name, { ...shape, ...place[name] });
+      this.#shapes.set(name, { ...shape, ...set[name] });
       this.#versions.set(name, version);
       if (version.defect === undefined) this.#lastGood.set(name, version);
       if (edit === 'absent') this.#absent.add(name);
@@ -153,17 +170,21 @@ export class Project {
 
 function containerSpecOf(
   name: Name,
-  { health, secret, volume }: ServiceShape,
+  { health, secret, volume, data = volume && 'volume', gib = 0 }: ServiceShape,
   { image, env, defect }: Version,
 ): object {
   const File = { Name: 'key', UID: '0', GID: '0', Mode: 0o400 };
   const hasHealthCheck = health ?? defect === 'unhealthy';
+  const mount =
+    data === 'path'
+      ? { Type: 'bind', Source: `/srv/${name}` }
+      : { Type: 'volume', Source: fullName(`${name}-data`) };
   return {
     Image: image,
     Env: [env],
-    Args: [defect ?? (health ? 'healthy' : 'steady')],
+    Args: [defect ?? (health ? 'healthy' : 'steady'), `${gib}`],
     Healthcheck: hasHealthCheck ? { Test: ['CMD', 'check'] } : undefined,
     Secrets: secret && [{ SecretName: fullName('key'), File }],
-    Mounts: volume && [{ Type: 'volume', Source: fullName(`${name}-data`), Target: '/data' }],
+    Mounts: data && [{ ...mount, Target: '/data' }],
   };
 }

@@ -22,7 +22,10 @@ export interface ServiceShape extends Placement {
   readonly parallel?: number;
   readonly after?: Name;
   readonly health?: true;
+  /** A volume with the policy `pinned`. */
   readonly volume?: true;
+  /** A volume or a bind mount on a local disk, without a policy. */
+  readonly data?: 'volume' | 'path';
   readonly secret?: true;
   readonly canaryS?: number;
   readonly concurrency?: number;
@@ -50,7 +53,8 @@ export interface Fault {
 export interface Deploy {
   readonly do: 'deploy';
   readonly edits?: ByName<Edit>;
-  readonly place?: ByName<Placement>;
+  /** New placements, reservations, replicas and update settings. */
+  readonly set?: ByName<ServiceShape>;
   readonly newSecret?: true;
   /** Otherwise, the files go back to each service's last good version first. */
   readonly keepsDefects?: true;
@@ -65,6 +69,8 @@ export type Action =
   | { readonly do: 'scale'; readonly name: Name; readonly to: number }
   | { readonly do: 'remove'; readonly name: Name }
   | { readonly do: 'drain'; readonly host: number }
+  /** A worker that runs this service leaves the swarm, and joins again. The user removes its old node in between, or keeps it. */
+  | { readonly do: 'rejoin'; readonly on: Name; readonly keepsOldNode?: true }
   /** Waits for these jobs, and for all earlier ones. */
   | { readonly do: 'dispatch'; readonly jobs: number; readonly runS: number };
 

@@ -35,6 +35,7 @@ export interface Surroundings {
 }
 
 export interface Host {
+  /** The ID with which it has first joined. */
   readonly id: string;
   isLeader(): boolean;
   /** The running containers that are healthy, or have no health check. */
@@ -45,6 +46,11 @@ export interface Host {
   /** The engine does not respond, and its containers keep running. */
   hangEngine(): void;
   killDaemon(): void;
+  /**
+   * Leaves the swarm, which stops the daemon and removes the containers. The daemon has this node ID from its next start on. The hostname,
+   * the address and the disk stay.
+   */
+  leave(nodeId: string): void;
   /** Starts whatever is not running. */
   repair(): void;
 }

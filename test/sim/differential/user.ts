@@ -1,10 +1,11 @@
 // Carries out a scenario's actions as the CLI and the SDK do, on virtual time.
 
+import { Random } from '../../../simulation/random.ts';
 import { range } from '../../support/tier.ts';
 import { fullName, Project, stackName } from './project.ts';
 import type { Action, ByName, Deploy, Scenario } from './scenario.ts';
 import type { DockerObject, Reply, Swarm } from './swarm.ts';
-import type { World } from './world.ts';
+import { targetsOf, type World } from './world.ts';
 
 /** How one command has ended. */
 export interface Result {
@@ -27,9 +28,14 @@ export interface Job {
   readonly dispatchedAt: number;
 }
 
+type Rejoin = Extract<Action, { do: 'rejoin' }>;
+type ShownNode = DockerObject & { readonly Status: { readonly Addr: string } };
+
 const timeoutMs = 90_000;
 /** How long the user waits for a manager, for a turn, or for a release's end. */
 const waitLimitS = 600;
+/** The time between a host's leave and its join. */
+const awayS = 20;
 
 export class User {
   /** The jobs that nobody has waited for yet. */
@@ -41,10 +47,7 @@ export class User {
   constructor(swarm: Swarm, world: World, scenario: Scenario) {
     this.#swarm = swarm;
     this.#world = world;
-    this.#project = new Project(
-      scenario,
-      swarm.hosts.map(({ id }) => id),
-    );
+    this.#project = new Project(scenario, world.nodeIds);
   }
 
   sleep(seconds: number): Promise<void> {
@@ -80,9 +83,11 @@ export class User {
           Mode: { Replicated: { Replicas: action.to } },
         });
       case 'drain':
-        return this.#update('node.update', swarm.node(swarm.hosts[action.host]?.id ?? ''), {
+        return this.#update('node.update', swarm.node(this.#world.nodeIds[action.host] ?? ''), {
           Availability: 'drain',
         });
+      case 'rejoin':
+        return this.#rejoin(action, step);
       case 'remove':
         return endingOf(
           await this.#send('service.remove', {
@@ -149,6 +154,24 @@ export class User {
       this.jobs.push({ name, runS, dispatchedAt: this.#swarm.now() });
     }
     return { outcome: 'succeeded' };
+  }
+
+  /** Runs `docker swarm leave`, `docker node rm` and `docker swarm join`. Managers do not leave. */
+  async #rejoin({ on, keepsOldNode }: Rejoin, step: number): Promise<Ending> {
+    const { nodeIds, managers, seed } = this.#world;
+    const [host] = targetsOf(this.#swarm, on);
+    const index = this.#swarm.hosts.findIndex((one) => one === host);
+    if (host === undefined || index < managers) return { outcome: 'refused', details: 'a manager' };
+    const [id = '', nodeId] = [nodeIds[index], new Random(seed, `rejoin ${step}`).id()];
+    const addr = (this.#swarm.node(id) as ShownNode | undefined)?.Status.Addr;
+    host.leave(nodeId);
+    await this.sleep(awayS);
+    if (!keepsOldNode) await this.#send('node.remove', { id, force: true });
+    // the simulated swarm has empty tokens, and a worker's pin is not used
+    const reply = await this.#send('node.join', { nodeId, addr, token: '', pin: '0'.repeat(64) });
+    nodeIds[index] = nodeId;
+    host.repair();
+    return endingOf(reply);
   }
 
   async #update(

@@ -16,6 +16,8 @@ const migrationS = 3;
 const onceS = 2;
 /** An outage that would take the managers' quorum for good ends after this time instead. */
 const quorumLossS = 30;
+/** Restarts back off during a fault, so its effects outlast it. */
+const recoveryMs = 60_000;
 
 export const defectOf = ({ args: [first = ''] }: Pick<Container, 'args'>): Behaviour | undefined =>
   defects[first as Defect];
@@ -28,11 +30,15 @@ export class World implements Surroundings {
   readonly runS = new Map([[fullName('migrate'), migrationS]]);
   /** The hosts on which each service's containers were created, in order. */
   readonly placements = new Map<string, number[]>();
+  /** The present node ID of each host. */
+  readonly nodeIds: string[] = [];
   /** The running faults of `create` and `pull`, by kind and host: when each ends, or `once`. */
   readonly #failing = new Map<string, number | 'once'>();
   readonly #pulled = new Set<string>();
   readonly #lostManagers = new Set<number>();
   #now = (): number => 0;
+  /** When the last fault ends. */
+  #faultyUntil = -Infinity;
 
   constructor({ memoryGib, managers }: Scenario, seed: number) {
     this.seed = seed;
@@ -65,6 +71,8 @@ export class World implements Surroundings {
 
   inflict(swarm: Swarm, { kind, on, lasts }: Fault): void {
     this.#now = () => swarm.now();
+    const endsAt = typeof lasts === 'number' ? swarm.now() + lasts * 1_000 : Infinity;
+    this.#faultyUntil = Math.max(this.#faultyUntil, endsAt);
     for (const host of targetsOf(swarm, on)) {
       const index = swarm.hosts.indexOf(host);
       if (kind === 'create' || kind === 'pull') {
@@ -87,9 +95,15 @@ export class World implements Surroundings {
   }
 
   repair({ hosts }: Swarm): void {
+    this.#faultyUntil = Math.min(this.#faultyUntil, this.#now());
     this.#failing.clear();
     this.#lostManagers.clear();
     for (const host of hosts) host.repair();
+  }
+
+  /** Whether every host has worked for a while. */
+  isCalm(): boolean {
+    return this.#now() > this.#faultyUntil + recoveryMs;
   }
 
   /** Records the loss of a manager, unless the others would be no majority. */
@@ -111,7 +125,7 @@ export class World implements Surroundings {
 }
 
 /** Workers come last, and are preferred. A service without a container stands for the last host. */
-function targetsOf({ hosts }: Swarm, on: Fault['on']): readonly Host[] {
+export function targetsOf({ hosts }: Swarm, on: Fault['on']): readonly Host[] {
   if (on === 'all') return hosts;
   if (typeof on === 'number') return hosts.slice(on, on + 1);
   const matches = (host: Host): boolean =>
