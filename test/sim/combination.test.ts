@@ -13,6 +13,7 @@ import { FullNodes } from './combination/full-nodes.ts';
 import { Guarantees } from './combination/guarantees.ts';
 import { OneOffJobs } from './combination/one-off-jobs.ts';
 import { ReplicatedDatabase } from './combination/replicated-database.ts';
+import { ResizedServices } from './combination/resized-services.ts';
 import { imageOf, Scenario } from './combination/scenario.ts';
 import { shopSteps } from './combination/shop-steps.ts';
 import { Shutdowns } from './combination/shutdowns.ts';
@@ -40,13 +41,24 @@ interface Extras {
   readonly fullNodes: FullNodes | undefined;
   readonly backupTests: BackupTests | undefined;
   readonly crashLoops: CrashLoops | undefined;
+  readonly resized: ResizedServices | undefined;
 }
 
 async function disturb(
   scenario: Scenario,
   seed: number,
   history: string[],
-  { jobs, wiretap, built, closedPort, database, fullNodes, backupTests, crashLoops }: Extras,
+  {
+    jobs,
+    wiretap,
+    built,
+    closedPort,
+    database,
+    fullNodes,
+    backupTests,
+    crashLoops,
+    resized,
+  }: Extras,
 ): Promise<void> {
   const { random, world, features } = scenario;
   // a subset for each seed, so that no operation hides what another would show
@@ -67,6 +79,7 @@ async function disturb(
     await attempt(() => fullNodes?.step(history));
     await attempt(() => backupTests?.step());
     await crashLoops?.step(history);
+    await attempt(() => resized?.step(history));
     await attempt(() => wiretap?.step());
     if (jobs) history.push(...shutdowns.step());
     if (jobs && (seed + turn) % 10 === 0)
@@ -155,6 +168,9 @@ const hasCrashLoops = (seed: number): boolean => seed % 8 === 2 && !regressions.
 
 const hasOldNodes = (seed: number): boolean => seed % 8 === 6 && !regressions.includes(seed);
 
+const hasResizedServices = (seed: number): boolean =>
+  seed % 4 === 0 && !hasFullNodes(seed) && !regressions.includes(seed);
+
 const hasBackupTests = (seed: number, { features }: Scenario): boolean =>
   seed % 8 === 1 && features.policy !== '' && !regressions.includes(seed);
 
@@ -169,7 +185,6 @@ test.each(
   seedsToRun([
     ...regressions,
     4,
-    8,
     9,
     10,
     13,
@@ -177,7 +192,7 @@ test.each(
     38,
     63,
     88,
-    ...(isFull ? [1_000_262, 402_535_403, 476_580_150, 476_580_283] : []),
+    ...(isFull ? [8, 20, 56, 1_000_262, 402_535_403, 476_580_150, 476_580_283] : []),
     ...withDatabase,
     ...(hasWholeSweeps ? range(1, 26) : []),
   ]),
@@ -197,10 +212,12 @@ test.each(
   const database = hasDatabase ? new ReplicatedDatabase(scenario, seed) : undefined;
   const fullNodes = hasFullNodes(seed) ? new FullNodes(scenario, seed) : undefined;
   const crashLoops = hasCrashLoops(seed) ? new CrashLoops(scenario, seed) : undefined;
+  const resized = hasResizedServices(seed) ? new ResizedServices(scenario, seed) : undefined;
   world.onApplied = (applied) => {
     checkEvidence({ applied, store: world.store });
     backupTests?.observe(applied);
     fullNodes?.observe(applied);
+    resized?.observe(applied);
     database?.observe(applied);
     closedPort?.observe(applied);
     built?.observe(applied);
@@ -213,7 +230,7 @@ test.each(
   const history: string[] = [];
   try {
     const extras = { jobs, wiretap, built, closedPort, database, fullNodes };
-    await disturb(scenario, seed, history, { ...extras, backupTests, crashLoops });
+    await disturb(scenario, seed, history, { ...extras, backupTests, crashLoops, resized });
     await recover(scenario);
     crashLoops?.conclude();
     fullNodes?.conclude();

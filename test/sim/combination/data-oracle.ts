@@ -19,6 +19,7 @@ export class DataOracle {
   readonly #accepted = new Set<string>();
   /** For each volume, the contents on which a task may start. */
   readonly #expected = new Map<string, readonly string[]>();
+  readonly #split = new Set<string>();
   readonly #transfers = new Map<string, { failed(): void; succeeded(): void }>();
   #violation: string | undefined;
 
@@ -34,6 +35,11 @@ export class DataOracle {
 
   acceptLoss(text = ''): void {
     this.#accepted.add(text);
+  }
+
+  /** Several replicas without a policy mount this volume, so each node has its own data. */
+  allowSplit(name: string): void {
+    this.#split.add(name);
   }
 
   /** The user has chosen other data for the volume. */
@@ -69,7 +75,7 @@ export class DataOracle {
     const isChosen = ['prefer', 'any'].includes(serviceLabels['natswarm.volumes'] ?? '');
     if (isChosen && !isDirectory(name)) return;
     if (writers > 1) this.#violation ??= `two tasks of one slot write to ${name} on ${nodeId}`;
-    if (!expected || !isWanted(desired)) return;
+    if (!expected || !isWanted(desired) || this.#split.has(name)) return;
     const text = this.#disks.get(nodeId)?.data.get(name) ?? '';
     if (!expected.includes(text))
       this.#violation ??= `a task has started on ${text ? 'other data' : 'an empty volume'}: ${name} on ${nodeId}`;

@@ -103,6 +103,13 @@ export class Disks {
     this.#handlers.delete(nodeId);
   }
 
+  /** The node's disk belongs to another node ID from now on. */
+  rejoin(oldId: string, newId: string): void {
+    this.on(newId).takeOver(this.on(oldId));
+    this.destroy(oldId);
+    this.#list();
+  }
+
   /** The result of the checks that a node makes before it starts the task; undefined if it has no objection. */
   fateOf(task: Task): Fate | undefined {
     const { state } = task.status;

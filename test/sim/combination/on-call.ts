@@ -4,6 +4,7 @@ import type { ClusterReconciler } from '../../../actors/manager/leader/reconcile
 import { bodyOf, type Envelope } from '../../../domain/alerts/formats.ts';
 import { isJob } from '../../../domain/model/mode.ts';
 import type { Task } from '../../../domain/model/objects.ts';
+import { hostOfNode } from '../../../domain/store/lookups.ts';
 import { isTerminal } from '../../../domain/task-state.ts';
 import type { World } from '../../unit/domain/orchestrate/world.ts';
 import { containersOf, isUp, lacksContainers } from './containers.ts';
@@ -79,7 +80,8 @@ export class OnCall {
         this.#crashes.delete(Name);
     }
     for (const { id, spec } of store.list('node'))
-      if (isUp(world, id)) for (const times of [this.#workedAt, this.#ranAt]) times.set(id, now);
+      if (isUp(world, id))
+        for (const times of [this.#workedAt, this.#ranAt]) times.set(hostOfNode(store, id), now);
       // a drained server may be switched off
       else if (spec.Availability !== 'drain') down.add(id);
     for (const name of this.#downSince.keys()) if (!down.has(name)) this.#downSince.delete(name);
@@ -89,7 +91,7 @@ export class OnCall {
     if (this.#violation !== undefined) assert.fail(this.#violation);
     if (now - this.#leaderSince < minute) return;
     for (const [name, since] of this.#downSince)
-      if (!this.#hasGapMoved(name)) this.#requireNamed(name, since, 'down');
+      if (!this.#hasGapMoved(name)) this.#requireNamed(store.node(name) ? hostOfNode(store, name) : name, since, 'down');
     for (const [name, { first, last }] of this.#crashes)
       if (now - last < 10_000) this.#requireNamed(name, first, 'failing');
   }

@@ -16,6 +16,7 @@ import {
 import { certify, serve, withProxy } from '../../unit/domain/proxy/world.ts';
 import { Random } from '../../../simulation/random.ts';
 import { Disks } from './disks.ts';
+import { checkLastReplica } from './last-replica.ts';
 import { OnCall } from './on-call.ts';
 import { Outages } from './outages.ts';
 import { Shop } from './shop.ts';
@@ -76,15 +77,20 @@ export class Scenario {
   /** If there are any, the shop's application starts only on these. */
   readonly pickyNodes = new Set<string>();
 
+  /** Whether the disks and the leader's reconcilers of volumes work, which is slow. */
+  hasVolumes: boolean;
   /** Further periodic work of the leader. */
   readonly chores: (() => void)[] = [];
 
   readonly #destroyed = new Set<string>();
+  /** The old node IDs of servers that have joined again. */
+  readonly #left = new Set<string>();
 
   constructor(seed: number, given: Partial<Scenario['features']> = {}, shopUpdate: object = {}) {
     const { world, disks } = this;
     this.random = new Random(seed, 'combination');
     this.features = { ...drawFeatures(this.random), ...given };
+    this.hasVolumes = this.features.policy !== '';
     world.onApplied = (applied) => this.observe(applied);
     world.fate = (task) =>
       disks.fateOf(task) ??
@@ -137,6 +143,7 @@ export class Scenario {
   }
 
   observe(applied: readonly Applied[]): void {
+    if (this.features.policy === '') checkLastReplica(this.world, 'web', applied);
     this.subscriber.observe(applied);
     this.outages.observe(applied);
     this.disks.observe(applied);
@@ -221,6 +228,23 @@ export class Scenario {
     this.#destroyed.add(id);
   }
 
+  /**
+   * The server leaves the swarm and joins again, with its hostname, address and disk. Returns its new node ID.
+   * @param removesOldNode false leaves the old node down until `repairNodes`
+   */
+  rejoin(oldId: string, removesOldNode: boolean): string {
+    const { world, nodeIds } = this;
+    const id = `n${world.newId()}`;
+    const hostname = world.store.node(oldId)?.description?.hostname;
+    world.lose(oldId);
+    if (removesOldNode) world.send('node.remove', { id: oldId });
+    this.#left.add(oldId);
+    this.disks.rejoin(oldId, id);
+    nodeIds[nodeIds.indexOf(oldId)] = id;
+    world.addNode(id, {}, hostname);
+    return id;
+  }
+
   bringBack(id: string): void {
     const { world } = this;
     for (const task of world.tasks('web'))
@@ -228,9 +252,10 @@ export class Scenario {
     if (world.store.node(id)?.status.state === 'down') world.back(id);
   }
 
-  /** Brings lost nodes back, and replaces destroyed ones. */
+  /** Brings lost nodes back, replaces destroyed ones, and removes those that have left. */
   repairNodes(): void {
     const { world, nodeIds, disks } = this;
+    for (const id of this.#left) if (world.store.node(id)) world.send('node.remove', { id });
     for (const [i, old] of nodeIds.entries()) {
       const id = this.#destroyed.has(old) ? `n${world.newId()}` : old;
       if (id !== old) {
@@ -248,7 +273,7 @@ export class Scenario {
     const { world } = this;
     for (let left = ms; left >= 0; left -= 5_000) {
       world.run(Math.min(left, 5_000));
-      if (this.features.policy) await this.disks.work();
+      if (this.hasVolumes) await this.disks.work();
       await this.subscriber.work();
       this.shop?.work();
       for (const chore of this.chores) chore();

@@ -44,6 +44,15 @@ export class SimVolumes implements VolumeStorage {
     this.#erase(name);
   }
 
+  /** Takes the contents of a disk whose server has joined again with this node's ID. */
+  takeOver(old: SimVolumes): void {
+    this.isFull = old.isFull;
+    for (const [name, text] of old.data) this.data.set(name, text);
+    for (const [name, dataId] of old.#dataIds) this.#dataIds.set(name, dataId);
+    for (const text of old.deleted) this.deleted.add(text);
+    for (const text of old.#sent) this.#sent.add(text);
+  }
+
   dataIdOf(name: string): string {
     return entryIn(this.#dataIds, name, () => `${this.#id.slice(-20)}x${++this.#count}`);
   }

@@ -104,14 +104,14 @@ export class World {
     this.onApplied(applied);
   }
 
-  addNode(id: string, labels: Record<string, string> = {}): void {
+  addNode(id: string, labels: Record<string, string> = {}, hostname = id): void {
     const object: Omit<Node, 'meta'> = {
       id,
       role: 'worker',
       spec: { Labels: labels, Role: 'worker', Availability: 'active' },
       status: { state: 'ready', message: '', addr: '10.0.0.1' },
       description: {
-        hostname: id,
+        hostname,
         wireguardKey: Buffer.from(id.padEnd(32)).toString('base64'),
         platform: { os: 'linux', architecture: 'x86_64' },
         resources: { nanoCpus: 8e9, memoryBytes: 16e9 },
