@@ -86,6 +86,19 @@ test.each<[string, string, Scenario, number]>([
     1,
   ],
   [
+    'a scale to 1 before the first replica returns from a power cut',
+    rules.lastReplica,
+    {
+      memoryGib: [4, 4, 4],
+      stack: { web: { data: 'volume', on: 1 } },
+      steps: [
+        { do: 'deploy', set: { web: { replicas: 2, on: 'worker' } } },
+        { do: 'scale', name: 'web', to: 1, fault: { kind: 'power', on: 1, lasts: 120, atS: -100 } },
+      ],
+    },
+    1,
+  ],
+  [
     'a change from one large replica to two small ones',
     rules.freeCapacity,
     {
