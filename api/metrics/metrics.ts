@@ -1,4 +1,4 @@
-import { collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client';
+import { collectDefaultMetrics, Gauge, Histogram, Registry } from '@prometheus-io/client';
 import { type GaugeInput, gauges } from './gauges.ts';
 import type { MetricsPorts } from './ports.ts';
 
