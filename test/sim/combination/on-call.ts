@@ -91,7 +91,8 @@ export class OnCall {
     if (this.#violation !== undefined) assert.fail(this.#violation);
     if (now - this.#leaderSince < minute) return;
     for (const [name, since] of this.#downSince)
-      if (!this.#hasGapMoved(name)) this.#requireNamed(store.node(name) ? hostOfNode(store, name) : name, since, 'down');
+      if (!this.#hasGapMoved(name))
+        this.#requireNamed(store.node(name) ? hostOfNode(store, name) : name, since, 'down');
     for (const [name, { first, last }] of this.#crashes)
       if (now - last < 10_000) this.#requireNamed(name, first, 'failing');
   }
