@@ -91,11 +91,16 @@ export class FollowedLog {
   async *#bridge(rest: readonly LogChunk[]): AsyncGenerator<LogItem, readonly LogChunk[]> {
     const { lastTime } = this.#backlog;
     const next = firstTimeOf(rest);
-    const reopened = next < this.#storedFrom ? undefined : yield* this.#reopen();
-    const from = reopened ? firstTimeOf(reopened.lines) : Number.POSITIVE_INFINITY;
-    if (this.#backlog.fitsFileBefore(Math.min(from, next))) yield { deletedAfter: lastTime };
+    const storedBefore = this.#storedFrom;
+    if (next < storedBefore) return rest;
+    const reopened = yield* this.#reopen();
+    const from = reopened ? firstTimeOf(reopened.lines) : next;
+    const isPassedOver = lastTime < storedBefore && storedBefore < Math.min(from, next);
+    // The engine skips to its newest file. So a pause before a line that is deleted is usually the task's own.
+    const isSkip = from <= next && this.#backlog.fitsFileBefore(from);
+    if (isPassedOver || isSkip) yield { deletedAfter: lastTime };
     if (reopened === undefined) return rest;
-    if (from > next) {
+    if (from >= next) {
       this.#storedFrom = from;
       await this.#close(reopened.read);
       return rest;

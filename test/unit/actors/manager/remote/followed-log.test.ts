@@ -14,8 +14,8 @@ const range = (from: number, to: number): number[] =>
 interface Scenario {
   /** The numbers of the lines that the first read delivers. */
   readonly first: readonly number[];
-  /** Those that a later read finds, or its failure. */
-  readonly stored: readonly number[] | Fault;
+  /** Those that a later read finds, or its failure. A function gets the number of pauses that the reader has reached. */
+  readonly stored: readonly number[] | Fault | ((pauses: number) => readonly number[]);
   /** When a line was written, ms after the start. By default, each millisecond has ten lines. */
   readonly timeOf?: (line: number) => number;
   /** The reader gets each line when it is written. By default, it reads all of them much later. */
@@ -30,6 +30,7 @@ async function follow({ first, stored, timeOf = (n) => n / 10, isPrompt }: Scena
     data: Buffer.from(`${lineTimeAt(at(line))} ${line}\n`),
   });
   const queries: LogQuery[] = [];
+  const got: ([from: number, to: number] | 'deleted')[] = [];
   let openCount = 0;
   const log = new FollowedLog({ ...allLines, follow: true }, (query) => {
     const isFirst = queries.push(query) === 1;
@@ -37,7 +38,8 @@ async function follow({ first, stored, timeOf = (n) => n / 10, isPrompt }: Scena
     const delivery = { openedAt: isFirst ? start : later, sentAt: later };
     const found = (): readonly number[] => {
       if (stored instanceof Fault) throw stored;
-      const tail = query.tail === 'all' ? stored : stored.slice(-Number(query.tail));
+      const all = typeof stored === 'function' ? stored(got.length) : stored;
+      const tail = query.tail === 'all' ? all : all.slice(-Number(query.tail));
       return tail.filter((line) => at(line) >= Number(query.since) * 1_000);
     };
     async function* items(): AsyncGenerator<LogItem, void> {
@@ -55,7 +57,6 @@ async function follow({ first, stored, timeOf = (n) => n / 10, isPrompt }: Scena
     }
     return { items: items(), delivery };
   });
-  const got: ([from: number, to: number] | 'deleted')[] = [];
   for await (const item of log.run()) {
     if (!isLines(item)) got.push('deleted');
     for (const { data } of isLines(item) ? item : []) {
@@ -92,6 +93,27 @@ test('the lines of a deleted file that the engine still has open are kept, witho
   const slow = { first: range(0, 6_000), stored: range(5_000, 6_000) };
   const { got } = await follow({ ...slow, timeOf: (line) => line * 10 });
   expect(got).toEqual([[0, 6_000]]);
+});
+
+/** A task that writes 1,000 lines in 100 ms, twice a second. */
+const inBatches = (line: number): number => Math.floor(line / 1_000) * 500 + (line % 1_000) / 10;
+
+test('the pauses of a task are no gaps, even if the lines around them are deleted', async () => {
+  const scenario = { first: range(0, 14_000), stored: range(10_500, 14_000), timeOf: inBatches };
+  expect((await follow(scenario)).got).toEqual([[0, 14_000]]);
+});
+
+test('one gap among such pauses is reported once', async () => {
+  const scenario = { first: skipping, stored: range(20_000, 30_000), timeOf: inBatches };
+  expect((await follow(scenario)).got).toEqual([[0, 5_000], 'deleted', [20_000, 30_000]]);
+});
+
+test('a reader that stays behind the rotation is told of its gaps', async () => {
+  const first = [...range(0, 5_000), ...range(10_000, 15_000), ...range(40_000, 45_000)];
+  const stored = (pauses: number): number[] =>
+    pauses < 2 ? range(20_000, 30_000) : range(50_000, 60_000);
+  const { got } = await follow({ first, stored });
+  expect(got).toEqual([[0, 5_000], [10_000, 15_000], 'deleted', [40_000, 45_000]]);
 });
 
 test('the first read continues if the log cannot be reopened', async () => {
