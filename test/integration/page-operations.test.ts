@@ -249,12 +249,13 @@ inBrowser('a healthy stack', () => {
     await press('Scale');
     await shows('dialog', /No task changes/);
     const release = await hold('**/api/preview');
-    await page.getByRole('textbox', { name: 'Tasks' }).fill('0');
+    // the old number is selected, so typing replaces it
+    await page.keyboard.type('0');
     await page.keyboard.press('Enter');
     await shows('dialog', /Tasks Loading the preview… Scale to 0/);
     expect(await page.locator('dialog .main').isDisabled()).toBe(true);
     release();
-    await shows('dialog', /1 task will stop/);
+    await shows('dialog', /1 task will stop.*Press Enter again/);
     expect(replicasOfWeb()).toBe(1);
     await page.keyboard.press('Enter');
     await page.locator('dialog').waitFor({ state: 'detached' });

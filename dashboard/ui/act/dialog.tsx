@@ -106,6 +106,7 @@ export function ActionDialog(props: { readonly wanted: Wanted; readonly onClose:
   const { wanted, onClose } = props;
   const dialog = useModal();
   const field = useSignal(firstField(wanted));
+  const wasEarly = useSignal(false);
   const action = actionOf(wanted, field.value);
   const close = (): void => dialog.current?.close();
   const { preview, error, isBusy, carryOut } = usePreview(action, close);
@@ -115,6 +116,7 @@ export function ActionDialog(props: { readonly wanted: Wanted; readonly onClose:
     if (event.key !== 'Enter' || event.isComposing) return;
     // otherwise the same key would press the button that gets the focus back
     event.preventDefault();
+    wasEarly.value = mayWrite && !preview;
     if (mayWrite) carryOut();
   };
   return (
@@ -128,6 +130,7 @@ export function ActionDialog(props: { readonly wanted: Wanted; readonly onClose:
             inputMode={wanted.do === 'scale' ? 'numeric' : 'text'}
             value={field.value}
             aria-invalid={!action}
+            onFocus={(event) => wanted.do === 'scale' && event.currentTarget.select()}
             onKeyDown={onKeyDown}
             onInput={(event) => (field.value = event.currentTarget.value.trim())}
           />
@@ -135,6 +138,9 @@ export function ActionDialog(props: { readonly wanted: Wanted; readonly onClose:
       )}
       {preview && <Steps preview={preview} />}
       {!preview && message === '' && <p class="quiet">Loading the preview…</p>}
+      {preview && wasEarly.value && (
+        <p role="status">Nothing has changed yet. Press Enter again.</p>
+      )}
       {message !== '' && (
         <p class="error" role="alert">
           {message}
