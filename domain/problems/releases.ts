@@ -87,14 +87,16 @@ function fixAdvice(view: View, release: Release): Advice {
   return { text, stack, remedy: 'release-rollback' };
 }
 
-/** Returns the advice for a service whose update is part of a failed release. Its own rollback would leave a mix of two versions. */
+/** Returns the advice for a service whose update is part of a failed or unfinished release. Its own rollback would leave a mix of two versions. */
 export function stackAdviceFor(view: View, { spec, changedAt = 0 }: Service): Advice | undefined {
   const release = historyOf(view, stackOf(spec.Labels) ?? '').at(-1);
-  if (release?.failure === undefined || release.undone) return undefined;
+  if (release === undefined || release.undone) return undefined;
   const { failure, meta, endedAt = Number.POSITIVE_INFINITY } = release;
-  const isCause = failure.services.some(({ name }) => name === spec.Name);
+  // A stopped update is about to fail its release, but the leader may record that only seconds later.
+  if (failure === undefined && release.endedAt !== undefined) return undefined;
+  const isCause = failure?.services.some(({ name }) => name === spec.Name) === true;
   // A release ends with its first failure, so it does not name the updates that fail later.
-  const isChangedByIt = !failure.isExcused && changedAt >= meta.createdAt && changedAt <= endedAt;
+  const isChangedByIt = !failure?.isExcused && changedAt >= meta.createdAt && changedAt <= endedAt;
   return isCause || isChangedByIt ? fixAdvice(view, release) : undefined;
 }
 

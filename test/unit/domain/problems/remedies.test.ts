@@ -26,6 +26,14 @@ test('each stopped update of a failed release advises its rollback, also one tha
   ]);
 });
 
+test('a stopped update advises the rollback of its release before the leader has recorded the failure', () => {
+  const shop = new Shop();
+  shop.deploy([service('api', 'api:1'), service('web', 'web:1')]);
+  shop.submit([service('api', 'broken:2'), service('web', 'web:2')]);
+  shop.world.run(20_000);
+  expect(remediesIn(shop)).toEqual(['shop_api: release-rollback shop']);
+});
+
 test('an update that is no part of a release advises the rollback of its service', () => {
   const shop = new Shop();
   shop.deploy([service('api', 'api:1')]);
