@@ -1,9 +1,9 @@
 const timestamp =
-  /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(?::(\d\d)(?:\.(\d{1,9}))?)?(Z| UTC|([+-])([01]\d|2[0-3]):([0-5]\d))?)?$/i;
+  /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(?::(\d\d)(?:\.(\d{1,9}))?)?(Z| UTC|([+-])([01]\d|2[0-3]):?([0-5]\d))?)?$/i;
 
 /**
  * Parses a timestamp that a user has typed to milliseconds since 1970. Returns undefined for any other text, and for a day or time that
- * does not exist. It accepts `2026-12-24T18:00`, with a space for the `T`, and optionally with seconds, decimals and `Z`, ` UTC` or `+01:00`.
+ * does not exist. It accepts `2026-12-24T18:00`, with a space for the `T`, and optionally with seconds, decimals and `Z`, ` UTC`, `+01:00` or `+0100`.
  * A time without a zone is local time, and a date alone is midnight UTC.
  *
  * `Date.parse` would guess at other texts, and the dashboard and the SDK also run in browsers without Temporal.

@@ -11,6 +11,7 @@ test.each([
   ['2026-12-24 18:00 UTC', Date.UTC(2026, 11, 24, 18)],
   ['2026-12-24T18:00+05:30', Date.UTC(2026, 11, 24, 12, 30)],
   ['2026-12-24T23:00:00-02:00', Date.UTC(2026, 11, 25, 1)],
+  ['2026-12-24T10:00:00-0800', Date.UTC(2026, 11, 24, 18)],
   ['2028-02-29', Date.UTC(2028, 1, 29)],
 ])('the timestamp %s is accepted', (text, ms) => {
   expect(timeFlag(text).getTime()).toBe(ms);
