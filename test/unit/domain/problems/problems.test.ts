@@ -7,7 +7,7 @@ import {
   problemKinds,
 } from '../../../../domain/problems/problem.ts';
 import { problems } from '../../../../domain/problems/problems.ts';
-import { replicas, World } from '../orchestrate/world.ts';
+import { clusterOf, replicas, type World } from '../orchestrate/world.ts';
 
 const minute = 60_000;
 const second = 1e9;
@@ -186,7 +186,7 @@ test.each<Scene>([
     },
   ],
 ])('%s', (_, wanted, make) => {
-  const world = new World(3);
+  const world = clusterOf(3);
   make(world);
   world.run(minute);
   expect(lines(world)).toEqual(wanted);
@@ -234,14 +234,14 @@ test.each<readonly [string, (world: World) => void]>([
     },
   ],
 ])('nothing is wrong when %s', (_, make) => {
-  const world = new World(3);
+  const world = clusterOf(3);
   make(world);
   world.run(minute);
   expect(lines(world)).toEqual([]);
 });
 
 test('a shortage counts after half a minute', () => {
-  const world = new World(0);
+  const world = clusterOf(0);
   world.create('web');
   world.run(29_999);
   expect(lines(world)).toEqual([]);
@@ -252,7 +252,7 @@ test('a shortage counts after half a minute', () => {
 });
 
 test('a restart loop is a problem until a task has outlasted it', () => {
-  const world = new World(1);
+  const world = clusterOf(1);
   let isWell = false;
   world.fate = (task) => failing(isWell ? '' : 'app:1')(task);
   world.create('web', { task: { RestartPolicy: { Delay: 5 * second } } });
@@ -265,7 +265,7 @@ test('a restart loop is a problem until a task has outlasted it', () => {
 });
 
 test('a daemon that restarts is back before anybody is told', () => {
-  const world = new World(1);
+  const world = clusterOf(1);
   world.apply([patchNode('n1', { stoppedAt: world.now })]);
   world.lose('n1');
   expect(lines(world)).toEqual([]);
@@ -276,7 +276,7 @@ test('a daemon that restarts is back before anybody is told', () => {
 });
 
 test('a scheduled run that does not begin is missed', () => {
-  const world = new World(1);
+  const world = clusterOf(1);
   const Labels = { 'natswarm.schedule': '@daily' };
   world.create('backup', { Mode: { GlobalJob: {} }, Labels });
   const nextRunAt = world.now - 30_000;
@@ -286,7 +286,8 @@ test('a scheduled run that does not begin is missed', () => {
 });
 
 test('what a manager knows of itself', () => {
-  const world = new World(3);
+  const world = clusterOf(3);
+  world.run(0);
   expect(lines(world, { disk: { free: 20e9, size: 100e9 } })).toEqual([]);
   expect(lines(world, { disk: { free: 2 ** 20, size: 100e9 }, leaderLostAt: 5 })).toEqual([
     'no-leader: The swarm has no leader. Its manager cannot write the state log. Run natswarm doctor for details. Containers keep running, but nothing can be changed or replaced.',
@@ -296,7 +297,7 @@ test('what a manager knows of itself', () => {
 });
 
 test('certificates that end', () => {
-  const world = new World(1);
+  const world = clusterOf(1);
   const day = 24 * 60 * minute;
   const shown = (endsIn: number, renewIn: number, rootIn: number): readonly string[] =>
     found(world, {
@@ -323,7 +324,7 @@ test('certificates that end', () => {
 });
 
 test('one unreadable service does not hide the others', () => {
-  const world = new World(0);
+  const world = clusterOf(0);
   world.create('web');
   world.run(minute);
   const spec = { ...world.service('web').spec, Mode: undefined };
@@ -338,7 +339,7 @@ test('one unreadable service does not hide the others', () => {
 });
 
 test('the order is that of the kinds, and within one what lacks most comes first', () => {
-  const world = new World(1);
+  const world = clusterOf(1);
   const task = { Placement: { Constraints: ['node.labels.disk == ssd'] } };
   world.create('a', { task });
   world.create('b', {
