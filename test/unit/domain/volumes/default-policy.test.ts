@@ -23,6 +23,20 @@ import {
   overlapDuring,
 } from './unlabelled-db.ts';
 
+test.each([{}, policy('pinned')])(
+  'a home outlasts the removal of a service whose task waits, with %j',
+  (patch) => {
+    create([volume], patch);
+    setAvailability('n1', 'drain');
+    const before = world.store.get('home', 'data');
+    world.send('service.remove', { id: 'db' });
+    // the scheduler may run before the service's plan has removed the task
+    expect(world.scheduler.pass(world.store, world.ctx()).changes).toEqual([]);
+    world.run(1_000);
+    expect(world.store.get('home', 'data')).toEqual(before);
+  },
+);
+
 describe.each([
   ['a named volume', volume],
   ['a bind mount on a local disk', bind('/srv/pg')],
