@@ -11,7 +11,7 @@ import { lastBackupOf } from './backup-terms.ts';
 import { isOrphanedVolume, localMountsOf } from './claims.ts';
 import { copiesIn, hostOfCopy, isUnused, servicesOfCopy } from './copies.ts';
 import { isDirectory, volumeWord } from './directories.ts';
-import { refillAdvice, wayToMove } from './outage.ts';
+import { nodeFlagFor, refillAdvice, wayToMoveCopy } from './outage.ts';
 
 /** A volume or backup job that has lost its node or its service. */
 export interface Notice {
@@ -73,8 +73,8 @@ export function strandedVolume(
       : `, run "natswarm volume restore ${shellWord(id)} --to NODE"`;
   const replace = canRefill(view, home.id)
     ? `, or ${refillAdvice(home.id)}`
-    : `${restore}, or give up the data with "natswarm volume release ${shellWord(id)}"`;
-  const move = `${wayToMove(home.id)}, or "docker node update --availability active ${shellWord(host)}"`;
+    : `${restore}, or give up the data with "natswarm volume release ${shellWord(id)}${nodeFlagFor(view, home.id, copy)}"`;
+  const move = `${wayToMoveCopy(view, home.id, copy)}, or "docker node update --availability active ${shellWord(host)}"`;
   // `adopt` would merge several homes
   const adopt =
     homesOf(home).length > 1

@@ -11,7 +11,7 @@ import { homesOf } from '../store/homes.ts';
 import { isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import type { VolumeClaim } from './claims.ts';
-import { hostOfCopy, isAdoptable, namesakesOf } from './copies.ts';
+import { hostOfCopy, isAdoptable, namesakesOf, nodeWordOf } from './copies.ts';
 import { isDirectory, volumeWord } from './directories.ts';
 
 /** Until when a task that prefers this node waits for it, ms. */
@@ -25,6 +25,10 @@ export function awaitedUntil(node: Node | undefined): number {
 }
 
 const isSplit = (view: View, id: string): boolean => homesOf(view.get('home', id)).length > 1;
+
+/** Returns the flag with which `volume release` selects this home; '' if it is the only one. */
+export const nodeFlagFor = (view: View, id: string, copy: VolumeCopy): string =>
+  isSplit(view, id) ? ` --node ${shellWord(nodeWordOf(view, copy))}` : '';
 
 /** Whether each node has the data of other replicas under this name, so that no move has a target. */
 const hasHomeEverywhere = (view: View, id: string): boolean =>
@@ -57,11 +61,7 @@ function rejoinAdvice(view: View, id: string, copy: VolumeCopy): string {
 export function homeProblem(view: View, id: string, copy: VolumeCopy, refusal?: string): string {
   const [node, name] = [view.node(copy.nodeId), volumeWord(id)];
   const where = `volume ${name} is on node ${hostOfCopy(view, copy)}`;
-  const replace = waysToReplace(
-    view,
-    id,
-    isSplit(view, id) ? ` --node ${shellWord(hostOfCopy(view, copy))}` : '',
-  );
+  const replace = waysToReplace(view, id, nodeFlagFor(view, id, copy));
   const move = hasHomeEverywhere(view, id) ? '' : `, or ${wayToMoveCopy(view, id, copy)}`;
   if (node === undefined)
     return `${where}, which was removed: ${rejoinAdvice(view, id, copy)}${replace}`;
@@ -96,7 +96,7 @@ export const wayToMove = (id: string, host = 'NODE', flags = ''): string =>
 
 /** Returns `wayToMove` for one home of a volume that may have several. */
 export const wayToMoveCopy = (view: View, id: string, copy: VolumeCopy): string =>
-  wayToMove(id, 'NODE', isSplit(view, id) ? ` --from ${shellWord(hostOfCopy(view, copy))}` : '');
+  wayToMove(id, 'NODE', isSplit(view, id) ? ` --from ${shellWord(nodeWordOf(view, copy))}` : '');
 
 /** The advice for the lost volume of a member whose cluster has a majority. Older data can keep a member from ever rejoining. */
 export const refillAdvice = (id: string): string =>

@@ -35,11 +35,10 @@ function measure(reportOf: (nodeId: string) => Partial<Observation> = () => ({})
   world.run(60_000);
 }
 
-/** Adds a node with the hostname n1. */
-function join(id: string, addr = '10.0.0.1'): void {
+function join(id: string, addr = '10.0.0.1', hostname = 'n1'): void {
   world.addNode(id);
   const { description, status } = world.store.node(id)!;
-  const fields = { description: { ...description!, hostname: 'n1' }, status: { ...status, addr } };
+  const fields = { description: { ...description!, hostname }, status: { ...status, addr } };
   world.apply([patchNode(id, fields)]);
 }
 
@@ -171,6 +170,17 @@ describe('after a server has left and joined again', () => {
       measure();
       const texts = problems({ view: world.store }, world.now).map(({ why }) => why);
       expect([...places(), ...texts].join()).not.toContain('adopt');
+    });
+
+    test('is named by its old node ID in the advice to release it', () => {
+      leaveOneOfThree();
+      const home = world.store.get('home', 'data')!;
+      const copies = home.copies.map((copy) => ({ ...copy, hostname: `host-${copy.nodeId}` }));
+      world.apply([putHome({ ...home, copies })]);
+      removeOld();
+      join('new', '10.0.0.1', 'host-n1');
+      measure();
+      expect(places()[0]).toMatch(/on node host-n1, .*"natswarm volume release data --node n1"/);
     });
 
     test('shares the home with a replica that was placed on that server meanwhile', () => {
