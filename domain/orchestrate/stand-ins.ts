@@ -24,8 +24,8 @@ import type { ServicePlanBuilder } from './service-plan-builder.ts';
 /** Interval at which a lower slot that is starting is checked, because its progress does not wake the plan, ms. */
 const healthCheckMs = 1_000;
 
-/** How long a node that has returned may take to report the containers that have exited meanwhile, ms. */
-const reportWaitMs = 15_000;
+/** How long a replica must be well, ms. Without a health check, one that crashes at once is `running` first. */
+const settleMs = 10_000;
 
 /** Returns those of the `higher` slots that stay although the service is scaled down to the `lower` ones. */
 export function standInsFor(
@@ -49,15 +49,19 @@ export function standInsFor(
   return standIns;
 }
 
-const isHealthy = (builder: ServicePlanBuilder, slot: Slot): boolean =>
-  isWell(healthIn(builder.view, slot, builder.now)) &&
-  wantedOf(slot).every((task) => isReliable(builder, task));
+function isHealthy(builder: ServicePlanBuilder, slot: Slot): boolean {
+  const health = healthIn(builder.view, slot, builder.now);
+  return (
+    isWell(health) &&
+    health.forMs >= settleMs &&
+    wantedOf(slot).every((task) => isReliable(builder, task))
+  );
+}
 
 /** A task also counts as running when the plan that stops it begins, and until a node that has returned reports its exit. */
 function isReliable(builder: ServicePlanBuilder, task: Task): boolean {
   const { spec, backAt = Number.NEGATIVE_INFINITY } = builder.nodeOf(task) ?? {};
-  const isCurrent = (task.runningAt ?? 0) > backAt || builder.now >= backAt + reportWaitMs;
-  return isCurrent && !task.displaced && spec?.Availability !== 'drain';
+  return builder.now >= backAt + settleMs && !task.displaced && spec?.Availability !== 'drain';
 }
 
 /** The task history may be too short to show the task that ran, so a replacement counts too. */

@@ -73,7 +73,7 @@ describe.each([
     world.startMs = () => 90_000;
     setAvailability('n1', 'active');
     expect([running(), wanted()[0]?.status.state]).toEqual([['2 on n2'], 'starting']);
-    world.run(32_000);
+    world.run(42_000);
     expect(places()).toEqual(['n1']);
   });
 
@@ -87,6 +87,15 @@ describe.each([
     world.report(wanted()[0]!, 'failed');
     world.run(60_000);
     expect(running()).toEqual(['2 on n2']);
+  });
+
+  test('keeps the stand-in if the first replica returns, and crashes at once', () => {
+    spread(mount);
+    setAvailability('n1', 'drain');
+    update(replicas(1));
+    world.fate = ({ slot }) => (slot === 1 ? { runsMs: 2_000, ends: 'failed' } : forever);
+    setAvailability('n1', 'active');
+    expect(running()).toContain('2 on n2');
   });
 
   test('keeps a replica if the drain and the scale reach the same plan', () => {
@@ -172,6 +181,14 @@ describe('stand-ins', () => {
     expect(warnings()).toEqual([expect.stringMatching(/data on n2 is kept, but no replica uses/)]);
     update(replicas(2));
     expect(places()).toEqual(['n1', 'n2']);
+  });
+
+  test('leave a notice whose advice names the copy to move', () => {
+    spread(volume);
+    setAvailability('n3', 'drain');
+    update(replicas(1));
+    const texts = problems({ view: world.store }, world.now).map(({ why }) => why);
+    expect(texts.join()).toContain('natswarm volume move data --to NODE --from n3');
   });
 
   test('are protected from constraints that exclude their data', () => {
