@@ -89,13 +89,13 @@ function stoppedUpdate(
 }
 
 function updateAdvice(view: View, service: Service, isTakenBack: boolean): Advice {
-  const name = shellWord(service.spec.Name);
+  const { Name } = service.spec;
   const ofStack = stackAdviceFor(view, service);
   if (isTakenBack) return ofStack ?? { text: 'Fix the new version and update again.' };
   // after a move or a rollback, `docker service rollback` would bring back a version that nobody has asked for
   if (service.moving || isRollback(service))
-    return { text: `Fix the cause, and run docker service update --force ${name}.` };
-  const text = `Update again, or use docker service rollback ${name}.`;
+    return { text: `Fix the cause, and run docker service update --force ${shellWord(Name)}.` };
+  const text = `Update again, or use docker service rollback ${shellWord(Name)}.`;
   return ofStack ?? { text, remedy: 'service-rollback' };
 }
 

@@ -71,9 +71,10 @@ export function strandedVolume(
     home.lastBackupAt === undefined
       ? ''
       : `, run "natswarm volume restore ${shellWord(id)} --to NODE"`;
+  const flags = nodeFlagFor(view, home.id, copy);
   const replace = canRefill(view, home.id)
     ? `, or ${refillAdvice(home.id)}`
-    : `${restore}, or give up the data with "natswarm volume release ${shellWord(id)}${nodeFlagFor(view, home.id, copy)}"`;
+    : `${restore}, or give up the data with "natswarm volume release ${shellWord(id)}${flags}"`;
   const move = `${wayToMoveCopy(view, home.id, copy)}, or "docker node update --availability active ${shellWord(host)}"`;
   // `adopt` would merge several homes
   const adopt =
