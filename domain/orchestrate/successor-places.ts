@@ -70,12 +70,15 @@ export class SuccessorPlaces {
 const isNewSuccessor = ({ status, replaces }: Task): boolean =>
   replaces !== undefined && ['new', 'pending'].includes(status.state) && status.err === undefined;
 
-/** Returns the task's filters without those of its CSI volumes, which the lost task itself may block. */
+/**
+ * Returns the task's filters without those of its CSI volumes, which the lost task itself may block, and of its networks, which need
+ * the addresses that it does not have yet.
+ */
 function filtersFor(task: Task, view: View): readonly Filter[] {
   try {
     const { ContainerSpec: container } = task.spec;
     const Mounts = (container.Mounts ?? []).filter(({ Type }) => Type !== 'cluster');
-    const spec = { ...task.spec, ContainerSpec: { ...container, Mounts } };
+    const spec = { ...task.spec, Networks: [], ContainerSpec: { ...container, Mounts } };
     return filtersOf({ ...task, spec }, view);
   } catch {
     // the scheduler assigns no task that it cannot read

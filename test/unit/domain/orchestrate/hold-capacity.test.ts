@@ -131,3 +131,14 @@ test('while a canary fits nowhere, another replica is replaced with its own rese
   world.run(60_000);
   expect(places('web')).toEqual([nodeId === 'n1' ? 'n2' : 'n1', 'pending']);
 });
+
+test('a task on an overlay network leaves for a node whose engine lists no network plugin', () => {
+  const { id } = world.send('network.create', { spec: { Name: 'net', Driver: 'overlay' } });
+  add('web', { task: { Networks: [{ Target: id }] } });
+  world.addNode('n2');
+  const description = world.store.node('n2')?.description as NodeDescription;
+  const engine = { ...description.engine, plugins: [] };
+  world.apply([patchNode('n2', { description: { ...description, engine } })]);
+  lose();
+  expect(places('web')).toEqual(['n2']);
+});
