@@ -26,6 +26,7 @@ export class Backlog {
   #sample: { readonly since: number; bytes: number } | undefined;
   /** How long the last complete sample took to write. */
   #sampleMs = 0;
+  #longestPauseMs = 0;
 
   /** The time of the newest line. */
   get lastTime(): number {
@@ -44,6 +45,8 @@ export class Backlog {
       this.#sampleMs = time - this.#sample.since;
       this.#sample = undefined;
     }
+    if (Number.isFinite(this.#lastTime))
+      this.#longestPauseMs = Math.max(this.#longestPauseMs, time - this.#lastTime);
     this.#lastTime = Math.max(this.#lastTime, time);
     this.#lastSentAt = sentAt;
   }
@@ -57,6 +60,11 @@ export class Backlog {
     // An engine that has sent the last line before the next one was written has not been behind.
     const wasWaiting = time <= this.#lastSentAt;
     return isBehind && isPause && isFollowed && wasWaiting;
+  }
+
+  /** Whether the pause between the last line and this time is clearly longer than any before it. */
+  isUnusualPauseTo(time: number): boolean {
+    return time - this.#lastTime > 1.5 * this.#longestPauseMs;
   }
 
   /** Guesses whether the task, at its recent rate, has filled a file between the last line and this time. */

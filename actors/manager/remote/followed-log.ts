@@ -92,12 +92,14 @@ export class FollowedLog {
     const { lastTime } = this.#backlog;
     const next = firstTimeOf(rest);
     const storedBefore = this.#storedFrom;
-    if (next < storedBefore) return rest;
-    const reopened = yield* this.#reopen();
-    const from = reopened ? firstTimeOf(reopened.lines) : next;
+    const isDeleted = next < storedBefore;
+    const reopened = isDeleted ? undefined : yield* this.#reopen();
+    const from = reopened ? firstTimeOf(reopened.lines) : Math.max(next, storedBefore);
     const isPassedOver = lastTime < storedBefore && storedBefore < Math.min(from, next);
-    // The engine skips to its newest file. So a pause before a line that is deleted is usually the task's own.
-    const isSkip = from <= next && this.#backlog.fitsFileBefore(from);
+    // The engine skips to its newest file. So a pause before a line that is deleted is the task's own, unless it is unusually long.
+    const isSkip =
+      this.#backlog.fitsFileBefore(Math.min(from, next)) &&
+      (from <= next || this.#backlog.isUnusualPauseTo(next));
     if (isPassedOver || isSkip) yield { deletedAfter: lastTime };
     if (reopened === undefined) return rest;
     if (from >= next) {

@@ -113,7 +113,7 @@ test('a reader that stays behind the rotation is told of its gaps', async () => 
   const stored = (pauses: number): number[] =>
     pauses < 2 ? range(20_000, 30_000) : range(50_000, 60_000);
   const { got } = await follow({ first, stored });
-  expect(got).toEqual([[0, 5_000], [10_000, 15_000], 'deleted', [40_000, 45_000]]);
+  expect(got).toEqual([[0, 5_000], 'deleted', [10_000, 15_000], 'deleted', [40_000, 45_000]]);
 });
 
 test('the first read continues if the log cannot be reopened', async () => {
