@@ -5,6 +5,10 @@ const fileMsMin = 5;
 /** The rate of writing is measured over this much output, which is less than a log file of 1 MB holds. */
 const sampleBytes = 128 * 1_024;
 
+/** A burst has at least this many lines, and the pauses between bursts vary by this factor. */
+const burstLines = 100;
+const pauseTolerance = 1.5;
+
 /** When a node opened a log and when it sent the current line, by its clock, ms. */
 export interface Delivery {
   readonly openedAt: number;
@@ -26,7 +30,8 @@ export class Backlog {
   #sample: { readonly since: number; bytes: number } | undefined;
   /** How long the last complete sample took to write. */
   #sampleMs = 0;
-  #longestPauseMs = 0;
+  /** The last pause between two bursts of lines, and how many lines have followed it. */
+  #rhythm = { pauseMs: 0, lines: 0 };
 
   /** The time of the newest line. */
   get lastTime(): number {
@@ -45,8 +50,7 @@ export class Backlog {
       this.#sampleMs = time - this.#sample.since;
       this.#sample = undefined;
     }
-    if (Number.isFinite(this.#lastTime))
-      this.#longestPauseMs = Math.max(this.#longestPauseMs, time - this.#lastTime);
+    this.#noteLine(time - this.#lastTime);
     this.#lastTime = Math.max(this.#lastTime, time);
     this.#lastSentAt = sentAt;
   }
@@ -62,9 +66,17 @@ export class Backlog {
     return isBehind && isPause && isFollowed && wasWaiting;
   }
 
-  /** Whether the pause between the last line and this time is clearly longer than any before it. */
+  /** Whether the pause between the last line and this time is clearly longer than those between the task's bursts. */
   isUnusualPauseTo(time: number): boolean {
-    return time - this.#lastTime > 1.5 * this.#longestPauseMs;
+    return time - this.#lastTime > pauseTolerance * this.#rhythm.pauseMs;
+  }
+
+  /** The pauses of a quiet task say nothing about its bursts. */
+  #noteLine(pauseMs: number): void {
+    const { pauseMs: usualMs, lines } = this.#rhythm;
+    if (pauseMs >= Math.max(fileMsMin, usualMs / pauseTolerance))
+      this.#rhythm = { pauseMs: lines >= burstLines ? pauseMs : 0, lines: 0 };
+    this.#rhythm.lines += 1;
   }
 
   /** Guesses whether the task, at its recent rate, has filled a file between the last line and this time. */

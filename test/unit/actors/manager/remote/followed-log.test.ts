@@ -109,11 +109,13 @@ test('one gap among such pauses is reported once', async () => {
 });
 
 test('a reader that stays behind the rotation is told of its gaps', async () => {
-  const first = [...range(0, 5_000), ...range(10_000, 15_000), ...range(40_000, 45_000)];
+  const first = [...range(0, 10_000), ...range(15_000, 19_000), ...range(40_000, 45_000)];
   const stored = (pauses: number): number[] =>
     pauses < 2 ? range(20_000, 30_000) : range(50_000, 60_000);
-  const { got } = await follow({ first, stored });
-  expect(got).toEqual([[0, 5_000], 'deleted', [10_000, 15_000], 'deleted', [40_000, 45_000]]);
+  // the task is quiet for a minute after its first line
+  const timeOf = (line: number): number => (line === 0 ? 0 : 60_000 + line / 10);
+  const { got } = await follow({ first, stored, timeOf });
+  expect(got).toEqual([[0, 10_000], 'deleted', [15_000, 19_000], 'deleted', [40_000, 45_000]]);
 });
 
 test('the first read continues if the log cannot be reopened', async () => {
