@@ -1,6 +1,6 @@
 import { entryIn } from '../maps.ts';
 import { type Task, taskName } from '../model/objects.ts';
-import { endedItself } from '../model/task-phase.ts';
+import { endedItself, isWaiting } from '../model/task-phase.ts';
 import { currentIn } from '../replicas/exits.ts';
 import { type Slot, type SlotKey, slotsOf } from '../replicas/slot.ts';
 import { priorityOf } from '../spec/labels.ts';
@@ -169,15 +169,26 @@ export class Vacancies {
   #against(host: LoadedNode, waiting: Task): readonly Vacancy[] {
     const priority = priorityOf(waiting.serviceLabels);
     const isKeeper = this.#on(host).some(({ task }) => isSameReplica(task, waiting));
-    return this.#ofOthers(host, waiting).flatMap((one) => {
+    const others = this.#ofOthers(host, waiting);
+    const isContested = others.some((one) => this.#awaitsGrowth(one));
+    return others.flatMap((one) => {
       if (one.against < priority) return [];
       const yields =
         isKeeper ||
         one.awaited.has(waiting.serviceId) ||
-        mayUseFreed(this.#view, waiting, one.task);
+        (!isContested && mayUseFreed(this.#view, waiting, one.task));
       if (!yields) return one;
       return one.isOverdrawn ? [] : reduced(one);
     });
+  }
+
+  /** Whether an update has stopped the replica, which now needs more than it had. It cannot run elsewhere, so it gets what is freed first. */
+  #awaitsGrowth({ task, needs }: Vacancy): boolean {
+    const until = roomExpectedUntil(task);
+    if (!isWaiting(task) || until <= this.#now || isEmpty(beyond(loadOf(task).needs, needs)))
+      return false;
+    this.endsAt = Math.min(this.endsAt, until);
+    return true;
   }
 
   #ofOthers(host: LoadedNode, waiting: Task): readonly Vacancy[] {

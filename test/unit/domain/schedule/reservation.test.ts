@@ -463,6 +463,26 @@ describe('what an update frees', () => {
     });
   });
 
+  test.each([
+    ['web', 'db'],
+    ['db', 'web'],
+  ])(
+    'goes to a pinned replica that grows, before a new replica; %s is updated first',
+    (...names) => {
+      const world = clusterOf(1);
+      world.stopMs = ({ serviceId }) => (serviceId === 'db' ? 4_000 : 2_000);
+      add(world, 'web', withVolume('web', 12));
+      add(world, 'db', withVolume('db', 4));
+      for (const name of names)
+        world.request(
+          name,
+          name === 'db' ? { task: memory(8) } : { ...replicas(2), task: memory(6) },
+        );
+      world.run(120_000);
+      expect(running(world)).toEqual(['db', 'web']);
+    },
+  );
+
   test('is used by a later task only if no other node has capacity', () => {
     const world = crowded(undefined, { task: onNode('n9') });
     world.addNode('n2');
