@@ -55,7 +55,7 @@ describe('node upgrade from 0.6', () => {
   });
 
   test('while a node runs 0.6, there is no offer, and --encrypt fails after the upgrade', async () => {
-    const relabel = (flag: string): Promise<string> => on(s1, `docker node update ${flag} s2`);
+    const relabel = (flag: string): Promise<string> => must(`docker node update ${flag} s2`);
     // Only a node that is out of reach may stay outdated.
     await relabel('--label-rm ssh.destination');
     expect(await run('natswarm node upgrade s1 --encrypt')).toMatchObject(

@@ -80,7 +80,7 @@ test('the Debian package warns on an outdated manager and worker, and does not r
   for (const host of [hosts.host(1), hosts.host(4)]) {
     await host.feed(`${hosts.dir}/control/preinst`, ...BASH, 'cat >/srv/preinst');
     const output = await on(host, 'PATH=/usr/sbin:/usr/bin bash /srv/preinst install 2>&1');
-    expect(output).toMatch(/^warning: .*before 0\.6.*natswarm node upgrade/s);
+    expect(output).toMatch(/^warning: .*before 0\.7.*natswarm node upgrade/s);
   }
 });
 
