@@ -2,7 +2,7 @@ import type { WholeLines } from '../../api/logs/whole-lines.ts';
 import { progress } from '../../client/progress.ts';
 import { poolSize } from '../../client/tunnel.ts';
 import type { Lines, TaskLine } from '../../domain/logs/merge.ts';
-import { linesDeletedText, nodeAwayText } from '../../domain/logs/notices.ts';
+import { linesDeletedText, linesInDoubtText, nodeAwayText } from '../../domain/logs/notices.ts';
 import { SeenLines } from '../../domain/logs/seen.ts';
 import { setNewest } from '../../domain/maps.ts';
 import { filtered, withoutEvidence } from '../../domain/model/docker-api.ts';
@@ -231,8 +231,8 @@ export class Follower {
   #isOfContainer({ task: id, text }: TaskLine): boolean {
     const task = this.#taskOf(id);
     if (task === undefined) return false;
-    if (text === linesDeletedText) {
-      warnOfRotation(task);
+    if (text === linesDeletedText || text === linesInDoubtText) {
+      warnOfRotation(task, text === linesDeletedText ? 'has' : 'may have');
       return false;
     }
     const { NodeID, host } = task;
@@ -254,5 +254,5 @@ export class Follower {
   }
 }
 
-const warnOfRotation = (task: LogTask): boolean =>
-  progress(`Warning: log rotation has deleted lines of ${labelOf(task)} before they were read`);
+const warnOfRotation = (task: LogTask, verb: 'has' | 'may have' = 'has'): boolean =>
+  progress(`Warning: log rotation ${verb} deleted lines of ${labelOf(task)} before they were read`);

@@ -1,13 +1,9 @@
-/** The engine buffers 4,096 lines for a reader before it has to wait. A quarter of that is noticed before those buffers are read. */
-const behindLines = 1_024;
+/** An engine that has had less than this to send at once has kept up with the task. */
+const behindBytes = 64 * 1_024;
 /** No engine fills a log file of 1 MB in less time, ms. */
 const fileMsMin = 5;
 /** The rate of writing is measured over this much output, which is less than a log file of 1 MB holds. */
 const sampleBytes = 128 * 1_024;
-
-/** A burst has at least this many lines, and the pauses between bursts vary by this factor. */
-const burstLines = 100;
-const pauseTolerance = 1.5;
 
 /** When a node opened a log and when it sent the current line, by its clock, ms. */
 export interface Delivery {
@@ -24,14 +20,12 @@ export interface Delivery {
 export class Backlog {
   #lastTime = Number.NEGATIVE_INFINITY;
   #lastSentAt = Number.NEGATIVE_INFINITY;
-  /** The lines that were written, but unread, at this time. */
-  #unread = { at: Number.NEGATIVE_INFINITY, count: 0 };
-  #previousCount = 0;
+  /** The output that was written, but unread, at this time. */
+  #unread = { at: Number.NEGATIVE_INFINITY, bytes: 0 };
+  #previousBytes = 0;
   #sample: { readonly since: number; bytes: number } | undefined;
-  /** How long the last complete sample took to write. */
-  #sampleMs = 0;
-  /** The last pause between two bursts of lines, and how many lines have followed it. */
-  #rhythm = { pauseMs: 0, lines: 0 };
+  /** How long the last two complete samples took to write. One of them may include a pause of the task. */
+  #samplesMs: readonly number[] = [];
 
   /** The time of the newest line. */
   get lastTime(): number {
@@ -40,24 +34,23 @@ export class Backlog {
 
   add(time: number, bytes: number, { sentAt }: Delivery): void {
     if (time > this.#unread.at) {
-      this.#previousCount = this.#unread.count;
-      this.#unread = { at: sentAt, count: 0 };
+      this.#previousBytes = this.#unread.bytes;
+      this.#unread = { at: sentAt, bytes: 0 };
     }
-    this.#unread.count += 1;
+    this.#unread.bytes += bytes;
     this.#sample ??= { since: time, bytes: 0 };
     this.#sample.bytes += bytes;
     if (this.#sample.bytes >= sampleBytes) {
-      this.#sampleMs = time - this.#sample.since;
+      this.#samplesMs = [...this.#samplesMs.slice(-1), time - this.#sample.since];
       this.#sample = undefined;
     }
-    this.#noteLine(time - this.#lastTime);
     this.#lastTime = Math.max(this.#lastTime, time);
     this.#lastSentAt = sentAt;
   }
 
   /** Whether the engine may have skipped files between the last line and the next, which has this time. */
   maySkipTo(time: number, { openedAt }: Delivery): boolean {
-    const isBehind = Math.max(this.#unread.count, this.#previousCount) >= behindLines;
+    const isBehind = Math.max(this.#unread.bytes, this.#previousBytes) >= behindBytes;
     const isPause = time - this.#lastTime >= fileMsMin;
     // The engine opens all files that exist at the start, and so skips none of those.
     const isFollowed = time >= openedAt;
@@ -66,22 +59,10 @@ export class Backlog {
     return isBehind && isPause && isFollowed && wasWaiting;
   }
 
-  /** Whether the pause between the last line and this time is clearly longer than those between the task's bursts. */
-  isUnusualPauseTo(time: number): boolean {
-    return time - this.#lastTime > pauseTolerance * this.#rhythm.pauseMs;
-  }
-
-  /** The pauses of a quiet task say nothing about its bursts. */
-  #noteLine(pauseMs: number): void {
-    const { pauseMs: usualMs, lines } = this.#rhythm;
-    if (pauseMs >= Math.max(fileMsMin, usualMs / pauseTolerance))
-      this.#rhythm = { pauseMs: lines >= burstLines ? pauseMs : 0, lines: 0 };
-    this.#rhythm.lines += 1;
-  }
-
   /** Guesses whether the task, at its recent rate, has filled a file between the last line and this time. */
   fitsFileBefore(time: number): boolean {
     const incompleteMs = this.#lastTime - (this.#sample?.since ?? this.#lastTime);
-    return time - this.#lastTime >= Math.max(fileMsMin, this.#sampleMs, incompleteMs);
+    const sampleMs = this.#samplesMs.length > 0 ? Math.min(...this.#samplesMs) : incompleteMs;
+    return time - this.#lastTime >= Math.max(fileMsMin, sampleMs);
   }
 }

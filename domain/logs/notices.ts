@@ -12,3 +12,7 @@ export const nodeAwayText = (node: string): string =>
 
 /** A followed log has this line where its reader has fallen behind by more than the log's size. */
 export const linesDeletedText = 'natswarm: log rotation has deleted lines before they were read';
+
+/** A followed log has this line if it probably has gaps that cannot be confirmed. */
+export const linesInDoubtText =
+  'natswarm: log rotation may have deleted lines before they were read';

@@ -88,8 +88,11 @@ test.each([
     expect(runs.length).toBeGreaterThan(1);
     // A file has more than 20,000 lines.
     expect(count - (runs.at(-1)?.[0] ?? count)).toBeGreaterThanOrEqual((files - 1) * 20_000);
-    const warning = expect.stringMatching(`^Warning: log rotation has deleted lines of ${name}.1.`);
-    expect(stderr.trimEnd().split('\n')).toEqual(runs.slice(1).map(() => warning));
+    const warning = (verb: string): unknown =>
+      expect.stringMatching(`^Warning: log rotation ${verb} deleted lines of ${name}.1.`);
+    // The lines around an earlier gap are deleted by the time that they arrive, so nothing can confirm it.
+    const earlier = runs.slice(2).map(() => warning('(has|may have)'));
+    expect(stderr.trimEnd().split('\n')).toEqual([...earlier, warning('has')]);
   },
 );
 

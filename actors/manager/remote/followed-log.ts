@@ -1,6 +1,7 @@
 import { Fault } from '../../../domain/errors.ts';
 import { limits } from '../../../domain/limits.ts';
 import { Backlog, type Delivery } from '../../../domain/logs/backlog.ts';
+import { DeletedSpan } from '../../../domain/logs/deleted-span.ts';
 import type { LogChunk } from '../../../domain/logs/frames.ts';
 import type { LogQuery } from '../../../domain/logs/options.ts';
 import { LogPosition, timeOf } from '../../../domain/logs/place.ts';
@@ -33,8 +34,10 @@ export class FollowedLog {
   /** The reads that are not closed. */
   readonly #reads = new Set<LogRead>();
   #read: LogRead;
-  /** Older lines are known to be deleted, so reopening the log cannot return them, ms. */
-  #storedFrom = Number.NEGATIVE_INFINITY;
+  /** Set while the read delivers lines that reopening the log cannot return. */
+  #span: DeletedSpan | undefined;
+  /** One unconfirmed gap is reported until the reader is back at stored lines. */
+  #hasGuessed = false;
 
   constructor(options: LogQuery, open: (options: LogQuery) => LogRead) {
     this.#open = open;
@@ -77,7 +80,8 @@ export class FollowedLog {
       if (text?.startsWith(millisecond) === false)
         [millisecond, time] = [text.slice(0, 23), Date.parse(text)];
       const needsCheck = at > 0 || !isChecked;
-      if (needsCheck && this.#backlog.maySkipTo(time, delivery))
+      const endsSpan = this.#span !== undefined && time >= this.#span.until;
+      if (needsCheck && (endsSpan || this.#backlog.maySkipTo(time, delivery)))
         return { lines, rest: batch.slice(at) };
       const line = this.#position.take(chunk, text);
       if (line === undefined) continue;
@@ -91,19 +95,31 @@ export class FollowedLog {
   async *#bridge(rest: readonly LogChunk[]): AsyncGenerator<LogItem, readonly LogChunk[]> {
     const { lastTime } = this.#backlog;
     const next = firstTimeOf(rest);
-    const storedBefore = this.#storedFrom;
-    const isDeleted = next < storedBefore;
-    const reopened = isDeleted ? undefined : yield* this.#reopen();
-    const from = reopened ? firstTimeOf(reopened.lines) : Math.max(next, storedBefore);
-    const isPassedOver = lastTime < storedBefore && storedBefore < Math.min(from, next);
-    // The engine skips to its newest file. So a pause before a line that is deleted is the task's own, unless it is unusually long.
-    const isSkip =
-      this.#backlog.fitsFileBefore(Math.min(from, next)) &&
-      (from <= next || this.#backlog.isUnusualPauseTo(next));
-    if (isPassedOver || isSkip) yield { deletedAfter: lastTime };
+    const pause = {
+      after: lastTime,
+      ms: next - lastTime,
+      fitsFile: this.#backlog.fitsFileBefore(next),
+    };
+    const span = this.#span;
+    if (span && next < span.until) {
+      span.add(pause);
+      return rest;
+    }
+    const reopened = yield* this.#reopen();
+    const from = reopened ? firstTimeOf(reopened.lines) : next;
+    const isDeleted = from > next;
+    const guess = this.#hasGuessed ? undefined : span?.likelyGap(isDeleted);
+    if (guess) yield { deletedAfter: guess.after, isGuess: true };
+    this.#hasGuessed = isDeleted && (this.#hasGuessed || guess !== undefined);
+    const isPassedOver = span !== undefined && span.until < Math.min(from, next);
+    if (isPassedOver || (!isDeleted && this.#backlog.fitsFileBefore(from)))
+      yield { deletedAfter: lastTime };
+    // A log that cannot be reopened is not tried again for the lines that exist by now.
+    const until = reopened ? from : this.#read.delivery.sentAt;
+    this.#span = until > next ? new DeletedSpan(until) : undefined;
+    if (isDeleted && !isPassedOver) this.#span?.add(pause);
     if (reopened === undefined) return rest;
     if (from >= next) {
-      this.#storedFrom = from;
       await this.#close(reopened.read);
       return rest;
     }
@@ -119,7 +135,6 @@ export class FollowedLog {
       const read = this.#begin({ ...this.#position.atLastLines(), tail });
       const lines = yield* firstLines(read);
       if (lines === undefined) {
-        this.#storedFrom = this.#read.delivery.sentAt;
         await this.#close(read);
         break;
       }

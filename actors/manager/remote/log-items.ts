@@ -9,6 +9,8 @@ export interface NodeAway {
 export interface LinesDeleted {
   /** The time of the line before them, ms. */
   readonly deletedAfter: number;
+  /** The lines around them are deleted too, so nothing can confirm the gap. */
+  readonly isGuess?: true;
 }
 
 /** A batch of lines, or the reason why some are missing. */

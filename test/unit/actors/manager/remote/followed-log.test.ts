@@ -20,17 +20,19 @@ interface Scenario {
   readonly timeOf?: (line: number) => number;
   /** The reader gets each line when it is written. By default, it reads all of them much later. */
   readonly isPrompt?: boolean;
+  /** The number of spaces after each line's number. */
+  readonly padding?: number;
 }
 
 /** Returns the runs of consecutive lines and the notices that the reader gets, and the tails of the later reads. */
-async function follow({ first, stored, timeOf = (n) => n / 10, isPrompt }: Scenario) {
+async function follow({ first, stored, timeOf = (n) => n / 10, isPrompt, padding = 0 }: Scenario) {
   const at = (line: number): number => start + Math.floor(timeOf(line));
   const chunk = (line: number): LogChunk => ({
     stream: line % 7 === 0 ? 'stderr' : 'stdout',
-    data: Buffer.from(`${lineTimeAt(at(line))} ${line}\n`),
+    data: Buffer.from(`${lineTimeAt(at(line))} ${line}${' '.repeat(padding)}\n`),
   });
   const queries: LogQuery[] = [];
-  const got: ([from: number, to: number] | 'deleted')[] = [];
+  const got: ([from: number, to: number] | 'deleted' | 'in doubt')[] = [];
   let openCount = 0;
   const log = new FollowedLog({ ...allLines, follow: true }, (query) => {
     const isFirst = queries.push(query) === 1;
@@ -58,7 +60,7 @@ async function follow({ first, stored, timeOf = (n) => n / 10, isPrompt }: Scena
     return { items: items(), delivery };
   });
   for await (const item of log.run()) {
-    if (!isLines(item)) got.push('deleted');
+    if (!isLines(item)) got.push('isGuess' in item ? 'in doubt' : 'deleted');
     for (const { data } of isLines(item) ? item : []) {
       const line = Number(Buffer.from(data).toString());
       const run = got.at(-1);
@@ -115,7 +117,20 @@ test('a reader that stays behind the rotation is told of its gaps', async () => 
   // the task is quiet for a minute after its first line
   const timeOf = (line: number): number => (line === 0 ? 0 : 60_000 + line / 10);
   const { got } = await follow({ first, stored, timeOf });
-  expect(got).toEqual([[0, 10_000], 'deleted', [15_000, 19_000], 'deleted', [40_000, 45_000]]);
+  // the first gap is judged when the deleted lines end
+  expect(got).toEqual([[0, 10_000], [15_000, 19_000], 'in doubt', 'deleted', [40_000, 45_000]]);
+});
+
+test('the first pause between large batches is no gap either', async () => {
+  const timeOf = (line: number): number => Math.floor(line / 4_000) * 500 + (line % 4_000) / 100;
+  const { got } = await follow({ first: range(0, 20_000), stored: range(17_000, 20_000), timeOf });
+  expect(got).toEqual([[0, 20_000]]);
+});
+
+test('a file with few, long lines that the engine skips is read again', async () => {
+  const first = [...range(0, 900), ...range(1_800, 2_700)];
+  const { got } = await follow({ first, stored: range(0, 2_700), padding: 1_000 });
+  expect(got).toEqual([[0, 2_700]]);
 });
 
 test('the first read continues if the log cannot be reopened', async () => {
