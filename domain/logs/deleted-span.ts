@@ -7,7 +7,7 @@ export interface Pause {
   readonly fitsFile: boolean;
 }
 
-/** A pause is an outlier if it is this many times as long as any other. */
+/** A pause is an outlier if it is this many times as long as the third longest. Two gaps may be equally long. */
 const outlierFactor = 2;
 
 /**
@@ -17,7 +17,7 @@ const outlierFactor = 2;
 export class DeletedSpan {
   /** The time of the oldest line that was stored when the span began, ms. */
   readonly until: number;
-  /** The two longest pauses, the longer first. */
+  /** The three longest pauses, the longer first. */
   #longest: readonly Pause[] = [];
 
   constructor(until: number) {
@@ -25,7 +25,7 @@ export class DeletedSpan {
   }
 
   add(pause: Pause): void {
-    this.#longest = [...this.#longest, pause].sort((a, b) => b.ms - a.ms).slice(0, 2);
+    this.#longest = [...this.#longest, pause].sort((a, b) => b.ms - a.ms).slice(0, 3);
   }
 
   /**
@@ -33,9 +33,9 @@ export class DeletedSpan {
    * @param isStillBehind the lines after the span are deleted too. The reader is then slower than the task.
    */
   likelyGap(isStillBehind: boolean): Pause | undefined {
-    const [first, second] = this.#longest;
+    const [first, , third] = this.#longest;
     if (!first?.fitsFile) return undefined;
-    const isOutlier = first.ms > outlierFactor * (second?.ms ?? 0);
+    const isOutlier = first.ms > outlierFactor * (third?.ms ?? 0);
     return isOutlier || isStillBehind ? first : undefined;
   }
 }

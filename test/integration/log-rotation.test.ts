@@ -79,7 +79,7 @@ test.each([
   ['single', 1, write],
   ['ended', 3, `seq ${count}`],
 ])(
-  'a stalled reader is warned once of each gap, and gets the stored lines: %s',
+  'a stalled reader is warned once of deleted lines, and gets the stored lines: %s',
   async (name, files, script) => {
     await service(name, script, ...rotation('json-file', '2m', files));
     const { runs, stderr } = await followStalled(name, natswarm('logs', '--follow', name));
@@ -88,11 +88,12 @@ test.each([
     expect(runs.length).toBeGreaterThan(1);
     // A file has more than 20,000 lines.
     expect(count - (runs.at(-1)?.[0] ?? count)).toBeGreaterThanOrEqual((files - 1) * 20_000);
-    const warning = (verb: string): unknown =>
-      expect.stringMatching(`^Warning: log rotation ${verb} deleted lines of ${name}.1.`);
-    // The lines around an earlier gap are deleted by the time that they arrive, so nothing can confirm it.
-    const earlier = runs.slice(2).map(() => warning('(has|may have)'));
-    expect(stderr.trimEnd().split('\n')).toEqual([...earlier, warning('has')]);
+    // With one file, the engine skips no stored line, which would confirm the gap.
+    const verb = files > 1 ? 'has' : '(has|may have)';
+    const warning = expect.stringMatching(
+      `^Warning: log rotation ${verb} deleted lines of ${name}.1.`,
+    );
+    expect(stderr.trimEnd().split('\n')).toEqual([warning]);
   },
 );
 

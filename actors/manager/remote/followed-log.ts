@@ -36,8 +36,8 @@ export class FollowedLog {
   #read: LogRead;
   /** Set while the read delivers lines that reopening the log cannot return. */
   #span: DeletedSpan | undefined;
-  /** One unconfirmed gap is reported until the reader is back at stored lines. */
-  #hasGuessed = false;
+  /** After a notice, only confirmed gaps are reported until the reader is back at stored lines. */
+  #hasWarned = false;
 
   constructor(options: LogQuery, open: (options: LogQuery) => LogRead) {
     this.#open = open;
@@ -108,12 +108,13 @@ export class FollowedLog {
     const reopened = yield* this.#reopen();
     const from = reopened ? firstTimeOf(reopened.lines) : next;
     const isDeleted = from > next;
-    const guess = this.#hasGuessed ? undefined : span?.likelyGap(isDeleted);
-    if (guess) yield { deletedAfter: guess.after, isGuess: true };
-    this.#hasGuessed = isDeleted && (this.#hasGuessed || guess !== undefined);
     const isPassedOver = span !== undefined && span.until < Math.min(from, next);
-    if (isPassedOver || (!isDeleted && this.#backlog.fitsFileBefore(from)))
-      yield { deletedAfter: lastTime };
+    const fitsFile = !isDeleted && this.#backlog.fitsFileBefore(from);
+    // A read that arrives at the oldest stored line may have skipped to it, but the rotation itself causes a pause too.
+    const guess = fitsFile ? pause : span?.likelyGap(isDeleted);
+    if (isPassedOver || (fitsFile && from < next)) yield { deletedAfter: lastTime };
+    else if (guess && !this.#hasWarned) yield { deletedAfter: guess.after, isGuess: true };
+    this.#hasWarned = isDeleted && (this.#hasWarned || isPassedOver || guess !== undefined);
     // A log that cannot be reopened is not tried again for the lines that exist by now.
     const until = reopened ? from : this.#read.delivery.sentAt;
     this.#span = until > next ? new DeletedSpan(until) : undefined;

@@ -117,14 +117,26 @@ test('a reader that stays behind the rotation is told of its gaps', async () => 
   // the task is quiet for a minute after its first line
   const timeOf = (line: number): number => (line === 0 ? 0 : 60_000 + line / 10);
   const { got } = await follow({ first, stored, timeOf });
-  // the first gap is judged when the deleted lines end
-  expect(got).toEqual([[0, 10_000], [15_000, 19_000], 'in doubt', 'deleted', [40_000, 45_000]]);
+  // the confirmed gap stands for the one before it, which is among deleted lines
+  expect(got).toEqual([[0, 10_000], [15_000, 19_000], 'deleted', [40_000, 45_000]]);
 });
 
 test('the first pause between large batches is no gap either', async () => {
   const timeOf = (line: number): number => Math.floor(line / 4_000) * 500 + (line % 4_000) / 100;
   const { got } = await follow({ first: range(0, 20_000), stored: range(17_000, 20_000), timeOf });
   expect(got).toEqual([[0, 20_000]]);
+});
+
+test('a pause before the oldest stored line confirms no gap', async () => {
+  const timeOf = (line: number): number => line / 100 + (line < 10_000 ? 0 : 500);
+  const { got } = await follow({ first: range(0, 20_000), stored: range(10_000, 20_000), timeOf });
+  expect(got).toEqual([[0, 10_000], 'in doubt', [10_000, 20_000]]);
+});
+
+test('two equal gaps among deleted lines are not taken for pauses of the task', async () => {
+  const first = [...range(0, 5_000), ...range(10_000, 15_000), ...range(20_000, 30_000)];
+  const { got } = await follow({ first, stored: range(25_000, 30_000) });
+  expect(got).toContain('in doubt');
 });
 
 test('a file with few, long lines that the engine skips is read again', async () => {
@@ -135,7 +147,7 @@ test('a file with few, long lines that the engine skips is read again', async ()
 
 test('the first read continues if the log cannot be reopened', async () => {
   const { got } = await follow({ first: skipping, stored: new Fault('Unknown', 'no container') });
-  expect(got).toEqual([[0, 5_000], 'deleted', [29_000, 30_000]]);
+  expect(got).toEqual([[0, 5_000], 'in doubt', [29_000, 30_000]]);
 });
 
 test.each([
