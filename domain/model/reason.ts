@@ -1,3 +1,4 @@
+import { shellWord } from '../shell.ts';
 import type { NodeName, Scaling } from './objects.ts';
 
 /** Ends each refusal for the members of a replicated database, and each wait that is not part of a healthy rollout. */
@@ -15,6 +16,8 @@ const texts = {
   'restart-delay': 'waiting for the restart delay',
   'restart-policy': 'not restarted by its restart policy',
   'old-task-stopping': 'waiting for the old task to stop',
+  'sole-writer': ({ node }: OfNode) =>
+    `node ${node} is down, but its task may still run, and a second one would write to the same storage. Start natswarm there, or stop the container and run "docker node update --availability drain ${shellWord(node)}"`,
   'stand-in': 'a higher slot stays until a lower one is healthy',
   'earlier-run-stopping': 'waiting for the previous run to stop',
   'job-queued': 'waiting for earlier jobs of its template',

@@ -2,18 +2,17 @@ import { takesClients } from '../model/node-state.ts';
 import type { Service, Task, UpdateProgress } from '../model/objects.ts';
 import { isUnhealthy } from '../model/task-status.ts';
 import type { Template } from '../model/template.ts';
+import { type Slot, wantedOf } from '../replicas/slot.ts';
 import { canaryOf } from '../spec/canary-labels.ts';
 import { updateCheckOf } from '../spec/gate-labels.ts';
 import { isMemberSpec } from '../spec/quorum-label.ts';
-import { hostOfNode } from '../store/lookups.ts';
 import { isWanted } from '../task-state.ts';
-import { isUnprepared } from './job-before.ts';
 import { isGated, stableTemplateOf, stableVersionOf } from './gates.ts';
+import { isUnprepared } from './job-before.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
-import { type Slot, wantedOf } from '../replicas/slot.ts';
 import { stopUpdate } from './update-failure.ts';
 import { isActive, isPaused, rolloutOf, updateVersionOf } from './update-state.ts';
-import { awaitsUpgrade, hasFailedForGood, ranAt } from './update-steps.ts';
+import { hasFailedForGood, nodeWaitOf, ranAt } from './update-steps.ts';
 
 /** How many slots may run the new spec before the gates have passed. */
 function canaryCountOf({ spec, updateProgress }: Service): number {
@@ -95,14 +94,16 @@ export function canariesFirst(
 }
 
 /**
- * Holds an update that has nothing to test. Without tasks, it begins again when the service has some. With tasks on an outdated node it
+ * Holds an update that has nothing to test. Without tasks, it begins again when the service has some. With tasks that await their node it
  * stays under way, because it would begin again at once, and so in every plan.
  */
 function awaitCanary(builder: ServicePlanBuilder, progress: UpdateProgress): void {
   const { check: _, ...rest } = progress;
   const tasks = [...builder.slots.values()].flatMap(wantedOf);
-  const held = tasks.find((task) => awaitsUpgrade(builder, task) && builder.isDirty(task));
-  if (held) builder.note({ kind: 'update-node', node: hostOfNode(builder.view, held.nodeId) });
+  const [wait] = tasks.flatMap(
+    (task) => (builder.isDirty(task) && nodeWaitOf(builder, task)) || [],
+  );
+  if (wait) builder.note(wait);
   else builder.patchService({ updateStatus: undefined, updateProgress: { ...rest, total: 0 } });
 }
 

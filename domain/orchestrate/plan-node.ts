@@ -4,17 +4,17 @@ import { limits } from '../limits.ts';
 import { isGlobal } from '../model/mode.ts';
 import { absenceOf, isLostWith } from '../model/node-state.ts';
 import type { Node, Service, Task } from '../model/objects.ts';
+import { recordErrorOf } from '../model/record-error.ts';
 import type { Placement } from '../model/spec.ts';
 import { Capacity } from '../schedule/capacity.ts';
 import { holdsPlace } from '../schedule/claims.ts';
 import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
 import { needsOf } from '../spec/needs.ts';
-import { recordErrorOf } from '../model/record-error.ts';
 import { type Change, patchNode, patchOf } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
 import { specDifference } from './dirty.ts';
-import { holdOf } from './hold.ts';
+import { holdOf, protectsData } from './hold.ts';
 import type { Plan } from './plan.ts';
 import { isActive, isPaused } from './update-state.ts';
 
@@ -80,7 +80,7 @@ function orphan(view: View, nodeId: string, ctx: Context, message: string): Plan
   return bounded(
     ctx,
     [...view.tasksOfNode(nodeId)]
-      .filter((task) => holdsPlace(task) && holdOf(view, task, ctx.now)?.reason !== 'volume')
+      .filter((task) => holdsPlace(task) && !protectsData(holdOf(view, task, ctx.now)))
       .map(({ id }) => ({ op: 'patch', kind: 'task', id, fields: { status } })),
   );
 }

@@ -1,9 +1,12 @@
 import { isOutdated } from '../model/node-state.ts';
 import type { Task } from '../model/objects.ts';
+import type { Reason } from '../model/reason.ts';
 import { endedItself, isHere } from '../model/task-phase.ts';
+import { newestOf, type Slot } from '../replicas/slot.ts';
+import { hostOfNode } from '../store/lookups.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
-import { newestOf, type Slot } from '../replicas/slot.ts';
+import { writerWaitOf } from './sole-writer.ts';
 
 /** The update's newest task in the slot, if there is one. */
 export const stepOf = (builder: ServicePlanBuilder, slot: Slot): Task | undefined =>
@@ -22,6 +25,12 @@ export function hasFailedForGood(builder: ServicePlanBuilder, slot: Slot): boole
   return (task.takenOverBy ?? task.specVersion) === builder.service.specVersion;
 }
 
-/** Nothing can stop a task on an outdated node. Its successor would run beside it, or wait for its data while it gets no clients. */
-export const awaitsUpgrade = ({ view }: ServicePlanBuilder, task: Task): boolean =>
-  isOutdated(view.node(task.nodeId)) && isHere(task);
+/**
+ * Returns why an update leaves a task alone: nothing can stop it, because its node is outdated or has lost its daemon. Its successor would
+ * run beside it, or wait for its data while it gets no clients.
+ */
+export function nodeWaitOf({ view }: ServicePlanBuilder, task: Task): Reason | undefined {
+  if (isOutdated(view.node(task.nodeId)) && isHere(task))
+    return { kind: 'update-node', node: hostOfNode(view, task.nodeId) };
+  return writerWaitOf(view, task);
+}

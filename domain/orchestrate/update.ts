@@ -1,13 +1,12 @@
 import type { Task } from '../model/objects.ts';
+import { isIdle, newestOf, runs, type Slot, wantedOf } from '../replicas/slot.ts';
 import { isMemberSpec } from '../spec/quorum-label.ts';
-import { hostOfNode } from '../store/lookups.ts';
 import { canariesFirst, canaryIn, monitorCanaries } from './canaries.ts';
-import { isPrepared, isUnprepared } from './job-before.ts';
 import { isGated } from './gates.ts';
+import { isPrepared, isUnprepared } from './job-before.ts';
 import { membersInTurn } from './member-updates.ts';
 import { awaitsRegistry } from './own-registry.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
-import { isIdle, newestOf, runs, type Slot, wantedOf } from '../replicas/slot.ts';
 import { rollbackMessage, setStatus, stopUpdate } from './update-failure.ts';
 import {
   isActive,
@@ -20,7 +19,7 @@ import {
   startsFirst,
   updateVersionOf,
 } from './update-state.ts';
-import { awaitsUpgrade, hasFailedForGood, isOnItsWay, ranAt, stepOf } from './update-steps.ts';
+import { hasFailedForGood, isOnItsWay, nodeWaitOf, ranAt, stepOf } from './update-steps.ts';
 
 /**
  * Rolling updates and rollbacks (swarm-compat §4.7) as functions of the store. Their progress is in the tasks (`byUpdate`,
@@ -68,7 +67,7 @@ export function advanceUpdate(
     open.filter(
       (slot) =>
         isDue(builder, slot, startFirst) &&
-        !wantedOf(slot).some((task) => awaitsUpgrade(builder, task)),
+        !wantedOf(slot).some((task) => nodeWaitOf(builder, task)),
     ),
   );
   for (const slot of due) (isBegun(builder, slot) ? begun : fresh).push(slot);
@@ -232,9 +231,7 @@ function completeInTime(
     builder.isDirty(task) || (hasSteps && isOnItsWay(task) && task.restarts === undefined);
   if (steps.some(isOnItsWay)) return builder.note({ kind: 'update-starting' });
   const awaited = awaitedTasks(builder).find(isOpen);
-  if (awaited && awaitsUpgrade(builder, awaited))
-    return builder.note({ kind: 'update-node', node: hostOfNode(builder.view, awaited.nodeId) });
-  if (awaited) return builder.note({ kind: 'update-starting' });
+  if (awaited) return builder.note(nodeWaitOf(builder, awaited) ?? { kind: 'update-starting' });
   if (!hasSteps) return complete(builder);
   let lastDoneAt = builder.service.updateStatus?.startedAt ?? 0;
   for (const step of steps) lastDoneAt = Math.max(lastDoneAt, doneAt(step));

@@ -6,15 +6,15 @@ import { needsUpgrade, type Reason, reasonText } from '../model/reason.ts';
 import type { Release } from '../model/release.ts';
 import { endedItself, isWaiting } from '../model/task-phase.ts';
 import { outdatedTasksOf } from '../orchestrate/dirty.ts';
-import { presentSlots, replicasIn } from '../replicas/exits.ts';
 import { isGated } from '../orchestrate/gates.ts';
 import { hasEligibleNode } from '../orchestrate/global.ts';
-import { areAllUnknown, type Health, isWell, wellForMs } from '../replicas/health.ts';
 import { serviceReasons } from '../orchestrate/reasons.ts';
-import { servicesOfQuorum } from '../replicas/quorum.ts';
-import { newestOf } from '../replicas/slot.ts';
 import { isActive, isPaused, rolloutOf } from '../orchestrate/update-state.ts';
 import { domainsOf } from '../proxy/status.ts';
+import { presentSlots, replicasIn } from '../replicas/exits.ts';
+import { areAllUnknown, type Health, isWell, wellForMs } from '../replicas/health.ts';
+import { servicesOfQuorum } from '../replicas/quorum.ts';
+import { newestOf } from '../replicas/slot.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
 import { quorumOf } from '../spec/quorum-label.ts';
 import { stackOf } from '../spec/stack-label.ts';
@@ -40,14 +40,17 @@ export interface Standing extends ServiceProgress {
 const updateReasons = (view: View, service: Service, now: number): readonly Reason[] =>
   isActive(service) ? serviceReasons(view, service.id, now) : [];
 
+const gateKinds: ReadonlySet<Reason['kind']> = new Set([
+  'update-window-closed',
+  'update-registry',
+  'update-member',
+  'update-node',
+  'sole-writer',
+]);
+
 function gateAmong(reasons: readonly Reason[]): string | undefined {
   for (const { count: _, ...reason } of reasons) {
-    if (
-      ['update-window-closed', 'update-registry', 'update-member', 'update-node'].includes(
-        reason.kind,
-      )
-    )
-      return reasonText(reason);
+    if (gateKinds.has(reason.kind)) return reasonText(reason);
     if (reason.kind === 'update-canary' && reason.until !== undefined)
       return `${reasonText(reason)} until ${new Date(reason.until).toJSON()}`;
   }

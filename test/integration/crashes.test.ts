@@ -113,6 +113,7 @@ const others = [
   'manager/leader/scheduler',
   'manager/leader/services/*',
   'manager/leader/silent-hosts',
+  'manager/leader/sole-writers',
   'manager/leader/stopped-hosts',
   'manager/leader/update-checks',
   'manager/leader/volume-homes',

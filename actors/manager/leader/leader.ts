@@ -3,8 +3,8 @@ import type { Unsubscribe } from '../../../bus/ports.ts';
 import type { LeaderTerm } from '../../../bus/protocol.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import type { RealUse } from '../../../domain/schedule/real-use.ts';
-import type { ActorSpec } from '../../../supervisors/child.ts';
 import { aborted } from '../../../lib/clock.ts';
+import type { ActorSpec } from '../../../supervisors/child.ts';
 import { asyncChild } from '../../../supervisors/run.ts';
 import {
   type Restarts,
@@ -29,24 +29,25 @@ import { CaReconciler } from './reconcile/ca.ts';
 import { Certificates } from './reconcile/certificates.ts';
 import { evidenceOf } from './reconcile/evidence.ts';
 import { featureLevelOf } from './reconcile/feature-level.ts';
-import { imageCleanupOf } from './reconcile/image-cleanup.ts';
-import { Leases } from './reconcile/leases.ts';
-import { type LogServersEvent, LogServersReconciler } from './reconcile/log-servers.ts';
-import { logReplicasOf } from './reconcile/log-replicas.ts';
 import { hostPathsOf } from './reconcile/host-paths.ts';
+import { imageCleanupOf } from './reconcile/image-cleanup.ts';
 import { jobBuildsOf } from './reconcile/job-builds.ts';
+import { Leases } from './reconcile/leases.ts';
+import { logReplicasOf } from './reconcile/log-replicas.ts';
+import { type LogServersEvent, LogServersReconciler } from './reconcile/log-servers.ts';
 import { nodeDisksOf } from './reconcile/node-disks.ts';
+import { nodePlans } from './reconcile/nodes.ts';
+import { PluginNetworks } from './reconcile/plugin-networks.ts';
 import { type ClusterReconciler, Reconcilers } from './reconcile/reconciler.ts';
 import { recoveryJobsOf } from './reconcile/recovery-jobs.ts';
 import { RecoveryState, type RecoveryStatePorts } from './reconcile/recovery-state.ts';
 import { ReleaseFetches } from './reconcile/release-fetches.ts';
 import { schedulerOf } from './reconcile/scheduler.ts';
 import { silentHostsOf } from './reconcile/silent-hosts.ts';
+import { soleWritersOf } from './reconcile/sole-writers.ts';
 import { stoppedHostsOf } from './reconcile/stopped-hosts.ts';
-import { nodePlans } from './reconcile/nodes.ts';
 import { objectReconcilers } from './reconcile/table.ts';
 import { UpdateChecks } from './reconcile/update-checks.ts';
-import { PluginNetworks } from './reconcile/plugin-networks.ts';
 import { volumeHomesOf, volumeSizesOf } from './reconcile/volume-homes.ts';
 import { VolumeTransfers } from './reconcile/volume-transfers.ts';
 import { VolumeVerifier } from './reconcile/volume-verifier.ts';
@@ -157,6 +158,7 @@ export class Leader {
         alertsOf(shared),
         stoppedHostsOf(shared),
         silentHostsOf(shared),
+        soleWritersOf(shared),
         leases,
       ],
       supervision: (name) => this.#supervision(name, 'transient'),

@@ -20,6 +20,7 @@ import { withSpec } from '../../../../domain/orchestrate/next-version.ts';
 import type { Plan } from '../../../../domain/orchestrate/plan.ts';
 import { planNode } from '../../../../domain/orchestrate/plan-node.ts';
 import { planService } from '../../../../domain/orchestrate/plan-service.ts';
+import { soleWritersOn, writersProbed } from '../../../../domain/orchestrate/sole-writer.ts';
 import { type RealUse, unknownUse } from '../../../../domain/schedule/real-use.ts';
 import { Scheduler } from '../../../../domain/schedule/schedule.ts';
 import { clusterDefaults } from '../../../../domain/spec/cluster.ts';
@@ -83,6 +84,8 @@ export class World {
   readonly disks = new Map<string, ReadonlyMap<string, boolean>>();
   /** What a task's node reports about a bind mount. Paths below /mnt stand for network storage. */
   storageOf: StorageReports = (_task, path) => (path.startsWith('/mnt/') ? 'other' : 'local');
+  /** Whether the leader's probes find that the hosts of silent nodes are dead. Otherwise, a test records their verdicts. */
+  findsHostsDead = true;
   #ids = 0;
   #index = 0;
   readonly #stops = new Map<string, number>();
@@ -266,6 +269,7 @@ export class World {
       if (round > 200) throw new Error('does not settle');
       const index = this.#index;
       let next = Number.POSITIVE_INFINITY;
+      this.#probeWriters();
       const ids = new Set<string>();
       for (const service of this.store.list('service')) ids.add(service.id);
       for (const task of this.store.list('task')) ids.add(task.serviceId);
@@ -279,6 +283,13 @@ export class World {
       this.apply(changes);
       next = Math.min(next, wakeAt, this.#work());
       if (this.#index === index && next > this.now) return next;
+    }
+  }
+
+  #probeWriters(): void {
+    for (const node of this.findsHostsDead ? this.store.list('node') : []) {
+      const silentMs = soleWritersOn(this.store, node).map(({ id }) => [id, Infinity] as const);
+      this.apply(writersProbed(this.store, node, new Map(silentMs)));
     }
   }
 
