@@ -79,8 +79,8 @@ test.each<[string, Mount, SpecPatch]>([
 });
 
 test('a plugin’s volume counts too', () => {
-  const description = { ...(world.store.node('n1')?.description as NodeDescription) };
-  const engine = { ...description.engine, plugins: [{ Type: 'Volume', Name: 'rexray' }] };
+  const description = world.store.node('n1')?.description as NodeDescription;
+  const engine = { ...description.engine, plugins: [{ type: 'Volume', name: 'rexray' }] };
   world.apply([patchNode('n1', { description: { ...description, engine } })]);
   start(volume('rexray', {}));
   killDaemon();
