@@ -25,6 +25,9 @@ const volume = (Name: string, Options: Record<string, string>): Mount => ({
 const nfs = volume('local', { type: 'nfs', device: ':/export' });
 const bind = (Source: string): Mount => ({ Type: 'bind', Source, Target: '/data' });
 const policy = (value: string): SpecPatch => ({ Labels: { 'natswarm.volumes': value } });
+const startFirst: SpecPatch = {
+  UpdateConfig: { Order: 'start-first', Parallelism: 1, MaxFailureRatio: 0 },
+};
 
 let world: World;
 let writer: Task;
@@ -95,7 +98,7 @@ test('a volume that the nodes report as shared counts too', () => {
 });
 
 test.each<[string, Mount, SpecPatch]>([
-  ['start-first', nfs, { UpdateConfig: { Order: 'start-first' } }],
+  ['start-first', nfs, startFirst],
   ['the policy prefer', nfs, policy('prefer')],
   ['a second replica', nfs, replicas(2)],
   ['a read-only mount', { ...nfs, ReadOnly: true }, {}],
@@ -150,7 +153,7 @@ test.each<[string, () => unknown]>([
   ['its node leaves', () => world.apply(nodeLeft(world.store, writer.nodeId))],
   ['its node is removed', () => world.send('node.remove', { id: writer.nodeId })],
   ['it gets the policy prefer', () => world.update('db', policy('prefer'))],
-  ['it gets start-first', () => world.update('db', { UpdateConfig: { Order: 'start-first' } })],
+  ['it gets start-first', () => world.update('db', startFirst)],
 ])('a held writer is replaced when %s', (_, change) => {
   start(nfs);
   killDaemon();
