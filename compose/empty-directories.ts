@@ -4,11 +4,12 @@ import { hostnameOf } from '../domain/model/api-node.ts';
 import type { ApiService } from '../domain/model/docker-api.ts';
 import { hasHome, type LocalVolume } from '../domain/operations/local-volume.ts';
 import { shellWord } from '../domain/shell.ts';
-import { changedMounts } from '../domain/tracking/directory-checks.ts';
 import { directoriesLabel } from '../domain/spec/volume-labels.ts';
+import { changedMounts } from '../domain/tracking/directory-checks.ts';
 import { directoriesIn, isWithin } from '../domain/volumes/directories.ts';
 import type { Before } from './left-behind.ts';
 import { lastNodesOf, type PinTarget } from './pin.ts';
+import { isPlaceholder } from './placeholders.ts';
 import type { DirectoryVolume } from './portable-mounts.ts';
 import { type ComposeMount, pathOfMount } from './project-path.ts';
 import type { StackApi } from './stack-api.ts';
@@ -24,9 +25,11 @@ import { deployedAs } from './stateful.ts';
  * 3. the same path on its recorded home, if that is another node.
  */
 
+/** Whether a directory on this machine has no data, by the same rule as on the nodes, and apart from the ignored files. */
+export type HoldsNothing = (path: string, isIgnored?: typeof isPlaceholder) => Promise<boolean>;
+
 interface Swarm extends Before, PinTarget {
-  /** Whether a directory on this machine has no data, by the same rule as on the nodes. */
-  readonly holdsNothing: (path: string) => Promise<boolean>;
+  readonly holdsNothing: HoldsNothing;
 }
 
 /** A writable mount of a project directory on this machine. */
@@ -58,10 +61,8 @@ export async function refuseEmptyDirectories(
   const mounts = projectMounts(project, volumes, swarm);
   const suspects: (readonly [ProjectMount, Origin])[] = [];
   for (const mount of mounts)
-    for (const origin of originsOf(mount, mounts, project, swarm)) {
-      const isOriginEmpty = origin.isHere && (await lacksData(swarm.resolve(origin.path), swarm));
-      if (!isOriginEmpty && (await lacksData(mount.path, swarm))) suspects.push([mount, origin]);
-    }
+    for (const origin of originsOf(mount, mounts, project, swarm))
+      if (await leavesDataBehind(mount, origin, swarm)) suspects.push([mount, origin]);
   // The nodes can tell about directories that this user cannot read.
   const surveyed = await api.survey(suspects.flatMap(([, { record }]) => record?.ID ?? []));
   const lines = suspects
@@ -71,6 +72,20 @@ export async function refuseEmptyDirectories(
     throw new Error(
       `nothing was deployed, because services would start without their data:\n  ${lines.join('\n  ')}`,
     );
+}
+
+/** Whether the mount has no data, while its origin may have some. */
+async function leavesDataBehind(
+  { path }: ProjectMount,
+  origin: Origin,
+  swarm: Swarm,
+): Promise<boolean> {
+  if (!(await lacksData(path, swarm, isPlaceholder))) return false;
+  if (!origin.isHere) return true;
+  // Both clones have the README of a directory that the service has never written to.
+  const hasPlaceholders = !(await lacksData(path, swarm));
+  const isIgnored = hasPlaceholders ? isPlaceholder : undefined;
+  return !(await lacksData(swarm.resolve(origin.path), swarm, isIgnored));
 }
 
 function refusalText({ service, path, inProject }: ProjectMount, origin: Origin): string {
@@ -83,10 +98,15 @@ function refusalText({ service, path, inProject }: ProjectMount, origin: Origin)
 }
 
 /** Whether the path is absent, an empty file, or a directory without data. What cannot be read may have data. */
-async function lacksData(path: string, { holdsNothing }: Swarm): Promise<boolean> {
+async function lacksData(
+  path: string,
+  { holdsNothing }: Swarm,
+  isIgnored?: typeof isPlaceholder,
+): Promise<boolean> {
   try {
     const stats = statSync(path, { throwIfNoEntry: false });
-    return stats === undefined || (stats.isFile() ? stats.size === 0 : await holdsNothing(path));
+    if (stats === undefined) return true;
+    return stats.isFile() ? stats.size === 0 : await holdsNothing(path, isIgnored);
   } catch {
     return false;
   }

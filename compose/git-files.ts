@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { lstatSync, readlinkSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { runProcess } from '../lib/process.ts';
 
 /** Git's object ID for the content of each file, by its relative path. Unlike the bytes, it does not depend on a checkout's line endings. */
@@ -47,6 +47,13 @@ export async function presentIds(dir: string, paths: readonly string[]): Promise
     for (const [i, path] of batch.entries()) ids.set(path, found[i] ?? '');
   }
   return ids;
+}
+
+/** Whether the file has the content of the checked-out commit. Rejects if that lacks it, without Git, or outside a repository. */
+export async function isCommitted(path: string): Promise<boolean> {
+  const [dir, name] = [dirname(path), basename(path)];
+  const [committed] = await git(dir, ['rev-parse', '--verify', `HEAD:./${name}`], '\n');
+  return (await presentIds(dir, [name])).get(name) === committed;
 }
 
 const blobId = (text: string): string =>

@@ -1,7 +1,8 @@
+import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { afterAll, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { refuseEmptyDirectories } from '../../../compose/empty-directories.ts';
 import { type ComposeMount, realPath } from '../../../compose/project-path.ts';
 import type { ApiNode, ApiService } from '../../../domain/model/docker-api.ts';
@@ -145,6 +146,59 @@ test.each<[string, Case]>([
   ],
 ])('%s causes no refusal', async (_, given) => {
   await expect(check(given)).resolves.toBeUndefined();
+});
+
+describe('with a README and a licence in Git', () => {
+  const shell = (script: string): unknown => execFileSync('sh', ['-ec', script], { cwd: root });
+  const commit = 'git add .; git -c user.name=a -c user.email=a@example.com commit -qm files';
+  let clones = 0;
+
+  /** Returns the name of a new clone, in which the script has run. */
+  function clone(script = ''): string {
+    const name = `clone${clones++}`;
+    shell(`git clone -q repository ${name}; cd ${name}; ${script}`);
+    return name;
+  }
+
+  beforeAll(() => {
+    shell(`git init -q repository; cd repository; mkdir -p data/sub; echo text >data/README.md
+      echo text >data/LICENSE; echo text >'data/sub/readme 2.txt'; ${commit}`);
+  });
+
+  test.each([
+    ['a fresh clone', ''],
+    ['other modes', 'chmod -R 777 data'],
+    ['converted line endings', 'git config core.autocrlf true; rm -r data; git checkout -q .'],
+  ])('%s does not count as data', async (_, script) => {
+    const checkout = clone(script);
+    for (const given of [
+      { deployed: 'old' },
+      { tracked: [record('far', 'b', removed)] },
+      { tracked: [record('far', 'b', removed)], isRemote: true },
+    ])
+      await expect(check({ ...given, checkout })).rejects.toThrow('is missing or empty');
+  });
+
+  test.each([
+    ['a changed README', 'echo more >>data/README.md'],
+    ['a staged change', 'echo more >>data/README.md; git add .'],
+    ['an untracked README', 'echo text >data/README.txt'],
+    ['another tracked file', `echo rows >data/seed.sql; ${commit}`],
+    ['a README outside a repository', 'rm -rf .git'],
+  ])('%s counts as data', async (_, script) => {
+    await expect(check({ deployed: 'old', checkout: clone(script) })).resolves.toBeUndefined();
+  });
+
+  test('a second clone is refused only once the service has written to the first', async () => {
+    const given = { deployed: clone(), checkout: clone() };
+    await expect(check(given)).resolves.toBeUndefined();
+    shell(`echo rows >${given.deployed}/data/table`);
+    await expect(check(given)).rejects.toThrow('is missing or empty');
+  });
+
+  test('the README of the earlier directory is data if the new one is empty', async () => {
+    await expect(check({ deployed: clone() })).rejects.toThrow('is missing or empty');
+  });
 });
 
 test('a path beside the project, such as ../data, is checked like one inside', async () => {
