@@ -10,8 +10,8 @@ import {
 import { limits } from '../../../../domain/limits.ts';
 import { newCopy } from '../../../../domain/volumes/copies.ts';
 import { aborted } from '../../../../lib/clock.ts';
-import { SimVolumes } from '../../../sim/world/volumes.ts';
 import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
+import { SimVolumes } from '../../../sim/world/volumes.ts';
 import { clusterOf } from '../../domain/orchestrate/world.ts';
 
 function build() {
@@ -97,6 +97,7 @@ test.each([
   { sizes: [1], contents: [{ realPath: '/etc' }] },
   { sizes: [1], contents: [{ dataId: 'a,complete' }] },
   { sizes: [1], contents: [{ isEmpty: 'no' }] },
+  { sizes: [1], contents: [{ noFilesIn: '<b>' }] },
 ])('the report %j confirms no copy', async (body) => {
   const { store } = clusterOf(1);
   const copy = newCopy(store, 'n1', 'live');
