@@ -23,14 +23,16 @@ const sourceOf = ({ source = '' }: ComposeMount): string => cleanPath(source);
 const pinnedMountsOf = ({ volumes = [] }: ComposeService): readonly ComposeMount[] =>
   volumes.filter((mount) => mount['x-project-path'] !== undefined);
 
-/** The label's own entries. One that is relative to the project means the mount of that path, wherever the pinned node has it. */
+/** The label's own entries. One that is relative to the project means that path of a mount, wherever the pinned node has it. */
 function ownEntries(service: ComposeService, projectDir: string): readonly ListedDirectory[] {
   return directoriesIn(service.deploy?.labels).map(({ path: given, method }) => {
     const path = resolve(projectDir, given);
-    const mount = pinnedMountsOf(service).find(
-      (one) => resolve(projectDir, one['x-project-path'] ?? '') === path,
-    );
-    return { path: mount ? sourceOf(mount) : path, method };
+    const [innermost] = pinnedMountsOf(service)
+      .map((mount) => ({ mount, dir: resolve(projectDir, mount['x-project-path'] ?? '') }))
+      .filter(({ dir }) => isWithin(path, dir))
+      .sort((a, b) => b.dir.length - a.dir.length);
+    if (innermost === undefined) return { path, method };
+    return { path: sourceOf(innermost.mount) + path.slice(innermost.dir.length), method };
   });
 }
 

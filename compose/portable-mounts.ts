@@ -337,7 +337,8 @@ class Conversion {
     const { projectDir } = this.#target;
     const bound = (service.volumes ?? []).filter(({ type }) => type === 'bind').map(pathOfMount);
     const isKept = (dir: string): boolean =>
-      !isWithin(dir, projectDir) || bound.some((source) => isWithin(source, dir));
+      !isWithin(dir, projectDir) ||
+      bound.some((source) => isWithin(source, dir) || isWithin(dir, source));
     const kept = directoriesIn(service.deploy?.labels)
       .filter(({ path }) => isKept(resolve(projectDir, path)))
       .map(entryText);

@@ -1,6 +1,5 @@
 import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
-import { decodedText } from '../../domain/decoded-text.ts';
 import {
   type ContainerExit,
   type ContainerRun,
@@ -9,11 +8,12 @@ import {
   type FoundContainer,
 } from '../../actors/agent/ports/executor.ts';
 import { assert } from '../../domain/assert.ts';
+import { termsFor } from '../../domain/backups/backup.ts';
+import { runIdOf } from '../../domain/backups/snapshots.ts';
+import { decodedText } from '../../domain/decoded-text.ts';
 import { setNewest } from '../../domain/maps.ts';
 import type { ContainerStatus } from '../../domain/model/objects.ts';
 import { type BackupPlan, copiesFiles, volumesSavedBy } from '../../domain/spec/backup-labels.ts';
-import { termsFor } from '../../domain/backups/backup.ts';
-import { runIdOf } from '../../domain/backups/snapshots.ts';
 import type { StorageTask } from '../../engine/docker-executor.ts';
 import { inspectContainer } from '../../engine/engine-containers.ts';
 import { Queue } from '../../lib/async.ts';
@@ -96,8 +96,10 @@ export class BackupController implements Controller {
       // nothing expires before all volumes have their snapshot of this run
       const retentions = await each(this.#backups, scope, (backup, own) => backup.commit(own));
       this.#of.stageFailures.delete(this.#of.task.serviceId);
+      // An omitted disk fails the run before the retention, because only older snapshots may have its files.
+      const omissions = await each(this.#backups, scope, (backup) => backup.checkOmissions());
       const warnings = await each(retentions, scope, (retain, own) => retain(own));
-      const warning = [...new Set(warnings.flat())].join('; ');
+      const warning = [...new Set([...warnings.flat(), ...omissions])].filter(Boolean).join('; ');
       return { container: noContainer, ...(warning && { warning }) };
     } catch (error) {
       this.#noteFailure(error);

@@ -2,9 +2,9 @@ import type { Client } from '../../client/client.ts';
 import { showStatus, showWarning } from '../../client/progress.ts';
 import { bytes } from '../../dashboard/model/words.ts';
 import { errorText } from '../../domain/errors.ts';
-import { hasTransferEnded, type LocalVolume } from '../../domain/operations/local-volume.ts';
 import type { RestoreVolume } from '../../domain/model/swarm-restore.ts';
-import { volumeWord } from '../../domain/volumes/directories.ts';
+import { hasTransferEnded, type LocalVolume } from '../../domain/operations/local-volume.ts';
+import { nestingLevels, volumeWord } from '../../domain/volumes/directories.ts';
 import { changeVolume, untilResult } from '../volume/follow.ts';
 
 const reportEveryMs = 2_000;
@@ -12,11 +12,23 @@ const reportEveryMs = 2_000;
 export const isLost = ({ Copies }: LocalVolume): boolean => Copies.some(({ Lost }) => Lost);
 
 /**
- * Restores the volumes that are still lost, all at once, and joins the transfers of an interrupted run. Resolves with the errors by
- * volume.
+ * Restores the volumes that are still lost, and joins the transfers of an interrupted run. Resolves with the errors by volume.
+ * A directory inside another one comes after that one, whose restore would displace it.
  * @param nodes the node of each destination
  */
 export async function restoreData(
+  client: Client,
+  planned: readonly RestoreVolume[],
+  nodes: ReadonlyMap<string, string>,
+  overwrite: boolean | undefined,
+): Promise<ReadonlyMap<string, string>> {
+  const errors: (readonly [string, string])[] = [];
+  for (const level of nestingLevels(planned))
+    errors.push(...(await restoreAtOnce(client, level, nodes, overwrite)));
+  return new Map(errors);
+}
+
+async function restoreAtOnce(
   client: Client,
   planned: readonly RestoreVolume[],
   nodes: ReadonlyMap<string, string>,

@@ -1,0 +1,39 @@
+import { FinalError } from '../../actors/agent/ports/executor.ts';
+import type { BackupTerms } from '../../domain/model/backup-terms.ts';
+import { directoriesLabel } from '../../domain/spec/volume-labels.ts';
+import { isWithin, volumeWord } from '../../domain/volumes/directories.ts';
+import { holdsNothing } from '../../engine/holds-nothing.ts';
+import { mountsBelow } from '../mounts.ts';
+import { isOnLocalType } from './path-storage.ts';
+
+/** ZFS mounts a snapshot there while someone reads it. */
+const isZfsSnapshot = (point: string): boolean => point.includes('/.zfs/snapshot/');
+
+/**
+ * Examines the file systems that are mounted inside a volume or directory, because its snapshot omits them. Rejects if a local disk
+ * has files that the label neither tracks nor excludes, and resolves with a warning about any other unlisted mount.
+ * @param dir where the files of the record `name` are on this node
+ */
+export async function checkInnerMounts(
+  name: string,
+  dir: string,
+  { listedInside }: Pick<BackupTerms, 'listedInside'> = {},
+): Promise<string | undefined> {
+  const isListed = (path: string): boolean =>
+    listedInside?.some((inner) => isWithin(path, dir + inner)) ?? false;
+  const unlisted = (await mountsBelow(dir)).filter((point) => !isListed(point));
+  const disks: string[] = [];
+  for (const point of listedInside === undefined ? [] : unlisted) {
+    // Network storage is never read, because it may hang.
+    if (!(await isOnLocalType(point)) || isZfsSnapshot(point)) continue;
+    const isEmpty = await holdsNothing(point, isListed).catch(() => false);
+    if (!isEmpty) disks.push(volumeWord(name) + point.slice(dir.length));
+  }
+  const [disk] = disks;
+  if (disk === undefined)
+    return unlisted[0] && `it omits ${unlisted[0]}, which is another file system`;
+  const others = disks.length > 1 ? `. The same applies to ${disks.slice(1).join(', ')}` : '';
+  throw new FinalError(
+    `the snapshot was saved, but it omits ${disk}, which is another local file system with files. Add "${disk}" to the service's label ${directoriesLabel} to track it as a directory with its own backups, or "${disk}=none" to exclude it${others}`,
+  );
+}
