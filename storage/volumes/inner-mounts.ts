@@ -21,12 +21,14 @@ export async function checkInnerMounts(
 ): Promise<string | undefined> {
   const isListed = (path: string): boolean =>
     listedInside?.some((inner) => isWithin(path, dir + inner)) ?? false;
-  const unlisted = (await mountsBelow(dir)).filter((point) => !isListed(point));
+  const points = await mountsBelow(dir);
+  const unlisted = points.filter((point) => !isListed(point));
+  const isIgnored = (path: string): boolean => isListed(path) || points.includes(path);
   const disks: string[] = [];
   for (const point of listedInside === undefined ? [] : unlisted) {
     // Network storage is never read, because it may hang.
     if (!(await isOnLocalType(point)) || isZfsSnapshot(point)) continue;
-    const isEmpty = await holdsNothing(point, isListed).catch(() => false);
+    const isEmpty = await holdsNothing(point, isIgnored).catch(() => false);
     if (!isEmpty) disks.push(volumeWord(name) + point.slice(dir.length));
   }
   const [disk] = disks;
