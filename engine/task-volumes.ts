@@ -25,6 +25,7 @@ import {
   linkTargetOf,
 } from './directories.ts';
 import { type EngineVolume, findVolume } from './docker-volumes.ts';
+import { requireUnmarked } from './move-marks.ts';
 import { dataIdOf, isEmptyDir, readNote } from './volume-notes.ts';
 
 /* The engine silently creates a missing volume, and ignores the options for an existing one. */
@@ -81,12 +82,13 @@ async function writesToReplacement(
     .catch(() => false);
 }
 
-/** Rejects if data that the task requires is missing. */
+/** Rejects if data that the task requires is missing or outdated. */
 export async function checkTaskVolumes(
   docker: Docker,
   task: Task,
   mounts: readonly Mount[] = [],
 ): Promise<CheckedVolumes> {
+  await requireUnmarked(docker, task);
   const warnings: string[] = [];
   const identities = new Map<string, string>();
   for (const { name, isRequired, dataId } of task.localVolumes ?? []) {

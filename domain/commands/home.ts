@@ -7,15 +7,15 @@ import { quote } from '../spec/go-text.ts';
 import { type Home, homesOf } from '../store/homes.ts';
 import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
-import { listed } from '../words.ts';
+import { fateOf, pathReports } from '../tracking/directory-checks.ts';
+import { homeAbsence } from '../transfers/erasure.ts';
+import { pinsFollowing } from '../transfers/pins.ts';
 import { evictions, isOrphanedVolume, slotsMounting, tasksUsing } from '../volumes/claims.ts';
 import { hostOfCopy, isAdoptable, newCopy, putHome, volumeOfCopy } from '../volumes/copies.ts';
 import { pathOfDirectory } from '../volumes/directories.ts';
-import { homeAbsence } from '../transfers/erasure.ts';
-import { adopted, contendersOf, pruned, givenUp, staging, vanished } from '../volumes/lifecycle.ts';
+import { adopted, contendersOf, givenUp, pruned, staging, vanished } from '../volumes/lifecycle.ts';
 import { waysToReplace } from '../volumes/outage.ts';
-import { pinsFollowing } from '../transfers/pins.ts';
-import { fateOf, pathReports } from '../tracking/directory-checks.ts';
+import { listed } from '../words.ts';
 import { field } from './command.ts';
 import {
   onVolume,
@@ -65,6 +65,10 @@ function adoptionWarnings(
   nodeId: string,
   copy?: VolumeCopy,
 ): readonly string[] {
+  if (copy?.mark)
+    return [
+      `this copy is outdated: a move has taken its data to node ${copy.mark.hostname}, and it lacks what was written there`,
+    ];
   if (copy?.state === 'staged')
     return [
       'this copy is from an interrupted transfer: it may lack recent changes, and its files may be inconsistent with each other. Check the data',
@@ -106,10 +110,13 @@ export const homeAdopt = onVolume('home.adopt', chosenCopy, (view, home, body, c
     };
     return { changes: [putHome({ ...staging(home, copy), transfer })], result: { id, warnings } };
   }
-  const others = usersOf(view, home, contendersOf(home)).filter(({ nodeId }) => nodeId !== to);
+  const target = newCopy(view, to, 'live');
+  const others = usersOf(view, home, contendersOf(home, target)).filter(
+    ({ nodeId }) => nodeId !== to,
+  );
   return {
     changes: [
-      putHome(adopted(home, newCopy(view, to, 'live'), ctx.now)),
+      putHome(adopted(home, target, ctx.now)),
       ...(ofPath ?? []),
       ...evictions(others),
       ...pinsFollowing(view, home.id, to, ctx.now),

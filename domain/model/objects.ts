@@ -1,15 +1,21 @@
-import type { OldReservation } from './needs.ts';
-import type { FailedStart, JobDispatch, MissingBuild } from './job-dispatch.ts';
-import type { FoundPort, TaskSockets } from './sockets.ts';
 import type { DesiredState } from '../task-state.ts';
+import type { BackupTerms } from './backup-terms.ts';
+import type { NodeCsiInfo, VolumeAttachment } from './csi.ts';
+import type { LogLimit, LowDisk } from './disks.ts';
+import type { IssuedKey } from './issued-key.ts';
+import type { FailedStart, JobDispatch, MissingBuild } from './job-dispatch.ts';
+import type { JobEnd } from './job-end.ts';
+import type { OldReservation } from './needs.ts';
 import type {
+  DualAddress,
   NetworkAddress,
   NetworkSpec,
   OverlayConfig,
-  DualAddress,
   PluginNetwork,
   ServiceEndpoint,
 } from './network.ts';
+import type { Absence, Outage } from './outage.ts';
+import type { FoundPort, TaskSockets } from './sockets.ts';
 import type {
   ClusterSpec,
   DiscreteOrNamedResource,
@@ -21,12 +27,6 @@ import type {
   ServiceSpec,
   TaskSpec,
 } from './spec.ts';
-import type { NodeCsiInfo, VolumeAttachment } from './csi.ts';
-import type { BackupTerms } from './backup-terms.ts';
-import type { LogLimit, LowDisk } from './disks.ts';
-import type { IssuedKey } from './issued-key.ts';
-import type { JobEnd } from './job-end.ts';
-import type { Absence, Outage } from './outage.ts';
 import type { ContainerStatus, TaskExit, TaskStatus } from './task-status.ts';
 
 /** Times are milliseconds since 1970 (UTC), from the log's transactions. */
@@ -385,6 +385,8 @@ export interface Task extends Stored {
     readonly name: string;
     readonly isRequired: boolean;
     readonly dataId?: string;
+    /** Set if the task is pinned: the node rejects it if the copy has the mark of a later move than this, ms. */
+    readonly movedAt?: number;
   }[];
   /** For a backup: what the swarm knows about earlier ones. Absent in the tasks of earlier versions. */
   readonly backup?: BackupTerms;

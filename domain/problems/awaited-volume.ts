@@ -34,6 +34,11 @@ export function awaitedVolume(view: View, task: Task): AwaitedVolume | undefined
     for (const copy of homesOf(home)) {
       const [word, host] = [volumeWord(home.id), hostOfCopy(view, copy)];
       const condition = conditionOf(view.node(copy.nodeId));
+      if (copy.mark && condition === undefined)
+        return {
+          text: `volume ${word}, which is outdated on node ${host}`,
+          subject: volumeSubject(word),
+        };
       if (copy.state !== 'missing' && condition === undefined) continue;
       const where = condition
         ? ` ${onNode(host, condition)}`

@@ -2,6 +2,7 @@ import { isDown, isOutdated } from '../model/node-state.ts';
 import type { Node, Service } from '../model/objects.ts';
 import { isWaiting } from '../model/task-phase.ts';
 import type { VolumeCopy, VolumeHome } from '../model/volume-home.ts';
+import { failureText } from '../orchestrate/failure.ts';
 import { shellWord } from '../shell.ts';
 import { homesOf } from '../store/homes.ts';
 import { tasksOfRun } from '../store/lookups.ts';
@@ -10,10 +11,10 @@ import { isFailure } from '../task-state.ts';
 import { presentUsers } from '../volumes/claims.ts';
 import { areOnNetwork, foundCopies, hostOfCopy } from '../volumes/copies.ts';
 import { volumeWord } from '../volumes/directories.ts';
+import { isOutdatedCopy, outdatedProblem } from '../volumes/marks.ts';
 import { protectionOf } from '../volumes/notices.ts';
 import { homeProblem } from '../volumes/outage.ts';
 import { awaitedVolume } from './awaited-volume.ts';
-import { failureText } from '../orchestrate/failure.ts';
 import { jobProblems } from './jobs.ts';
 import { type Found, patienceMs, volumeSubject } from './problem.ts';
 
@@ -49,6 +50,16 @@ export const volumeProblems = (view: View): readonly Found[] =>
         alertText: lossText(view, home, lost),
         subjects: [volumeSubject(word)],
         causes: [`node/${lost.nodeId}`],
+      });
+    const outdated = live.find(isOutdatedCopy);
+    if (outdated && !lost)
+      found.push({
+        ...about,
+        kind: 'volume-unavailable',
+        what: `is outdated on ${hostOfCopy(view, outdated)}`,
+        why: `The ${outdatedProblem(view, id, outdated)}.`,
+        alertText: `It was moved to node ${outdated.mark.hostname}, which has newer data than the swarm's state knows of. Run natswarm doctor.`,
+        subjects: [volumeSubject(word)],
       });
     if (left) {
       const host = hostOfCopy(view, left);

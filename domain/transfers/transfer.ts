@@ -26,6 +26,7 @@ import {
 } from '../volumes/claims.ts';
 import { copyOn, newCopy, putHome } from '../volumes/copies.ts';
 import { aborted, arrived, passed, seen, staging } from '../volumes/lifecycle.ts';
+import { lastMoveOf } from '../volumes/marks.ts';
 import { fitObstacle } from './fit.ts';
 import { pinsFollowing } from './pins.ts';
 
@@ -230,7 +231,7 @@ function afterStep(
       ...done,
       ...backup,
       transfer: undefined,
-      lastTransfer: compact({ id, warning: transfer.warning }),
+      lastTransfer: compact({ id, warning: warning ?? transfer.warning }),
     };
   }
   const next = transferSteps[transferSteps.indexOf(step) + 1] ?? step;
@@ -247,6 +248,8 @@ function afterStep(
   if (step === 'inspect' && source)
     return seen(after, source, { size: 'unknown', dataId: facts?.dataId }, now);
   if (step === 'copy') return passed(after, transfer);
+  // The source gets its mark in the next step, so the record must know of the move first.
+  if (next === 'activate') return { ...after, movedAt: Math.max(now, lastMoveOf(home) + 1) };
   // without a spare, the target's own volume receives the data
   const own = copyOn(home, to);
   const isOurs =

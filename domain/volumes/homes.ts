@@ -1,10 +1,10 @@
 import type { Node, Task } from '../model/objects.ts';
+import { recordErrorOf } from '../model/record-error.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
 import { shellWord } from '../shell.ts';
+import { backupPlanOf } from '../spec/backup-labels.ts';
 import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
 import { needsOf } from '../spec/needs.ts';
-import { recordErrorOf } from '../model/record-error.ts';
-import { backupPlanOf } from '../spec/backup-labels.ts';
 import { volumePeersIn } from '../spec/volume-labels.ts';
 import { type Home, homesOf, isHome } from '../store/homes.ts';
 import { hostOfNode, isNodeUp, serviceMeant } from '../store/lookups.ts';
@@ -20,10 +20,12 @@ import {
   tasksUsing,
   userNameOf,
   type VolumeClaim,
+  waitsForData,
 } from './claims.ts';
-import { copiesIn, copyOn, foundCopies, isUnfinished, hostOfCopy } from './copies.ts';
+import { copiesIn, copyOn, foundCopies, hostOfCopy, isUnfinished } from './copies.ts';
 import { isDirectory, volumeWord } from './directories.ts';
 import { isRequired } from './expectations.ts';
+import { isOutdatedCopy, outdatedProblem, writesTo } from './marks.ts';
 import { claimProblem, waysToReplace } from './outage.ts';
 
 /** A task cannot be placed yet. */
@@ -55,7 +57,17 @@ export function homesFor(
   const mustExist = (copy: VolumeCopy): boolean =>
     backupPlanOf(task.spec) !== undefined || isRequired(view, task, claim, copy);
   const missing = copies.find((copy) => copy.state === 'missing' && mustExist(copy));
-  return missing ? { err: claimProblem(view, claim, missing) } : copies;
+  if (missing) return { err: claimProblem(view, claim, missing) };
+  const outdated = copies.find(isOutdatedCopy);
+  const current = copies.filter((copy) => !isOutdatedCopy(copy));
+  if (outdated === undefined || current.length > 0) return current;
+  // A further replica does not need a found copy, and may create its own.
+  if (!isHome(outdated) && homesOf(home).length > 0) return [];
+  const service = view.service(task.serviceId);
+  const willBePinned = service && waitsForData(view, service) && writesTo(task, home.id);
+  return claim.isPinned || willBePinned
+    ? { err: outdatedProblem(view, home.id, outdated) }
+    : copies;
 }
 
 function candidatesFor(
@@ -79,6 +91,8 @@ function candidatesFor(
   if (shared.length > 0) return shared;
   const fitting = found.filter(({ nodeId }) => constraintsAllow(task, view.node(nodeId)));
   if (!isPinned || live.length > 0) return fitting;
+  // The user still chooses among several copies, but a mark tells which one to advise.
+  if (fitting.some(isOutdatedCopy)) return fitting.filter(isOutdatedCopy);
   // the same path on a node that the service may not use is another directory
   const isBinding = fitting.length === 0 && !isDirectory(home.id);
   return doubtAbout(view, task, home, fitting) ?? (isBinding ? found : fitting);

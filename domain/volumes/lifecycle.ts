@@ -2,6 +2,7 @@ import { limits } from '../limits.ts';
 import type {
   CopyState,
   ErasureProof,
+  MoveMark,
   Observation,
   VolumeCopy,
   VolumeTransfer,
@@ -213,28 +214,72 @@ export function seen(
   return withCopy(superseded(home, copy.users[0]), fresh);
 }
 
+/** Records the mark of a move that the record did not know of, or that the copy has none (`marks.ts`). */
+export const marked = (home: Home, copy: VolumeCopy, mark: MoveMark | undefined): Home =>
+  withCopy(home, { ...copy, mark });
+
+/** The marks of these copies, and all that were written until `at`, no longer keep a task from starting. */
+export function acknowledged(home: Home, copies: readonly VolumeCopy[], at = 0): Home {
+  const movedAt = Math.max(home.movedAt ?? 0, at, ...copies.map(({ mark }) => mark?.at ?? 0));
+  const isAmong = (copy: VolumeCopy): boolean => copies.some((one) => isSameCopy(one, copy));
+  return {
+    ...home,
+    movedAt: movedAt || undefined,
+    copies: home.copies.map((copy) => (isAmong(copy) ? { ...copy, mark: undefined } : copy)),
+  };
+}
+
+/**
+ * The slot `user` has continued on an outdated copy, and so has left the newer data behind.
+ * @param target the copy that the move has created, if the swarm has its node
+ */
+export function continued(
+  home: Home,
+  copy: VolumeCopy,
+  user: string,
+  target: VolumeCopy | undefined,
+): Home {
+  const next = acknowledged(superseded(home), [copy]);
+  if (target === undefined || isHome(target)) return next;
+  return withCopy(next, { ...spared(target), state: 'abandoned', leftBy: user });
+}
+
 // ---- Commands
 
-/** The volume on the node of `target` becomes the only home. */
+/** The volume on the node of `target` becomes the home in place of its contenders. */
 export function adopted(home: Home, target: VolumeCopy, now: number): Home {
-  const former = contendersOf(home);
-  const { state, dataId, isChosen } = copyOn(home, target.nodeId) ?? {};
+  const former = contendersOf(home, target);
+  const own = copyOn(home, target.nodeId);
+  const { state, dataId, isChosen } = own ?? {};
   const isHomeAlready = state === 'live' && homesOf(home).length === 1;
   const base = isHomeAlready ? home : superseded(home);
   const known = state !== 'missing' && { dataId, isChosen };
-  return rehomed(base, { ...target, ...known, confirmedAt: now }, former, 'replaced');
+  // The user cannot know of a mark on a copy that the record lacks, so that one still counts.
+  const chosen = own ? acknowledged(base, [own, ...former], now) : acknowledged(base, former);
+  return rehomed(chosen, { ...target, ...known, confirmedAt: now }, former, 'replaced');
 }
 
-/** The copies that the volume's tasks use, or could have used. */
-export const contendersOf = ({ copies }: Home): readonly VolumeCopy[] =>
-  copies.filter(
+/**
+ * Returns the copies that the adoption of `target` replaces: those that the volume's tasks use, or could have used. A choice between
+ * an outdated home and the target of its move leaves the other homes of a split volume alone.
+ */
+export function contendersOf(home: Home, target: VolumeCopy): readonly VolumeCopy[] {
+  const homes = homesOf(home);
+  const isChoiceFor = ({ mark, nodeId }: VolumeCopy): boolean =>
+    mark !== undefined &&
+    ([nodeId, mark.nodeId].includes(target.nodeId) || mark.hostname === target.hostname);
+  const outdated = homes.length > 1 ? homes.find(isChoiceFor) : undefined;
+  if (outdated) return homes.filter((copy) => copy === outdated || isSameCopy(copy, target));
+  return home.copies.filter(
     (copy) => !copy.volume && (isHome(copy) || ['found', 'abandoned'].includes(copy.state)),
   );
+}
 
 /** The users of these homes may start on an empty volume. */
 export function givenUp(home: Home, homes: readonly VolumeCopy[]): Home {
   const former = [...homes, ...copiesIn(home, 'found')];
-  return { ...retired(superseded(home), former, 'replaced'), isReleased: true, survey: undefined };
+  const base = acknowledged(superseded(home), former);
+  return { ...retired(base, former, 'replaced'), isReleased: true, survey: undefined };
 }
 
 /** These users of a home do not wait for its node, which is being removed. */
@@ -335,7 +380,8 @@ export function arrived(
   const { kind } = transfer.source;
   // a restore also answers for the data that tasks have left behind
   const answered = kind === 'restore' ? copiesIn(home, 'abandoned') : [];
-  const base = kind === 'move' ? home : retired(superseded(home), answered, 'replaced');
+  const base =
+    kind === 'move' ? home : retired(acknowledged(superseded(home), former), answered, 'replaced');
   const isBlank = transfer.source.kind === 'import' && transfer.source.isImplicit && isEmpty;
   const isChosen =
     kind === 'move' ? former[0]?.isChosen : (kind !== 'adopt' && !isBlank) || undefined;

@@ -1,11 +1,11 @@
-import { needsUpgrade } from '../model/reason.ts';
 import { limits } from '../limits.ts';
 import { expectedUntil, isDown, isOutdated } from '../model/node-state.ts';
-import { shellWord } from '../shell.ts';
-import { isRebooting } from '../spec/reboot-labels.ts';
 import type { Node } from '../model/objects.ts';
+import { needsUpgrade } from '../model/reason.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
 import { canRefill } from '../replicas/quorum.ts';
+import { shellWord } from '../shell.ts';
+import { isRebooting } from '../spec/reboot-labels.ts';
 import { volumeLabels } from '../spec/volume-labels.ts';
 import { homesOf } from '../store/homes.ts';
 import { isNodeUp } from '../store/lookups.ts';
@@ -13,6 +13,7 @@ import type { View } from '../store/view.ts';
 import type { VolumeClaim } from './claims.ts';
 import { hostOfCopy, isAdoptable, namesakesOf, nodeWordOf } from './copies.ts';
 import { isDirectory, volumeWord } from './directories.ts';
+import { isOutdatedCopy, outdatedProblem } from './marks.ts';
 
 /** Until when a task that prefers this node waits for it, ms. */
 export function awaitedUntil(node: Node | undefined): number {
@@ -105,6 +106,8 @@ export const refillAdvice = (id: string): string =>
 /** @param nodeFlag selects the copy to release, if the volume has several homes */
 export function waysToReplace(view: View, id: string, nodeFlag = ''): string {
   const [home, name] = [view.get('home', id), volumeWord(id)];
+  const outdated = homesOf(home).find(isOutdatedCopy);
+  if (outdated) return `choose its data: ${outdatedProblem(view, id, outdated)}`;
   const copy = home?.copies.findLast((one) => isAdoptable(one) && isNodeUp(view, one.nodeId));
   const adopt = copy
     ? `use an older copy with "natswarm volume adopt ${shellWord(name)} --node ${shellWord(hostOfCopy(view, copy))}", `

@@ -16,6 +16,7 @@ import type { ContainerStatus } from '../../domain/model/objects.ts';
 import { type BackupPlan, copiesFiles, volumesSavedBy } from '../../domain/spec/backup-labels.ts';
 import type { StorageTask } from '../../engine/docker-executor.ts';
 import { inspectContainer } from '../../engine/engine-containers.ts';
+import { requireUnmarked } from '../../engine/move-marks.ts';
 import { Queue } from '../../lib/async.ts';
 import { StageError } from './captures.ts';
 import { launchDump } from './dump.ts';
@@ -64,6 +65,8 @@ export class BackupController implements Controller {
   async prepare(scope: AbortSignal): Promise<ContainerStatus> {
     const { engine, task, files, livePasses, stageFailures } = this.#of;
     const { volumes, method } = this.#plan;
+    // A snapshot of an outdated copy would become the latest one in the volume's history.
+    await requireUnmarked(engine.docker, task);
     const [secret] = (await files(scope)).files ?? [];
     const common = {
       method,

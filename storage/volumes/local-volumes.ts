@@ -7,24 +7,27 @@ import type {
   VolumeStorage,
 } from '../../actors/agent/ports/storage.ts';
 import type { VolumeArchive, VolumeJob, VolumeOffer } from '../../bus/storage-bodies.ts';
-import type { DiskUsage, EngineDisks } from '../../domain/model/disks.ts';
+import { listedSnapshots, type Snapshot } from '../../domain/backups/snapshots.ts';
 import { errorText } from '../../domain/errors.ts';
+import type { DiskUsage, EngineDisks } from '../../domain/model/disks.ts';
 import type { PathStorage } from '../../domain/model/host-path.ts';
-import type { Observation, PathFacts } from '../../domain/model/volume-home.ts';
+import type { MoveMark, Observation, PathFacts } from '../../domain/model/volume-home.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { isNodeLocal, isVolumeName } from '../../domain/spec/volume-labels.ts';
 import { spareName } from '../../domain/volumes/copies.ts';
+import { isUnknownMove, outdatedText } from '../../domain/volumes/marks.ts';
 import { occupiedTargetText } from '../../domain/volumes/overwrite.ts';
-import { listedSnapshots, type Snapshot } from '../../domain/backups/snapshots.ts';
 import { locate } from '../../engine/directories.ts';
-import { type EngineDirs, engineDirs } from '../../engine/engine-dirs.ts';
-import { mountsBelow } from '../mounts.ts';
 import { type EngineVolume, listVolumes } from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
+import { type EngineDirs, engineDirs } from '../../engine/engine-dirs.ts';
 import { engineRootDir } from '../../engine/engine-facts.ts';
-import { systemClock } from '../../lib/clock.ts';
 import { engineUsage } from '../../engine/engine-usage.ts';
+import { readMark, removeMark, writeMark } from '../../engine/move-marks.ts';
+import { dataIdOf, isEmptyDir, writeNote } from '../../engine/volume-notes.ts';
+import { systemClock } from '../../lib/clock.ts';
 import { disksAt } from '../disk-space.ts';
+import { mountsBelow } from '../mounts.ts';
 import { runImageJob } from '../recovery/image-jobs.ts';
 import { archiveOf, receiveArchive } from './archive.ts';
 import {
@@ -37,15 +40,14 @@ import {
   untilUnused,
   volumeRefusal,
 } from './engine-volumes.ts';
-import { dataIdOf, writeNote, isEmptyDir } from '../../engine/volume-notes.ts';
 import { ownerOf, setOwner } from './layout.ts';
 import { PathClassifier } from './path-storage.ts';
 import { diskUsage, flushDisk, outputOf, summarize } from './programs.ts';
 import { Repository } from './restic.ts';
 import { restoreSnapshot } from './restore.ts';
 import { type PeerPorts, pullVolume, VolumeSender } from './rsync.ts';
-import { withAttributeRetry } from './sandbox.ts';
 import { requireSameMounts } from './same-files.ts';
+import { withAttributeRetry } from './sandbox.ts';
 import { Spares } from './spares.ts';
 import { findStore } from './stores.ts';
 import { VolumeObserver } from './volume-observer.ts';
@@ -141,9 +143,21 @@ export class LocalVolumes implements VolumeStorage {
     const dataId = await dataIdOf(volume);
     if ((offer.dataId ?? dataId) !== dataId)
       throw volumeRefusal(`volume ${offer.volume} was deleted and created again during the move`);
+    const mark = await readMark(volume);
+    if (isUnknownMove(mark, offer.movedAt)) throw volumeRefusal(outdatedText(offer.volume, mark));
     if (offer.isFinal) await writeNote(volume, 'sent', `${Date.now()}`);
     this.sender.offer({ ...offer, ...compact({ dataId }) }, directoryOf(offer.volume, volume));
     return this.port;
+  }
+
+  async mark(name: string, mark: MoveMark): Promise<void> {
+    if (!(await writeMark(await plainVolume(this.#engine, name), mark)))
+      throw volumeRefusal(`volume ${name} has other data now`);
+  }
+
+  async unmark(name: string, movedAt: number): Promise<void> {
+    const volume = await findStore(this.#engine, name);
+    if (volume && !isUnknownMove(await readMark(volume), movedAt)) await removeMark(volume);
   }
 
   async snapshots(

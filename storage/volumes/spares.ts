@@ -8,6 +8,15 @@ import { isDirectory } from '../../domain/volumes/directories.ts';
 import { directoryAt, singleFile } from '../../engine/directories.ts';
 import type { EngineVolume } from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
+import { removeMark } from '../../engine/move-marks.ts';
+import {
+  besideData,
+  dataIdOf,
+  isEmptyDir,
+  newDataId,
+  readNote,
+  writeNote,
+} from '../../engine/volume-notes.ts';
 import {
   eraseVolume,
   plainVolume,
@@ -17,14 +26,6 @@ import {
   untilUnused,
   volumeRefusal,
 } from './engine-volumes.ts';
-import {
-  besideData,
-  dataIdOf,
-  newDataId,
-  readNote,
-  writeNote,
-  isEmptyDir,
-} from '../../engine/volume-notes.ts';
 import { diskUsage, flushDisk, outputOf } from './programs.ts';
 import { restoringFiles } from './sandbox.ts';
 import { createStore, findStore, listStores } from './stores.ts';
@@ -174,6 +175,7 @@ export class Spares {
     await writeNote(spare, 'id', outgoingId);
     await writeNote(spare, 'sent', sent);
     await writeNote(target, 'sent', undefined);
+    await removeMark(target);
     await flushDisk(dirname(target.Mountpoint), this.#forever);
     await writeNote(spare, 'intent', undefined);
   }

@@ -145,6 +145,83 @@ export function volumeStorageContract(nodes: () => readonly [StorageNode, Storag
     }
   });
 
+  const mark = { nodeId: 'n2', hostname: 'two', at: 1_000 };
+  const markOn = async ({ storage }: StorageNode, volume: string): Promise<unknown> =>
+    (await storage.measure(volume)).mark;
+
+  async function moveAndMark(volume: string): Promise<void> {
+    const [source, target] = nodes();
+    const move = transferInto(target, volume);
+    await source.write(volume, 'old');
+    await move.run(prepareMove);
+    await copyVolume(source, move, { isFinal: true });
+    await move.run({ do: 'activate' });
+    await source.storage.mark(volume, mark);
+  }
+
+  test('the mark of a move stays on the source, is no change of its files, and ends with the volume', async () => {
+    const [source, target] = nodes();
+    await moveAndMark('marked');
+    expect([await markOn(source, 'marked'), await markOn(target, 'marked')]).toEqual([
+      mark,
+      undefined,
+    ]);
+    await runJob(source, 'marked', { do: 'remove', mustBeUnchanged: true });
+    await source.write('marked', 'new');
+    expect(await markOn(source, 'marked')).toBeUndefined();
+  });
+
+  test('only files that a move has taken can be marked', async () => {
+    const [source, target] = nodes();
+    await moveAndMark('taken-once');
+    for (const [{ storage }, volume] of [
+      [target, 'taken-once'],
+      [source, 'absent'],
+    ] as const)
+      await expect(storage.mark(volume, mark)).rejects.toMatchObject({
+        code: 'FailedPrecondition',
+      });
+    expect(await markOn(target, 'taken-once')).toBeUndefined();
+  });
+
+  test('a mark is removed only by a leader that knows of its move', async () => {
+    const [source] = nodes();
+    await moveAndMark('unmarked');
+    await source.storage.unmark('unmarked', mark.at - 1);
+    expect(await markOn(source, 'unmarked')).toEqual(mark);
+    for (const volume of ['unmarked', 'unmarked', 'absent'])
+      await source.storage.unmark(volume, mark.at);
+    expect(await markOn(source, 'unmarked')).toBeUndefined();
+  });
+
+  test('a move back keeps the mark until its exchange, which removes it for good', async () => {
+    const [source, target] = nodes();
+    await moveAndMark('back');
+    const back = transferInto(source, 'back');
+    await back.run({ ...prepareMove, mayOverwrite: true });
+    await copyVolume(target, back, { isFinal: true });
+    expect(await markOn(source, 'back')).toEqual(mark);
+    await back.run({ do: 'activate' });
+    await expect(source.storage.mark('back', mark)).rejects.toThrow('has other data now');
+    expect([await markOn(source, 'back'), await markOn(source, back.spare)]).toEqual([
+      undefined,
+      undefined,
+    ]);
+  });
+
+  test('a marked copy is sent only for a leader that knows of its move, and then has no mark', async () => {
+    const [source, target] = nodes();
+    await moveAndMark('resent');
+    const move = transferInto(target, 'resent');
+    await move.run({ ...prepareMove, mayOverwrite: true });
+    await expect(copyVolume(source, move, { isFinal: true, movedAt: mark.at - 1 })).rejects.toThrow(
+      '"natswarm volume adopt resent --node two"',
+    );
+    expect(await markOn(source, 'resent')).toEqual(mark);
+    await copyVolume(source, move, { isFinal: true, movedAt: mark.at });
+    expect(await markOn(source, 'resent')).toBeUndefined();
+  });
+
   test('existing data is not overwritten unasked', async () => {
     const [, target] = nodes();
     await target.write('taken', 'mine');

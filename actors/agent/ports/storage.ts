@@ -1,8 +1,8 @@
 import type { VolumeJob, VolumeOffer } from '../../../bus/storage-bodies.ts';
+import type { Snapshot } from '../../../domain/backups/snapshots.ts';
 import type { DiskUsage, EngineDisks } from '../../../domain/model/disks.ts';
 import type { PathStorage } from '../../../domain/model/host-path.ts';
-import type { Observation, PathFacts } from '../../../domain/model/volume-home.ts';
-import type { Snapshot } from '../../../domain/backups/snapshots.ts';
+import type { MoveMark, Observation, PathFacts } from '../../../domain/model/volume-home.ts';
 import type { StepReport } from '../../../domain/transfers/transfer.ts';
 
 export type { ByteStream } from '../../byte-stream.ts';
@@ -32,6 +32,10 @@ export interface VolumeStorage {
   snapshots(volume: string, settings: string, scope: AbortSignal): Promise<readonly Snapshot[]>;
   /** Resolves with the port at which the peer can read. */
   offer(offer: VolumeOffer): Promise<number>;
+  /** Marks the source of a move, durably. Refuses if no move has taken the volume's present files. */
+  mark(volume: string, mark: MoveMark): Promise<void>;
+  /** Removes the volume's mark, unless that is of a later move than `movedAt`. */
+  unmark(volume: string, movedAt: number): Promise<void>;
   /** May be repeated after any interruption. What it has written is durable when it resolves. */
   run(volume: string, job: VolumeJob, run: JobRun): Promise<JobResult>;
 }

@@ -101,7 +101,7 @@ export class DataOracle {
 
   /** Checks what each job of the node erases. */
   watched(nodeId: string, disk: SimVolumes): VolumeStorage {
-    const { list, space, usage, measure, locate, classify, offer, snapshots } = disk;
+    const { list, space, usage, measure, locate, classify, offer, mark, unmark, snapshots } = disk;
     const run: VolumeStorage['run'] = (name, job, given) => {
       const before = this.#textsOn(nodeId);
       return disk.run(name, job, given).finally(() => {
@@ -114,7 +114,7 @@ export class DataOracle {
         this.#violation ??= `${job.do} has erased ${name} on ${nodeId}, although ${why}`;
       });
     };
-    return { list, space, usage, measure, locate, classify, offer, snapshots, run };
+    return { list, space, usage, measure, locate, classify, offer, mark, unmark, snapshots, run };
   }
 
   /** Throws the first violation. The reconcilers would swallow it where it occurs. */

@@ -2,6 +2,7 @@ import { StorageHandler } from '../../../actors/agent/storage-handler.ts';
 import type { ClusterReconciler } from '../../../actors/manager/leader/reconcile/reconciler.ts';
 import {
   type StoragePorts,
+  volumeHomesOf,
   volumeSizesOf,
 } from '../../../actors/manager/leader/reconcile/volume-homes.ts';
 import { VolumeTransfers } from '../../../actors/manager/leader/reconcile/volume-transfers.ts';
@@ -16,6 +17,7 @@ import type { Applied } from '../../../domain/store/changes.ts';
 import { isNodeUp } from '../../../domain/store/lookups.ts';
 import { volumeNamesOf } from '../../../domain/volumes/claims.ts';
 import { directoryNamesOf } from '../../../domain/volumes/directories.ts';
+import { isUnknownMove } from '../../../domain/volumes/marks.ts';
 import { VirtualClock } from '../../../simulation/virtual-clock.ts';
 import type { Fate, World } from '../../unit/domain/orchestrate/world.ts';
 import { SimRepositories } from '../world/repositories.ts';
@@ -37,9 +39,12 @@ export class Disks {
   readonly oracle: DataOracle;
   /** Called when a node is asked to list a repository. */
   onSecretSent: (nodeId: string) => void = () => {};
+  /** The nodes that run 0.7, which neither write, report nor obey the marks of moves. */
+  readonly released = new Set<string>();
   readonly #world: World;
   readonly #handlers = new Map<string, StorageHandler>();
   readonly #fates = new Map<string, Fate | undefined>();
+  #ports!: StoragePorts;
   #transfers!: ClusterReconciler;
   #sizes!: ClusterReconciler;
   #verifier!: ClusterReconciler;
@@ -77,10 +82,16 @@ export class Disks {
         return { result, index: world.store.index };
       },
     };
+    this.#ports = ports;
     this.#transfers = new VolumeTransfers(ports);
     this.#sizes = volumeSizesOf(ports);
     this.#verifier = new VolumeVerifier(ports);
     this.#measureAt = 0;
+  }
+
+  /** Searches the nodes for the volumes of waiting tasks as the leader does. The world's own search reads no marks. */
+  async survey(): Promise<void> {
+    await volumeHomesOf(this.#ports).plan();
   }
 
   /** `docker volume rm`, which the engine refuses while a container has the volume. */
@@ -129,7 +140,10 @@ export class Disks {
         );
     const isJob = isBackup || verifyPlanOf(task.spec) !== undefined;
     const accepted = isJob ? ({ runsMs: 0, ends: 'complete' } as const) : undefined;
-    this.#fates.set(task.id, isRejected ? { fails: 'preparing' } : accepted);
+    const isOutdated =
+      !this.released.has(task.nodeId) &&
+      task.localVolumes?.some(({ name, movedAt }) => isUnknownMove(disk.marks.get(name), movedAt));
+    this.#fates.set(task.id, isRejected || isOutdated ? { fails: 'preparing' } : accepted);
     return this.#fates.get(task.id);
   }
 
@@ -212,6 +226,13 @@ export class Disks {
       const terms = { load: () => term };
       return new StorageHandler({ storage, clock: new VirtualClock(), terms, scope });
     });
-    return new Promise((reply) => void handler.answer({ body, reply }));
+    const send = (request: unknown): Promise<unknown> =>
+      new Promise((reply) => void handler.answer({ body: request, reply }));
+    if (!this.released.has(node.id)) return send(body);
+    const { ask = '', movedAt: _, ...rest } = body as { ask?: string; movedAt?: number };
+    const response = await send(ask.endsWith('mark') ? {} : { ask, ...rest });
+    return JSON.parse(
+      JSON.stringify(response, (key, value) => (key === 'mark' ? undefined : value)),
+    );
   }
 }

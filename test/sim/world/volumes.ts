@@ -2,8 +2,10 @@ import type { JobResult, JobRun, VolumeStorage } from '../../../actors/agent/por
 import type { VolumeJob } from '../../../bus/storage-bodies.ts';
 import { daemonFault, errorText } from '../../../domain/errors.ts';
 import { entryIn } from '../../../domain/maps.ts';
-import { isDirectory } from '../../../domain/volumes/directories.ts';
+import type { MoveMark } from '../../../domain/model/volume-home.ts';
 import { refusals } from '../../../domain/transfers/erasure.ts';
+import { isDirectory } from '../../../domain/volumes/directories.ts';
+import { isUnknownMove, outdatedText } from '../../../domain/volumes/marks.ts';
 import type { SimProcess } from '../../../simulation/process.ts';
 import type { SimRepositories } from './repositories.ts';
 
@@ -24,6 +26,10 @@ export class SimVolumes implements VolumeStorage {
   readonly deleted = new Set<string>();
   /** Incoming data stops halfway. */
   isFull = false;
+  /** The marks of moves, by volume. */
+  readonly marks = new Map<string, MoveMark>();
+  /** The volumes whose present files a move has taken. */
+  readonly #sources = new Set<string>();
   readonly #dataIds = new Map<string, string>();
   /** The contents that moves have taken from here. */
   readonly #sent = new Set<string>();
@@ -49,6 +55,8 @@ export class SimVolumes implements VolumeStorage {
     this.isFull = old.isFull;
     for (const [name, text] of old.data) this.data.set(name, text);
     for (const [name, dataId] of old.#dataIds) this.#dataIds.set(name, dataId);
+    for (const [name, mark] of old.marks) this.marks.set(name, mark);
+    for (const name of old.#sources) this.#sources.add(name);
     for (const text of old.deleted) this.deleted.add(text);
     for (const text of old.#sent) this.#sent.add(text);
   }
@@ -77,7 +85,13 @@ export class SimVolumes implements VolumeStorage {
   readonly measure: VolumeStorage['measure'] = async (name) => {
     const text = this.data.get(name);
     if (text === undefined) return { size: 'missing' };
-    return { size: text.length, isEmpty: text === '', dataId: this.dataIdOf(name) };
+    const mark = this.marks.get(name);
+    return {
+      size: text.length,
+      isEmpty: text === '',
+      dataId: this.dataIdOf(name),
+      ...(mark && { mark }),
+    };
   };
 
   readonly locate: VolumeStorage['locate'] = async () => ({});
@@ -89,12 +103,27 @@ export class SimVolumes implements VolumeStorage {
   readonly snapshots: VolumeStorage['snapshots'] = async (volume) =>
     this.#ports.repositories?.snapshots(volume) ?? [];
 
-  readonly offer: VolumeStorage['offer'] = async ({ volume, peer, isFinal, dataId }) => {
+  readonly offer: VolumeStorage['offer'] = async ({ volume, peer, isFinal, dataId, movedAt }) => {
     this.#require(volume, dataId);
-    if (isFinal) this.#requireUnused(volume);
-    if (isFinal) this.#sent.add(this.data.get(volume) ?? '');
+    const mark = this.marks.get(volume);
+    if (isUnknownMove(mark, movedAt)) throw refusal(outdatedText(volume, mark));
+    if (isFinal) {
+      this.#requireUnused(volume);
+      this.#sent.add(this.data.get(volume) ?? '');
+      this.#sources.add(volume);
+      this.marks.delete(volume);
+    }
     this.#peers.set(volume, peer);
     return 7948;
+  };
+
+  readonly mark: VolumeStorage['mark'] = async (name, mark) => {
+    if (!this.#sources.has(name)) throw refusal(`volume ${name} has other data now`);
+    this.marks.set(name, mark);
+  };
+
+  readonly unmark: VolumeStorage['unmark'] = async (name, movedAt) => {
+    if (!isUnknownMove(this.marks.get(name), movedAt)) this.marks.delete(name);
   };
 
   async run(name: string, job: VolumeJob, { scope }: JobRun): Promise<JobResult> {
@@ -148,7 +177,7 @@ export class SimVolumes implements VolumeStorage {
   }
 
   guarded(process: SimProcess): VolumeStorage {
-    const { list, space, usage, measure, locate, classify, offer, snapshots } = this;
+    const { list, space, usage, measure, locate, classify, offer, mark, unmark, snapshots } = this;
     return {
       list,
       space,
@@ -157,6 +186,8 @@ export class SimVolumes implements VolumeStorage {
       locate,
       classify,
       offer,
+      mark,
+      unmark,
       snapshots,
       run: (name, job, run) =>
         process.guardWork(run.scope, (scope) => this.run(name, job, { ...run, scope })),
@@ -213,10 +244,12 @@ export class SimVolumes implements VolumeStorage {
       this.#dataIds.set(name, dataId);
     }
     this.#exchanges.set(volume, transferId);
+    for (const notes of [this.marks, this.#sources]) notes.delete(volume);
   }
 
   #erase(name: string): void {
-    for (const map of [this.data, this.#dataIds, this.#exchanges]) map.delete(name);
+    for (const map of [this.data, this.#dataIds, this.#exchanges, this.marks, this.#sources])
+      map.delete(name);
   }
 
   #require(name: string, dataId?: string): void {

@@ -1,4 +1,5 @@
 import type { VolumeJob } from '../../../../bus/storage-bodies.ts';
+import { mayRemoveSnapshots, repositorySecret } from '../../../../domain/backups/backup.ts';
 import { errorText } from '../../../../domain/errors.ts';
 import type {
   VolumeCopy,
@@ -10,24 +11,25 @@ import type { Applied, Change } from '../../../../domain/store/changes.ts';
 import { homesOf } from '../../../../domain/store/homes.ts';
 import { hostOfNode } from '../../../../domain/store/lookups.ts';
 import type { View } from '../../../../domain/store/view.ts';
-import { mayRemoveSnapshots, repositorySecret } from '../../../../domain/backups/backup.ts';
-import { volumeOfCopy } from '../../../../domain/volumes/copies.ts';
 import {
   copyErased,
   dueErasures,
   judgeErasure,
   witnessesOf,
 } from '../../../../domain/transfers/erasure.ts';
+import { markingOf, unmarkedWarning } from '../../../../domain/transfers/marking.ts';
 import {
   advanceTransfer,
   isPastReturn,
   type StepReport,
+  type Transferred,
   transferFailed,
   transferObstacle,
-  type Transferred,
   volumesOfTransfer,
 } from '../../../../domain/transfers/transfer.ts';
-import { askStorage, observeCopies } from '../../remote/storage.ts';
+import { volumeOfCopy } from '../../../../domain/volumes/copies.ts';
+import { lastMoveOf } from '../../../../domain/volumes/marks.ts';
+import { askStorage, changeMark, observeCopies } from '../../remote/storage.ts';
 import { isRefusal, jobPollMs, jobRetries, NodeJobs } from './node-jobs.ts';
 import type { PlanOutcome } from './reconciler.machine.ts';
 import { type ClusterReconciler, promptPace } from './reconciler.ts';
@@ -88,10 +90,33 @@ export class VolumeTransfers implements ClusterReconciler {
     await Promise.all(
       asked.map(async (home) => [home.id, await this.#step(home, bytes)] as const),
     ).then(
-      (reports) =>
-        this.#commit((state) => advanceTransfer(state, transfer, new Map(reports), now())),
+      async (results) => {
+        const reports = await this.#markSources(asked, new Map(results));
+        await this.#commit((state) => advanceTransfer(state, transfer, reports, now()));
+      },
       (error: unknown) => this.#fail(transfer, error),
     );
+  }
+
+  /** Marks the sources of a move whose volumes have all arrived. That precedes its end, so that a failure becomes the move's warning. */
+  async #markSources(
+    homes: readonly Transferred[],
+    reports: ReadonlyMap<string, StepReport>,
+  ): Promise<ReadonlyMap<string, StepReport>> {
+    const { bus, view, term } = this.#ports;
+    const { source, step, to = '' } = homes[0]?.transfer ?? {};
+    const isDone = [...reports.values()].every((report) => report.isDone);
+    if (source?.kind !== 'move' || step !== 'activate' || !isDone) return reports;
+    const warnings = await Promise.all(
+      homes.map(async (home) => {
+        const marking = markingOf(view, home, source.from, to);
+        const why = await changeMark(bus, view, term, marking);
+        return why && unmarkedWarning(view, marking, why);
+      }),
+    );
+    // The CLI shows the warning of the one volume that its user has named.
+    const warning = warnings.find(Boolean);
+    return new Map([...reports].map(([id, one]) => [id, warning ? { ...one, warning } : one]));
   }
 
   /** @param bytes of all volumes that move together */
@@ -127,7 +152,8 @@ export class VolumeTransfers implements ClusterReconciler {
     const { from } = source;
     if (step === 'inspect') return this.#jobs.step(from, { volume, key, job: { do: step } });
     const offer = { term, volume, peer: to, since: facts?.at ?? 0, isFinal, dataId: facts?.dataId };
-    const { port } = await askStorage(bus, from, { ask: 'offer', ...compact(offer) });
+    const movedAt = lastMoveOf(home);
+    const { port } = await askStorage(bus, from, { ask: 'offer', ...compact(offer), movedAt });
     const peer = { nodeId: from, addr: view.node(from)?.status.addr ?? '', port };
     return run({ do: 'pull', peer, isFinal });
   }

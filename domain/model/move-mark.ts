@@ -1,0 +1,13 @@
+import * as v from 'valibot';
+import { limits } from '../limits.ts';
+import { isPrintable } from '../printable.ts';
+import { latestTime } from './volume-home.ts';
+
+const name = v.pipe(v.string(), v.maxLength(limits.descriptionNameMax), v.check(isPrintable));
+
+/** Checks a `MoveMark` from a disk or from the bus. Messages print its fields. */
+export const moveMark = v.object({
+  nodeId: name,
+  hostname: name,
+  at: v.pipe(v.number(), v.safeInteger(), v.minValue(0), v.maxValue(latestTime)),
+});

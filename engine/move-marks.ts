@@ -1,0 +1,48 @@
+import { open } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import type Docker from 'dockerode';
+import * as v from 'valibot';
+import { EngineError } from '../actors/agent/ports/executor.ts';
+import { moveMark } from '../domain/model/move-mark.ts';
+import type { Task } from '../domain/model/objects.ts';
+import type { MoveMark } from '../domain/model/volume-home.ts';
+import { isUnknownMove, outdatedText } from '../domain/volumes/marks.ts';
+import { type EngineVolume, findVolume } from './docker-volumes.ts';
+import { besideData, readNote, writeNote } from './volume-notes.ts';
+
+/*
+ * The note `moved` marks the source of a move (domain/volumes/marks.ts). It repeats the note `sent`, and counts only while both agree.
+ * A 0.7 node knows no marks, but it also removes `sent` when other files replace the volume's.
+ */
+
+const note = v.pipe(v.string(), v.parseJson(), v.object({ mark: moveMark, sent: v.string() }));
+
+/** Resolves with undefined if the volume has no mark, or one that is damaged or belongs to earlier files. */
+export async function readMark(volume: EngineVolume): Promise<MoveMark | undefined> {
+  const { success, output } = v.safeParse(note, await readNote(volume, 'moved'));
+  return success && output.sent === (await readNote(volume, 'sent')) ? output.mark : undefined;
+}
+
+/** Resolves with false, and writes nothing, if no move has taken the volume's present files. */
+export async function writeMark(volume: EngineVolume, mark: MoveMark): Promise<boolean> {
+  const sent = await readNote(volume, 'sent');
+  if (sent === undefined) return false;
+  await writeNote(volume, 'moved', JSON.stringify({ mark, sent }));
+  // The mark is needed after a power cut, which may also be what destroys the manager.
+  const directory = await open(dirname(besideData(volume, 'moved')));
+  await directory.sync().finally(() => directory.close());
+  return true;
+}
+
+export const removeMark = (volume: EngineVolume): Promise<void> =>
+  writeNote(volume, 'moved', undefined);
+
+/** Rejects if the task is pinned to an outdated copy. Its leader may have placed it before this node had reported the mark. */
+export async function requireUnmarked(docker: Docker, { localVolumes = [] }: Task): Promise<void> {
+  for (const { name, movedAt } of localVolumes) {
+    const volume = movedAt === undefined ? undefined : await findVolume({ docker }, name);
+    // A note that cannot be read is no reason to stop a task.
+    const mark = volume && (await readMark(volume).catch(() => undefined));
+    if (isUnknownMove(mark, movedAt)) throw new EngineError(outdatedText(name, mark), false);
+  }
+}
