@@ -19,7 +19,9 @@ const note = v.pipe(v.string(), v.parseJson(), v.object({ mark: moveMark, sent: 
 
 /** Resolves with undefined if the volume has no mark, or one that is damaged or belongs to earlier files. */
 export async function readMark(volume: EngineVolume): Promise<MoveMark | undefined> {
-  const { success, output } = v.safeParse(note, await readNote(volume, 'moved'));
+  // A note that cannot be read is no reason to stop a task.
+  const text = await readNote(volume, 'moved').catch(() => undefined);
+  const { success, output } = v.safeParse(note, text);
   return success && output.sent === (await readNote(volume, 'sent')) ? output.mark : undefined;
 }
 
@@ -41,8 +43,7 @@ export const removeMark = (volume: EngineVolume): Promise<void> =>
 export async function requireUnmarked(docker: Docker, { localVolumes = [] }: Task): Promise<void> {
   for (const { name, movedAt } of localVolumes) {
     const volume = movedAt === undefined ? undefined : await findVolume({ docker }, name);
-    // A note that cannot be read is no reason to stop a task.
-    const mark = volume && (await readMark(volume).catch(() => undefined));
+    const mark = volume && (await readMark(volume));
     if (isUnknownMove(mark, movedAt)) throw new EngineError(outdatedText(name, mark), false);
   }
 }

@@ -149,7 +149,7 @@ export function volumeStorageContract(nodes: () => readonly [StorageNode, Storag
   const markOn = async ({ storage }: StorageNode, volume: string): Promise<unknown> =>
     (await storage.measure(volume)).mark;
 
-  async function moveAndMark(volume: string): Promise<void> {
+  async function moveAndMark(volume: string): Promise<readonly [StorageNode, StorageNode]> {
     const [source, target] = nodes();
     const move = transferInto(target, volume);
     await source.write(volume, 'old');
@@ -157,11 +157,11 @@ export function volumeStorageContract(nodes: () => readonly [StorageNode, Storag
     await copyVolume(source, move, { isFinal: true });
     await move.run({ do: 'activate' });
     await source.storage.mark(volume, mark);
+    return [source, target];
   }
 
   test('the mark of a move stays on the source, is no change of its files, and ends with the volume', async () => {
-    const [source, target] = nodes();
-    await moveAndMark('marked');
+    const [source, target] = await moveAndMark('marked');
     expect([await markOn(source, 'marked'), await markOn(target, 'marked')]).toEqual([
       mark,
       undefined,
@@ -172,8 +172,7 @@ export function volumeStorageContract(nodes: () => readonly [StorageNode, Storag
   });
 
   test('only files that a move has taken can be marked', async () => {
-    const [source, target] = nodes();
-    await moveAndMark('taken-once');
+    const [source, target] = await moveAndMark('taken-once');
     for (const [{ storage }, volume] of [
       [target, 'taken-once'],
       [source, 'absent'],
@@ -185,8 +184,7 @@ export function volumeStorageContract(nodes: () => readonly [StorageNode, Storag
   });
 
   test('a mark is removed only by a leader that knows of its move', async () => {
-    const [source] = nodes();
-    await moveAndMark('unmarked');
+    const [source] = await moveAndMark('unmarked');
     await source.storage.unmark('unmarked', mark.at - 1);
     expect(await markOn(source, 'unmarked')).toEqual(mark);
     for (const volume of ['unmarked', 'unmarked', 'absent'])
@@ -195,8 +193,7 @@ export function volumeStorageContract(nodes: () => readonly [StorageNode, Storag
   });
 
   test('a move back keeps the mark until its exchange, which removes it for good', async () => {
-    const [source, target] = nodes();
-    await moveAndMark('back');
+    const [source, target] = await moveAndMark('back');
     const back = transferInto(source, 'back');
     await back.run({ ...prepareMove, mayOverwrite: true });
     await copyVolume(target, back, { isFinal: true });
@@ -210,8 +207,7 @@ export function volumeStorageContract(nodes: () => readonly [StorageNode, Storag
   });
 
   test('a marked copy is sent only for a leader that knows of its move, and then has no mark', async () => {
-    const [source, target] = nodes();
-    await moveAndMark('resent');
+    const [source, target] = await moveAndMark('resent');
     const move = transferInto(target, 'resent');
     await move.run({ ...prepareMove, mayOverwrite: true });
     await expect(copyVolume(source, move, { isFinal: true, movedAt: mark.at - 1 })).rejects.toThrow(

@@ -7,8 +7,10 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { ByteStream } from '../../actors/byte-stream.ts';
 import type { VolumeJob } from '../../bus/storage-bodies.ts';
+import type { Task } from '../../domain/model/objects.ts';
 import type { EngineVolume } from '../../engine/docker-volumes.ts';
 import { EngineClient } from '../../engine/engine-client.ts';
+import { checkTaskVolumes } from '../../engine/task-volumes.ts';
 import { listenForImages } from '../../storage/images/image-listener.ts';
 import { LocalVolumes } from '../../storage/volumes/local-volumes.ts';
 import {
@@ -75,6 +77,32 @@ afterAll(async () => {
 });
 
 volumeStorageContract(() => [source, target]);
+
+test('a node rejects only a task that is pinned to a copy with the mark of an unknown move', async () => {
+  const client = new EngineClient(source.engine.socket);
+  ends.push(() => client.close());
+  const check = (movedAt?: number): Promise<unknown> =>
+    checkTaskVolumes(client.docker, {
+      localVolumes: [{ name: 'left', isRequired: true, movedAt }],
+    } as unknown as Task);
+  const move = transferInto(target, 'left');
+  await source.write('left', 'old');
+  await move.run(prepareMove);
+  await copyVolume(source, move, { isFinal: true });
+  await source.storage.mark('left', { nodeId: 'n2', hostname: 'two', at: 1_000 });
+  expect(await source.shell('left', 'ls -A')).toBe('file');
+  await expect(check(999)).rejects.toThrow('"natswarm volume adopt left --node two"');
+  for (const movedAt of [1_000, undefined]) await expect(check(movedAt)).resolves.toBeDefined();
+  for (const damage of [
+    'ln -sfn "{" ../natswarm-moved',
+    'ln -sfn null ../natswarm-moved',
+    'rm ../natswarm-moved; touch ../natswarm-moved',
+  ]) {
+    await source.shell('left', damage);
+    await expect(check(999)).resolves.toBeDefined();
+    expect(await source.storage.measure('left')).not.toHaveProperty('mark');
+  }
+});
 
 test('only files and directories on a local disk count as local, wherever a link leads', async () => {
   const dir = await mkdtemp('/var/tmp/natswarm-paths-');
