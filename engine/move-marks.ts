@@ -1,6 +1,5 @@
 import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import type Docker from 'dockerode';
 import * as v from 'valibot';
 import { EngineError } from '../actors/agent/ports/executor.ts';
 import { moveMark } from '../domain/model/move-mark.ts';
@@ -8,6 +7,7 @@ import type { Task } from '../domain/model/objects.ts';
 import type { MoveMark } from '../domain/model/volume-home.ts';
 import { isUnknownMove, outdatedText } from '../domain/volumes/marks.ts';
 import { type EngineVolume, findVolume } from './docker-volumes.ts';
+import type { EngineClient } from './engine-client.ts';
 import { besideData, readNote, writeNote } from './volume-notes.ts';
 
 /*
@@ -40,9 +40,12 @@ export const removeMark = (volume: EngineVolume): Promise<void> =>
   writeNote(volume, 'moved', undefined);
 
 /** Rejects if the task is pinned to an outdated copy. Its leader may have placed it before this node had reported the mark. */
-export async function requireUnmarked(docker: Docker, { localVolumes = [] }: Task): Promise<void> {
+export async function requireUnmarked(
+  engine: Pick<EngineClient, 'docker'>,
+  { localVolumes = [] }: Task,
+): Promise<void> {
   for (const { name, movedAt } of localVolumes) {
-    const volume = movedAt === undefined ? undefined : await findVolume({ docker }, name);
+    const volume = movedAt === undefined ? undefined : await findVolume(engine, name);
     const mark = volume && (await readMark(volume));
     if (isUnknownMove(mark, movedAt)) throw new EngineError(outdatedText(name, mark), false);
   }

@@ -88,7 +88,7 @@ export async function checkTaskVolumes(
   task: Task,
   mounts: readonly Mount[] = [],
 ): Promise<CheckedVolumes> {
-  await requireUnmarked(docker, task);
+  await requireUnmarked({ docker }, task);
   const warnings: string[] = [];
   const identities = new Map<string, string>();
   for (const { name, isRequired, dataId } of task.localVolumes ?? []) {

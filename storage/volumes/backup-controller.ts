@@ -66,7 +66,7 @@ export class BackupController implements Controller {
     const { engine, task, files, livePasses, stageFailures } = this.#of;
     const { volumes, method } = this.#plan;
     // A snapshot of an outdated copy would become the latest one in the volume's history.
-    await requireUnmarked(engine.docker, task);
+    await requireUnmarked(engine, task);
     const [secret] = (await files(scope)).files ?? [];
     const common = {
       method,
