@@ -40,6 +40,7 @@ export const faultReasons = [
   'join-continues',
   'plugin-missing',
   'too-many-jobs',
+  'volume-in-use',
 ] as const;
 export type FaultReason = (typeof faultReasons)[number];
 

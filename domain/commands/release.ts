@@ -10,9 +10,6 @@ import { compact } from '../spec/compact.ts';
 import { invalid } from '../spec/faults.ts';
 import { stackLabel, stackOf } from '../spec/stack-label.ts';
 import { contentOf, isSameContent, servicesOf, withUnusedFiles } from '../stacks/content.ts';
-import { begin, shortText, type Submitter } from './stacks/begin.ts';
-import { Deploy, nameIn } from './stacks/deploy.ts';
-import { Draft } from './stacks/draft.ts';
 import { unchangedIn } from '../stacks/excuses.ts';
 import {
   attendanceMs,
@@ -29,14 +26,18 @@ import {
   unfinishedOf,
 } from '../stacks/history.ts';
 import { uncheckedTemplates } from '../stacks/likely-nodes.ts';
-import { defaultTargetOf, recordDrift, recordFirst } from './stacks/record.ts';
-import { Restore } from './stacks/restore.ts';
 import { isFaulty, isStrandedRepeat } from '../stacks/review.ts';
 import { brokenServices } from '../stacks/standing.ts';
 import { patchOf } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 import { checkDirectoriesOf, pathReports } from '../tracking/directory-checks.ts';
 import { type Command, command, type Decision, field } from './command.ts';
+import { refuseForeignVolumes } from './foreign-volumes.ts';
+import { begin, type Submitter, shortText } from './stacks/begin.ts';
+import { Deploy, nameIn } from './stacks/deploy.ts';
+import { Draft } from './stacks/draft.ts';
+import { defaultTargetOf, recordDrift, recordFirst } from './stacks/record.ts';
+import { Restore } from './stacks/restore.ts';
 
 /** Throws if a rollback or a replacement has overtaken this deploy: it would undo that. */
 function waitersBefore(view: View, stack: string, key: string | undefined, now: number) {
@@ -108,6 +109,7 @@ export const releaseSubmit: Command = command(
     const { steps, created, pruned } = new Deploy(draft, body, unfinished?.work?.pruned ?? []);
     const names = new Set(body.services.map(({ spec }) => nameIn(spec)));
     const deployed = servicesOf(draft.view, stack).filter(({ spec }) => names.has(spec.Name));
+    for (const service of deployed) refuseForeignVolumes(view, service);
     const kept = deployed.flatMap((service) => keptTaskWarning(draft.view, service) ?? []);
     const suggested = quorumSuggestions(draft.view, deployed);
     // clients print a deploy's warnings as they are, as the docker CLI does

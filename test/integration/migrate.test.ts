@@ -1,9 +1,9 @@
 // A swarm of one host: to natswarm and back, and what is refused on the way.
 
-import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { encryptionOf, isWhole, migrate, mustMigrate, switchNode } from '../support/migrate.ts';
@@ -54,6 +54,12 @@ test('a single host without WireGuard goes to natswarm and back', async () => {
     '--detach --no-resolve-image --secret=password --name=db --network=back --mount=source=db,target=/data ' +
     '-p 8080:80 -p 80 -p 8080:80/udp -p 80/udp -p mode=host,published=8081,target=80';
   await engine.mustDocker('service', 'create', ...flags.split(' '), 'natswarm-sleep:1');
+  // Swarm also lets two stacks write to one volume.
+  for (const stack of ['one', 'two']) {
+    const label = `com.docker.stack.namespace=${stack}`;
+    const sharing = `--detach --no-resolve-image --stop-grace-period=0s --name=${stack}_app --label=${label} --mount=source=shared,target=/data,volume-label=${label}`;
+    await engine.mustDocker('service', 'create', ...sharing.split(' '), 'natswarm-sleep:1');
+  }
   const inEngine = () => isWhole((...args) => engine.mustDocker(...args));
   await until(inEngine, 30_000, 'the service');
   const id = await engine.mustDocker('ps', '--quiet', '--filter=name=db.');
@@ -86,6 +92,7 @@ test('a single host without WireGuard goes to natswarm and back', async () => {
   expect(existsSync(join(there, 'secrets'))).toBe(false);
   expect(await host.mustDocker('service', 'ps', '--format={{.Error}}', 'db')).toBe('');
   expect(await portsIn(host)).toEqual(ports);
+  expect(await host.mustDocker('stack', 'ls', '--format={{.Name}}')).toBe('one\ntwo');
   expect(await host.mustDocker('service', 'inspect', 'db')).toContain('publish.take-over');
   await host.mustDocker('service', 'update', '--quiet', '--publish-add=8082:80', 'db');
   const more = [...ports, '8082/tcp/ingress'].sort();

@@ -1,15 +1,17 @@
 import { existsSync } from 'node:fs';
+import { type Ask, Client } from '../../client/client.ts';
+import type { DaemonHost } from '../../client/host.ts';
 import { progress } from '../../client/progress.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { hasReason } from '../../domain/fault-reasons.ts';
+import type { ApiCluster, ApiNetwork, ApiService, Spec } from '../../domain/model/docker-api.ts';
 import { sameData } from '../../domain/same-data.ts';
 import { shellWord } from '../../domain/shell.ts';
 import { takeOverLabel } from '../../domain/spec/publish-labels.ts';
-import type { DaemonHost } from '../../client/host.ts';
-import { type Ask, Client } from '../../client/client.ts';
+import { stackLabel } from '../../domain/spec/stack-label.ts';
+import { mountsOf } from '../../domain/volumes/mounts.ts';
 import { attempt } from './attempt.ts';
 import { readExport } from './folder.ts';
-import type { ApiCluster, ApiNetwork, ApiService } from '../../domain/model/docker-api.ts';
 import { replaceIngress } from './ingress.ts';
 import { labelNodes } from './nodes.ts';
 import { idsOf, managerInfo } from './read.ts';
@@ -136,19 +138,35 @@ async function makeServices(ask: Ask, moved: Moved, failed: string[]): Promise<v
     );
 }
 
-/** Swarm has published the service's ports, even where a program of a host listens on them, so they stay published. */
-async function makeService(ask: Ask, spec: Moved['Services'][number]): Promise<void> {
+/** Creates the service even if the swarm would refuse it as a new one, because it has run like this in the old swarm. */
+async function makeService(ask: Ask, spec: Spec): Promise<void> {
   try {
     await ask('POST', '/services/create', spec);
   } catch (error) {
-    if (!hasReason(error, 'port-in-use')) throw error;
     const [conflict] = userMessage(error).split('. ');
-    progress(
-      `service ${spec.Name}: ${conflict}; keeping it published with the label ${takeOverLabel}`,
-    );
-    await ask('POST', '/services/create', {
-      ...spec,
-      Labels: { ...spec.Labels, [takeOverLabel]: 'true' },
-    });
+    const [remedied, remedy] = remedyFor(error, spec) ?? [spec];
+    if (sameData(remedied, spec)) throw error;
+    progress(`service ${spec.Name}: ${conflict}; ${remedy}`);
+    await makeService(ask, remedied);
   }
+}
+
+/** Returns the spec that keeps a port on which a program of a host listens, or a volume that stacks share, and says so. */
+function remedyFor(error: unknown, spec: Spec): readonly [Spec, string] | undefined {
+  if (hasReason(error, 'port-in-use'))
+    return [
+      { ...spec, Labels: { ...spec.Labels, [takeOverLabel]: 'true' } },
+      `keeping it published with the label ${takeOverLabel}`,
+    ];
+  if (hasReason(error, 'volume-in-use'))
+    return [withExternalVolumes(spec), 'keeping it shared, as in the old swarm'];
+  return undefined;
+}
+
+/** The mount of an external volume has no stack label. */
+function withExternalVolumes(spec: Spec): Spec {
+  const external = structuredClone(spec);
+  for (const { VolumeOptions } of mountsOf({ spec: external }))
+    Reflect.deleteProperty(VolumeOptions?.Labels ?? {}, stackLabel);
+  return external;
 }
