@@ -14,6 +14,7 @@ import type { PathStorage } from '../../domain/model/host-path.ts';
 import type { MoveMark, Observation, PathFacts } from '../../domain/model/volume-home.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { isNodeLocal, isVolumeName } from '../../domain/spec/volume-labels.ts';
+import { serverAddressIn } from '../../domain/tracking/devices.ts';
 import { spareName } from '../../domain/volumes/copies.ts';
 import { isUnknownMove, outdatedText } from '../../domain/volumes/marks.ts';
 import { occupiedTargetText } from '../../domain/volumes/overwrite.ts';
@@ -100,8 +101,10 @@ export class LocalVolumes implements VolumeStorage {
     return (await listVolumes(this.#engine))
       .filter(({ Name }) => isVolumeName(Name) && !/^[0-9a-f]{64}$/.test(Name))
       .map(({ Name, Driver, Options }) => {
-        const [isShared, device] = [!isNodeLocal(Driver, Options), Options?.['device']];
-        return device === undefined ? [Name, isShared] : [Name, isShared, device];
+        const isShared = !isNodeLocal(Driver, Options);
+        const [device = '', addr] = [Options?.['device'], serverAddressIn(Options)];
+        if (!device && !addr) return [Name, isShared];
+        return addr === undefined ? [Name, isShared, device] : [Name, isShared, device, addr];
       });
   }
 

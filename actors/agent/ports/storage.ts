@@ -16,8 +16,10 @@ export interface JobRun {
 
 /** The local volumes of a node. A `FailedPrecondition` is final; the leader repeats a request after any other error. */
 export interface VolumeStorage {
-  /** The named volumes, each with whether its data is outside of this node, and with its option `device`. */
-  list(): Promise<readonly (readonly [name: string, isShared: boolean, device?: string])[]>;
+  /** The named volumes, each with whether its data is outside of this node, and with its `VolumeBacking`. */
+  list(): Promise<
+    readonly (readonly [name: string, isShared: boolean, device?: string, addr?: string])[]
+  >;
   /** Of the disk on which new volumes are created. */
   space(): Promise<EngineDisks>;
   /** May take long. */

@@ -1,6 +1,10 @@
-import { expect, test } from '@jest/globals';
+import { describe, expect, test } from '@jest/globals';
 import type { ComposeProject } from '../../../compose/stack-file.ts';
-import { deviceChanges, withDeployedDevices } from '../../../compose/volume-drift.ts';
+import {
+  deviceChanges,
+  deviceChangeText,
+  withDeployedDevices,
+} from '../../../compose/volume-drift.ts';
 import type { ApiService } from '../../../domain/model/docker-api.ts';
 
 const onDevice = (device: string) => ({ type: 'none', o: 'bind', device });
@@ -48,5 +52,62 @@ test.each([
   const changes = await changesOf(project, 'shop_data', deployed);
   expect(withDeployedDevices(project, changes).volumes).toEqual({
     data: { name: 'project_data', ...kept },
+  });
+});
+
+describe('a file server’s address', () => {
+  const on = (addr: string, rest = 'password=sesame') => ({
+    type: 'cifs',
+    o: `username=shop,addr=${addr},${rest}`,
+    device: '//nas/shop',
+  });
+  const projectOn = (options: Record<string, string>): ComposeProject => ({
+    name: 'project',
+    volumes: { data: { name: 'project_data', driver_opts: options } },
+  });
+  const Devices = ['//nas/shop'];
+  const found = (...Addresses: string[]) => ({ Devices, Addresses });
+
+  test.each<[string, object | undefined, object, string | undefined]>([
+    ['another one', on('old'), found('old'), 'refused'],
+    ['an added one', undefined, found(''), 'refused'],
+    ['another one after the stack’s removal', undefined, found('old'), 'refused'],
+    ['another one on one of two nodes', on('old'), found('new', 'old'), 'refused'],
+    ['a mismatch that is deployed', on('new'), found('old'), 'warned'],
+    ['the same one', on('new'), found('new'), undefined],
+    ['a return to the volume’s', on('old'), found('new'), undefined],
+    ['other options', on('new', 'vers=3.0'), found('new'), undefined],
+    ['a volume that no node has', on('old'), { Devices: [], Addresses: [] }, undefined],
+    ['another one while a node is down', on('old'), {}, 'refused'],
+    ['another one on nodes of 0.7', on('old'), { Devices }, 'refused'],
+    ['the deployed one on nodes of 0.7', on('new'), { Devices }, undefined],
+    ['a volume of 0.7 that was external so far', undefined, { Devices }, undefined],
+    ['a volume that no node of 0.7 has', on('old'), { Devices: [] }, undefined],
+    [
+      'a deployed one with another device',
+      on('new'),
+      { ...found('old'), Devices: ['/'] },
+      'refused',
+    ],
+  ])('%s', async (_, deployed, survey, outcome) => {
+    const [change] = await changesOf(projectOn(on('NEW')), 'shop_data', deployed, survey);
+    expect(change && (change.onlyWarns ? 'warned' : 'refused')).toBe(outcome);
+  });
+
+  test('is the only part of the option in the message', async () => {
+    const changes = await changesOf(projectOn(on('new')), 'shop_data', on('old'));
+    const text = changes.map(deviceChangeText).join();
+    expect(text).toContain('addr in driver_opts.o: new in the file, old on the volume');
+    expect(text).not.toMatch(/sesame|username/);
+  });
+
+  test.each([
+    ['the deployed options', on('old'), on('old')],
+    ['the declared options if none are deployed', undefined, on('new')],
+    ['the other changes of a deployed mismatch', on('new', 'vers=3.0'), on('new')],
+  ])('that is not in force keeps %s', async (_, deployed, kept) => {
+    const project = projectOn(on('new'));
+    const changes = await changesOf(project, 'shop_data', deployed, found('old'));
+    expect(withDeployedDevices(project, changes).volumes?.['data']?.driver_opts).toEqual(kept);
   });
 });
