@@ -1,5 +1,5 @@
-import type { LocalVolume } from '../domain/operations/local-volume.ts';
 import type { ApiService } from '../domain/model/docker-api.ts';
+import type { LocalVolume } from '../domain/operations/local-volume.ts';
 import { shellWord } from '../domain/shell.ts';
 import {
   changedMounts,
@@ -51,6 +51,15 @@ function changedPaths(
     .filter(({ to }) => !excluded.some(({ path }) => isWithin(to, path)));
 }
 
+/** @param place a volume's name or a directory's path */
+export const startsWithoutText = (
+  service: string,
+  place: string,
+  node: string,
+  user: string,
+): string =>
+  `Warning: ${service} starts without ${place} on node ${node}, which ${user} has used so far. Any data there is kept, and "natswarm volume export ${shellWord(place)}" reads it.`;
+
 /**
  * Names the project directories, and the volumes in their place, which a service has written to and no longer mounts. That is easy to
  * miss: the same file means another place in another checkout, or over SSH.
@@ -97,9 +106,7 @@ export function leftBehindWarnings(
           const user = [...Users, ...FormerUsers].find(
             (one) => one === own || (mayBeRenamed && isUnused && isDropped(one)),
           );
-          return State === 'live' && user
-            ? `Warning: ${name} starts without ${Path} on node ${Hostname}, which ${user} has used so far. Any data there is kept, and "natswarm volume export ${shellWord(Path)}" reads it.`
-            : [];
+          return State === 'live' && user ? startsWithoutText(name, Path, Hostname, user) : [];
         });
       });
     return [...ofChanged, ...ofDropped];

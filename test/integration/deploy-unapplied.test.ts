@@ -202,6 +202,74 @@ test('a protection that is added to a deployed stack, and would not be in force,
   expect((await run([...engine.enter, 'cat', '/run/vault/file'])).stdout).toBe('rows\nmore\n');
 });
 
+test('a volume’s new file server is refused, unless the stack is already deployed with it', async () => {
+  // Without replicas, nothing mounts the share.
+  const shareOn = (addr: string, name = 'share_data'): Project => ({
+    services: { db: { volumes: ['data:/data'], deploy: { replicas: 0 } } },
+    volumes: {
+      data: { name, driver_opts: { type: 'cifs', o: optionsOn(addr), device: '//nas/rows' } },
+    },
+  });
+  const optionsOn = (addr: string): string => `username=db,password=sesame,addr=${addr}`;
+  const options = ['type=cifs', `o=${optionsOn('127.0.0.2')}`, 'device=//nas/rows'];
+  await engine.mustDocker(
+    'volume',
+    'create',
+    ...options.map((one) => `--opt=${one}`),
+    'share_data',
+  );
+  expect(await deploy('share', shareOn('127.0.0.2'))).toMatchObject(withoutWarning);
+  const state = (): Promise<string> => daemon.mustDocker('service', 'inspect', 'share_db');
+  const before = await state();
+
+  const mismatch = 'addr in driver_opts.o: 127.0.0.3 in the file, 127.0.0.2 on the volume';
+  const expectMismatch = async (code: number, ...flags: string[]): Promise<void> => {
+    const outcome = await deploy('share', shareOn('127.0.0.3'), ...flags);
+    expect(outcome).toMatchObject({ code, stdout: expect.stringContaining(mismatch) });
+    expect(outcome.stdout).not.toContain('sesame');
+  };
+  await expectMismatch(1, '--dry-run');
+  await expectMismatch(1);
+  expect(await state()).toBe(before);
+  await expectMismatch(0, '--allow-unsafe');
+  await expectMismatch(1);
+
+  const file = await fileOf(shareOn('127.0.0.3'));
+  await daemon.mustDocker('stack', 'deploy', '--resolve-image=never', '-c', file, 'share');
+  await expectMismatch(0);
+
+  expect(await deploy('share', shareOn('127.0.0.3', 'share_data2'))).toMatchObject({
+    code: 0,
+    stdout: expect.not.stringContaining('not in force'),
+  });
+  expect(await state()).toContain('share_data2');
+});
+
+test('a deploy and its dry run name the volume that a service gives up for a new one', async () => {
+  const notes = (...volumes: string[]): Project => ({
+    services: { db: { volumes } },
+    volumes: { first: {}, second: { name: 'notes17' }, third: {} },
+  });
+  const warns = (text: RegExp) => ({ stdout: expect.stringMatching(text) });
+  expect(await deploy('notes', notes('/data'))).toMatchObject(withoutWarning);
+  expect(await deploy('notes', notes('first:/data'))).toMatchObject(
+    warns(/Warning: db starts without notes_db\.1-data\.\w+ on node \S+, and mounts notes_first /),
+  );
+  await inside('notes_db', 'echo rows >/data/file');
+  for (const flags of [['--dry-run'], []])
+    expect(await deploy('notes', notes('second:/data'), ...flags)).toMatchObject(
+      warns(/Warning: db starts without notes_first on node \S+, and mounts notes17 at \/data /),
+    );
+  expect(await deploy('notes', notes('second:/data'))).toMatchObject(withoutWarning);
+  expect(await deploy('notes', notes('first:/data'))).toMatchObject(withoutWarning);
+  expect(await inside('notes_db', 'cat /data/file')).toBe('rows');
+
+  await daemon.mustDocker('service', 'rm', 'notes_db');
+  expect(await deploy('notes', notes('third:/data'), '--dry-run')).toMatchObject(
+    warns(/Warning: db starts without notes_first on node \S+, which notes_db has used/),
+  );
+});
+
 test('a stack whose protections 0.6.0 has ignored takes an urgent fix with --allow-unsafe', async () => {
   const ignored = {
     service: { security_opt: ['seccomp=strict.json'] },

@@ -1,0 +1,105 @@
+/** A volume's new key or `name` is a new, empty volume. This module names the volumes with data that a service would therefore no longer mount. */
+import type { ApiService } from '../domain/model/docker-api.ts';
+import { hasHome, type LocalVolume } from '../domain/operations/local-volume.ts';
+import { anonymousVolumeName } from '../domain/spec/volume-labels.ts';
+import { changedMounts, changedMountText } from '../domain/tracking/directory-checks.ts';
+import { cleanPath } from '../domain/volumes/directories.ts';
+import { type Before, startsWithoutText } from './left-behind.ts';
+import { directoryVolumePrefix } from './portable-mounts.ts';
+import { pathOfMount } from './project-path.ts';
+import type { ComposeService } from './service.ts';
+import { type ComposeProject, withoutUsualNames } from './stack-file.ts';
+
+type Swarm = Pick<Before, 'stack' | 'services' | 'tracked'>;
+
+interface NamedMount {
+  readonly Source: string;
+  readonly Target: string;
+}
+
+/** Returns a warning for each volume that a service has written to, and gives up for anything but a volume that is known to have data. */
+export function switchedVolumeWarnings(project: ComposeProject, swarm: Swarm): readonly string[] {
+  const { stack, services, tracked } = swarm;
+  const { services: wanted = {}, volumes = {} } = withoutUsualNames(project);
+  const mountsOf = ({ volumes: mounts = [] }: ComposeService): readonly NamedMount[] =>
+    mounts.flatMap((mount) => {
+      const { type, source, target: Target = '' } = mount;
+      if (!source) return [];
+      const { external, name = external ? source : `${stack}_${source}` } = volumes[source] ?? {};
+      return { Source: type === 'bind' ? pathOfMount(mount) : name, Target };
+    });
+  const dropped = services.filter(
+    ({ Spec }) => !Object.hasOwn(wanted, Spec.Name.slice(stack.length + 1)),
+  );
+  return Object.entries(wanted).flatMap(([name, service]) => {
+    const [own, mounts] = [`${stack}_${name}`, mountsOf(service)];
+    const deployed = services.find(({ Spec }) => Spec.Name === own);
+    // A new service may be a renamed one.
+    const earlier = (deployed ? [deployed] : dropped)
+      .flatMap((one) => writtenVolumesOf(one, mounts, swarm))
+      .filter(({ Source }) => !mounts.some((mount) => mount.Source === Source));
+    const changes = changedMounts(earlier, mounts);
+    const ofChanged = changes
+      .filter(({ to }) => !hasHome(tracked, to))
+      .map((change) => {
+        const host = liveCopiesOf(tracked, change.from)[0]?.Hostname;
+        return `Warning: ${changedMountText(name, change, host && ` on node ${host}`)}.`;
+      });
+    const unmounted = (deployed ? earlier : volumesBeforeRemoval(own, mounts, swarm))
+      .filter(({ Source }) => !changes.some(({ from }) => from === Source))
+      .flatMap(({ Source }) =>
+        liveCopiesOf(tracked, Source).map(({ Hostname }) =>
+          startsWithoutText(name, Source, Hostname, own),
+        ),
+      );
+    return [...new Set([...ofChanged, ...unmounted])];
+  });
+}
+
+const liveCopiesOf = (tracked: Swarm['tracked'], name: string): LocalVolume['Copies'] =>
+  tracked.find(({ ID }) => ID === name)?.Copies.filter(({ State }) => State === 'live') ?? [];
+
+/** The volumes that stand in for project directories get the warnings about directories. */
+const standsInForDirectory = (name: string, stack: string): boolean =>
+  name.startsWith(`${stack}_${directoryVolumePrefix}`);
+
+/**
+ * Returns the mounts of volumes that may have the service's data. That includes those that the swarm does not track, such as NFS, and the
+ * anonymous ones that it keeps at the targets of `wanted`.
+ */
+function writtenVolumesOf(
+  { ID: serviceId, Spec }: ApiService,
+  wanted: readonly NamedMount[],
+  { stack, tracked }: Swarm,
+): readonly NamedMount[] {
+  const mounts = (Spec.TaskTemplate.ContainerSpec?.Mounts ?? []).filter(({ Source }) => Source);
+  const isLost = (name: string): boolean =>
+    tracked.some(({ ID }) => ID === name) && liveCopiesOf(tracked, name).length === 0;
+  const named = mounts
+    .filter(({ Type, ReadOnly }) => Type === 'volume' && !ReadOnly)
+    .filter(({ VolumeOptions }) => VolumeOptions?.DriverConfig?.Options?.['type'] !== 'tmpfs')
+    .map(({ Source = '', Target = '' }) => ({ Source, Target }))
+    .filter(({ Source }) => !standsInForDirectory(Source, stack) && !isLost(Source));
+  const firstSlot = { serviceId, serviceName: Spec.Name, slot: 1 };
+  const anonymous = wanted
+    .map(({ Target }) => cleanPath(Target))
+    .filter((path) => !mounts.some(({ Target = '' }) => cleanPath(Target) === path))
+    .map((Target) => ({ Source: anonymousVolumeName(firstSlot, Target), Target }))
+    .filter(({ Source }) => liveCopiesOf(tracked, Source).length > 0);
+  return [...named, ...anonymous];
+}
+
+/** Returns the named volumes that a removed service has used, unless it returns only to volumes that have data. */
+function volumesBeforeRemoval(
+  service: string,
+  mounts: readonly NamedMount[],
+  { stack, tracked }: Swarm,
+): readonly Pick<NamedMount, 'Source'>[] {
+  const sources = mounts.map(({ Source }) => Source).filter((one) => !one.startsWith('/'));
+  if (sources.length > 0 && sources.every((one) => hasHome(tracked, one))) return [];
+  return tracked
+    .filter(({ Path, Orphaned }) => Path === undefined && !Orphaned)
+    .filter(({ ID }) => !sources.includes(ID) && !standsInForDirectory(ID, stack))
+    .filter(({ Copies }) => Copies.some(({ FormerUsers }) => FormerUsers?.includes(service)))
+    .map(({ ID }) => ({ Source: ID }));
+}
