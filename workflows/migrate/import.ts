@@ -9,7 +9,6 @@ import { sameData } from '../../domain/same-data.ts';
 import { shellWord } from '../../domain/shell.ts';
 import { takeOverLabel } from '../../domain/spec/publish-labels.ts';
 import { stackLabel } from '../../domain/spec/stack-label.ts';
-import { mountsOf } from '../../domain/volumes/mounts.ts';
 import { attempt } from './attempt.ts';
 import { readExport } from './folder.ts';
 import { replaceIngress } from './ingress.ts';
@@ -166,7 +165,7 @@ function remedyFor(error: unknown, spec: Spec): readonly [Spec, string] | undefi
 /** The mount of an external volume has no stack label. */
 function withExternalVolumes(spec: Spec): Spec {
   const external = structuredClone(spec);
-  for (const { VolumeOptions } of mountsOf({ spec: external }))
+  for (const { VolumeOptions } of external.TaskTemplate.ContainerSpec?.Mounts ?? [])
     Reflect.deleteProperty(VolumeOptions?.Labels ?? {}, stackLabel);
   return external;
 }
