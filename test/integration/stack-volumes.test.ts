@@ -55,7 +55,12 @@ const byDocker: Deploy = (stack, file) =>
 const byNatswarm: Deploy = (stack, file, ...flags) =>
   daemon.natswarm(
     { timeoutMs: 180_000 },
-    ...['deploy', stack, '--resolve-image=never', '--file', file, ...flags],
+    'deploy',
+    stack,
+    '--resolve-image=never',
+    '--file',
+    file,
+    ...flags,
   );
 
 const containersOf = async (filter: string): Promise<readonly string[]> =>
