@@ -30,6 +30,7 @@ export interface ApiMount {
   readonly ReadOnly?: boolean;
   readonly VolumeOptions?: {
     readonly NoCopy?: boolean;
+    readonly Labels?: Labels;
     readonly DriverConfig?: { readonly Name?: string; readonly Options?: Labels };
   };
 }
