@@ -16,11 +16,11 @@ import {
   type ControllerHooks,
   noHooks,
 } from '../actors/agent/ports/hooks.ts';
-import { isDockerSocket } from '../domain/spec/docker-socket.ts';
 import { limits } from '../domain/limits.ts';
 import type { NodeDescription, Task } from '../domain/model/objects.ts';
 import { runsPlugin } from '../domain/model/plugin.ts';
 import { isAttachment } from '../domain/network/attachable.ts';
+import { isDockerSocket } from '../domain/spec/docker-socket.ts';
 import { backoffMs, Queue } from '../lib/async.ts';
 import { pause, systemClock, timeoutSignal } from '../lib/clock.ts';
 import type { Report } from '../lib/report.ts';
@@ -43,6 +43,7 @@ import { containerLog } from './docker-logs.ts';
 import { followEvents } from './engine-changes.ts';
 import { EngineClient } from './engine-client.ts';
 import { removeContainer } from './engine-containers.ts';
+import { ImageVolumes } from './image-volumes.ts';
 import { DockerLocalNetworks } from './local-networks.ts';
 import { LogLimits } from './log-limit.ts';
 import { InstalledPlugins, PluginController } from './plugin-controller.ts';
@@ -115,6 +116,7 @@ class DockerExecutor implements Executor {
         report: options.report ?? (() => undefined),
         clock: systemClock,
       }),
+      imageVolumes: new ImageVolumes(docker),
       logLimits,
       containerIds: new ContainerIds(),
       operations: new Queue(limits.engineOperationsMax, abortedError),

@@ -1,11 +1,13 @@
-import type Docker from 'dockerode';
-import type { VolumeCreateOptions } from 'dockerode';
 import { existsSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { dirname, posix } from 'node:path';
+import type Docker from 'dockerode';
+import type { ContainerInspectInfo, VolumeCreateOptions } from 'dockerode';
 import { compareText } from '../domain/ids.ts';
 import { type Task, taskName } from '../domain/model/objects.ts';
 import type { Mount } from '../domain/model/spec.ts';
+import { dataKindOf } from '../domain/spec/data-paths.ts';
+import { anonymousVolumeName, isVolumeName, keepsData } from '../domain/spec/volume-labels.ts';
 import { ifAbsent } from './docker-errors.ts';
 import { asBody } from './engine-client.ts';
 
@@ -15,6 +17,11 @@ import { asBody } from './engine-client.ts';
 const inheritedLabel = 'natswarm.inherited';
 
 const isEngineName = (name = ''): boolean => /^[0-9a-f]{64}$/.test(name);
+
+type DriverConfig = NonNullable<Mount['VolumeOptions']>['DriverConfig'];
+
+const isPlain = ({ Name, Options }: DriverConfig = {}): boolean =>
+  (Name || 'local') === 'local' && Object.keys(Options ?? {}).length === 0;
 
 export const cleanTarget = (path = ''): string => posix.resolve('/', path);
 
@@ -38,14 +45,54 @@ export async function previousVolumes(
         compareText(a.Created, b.Created),
     )
     .at(-1);
-  const namedByUser = ((previous?.HostConfig.Mounts ?? []) as readonly Mount[])
+  return previous ? engineNamedVolumes(previous) : new Map();
+}
+
+const givenMounts = ({ HostConfig }: ContainerInspectInfo): readonly Mount[] =>
+  (HostConfig?.Mounts ?? []) as readonly Mount[];
+
+function engineNamedVolumes(container: ContainerInspectInfo): ReadonlyMap<string, string> {
+  const namedByUser = givenMounts(container)
     .filter(({ VolumeOptions }) => VolumeOptions?.Labels?.[inheritedLabel] === undefined)
     .map(({ Source }) => Source);
   return new Map(
-    previous?.Mounts.flatMap(({ Name = '', Destination }) =>
+    (container.Mounts ?? []).flatMap(({ Name = '', Destination }) =>
       isEngineName(Name) && !namedByUser.includes(Name) ? [[cleanTarget(Destination), Name]] : [],
     ),
   );
+}
+
+/** Returns the data paths at which the task's container has a plain local volume that the engine has named. */
+export function unnamedDataPaths(container: ContainerInspectInfo, task: Task): readonly string[] {
+  if (!keepsData(task)) return [];
+  const withDriver = givenMounts(container)
+    .filter(({ VolumeOptions }) => !isPlain(VolumeOptions?.DriverConfig))
+    .map(({ Target }) => cleanTarget(Target));
+  return [...engineNamedVolumes(container).keys()].filter(
+    (path) =>
+      dataKindOf(path) &&
+      !withDriver.includes(path) &&
+      isVolumeName(anonymousVolumeName(task, path)),
+  );
+}
+
+/**
+ * Hands the data of an ended container to its slot at once, because no successor may follow on this node: after a scale down or a
+ * drain, for example. Only the slot's last container has its current data.
+ */
+export async function handOver(
+  docker: Docker,
+  container: ContainerInspectInfo,
+  task: Task,
+): Promise<void> {
+  const [own, last] = [engineNamedVolumes(container), await previousVolumes(docker, task)];
+  for (const Target of unnamedDataPaths(container, task)) {
+    const from = last.get(Target);
+    const given = givenMounts(container).find((mount) => cleanTarget(mount.Target) === Target);
+    const Source = anonymousVolumeName(task, Target);
+    if (from !== undefined && from === own.get(Target))
+      await takeOver(docker, from, { ...given, Type: 'volume', Source, Target });
+  }
 }
 
 /**
@@ -62,8 +109,7 @@ export async function takeOver(docker: Docker, from: string, mount: Mount): Prom
   const old = await docker.getVolume(from).inspect();
   if (old.Driver !== 'local') return inPlace;
   // options name a device or a share, which has the data under any volume name
-  const hasOptions = Object.keys({ ...old.Options, ...DriverConfig?.Options }).length > 0;
-  if (hasOptions || (DriverConfig?.Name || 'local') !== 'local') return mount;
+  if (!isPlain({ Options: old.Options ?? {} }) || !isPlain(DriverConfig)) return mount;
   if (!existsSync(dirname(old.Mountpoint))) return inPlace;
   const name = mount.Source ?? '';
   await docker.createVolume(asBody<VolumeCreateOptions>({ Name: name, Labels }));

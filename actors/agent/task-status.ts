@@ -1,6 +1,7 @@
 import { errorText } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import type { ContainerStatus, TaskStatus } from '../../domain/model/objects.ts';
+import { lacksUnnamedVolumes } from '../../domain/model/task-status.ts';
 import {
   type DesiredState,
   failureState,
@@ -63,7 +64,7 @@ const texts = {
 export type LiveState = keyof typeof texts;
 
 /**
- * The next status of a live task; undefined if it does not advance the last one.
+ * The next status of a live task; undefined if it adds nothing to the last one.
  * @param run the parts of the container to report
  */
 export function liveStatus(
@@ -71,6 +72,7 @@ export function liveStatus(
   state: LiveState,
   run: Partial<ContainerRun>,
 ): Progress | undefined {
+  if (lacksUnnamedVolumes(last, run)) return { ...last, ...containerOf(run.container) };
   if (!isAdvance(last.state, state)) return undefined;
   const ports = run.ports === undefined || run.ports.length === 0 ? {} : { ports: run.ports };
   return {

@@ -1,25 +1,25 @@
 import type { Assign } from '../../bus/protocol.ts';
 import { endedTaskFrom, hasEndedOnNode } from '../../domain/assign/ended.ts';
 import { limits } from '../../domain/limits.ts';
-import { type Task, taskName, type TaskStatus } from '../../domain/model/objects.ts';
-import { isUnhealthy } from '../../domain/model/task-status.ts';
+import { type Task, type TaskStatus, taskName } from '../../domain/model/objects.ts';
+import { isUnhealthy, lacksUnnamedVolumes } from '../../domain/model/task-status.ts';
 import { taskFrom } from '../../domain/model/template.ts';
 import { isAdvance, isTerminal, type TaskState, taskStateRank } from '../../domain/task-state.ts';
 import { isStarted } from '../../domain/usage/overview.ts';
 import { Queue } from '../../lib/async.ts';
 import { pause } from '../../lib/clock.ts';
 import { background } from '../../lib/report.ts';
-import type { ChildExit } from '../../supervisors/restart-policy.ts';
 import { inScope } from '../../lib/scopes.ts';
-import { Supervisor } from '../../supervisors/supervisor.ts';
 import { type TraceSpan, tracer } from '../../lib/tracer.ts';
+import type { ChildExit } from '../../supervisors/restart-policy.ts';
+import { Supervisor } from '../../supervisors/supervisor.ts';
 import { EngineCalls } from './engine-calls.ts';
 import { HealthGrace } from './health-grace.ts';
 import type { TaskHooks } from './hooks/task-hooks.ts';
 import type { AgentPartPorts, StatusReporter } from './ports/agent.ts';
 import { abortedError, type Controller, type Executor } from './ports/executor.ts';
-import { endStatus, isRetryable, shortErrorText } from './task-status.ts';
 import { desireEvent, type TaskEngine, taskLogic } from './task.machine.ts';
+import { endStatus, isRetryable, shortErrorText } from './task-status.ts';
 import { TaskTemplates } from './templates.ts';
 
 export interface WorkerPorts extends AgentPartPorts {
@@ -189,8 +189,9 @@ export class Worker {
     // The leader may have lost what it once acknowledged (after a restore or a forced start).
     const hasOtherHealth =
       entry.status.state === 'running' && isUnhealthy(task) !== isUnhealthy(entry);
-    if (full && (isAdvance(task.status.state, entry.status.state) || hasOtherHealth))
-      this.#ports.reporter.report(task.id, entry.status);
+    const isBehind =
+      isAdvance(status.state, entry.status.state) || lacksUnnamedVolumes(status, entry.status);
+    if (full && (isBehind || hasOtherHealth)) this.#ports.reporter.report(task.id, entry.status);
     if (full && isWhole) this.#ports.hooks.assigned(task, this.#ports.scope);
     if (known.desired !== task.desired) this.#desire(task);
   }

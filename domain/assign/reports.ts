@@ -1,7 +1,7 @@
 import { limits } from '../limits.ts';
 import { shortIdOf } from '../model/container-id.ts';
 import type { Task, TaskStatus } from '../model/objects.ts';
-import { isUnhealthy, runsHealthy } from '../model/task-status.ts';
+import { isUnhealthy, lacksUnnamedVolumes, runsHealthy } from '../model/task-status.ts';
 import { quorumOfTask } from '../replicas/quorum.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
@@ -36,7 +36,7 @@ export function taskReports(
       accepts(task, status) ||
       isProgress(task, status, ctx.now) ||
       isHealthNews(view, task, status);
-    if (!isNews) return [];
+    if (!isNews) return unnamedVolumeNews(task, status);
     const hasRecovered = isUnhealthy(task) && runsHealthy({ status });
     const runningAt = task.runningAt ?? (status.state === 'running' ? ctx.now : undefined);
     return patchOf('task', taskId, {
@@ -88,6 +88,14 @@ function isHealthNews(view: View, task: Task, status: TaskStatus): boolean {
   // the label may have been removed since the check began to fail
   const isOfMember = [task, { status }].some(isUnhealthy) || quorumOfTask(view, task) !== undefined;
   return isOfMember && status.at > task.status.at;
+}
+
+/** An upgraded node reports these once for a container that already runs. Nothing else about the task changes. */
+function unnamedVolumeNews({ id, status: known }: Task, status: TaskStatus): readonly Change[] {
+  const { unnamedVolumes } = status.container ?? {};
+  if (!unnamedVolumes || !known.container || !lacksUnnamedVolumes(known, status)) return [];
+  const container = { ...known.container, unnamedVolumes };
+  return [patchOf('task', id, { status: { ...known, container } })];
 }
 
 /** Limits the time to the manager's own, because a later one would sort the task after all others. */

@@ -36,3 +36,16 @@ export function jobResultView(job: Service) {
     ...(end && { Result: { Outcome: end.outcome, Cause: end.cause, ...exit, ...cancelled } }),
   };
 }
+
+/** Returns the most replicas that the service is known to have had. Earlier releases did not record scale downs. */
+export const peakReplicasOf = (service: Service | undefined): number =>
+  Math.max(
+    service?.peakReplicas ?? 0,
+    ...[service?.spec, service?.previousSpec].map((spec) => spec?.Mode.Replicated?.Replicas ?? 0),
+  );
+
+/** Returns the field that remembers the peak, if the service is about to have fewer replicas. */
+export function peakFields(service: Service, replicas = 0): Pick<Service, 'peakReplicas'> {
+  const peakReplicas = peakReplicasOf(service);
+  return replicas < peakReplicas ? { peakReplicas } : {};
+}

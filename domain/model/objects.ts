@@ -319,6 +319,8 @@ export interface Service extends Stored {
   readonly updateWindow?: { readonly from: number; readonly until: number };
   /** The last change of the number of tasks by the service's load, until its next update. */
   readonly scaled?: Scaling;
+  /** The most replicas that it had before a scale down. Read it with `peakReplicasOf`. */
+  readonly peakReplicas?: number;
   /** Why the figure by which it should scale is unknown. */
   readonly loadError?: string;
 }
@@ -403,6 +405,8 @@ export interface Task extends Stored {
   readonly serviceAuth?: string;
   /** In assignments only: it is a member of a replicated database, and outlasts a failing health check once it has run this long, ms. */
   readonly memberMonitorMs?: number;
+  /** In assignments only: its volume policy is `any`, so it keeps anonymous volumes only if its label says so. */
+  readonly discardsData?: true;
   /** Never stored: it has failed, belongs to no slot, and is kept for its log (`Evidence`). */
   readonly isEvidence?: true;
   /** Its node is down, and it stays there after its grace period (`holdOf`). */

@@ -7,6 +7,10 @@ export const quorumOverride = 'to override this, remove the label natswarm.quoru
 /** Continues an outdated node's name, in place of advice that would give up its data. */
 export const needsUpgrade = 'needs an upgrade: run "natswarm node upgrade"';
 
+/** Explains why a database that has only ever had one replica gets no second one, and the ways out. */
+export const secondReplicaText = (path: string): string =>
+  `a second replica would start with an empty ${path}, or write to the same files as the first. If the replicas form a cluster, give each its own volume, such as data-{{.Task.Slot}}. If they need no common data, or may share the files, set the service label natswarm.volumes=prefer`;
+
 /** The kinds of reasons, each with its text. The parameters of a row are the fields of its kind; times are ms since 1970 (UTC). */
 const texts = {
   // services
@@ -26,6 +30,8 @@ const texts = {
   sleeping: ({ since }: Since) =>
     `scaled to zero since ${date(since)}, wakes on the next connection`,
   'load-unknown': ({ error }: WithError) => `cannot autoscale, the metric is unavailable: ${error}`,
+  'single-database': ({ path }: { readonly path: string }) =>
+    `cannot autoscale: ${secondReplicaText(path)}`,
   'update-paused': 'the update is paused',
   'update-queued': 'queued for update',
   'update-starting': 'waiting for the updated tasks to run',

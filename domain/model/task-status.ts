@@ -7,6 +7,8 @@ export interface ContainerStatus {
   readonly exitCode: number;
   /** Paths of the anonymous volumes that its slot keeps. */
   readonly volumes?: readonly string[];
+  /** Data paths whose volumes still have the engine's name, because the container was created before its slot kept them. */
+  readonly unnamedVolumes?: readonly string[];
 }
 
 /** The last two concern the port of a route. */
@@ -63,6 +65,15 @@ export function shownExitCode(
 /** Whether the task keeps running although its health check fails. Only members of replicated databases do. */
 export const isUnhealthy = ({ status }: { readonly status: TaskStatus }): boolean =>
   status.state === 'running' && status.reason === 'unhealthy';
+
+/** Whether the known status of a running task lacks the `unnamedVolumes` that its node has found since. */
+export const lacksUnnamedVolumes = (
+  known: Omit<TaskStatus, 'at'>,
+  found: Pick<TaskStatus, 'container'>,
+): boolean =>
+  known.state === 'running' &&
+  known.container?.unnamedVolumes === undefined &&
+  found.container?.unnamedVolumes !== undefined;
 
 export const runsHealthy = (task: { readonly status: TaskStatus } | undefined): boolean =>
   task?.status.state === 'running' && !isUnhealthy(task);

@@ -3,6 +3,7 @@ import type { Measure, ScaleRule, ScaleTarget } from '../spec/scale-labels.ts';
 import { scaleRuleOf } from '../spec/scale-labels.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
+import { singleDatabasePathOf } from '../volumes/single-database.ts';
 import { replicasOf, scaledTo } from './sleep.ts';
 import { isActive, isPaused } from './update-state.ts';
 
@@ -147,7 +148,7 @@ export function replicasFor(
 
 /**
  * Sets the number of a service's tasks. Services that are being updated, and those that a user has scaled to 0, stay as they are. One
- * with tasks that do not run does not grow.
+ * with tasks that do not run does not grow, and neither does a single database.
  */
 export function planScale(
   view: View,
@@ -163,6 +164,7 @@ export function planScale(
   const wanted = replicasFor(current, rule, demands, now);
   if (current === 0 || wanted === current) return [];
   if (wanted > current && current >= rule.min && !isComplete(view, service)) return [];
+  if (wanted > current && singleDatabasePathOf(view, service)) return [];
   const last = demands.at(-1);
   const cause = last && {
     measure: last.target.measure,

@@ -1,6 +1,6 @@
 import { compareText } from '../ids.ts';
 import { isAnonymous } from '../images/credentials.ts';
-import { isJob, jobRunOf } from '../model/mode.ts';
+import { isJob, jobRunOf, peakFields } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import { withSortedPorts } from '../model/ports.ts';
 import type { ServiceSpec } from '../model/spec.ts';
@@ -95,13 +95,15 @@ export type ServiceFields = ServicePatch['fields'];
 const changesTasks = ({ spec }: Service, next = spec): boolean =>
   !sameData(next.TaskTemplate, spec.TaskTemplate);
 
-/** Returns the fields with the time of the change, if they change the spec. A deploy also writes unchanged specs. */
+/** Returns the fields with the history of the change, if they change the spec. A deploy also writes unchanged specs. */
 export const withChangeTime = (
   service: Service,
   fields: ServiceFields,
   now: number,
 ): ServiceFields =>
-  sameData(fields.spec ?? service.spec, service.spec) ? fields : { ...fields, changedAt: now };
+  fields.spec === undefined || sameData(fields.spec, service.spec)
+    ? fields
+    : { ...fields, changedAt: now, ...peakFields(service, fields.spec.Mode.Replicated?.Replicas) };
 
 /** Creates the next version of the service, to which its tasks are updated. */
 export const withFields = (service: Service, fields: ServiceFields, now: number): ServicePatch => ({

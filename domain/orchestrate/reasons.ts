@@ -1,9 +1,10 @@
 import { namesakeReasons } from '../assign/namesakes.ts';
 import type { Node, Service } from '../model/objects.ts';
 import { type Reason, ReasonCounts } from '../model/reason.ts';
-import { isAsleep } from '../spec/scale-labels.ts';
+import { isAsleep, scaleRuleOf } from '../spec/scale-labels.ts';
 import type { View } from '../store/view.ts';
 import type { TaskState } from '../task-state.ts';
+import { singleDatabasePathOf } from '../volumes/single-database.ts';
 import { planNode } from './plan-node.ts';
 import { planService } from './plan-service.ts';
 import { asleepSince } from './sleep.ts';
@@ -33,22 +34,25 @@ export function serviceReasons(view: View, serviceId: string, now: number): read
     ...(isNew ? [{ kind: 'tasks-not-created' } as const] : []),
     ...reasons,
     ...waiting.list(),
-    ...scalingReasons(view.service(serviceId), now),
+    ...scalingReasons(view, view.service(serviceId), now),
   ];
 }
 
 /** How long a service shows why its number of tasks has changed, ms. */
 const scalingShownMs = 3_600_000;
 
-function scalingReasons(service: Service | undefined, now: number): readonly Reason[] {
+function scalingReasons(view: View, service: Service | undefined, now: number): readonly Reason[] {
   if (service === undefined) return [];
   if (isAsleep(service.spec)) return [{ kind: 'sleeping', since: asleepSince(service) }];
   const { scaled, loadError } = service;
+  const mayGrow = (scaleRuleOf(service.spec)?.max ?? 0) > 1;
+  const path = mayGrow ? singleDatabasePathOf(view, service) : undefined;
   return [
     ...(scaled === undefined || scaled.at < now - scalingShownMs
       ? []
       : [{ kind: 'scaled-by-load', scaling: scaled } as const]),
     ...(loadError === undefined ? [] : [{ kind: 'load-unknown', error: loadError } as const]),
+    ...(path === undefined ? [] : [{ kind: 'single-database', path } as const]),
   ];
 }
 

@@ -1,3 +1,4 @@
+import { peakFields } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import { entrancesOf } from '../network/entrances.ts';
 import { idleMsOf, isAsleep } from '../spec/scale-labels.ts';
@@ -21,6 +22,7 @@ export const scaledTo = (
   patchOf('service', service.id, {
     spec: { ...service.spec, Mode: { Replicated: { Replicas: count } } },
     changedAt: now,
+    ...peakFields(service, count),
     scaled: { ...cause, at: now, from: replicasOf(service), to: count },
   });
 

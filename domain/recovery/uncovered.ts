@@ -1,13 +1,16 @@
 import { awaitsConsent, consentAdvice } from '../backups/backup.ts';
 import { authorityOf } from '../ca/signing.ts';
-import { isGlobal } from '../model/mode.ts';
+import { isGlobal, isJob } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import type { Mount } from '../model/spec.ts';
+import { isHere } from '../model/task-phase.ts';
+import { shellWord } from '../shell.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { labelsOfMount, volumeBackupLabels } from '../spec/mount-labels.ts';
 import { stackOf } from '../spec/stack-label.ts';
-import { directoriesLabel, isNodeLocal, keepsAnonymous } from '../spec/volume-labels.ts';
+import { directoriesLabel, isNodeLocal, keepsAnonymousAt } from '../spec/volume-labels.ts';
 import type { View } from '../store/view.ts';
+import { pinningPaths } from '../transfers/pins.ts';
 import { firstSlotOf, stableName, volumePolicyOf } from '../volumes/claims.ts';
 import {
   cleanPath,
@@ -19,7 +22,6 @@ import {
   isTrackable,
 } from '../volumes/directories.ts';
 import { mountsOf } from '../volumes/mounts.ts';
-import { pinningPaths } from '../transfers/pins.ts';
 import { verifyPlanOf } from './verify-plan.ts';
 import { excluded } from './volume-labels.ts';
 
@@ -61,7 +63,10 @@ export function reasonFor(view: View, service: Service, mount: Mount): string | 
   if (volumePolicyOf(view, service) === 'any')
     return view.get('home', Source) ? undefined : 'not tracked (natswarm.volumes=any)';
   if (Source === '')
-    return keepsAnonymous(service.spec.Labels)
+    return keepsAnonymousAt(
+      { serviceLabels: service.spec.Labels, ...(isJob(service) && { run: 0 }) },
+      cleanPath(mount.Target ?? ''),
+    )
       ? undefined
       : 'anonymous volume, which ends with its task';
   return stableName(Source, firstSlotOf(service))
@@ -95,11 +100,27 @@ function gapOf(view: View, service: Service, mount: Mount): Gap | undefined {
   };
 }
 
+/** Returns the anonymous volumes that cannot be backed up, because they still have the engine's name. */
+function unnamedVolumeGaps(view: View, service: Service): readonly Gap[] {
+  if (volumePolicyOf(view, service) === 'any') return [];
+  const paths = [...view.tasksOfService(service.id)]
+    .filter(isHere)
+    .flatMap(({ status }) => status.container?.unnamedVolumes ?? []);
+  return [...new Set(paths)].map((Target) => ({
+    name: gapName(service, { Type: 'volume', Target }),
+    reason: 'anonymous volume, which is backed up from the next task on',
+    remedy: `run "docker service update --force ${shellWord(service.spec.Name)}"`,
+  }));
+}
+
 /** The data that services have outside of tracked volumes, and what else a restore cannot bring back. */
 export function untrackedData(view: View): readonly Gap[] {
   const mounts = [...view.list('service')]
     .filter(({ spec }) => !backupPlanOf(spec.TaskTemplate) && !verifyPlanOf(spec.TaskTemplate))
-    .flatMap((service) => mountsOf(service).flatMap((mount) => gapOf(view, service, mount) ?? []));
+    .flatMap((service) => [
+      ...mountsOf(service).flatMap((mount) => gapOf(view, service, mount) ?? []),
+      ...unnamedVolumeGaps(view, service),
+    ]);
   const secrets = [...view.list('secret')]
     .filter(({ spec }) => spec.Driver !== undefined)
     .map(({ spec }) => ({

@@ -11,6 +11,8 @@ import { volumePolicyOf } from './claims.ts';
  *
  * 1. It prefers the node of the task that has them, its donor, and waits for that node as under the policy `prefer`.
  * 2. The donor stays in the task history until a successor has run on its node.
+ *
+ * At data paths, nodes report such volumes, and the slot's records place its tasks. Those need only the second rule.
  */
 
 const hasRun = ({ runningAt, status }: Task): boolean =>
@@ -60,8 +62,11 @@ export function retainedDonor(
   service: Service,
   tasks: readonly Task[],
 ): Task | undefined {
-  if (!keepsAnonymous(service.spec.Labels)) return undefined;
-  const donor = tasks.findLast(mayHaveUnnamedVolumes);
+  const donor = tasks.findLast(
+    (task) =>
+      task.status.container?.unnamedVolumes !== undefined ||
+      (keepsAnonymous(service.spec.Labels) && mayHaveUnnamedVolumes(task)),
+  );
   if (donor === undefined || view.node(donor.nodeId) === undefined) return undefined;
   const successors = tasks.slice(tasks.indexOf(donor) + 1).filter(hasRun);
   const isTakenOver = successors.some(({ nodeId }) => nodeId === donor.nodeId);

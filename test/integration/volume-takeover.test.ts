@@ -24,10 +24,11 @@ afterAll(() => {
 });
 
 const anonymous: readonly Mount[] = [{ Type: 'volume', Target: '/d' }];
+const serviceLabels: Task['serviceLabels'] = { 'natswarm.volumes.anonymous': 'keep' };
 const taskOf = (serviceId: string, slot = 1): Task =>
-  ({ id: 'task', serviceId, serviceName: serviceId, slot, nodeId: 'node' }) as Task;
+  ({ id: 'task', serviceId, serviceName: serviceId, slot, nodeId: 'node', serviceLabels }) as Task;
 const kept = (task: Task): Promise<readonly Mount[]> =>
-  withKeptVolumes(client.docker, task, SLEEP, anonymous);
+  withKeptVolumes(client.docker, task, [], anonymous);
 
 async function create(task: Task, Mounts: readonly Mount[], script = ''): Promise<string> {
   const Labels = {

@@ -1,13 +1,13 @@
 import { expect, test } from '@jest/globals';
 import { EngineError } from '../../../actors/agent/ports/executor.ts';
 import { type ControllerHooks, noHooks } from '../../../actors/agent/ports/hooks.ts';
+import type { Task } from '../../../domain/model/objects.ts';
 import { DockerController, type Shared } from '../../../engine/docker-controller.ts';
 import { traitsOf } from '../../../engine/docker-facts.ts';
-import type { Task } from '../../../domain/model/objects.ts';
+import { LogLimits } from '../../../engine/log-limit.ts';
 import { Queue } from '../../../lib/async.ts';
 import { settle } from '../../support/settle.ts';
 import { exited, inspected, reply, running, ScriptedEngine, taskOf } from './builders.ts';
-import { LogLimits } from '../../../engine/log-limit.ts';
 
 /** Events happen when the test says so; images are what the test says. */
 function harness(task: Task = taskOf(), hooks: ControllerHooks = noHooks) {
@@ -47,6 +47,7 @@ function harness(task: Task = taskOf(), hooks: ControllerHooks = noHooks) {
         return fetched;
       },
     },
+    imageVolumes: { pathsOf: async () => [] },
     allowed: [],
     operations: new Queue(2),
     host: async () => ({

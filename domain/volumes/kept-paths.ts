@@ -1,0 +1,35 @@
+import { isGlobal, isJob } from '../model/mode.ts';
+import type { Task } from '../model/objects.ts';
+import { dataKindOf } from '../spec/data-paths.ts';
+import { anonymousVolumeName, mayKeepAnonymous } from '../spec/volume-labels.ts';
+import type { Draft } from '../store/changes.ts';
+import type { View } from '../store/view.ts';
+import { chosenPolicyOf, isMountedOver, volumePolicyOf } from './claims.ts';
+
+/** The anonymous volumes that a service keeps. Only nodes know the `VOLUME`s of an image, so tasks report their paths. */
+
+/** Returns the paths of the task's kept volumes, including those that still have the engine's name. */
+export const keptPathsOf = ({ status: { container } }: Task): readonly string[] => [
+  ...(container?.volumes ?? []),
+  ...(container?.unnamedVolumes ?? []),
+];
+
+/** Whether the task's container has this volume under the engine's name. The volume gets its own when the container ends. */
+export const isUnnamedIn = (task: Task, name: string): boolean =>
+  task.status.container?.unnamedVolumes?.some((path) => anonymousVolumeName(task, path) === name) ??
+  false;
+
+/** Returns the paths at which the service's tasks keep data, and at which its next task will. */
+export function keptDataPathsOf(view: View, { id, spec }: Draft<'service'>): readonly string[] {
+  if (!mayKeepAnonymous(spec.Labels)) return [];
+  const paths = new Set([...view.tasksOfService(id)].flatMap(keptPathsOf));
+  return [...paths].filter((path) => dataKindOf(path) && !isMountedOver(spec.TaskTemplate, path));
+}
+
+/** Adds `discardsData` to an assignment. The node cannot tell from the task that the swarm would not track its volumes. */
+export function withDataPolicy(view: View, task: Task): Task {
+  const service = view.service(task.serviceId);
+  if (service === undefined || isJob(service)) return task;
+  const policy = isGlobal(service) ? chosenPolicyOf(view, service) : volumePolicyOf(view, service);
+  return policy === 'any' ? { ...task, discardsData: true } : task;
+}
