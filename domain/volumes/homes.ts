@@ -41,9 +41,11 @@ export function constraintsAllow({ spec }: Claimant, node: Node | undefined): bo
   return nodeMatches(parseConstraints(spec.Placement?.Constraints ?? []), node);
 }
 
-/** Whether the nodes must be searched for the volume before this task is placed. */
+/** Whether the nodes must be searched for the volume before this task is placed. Only tasks create an anonymous one, and report it. */
 export const needsSurvey = (home: Home | undefined, task: Task): boolean =>
-  homesOf(home).length === 0 && (home?.survey?.at ?? -1) < task.meta.createdAt;
+  homesOf(home).length === 0 &&
+  home?.anonymousOf === undefined &&
+  (home?.survey?.at ?? -1) < task.meta.createdAt;
 
 /** The copies that count as the task's data, of which it needs one; none if it may create the volume. */
 export function homesFor(

@@ -9,6 +9,7 @@ import type { Daemon } from '../support/daemon.ts';
 import { buildDatabase, postgres } from '../support/databases.ts';
 import { type CommandResult, run, SLEEP, until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
+import { postgresServices } from '../support/postgres-services.ts';
 import { daemonOf, releasedProgram } from '../support/released-program.ts';
 import { containerOf, join as joinSwarm, said } from '../support/swarm-hosts.ts';
 import { mustRun } from '../support/volumes.ts';
@@ -28,33 +29,7 @@ async function mustExec(host: Host, ...argv: string[]): Promise<void> {
   expect(await host.exec(argv)).toMatchObject({ code: 0, stderr: '' });
 }
 
-/** The hosts on which a container of the service runs. */
-async function hostsOf(service: string): Promise<readonly Host[]> {
-  const has = (host: Host) => containerOf(host, service).then(Boolean, () => false);
-  const found = await Promise.all(workers.map(has));
-  return workers.filter((_, i) => found[i]);
-}
-
-async function untilOn(service: string, host?: Host): Promise<Host> {
-  const isThere = (one: Host): boolean => one === (host ?? one);
-  await until(async () => (await hostsOf(service)).some(isThere), 30_000, `${service} to run`);
-  return (await hostsOf(service)).find(isThere) as Host;
-}
-
-/** Runs the statements as soon as the database accepts connections. */
-async function sql(service: string, text: string): Promise<string> {
-  const attempt = async (statements: string): Promise<CommandResult> => {
-    const host = await untilOn(service);
-    const id = await containerOf(host, service).catch(() => 'gone');
-    return host.engine.docker('exec', id, 'sh', '-c', `echo '${statements}' | /sql`);
-  };
-  await until(async () => (await attempt('select 1')).code === 0, 30_000, 'PostgreSQL');
-  return said(await attempt(text));
-}
-
-const fill = (service: string): Promise<string> =>
-  sql(service, 'create table t as select generate_series(1, 100) as n');
-const rowsOf = (service: string): Promise<string> => sql(service, 'select count(*) from t');
+const { hostsOf, untilOn, fill, rowsOf } = postgresServices(() => workers);
 
 const other = (host: Host): Host => workers.find((one) => one !== host) as Host;
 

@@ -11,6 +11,7 @@ import { ClosedPort } from './combination/closed-port.ts';
 import { CrashLoops } from './combination/crash-loops.ts';
 import { FullNodes } from './combination/full-nodes.ts';
 import { Guarantees } from './combination/guarantees.ts';
+import { ImageDatabase } from './combination/image-database.ts';
 import { OneOffJobs } from './combination/one-off-jobs.ts';
 import { ReplicatedDatabase } from './combination/replicated-database.ts';
 import { ResizedServices } from './combination/resized-services.ts';
@@ -42,6 +43,7 @@ interface Extras {
   readonly backupTests: BackupTests | undefined;
   readonly crashLoops: CrashLoops | undefined;
   readonly resized: ResizedServices | undefined;
+  readonly imageDatabase: ImageDatabase | undefined;
 }
 
 async function disturb(
@@ -58,6 +60,7 @@ async function disturb(
     backupTests,
     crashLoops,
     resized,
+    imageDatabase,
   }: Extras,
 ): Promise<void> {
   const { random, world, features } = scenario;
@@ -80,6 +83,7 @@ async function disturb(
     await attempt(() => backupTests?.step());
     await crashLoops?.step(history);
     await attempt(() => resized?.step(history));
+    await attempt(() => imageDatabase?.step(history));
     await attempt(() => wiretap?.step());
     if (jobs) history.push(...shutdowns.step());
     if (jobs && (seed + turn) % 10 === 0)
@@ -171,6 +175,9 @@ const hasOldNodes = (seed: number): boolean => seed % 8 === 6 && !regressions.in
 const hasResizedServices = (seed: number): boolean =>
   seed % 4 === 0 && !hasFullNodes(seed) && !regressions.includes(seed);
 
+const hasImageDatabase = (seed: number): boolean =>
+  seed % 3 === 1 && !hasFullNodes(seed) && !regressions.includes(seed);
+
 const hasBackupTests = (seed: number, { features }: Scenario): boolean =>
   seed % 8 === 1 && features.policy !== '' && !regressions.includes(seed);
 
@@ -213,6 +220,7 @@ test.each(
   const fullNodes = hasFullNodes(seed) ? new FullNodes(scenario, seed) : undefined;
   const crashLoops = hasCrashLoops(seed) ? new CrashLoops(scenario, seed) : undefined;
   const resized = hasResizedServices(seed) ? new ResizedServices(scenario, seed) : undefined;
+  const imageDatabase = hasImageDatabase(seed) ? new ImageDatabase(scenario, seed) : undefined;
   world.onApplied = (applied) => {
     checkEvidence({ applied, store: world.store });
     backupTests?.observe(applied);
@@ -229,9 +237,10 @@ test.each(
   };
   const history: string[] = [];
   try {
-    const extras = { jobs, wiretap, built, closedPort, database, fullNodes };
+    const extras = { jobs, wiretap, built, closedPort, database, fullNodes, imageDatabase };
     await disturb(scenario, seed, history, { ...extras, backupTests, crashLoops, resized });
     await recover(scenario);
+    await imageDatabase?.conclude();
     crashLoops?.conclude();
     fullNodes?.conclude();
     jobs?.conclude();

@@ -13,6 +13,7 @@ import { entryIn } from '../../../domain/maps.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import { verifyPlanOf } from '../../../domain/recovery/verify-plan.ts';
 import { backupPlanOf } from '../../../domain/spec/backup-labels.ts';
+import { anonymousVolumeName } from '../../../domain/spec/volume-labels.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { isNodeUp } from '../../../domain/store/lookups.ts';
 import { volumeNamesOf } from '../../../domain/volumes/claims.ts';
@@ -24,9 +25,10 @@ import { SimRepositories } from '../world/repositories.ts';
 import { SimVolumes } from '../world/volumes.ts';
 import { DataOracle } from './data-oracle.ts';
 
-/** What the task's container mounts. */
-const storesOf = (task: Task): readonly string[] => [
+/** What the task's container mounts. The oracle expects a slot to find the data of its image's `VOLUME`s again too. */
+const storesOf = (world: World, task: Task): readonly string[] => [
   ...volumeNamesOf(task),
+  ...world.imageVolumes(task).map((path) => anonymousVolumeName(task, path)),
   ...directoryNamesOf(task.serviceLabels, task.spec.ContainerSpec.Mounts ?? []),
 ];
 
@@ -179,7 +181,7 @@ export class Disks {
       if (state === 'running') this.oracle.backUp(() => this.repositories.save(task, disk));
       return;
     }
-    for (const name of storesOf(task)) {
+    for (const name of storesOf(this.#world, task)) {
       if (!disk.data.has(name)) disk.data.set(name, '');
       if (state !== 'running') continue;
       const writers = this.#containers(task.nodeId, name, ['running']).filter(
@@ -194,7 +196,7 @@ export class Disks {
   #write(task: Task): void {
     if (backupPlanOf(task.spec)) return;
     const { data } = this.on(task.nodeId);
-    for (const name of storesOf(task)) {
+    for (const name of storesOf(this.#world, task)) {
       const before = data.get(name) ?? '';
       data.set(name, `${before}${++this.#writes};`);
       this.oracle.written(task, name, before);
@@ -206,7 +208,7 @@ export class Disks {
       (task) =>
         states.includes(task.status.state) &&
         !backupPlanOf(task.spec) &&
-        storesOf(task).includes(name),
+        storesOf(this.#world, task).includes(name),
     );
   }
 

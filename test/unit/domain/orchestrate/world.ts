@@ -24,6 +24,7 @@ import { soleWritersOn, writersProbed } from '../../../../domain/orchestrate/sol
 import { type RealUse, unknownUse } from '../../../../domain/schedule/real-use.ts';
 import { Scheduler } from '../../../../domain/schedule/schedule.ts';
 import { clusterDefaults } from '../../../../domain/spec/cluster.ts';
+import { keepsAnonymousAt } from '../../../../domain/spec/volume-labels.ts';
 import type { Applied, Change } from '../../../../domain/store/changes.ts';
 import { isNodeUp } from '../../../../domain/store/lookups.ts';
 import { Store } from '../../../../domain/store/store.ts';
@@ -40,6 +41,8 @@ import {
   surveyDue,
   surveyed,
 } from '../../../../domain/tracking/tracking.ts';
+import { isMountedOver } from '../../../../domain/volumes/claims.ts';
+import { withDataPolicy } from '../../../../domain/volumes/kept-paths.ts';
 
 export const seconds = 1e9;
 
@@ -72,6 +75,8 @@ export class World {
   hasImage: (task: Task) => boolean = () => true;
   /** How long a container takes to become healthy. */
   startMs: (task: Task) => number = () => 0;
+  /** The `VOLUME`s of the task's image. */
+  imageVolumes: (task: Task) => readonly string[] = () => [];
   /** How long a container takes to stop. */
   stopMs: (task: Task) => number = () => 0;
   /** How many of a plan's changes are written; the leader dies then. */
@@ -250,10 +255,24 @@ export class World {
   /** Reports a status as an agent does. */
   report(task: Task, state: TaskStatus['state']): void {
     this.onReport(task, state);
-    const status = { state, at: this.now + this.clockOffsetMs, message: state };
+    const at = this.now + this.clockOffsetMs;
+    const status = { state, at, message: state, ...this.#containerOf(task, state) };
     const runningAt = task.runningAt ?? (state === 'running' ? this.now : undefined);
     const fields = { status, ...(runningAt !== undefined && { runningAt }) };
     this.apply([{ op: 'patch', kind: 'task', id: task.id, fields }]);
+  }
+
+  /** Agents report the volumes that they keep from `starting` on. */
+  #containerOf(task: Task, state: TaskStatus['state']): Pick<TaskStatus, 'container'> {
+    const paths = this.imageVolumes(task);
+    const { container } = task.status;
+    if (paths.length === 0) return {};
+    if (state !== 'starting') return container ? { container } : {};
+    const assigned = withDataPolicy(this.store, task);
+    const volumes = paths.filter(
+      (path) => keepsAnonymousAt(assigned, path) && !isMountedOver(task.spec, path),
+    );
+    return { container: { id: task.id, pid: 1, exitCode: 0, ...(volumes[0] && { volumes }) } };
   }
 
   /** Reports that a running member's health check has begun or ceased to fail, as its agent does. */
