@@ -174,8 +174,9 @@ export const labelDescriptions = {
     description: "Initial placement also considers these services' volumes and constraints.",
   },
   'natswarm.volumes.anonymous': {
-    value: '`keep` or `discard` (default)',
-    description: 'Whether anonymous volumes survive updates.',
+    value: '`keep` or `discard`',
+    description:
+      'Whether [anonymous volumes](volumes.md#anonymous-volumes) outlive their task. By default, those at data paths do.',
   },
   'natswarm.directories': {
     value:
