@@ -148,7 +148,7 @@ describe('databases that 0.7.0 has started', () => {
       await host.daemon.start(60_000);
     }
     const areRecorded = async (): Promise<boolean> => {
-      const listed = said(await manager.daemon.natswarm('volume', 'ls'));
+      const listed = await mustRun(manager, 'volume', 'ls');
       return services.every((service) => listed.includes(`${service}.1-var-lib-postgresql-data`));
     };
     await until(areRecorded, 60_000, 'the records');
