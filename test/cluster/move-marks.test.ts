@@ -169,6 +169,8 @@ test("the restored manager's own copy is outdated too, although its node has a n
   );
   for (const [, id = ''] of nodes.matchAll(new RegExp(`^(\\S+) ${manager.name} ?$`, 'gm')))
     await manager.mustDocker('node', 'rm', '--force', id);
+  // The restored node has a hostname only after its agent has connected.
+  await untilReady(manager);
   await move(manager);
   expect(await rowsOn(manager)).toBe('300');
   await backUp();
