@@ -3,7 +3,7 @@ import type { ResponseOf } from '../../domain/operations/mod.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { comparable } from '../../domain/stacks/content.ts';
 import { authorOf } from '../../domain/stacks/history.ts';
-import { changedFields, type Showing } from './spec-diff.ts';
+import { changedFields } from './spec-diff.ts';
 
 type Changes = ResponseOf<'release.diff'>;
 type Service = StackContent['services'][number];
@@ -36,17 +36,6 @@ export function releaseView(release: Release) {
   });
 }
 
-/** Compose puts the values of variables into any text, so only these are shown. */
-const harmless =
-  /^(?:Mode|EndpointSpec|(?:Update|Rollback)Config|Labels\.natswarm\.(?!update\.check|scale\.url|backup\.)|Labels\.com\.docker\.stack\.)|^TaskTemplate\.(?:Placement|Resources|RestartPolicy|Networks\.[^.]+$|ContainerSpec\.(?:Image|Secrets|Configs|Mounts\.\d+\.(?:Type|Source|Target)$))/;
-
-const showing: Showing = {
-  valueLengthMax: 200,
-  hides: (place, values) =>
-    !harmless.test(place) &&
-    values.some((one) => typeof one === 'string' || typeof one === 'object'),
-};
-
 export function changesBetween(from: StackContent, to: StackContent): Changes {
   const namesake = (content: StackContent, { spec }: Service): Service | undefined =>
     content.services.find((one) => one.spec.Name === spec.Name);
@@ -57,7 +46,7 @@ export function changesBetween(from: StackContent, to: StackContent): Changes {
     const [before, Text] = [namesake(from, one), `service ${one.spec.Name}`];
     if (!before) return [{ Mark: '+', Text: `${Text}: ${imageOf(one)}`, Details: [] }];
     const Details = changedFields(comparable(before.spec), comparable(one.spec), {
-      ...showing,
+      valueLengthMax: 200,
       networkNames,
     });
     return Details.length > 0 ? [{ Mark: '~', Text, Details }] : [];

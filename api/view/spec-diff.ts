@@ -5,19 +5,27 @@ import { printableLine } from '../../domain/printable.ts';
 
 const endings = { CREATE: 'is new', CHANGE: 'changes', REMOVE: 'is removed' } as const;
 
-export interface Showing {
+/** Compose puts the values of variables into any text, so only the text of these fields is shown. */
+const harmless =
+  /^(?:Mode|EndpointSpec|(?:Update|Rollback)Config|Labels\.natswarm\.(?!update\.check|scale\.url|backup\.)|Labels\.com\.docker\.stack\.)|^TaskTemplate\.(?:Placement|Resources|RestartPolicy|Networks\.[^.]+$|ContainerSpec\.(?:Image|Secrets|Configs|Mounts\.\d+\.(?:Type|Source|Target)$))/;
+
+/** Whether a field's values may contain a secret, which must not appear in the log of a pipeline. */
+const isMasked = (path: readonly (string | number)[], values: readonly unknown[]): boolean =>
+  path.includes('Env') ||
+  (!harmless.test(path.join('.')) &&
+    values.some((one) => typeof one === 'string' || typeof one === 'object'));
+
+interface Showing {
   readonly valueLengthMax: number;
   /** By their IDs. */
   readonly networkNames?: ReadonlyMap<string, string>;
-  /** The values of variables are hidden in any case. */
-  readonly hides?: (place: string, values: readonly unknown[]) => boolean;
 }
 
-/** Each changed field with both values. */
+/** Describes each changed field, with both values unless they may contain a secret. Dry runs and the diffs of releases share it. */
 export function changedFields(
   before: ServiceSpec,
   after: ServiceSpec,
-  { valueLengthMax, hides, networkNames }: Showing,
+  { valueLengthMax, networkNames }: Showing,
 ): readonly string[] {
   const shown = (value: unknown): string => {
     const text = JSON.stringify(value, withoutIds) ?? 'none';
@@ -32,10 +40,8 @@ export function changedFields(
       };
       if (/^(?:Secret|Config)ID$/.test(String(path.at(-1))))
         return printableLine(`${path.slice(0, -1).join('.')}: another version`);
-      // they may be secrets, which must not appear in the log of a pipeline
-      const isHidden = path.includes('Env') || hides?.(place, [oldValue, value]);
       return printableLine(
-        isHidden
+        isMasked(path, [oldValue, value])
           ? `${place} ${endings[change.type]}`
           : `${place}: ${shown(oldValue)} → ${shown(value)}`,
       );

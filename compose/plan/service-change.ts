@@ -8,7 +8,7 @@ import { scheduleOf } from '../../domain/spec/schedule-labels.ts';
 export interface ServiceChange {
   /** What happens to its tasks. */
   readonly effect: string;
-  /** Each changed field with both values. */
+  /** Each changed field, with its values unless they may contain a secret. */
   readonly fields: readonly string[];
 }
 

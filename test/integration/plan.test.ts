@@ -1,9 +1,9 @@
 // `natswarm plan` with the real docker CLI: what it tells is what the deploy then does.
 
-import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { type Daemon, startDaemon } from '../support/daemon.ts';
 import {
   type CommandResult,
@@ -93,7 +93,7 @@ test('what is deployed changes nothing; then each change with what it does to th
   expect(told).toMatchObject({ code: 2, stderr: '' });
   expect(told.stdout.trim().split('\n')).toEqual([
     '~ service shop_api: its tasks keep running',
-    '    Labels.owner: none → "us"',
+    '    Labels.owner is new',
     '    Mode.Replicated.Replicas: 0 → 2',
     '- service shop_old',
     '~ service shop_web: its tasks are replaced',

@@ -1,6 +1,8 @@
 import { expect, test } from '@jest/globals';
+import { changesBetween } from '../../../../api/view/release.ts';
 import { planRow } from '../../../../compose/plan/plan.ts';
 import { serviceChange } from '../../../../compose/plan/service-change.ts';
+import type { StackContent } from '../../../../domain/model/release.ts';
 import type { ServiceSpec } from '../../../../domain/model/spec.ts';
 import { convertServiceSpec } from '../../../../domain/spec/service.ts';
 
@@ -12,13 +14,16 @@ const spec = (task: object = {}, rest: object = {}): ServiceSpec => {
   );
 };
 
+const withContainer = (fields: object): ServiceSpec =>
+  spec({ ContainerSpec: { Image: 'x:1', ...fields } });
+
 test.each<[string, ServiceSpec, ServiceSpec, object | undefined]>([
   ['nothing', spec(), spec(), undefined],
   [
     'labels',
     spec({}, { Labels: { a: '1' } }),
     spec(),
-    { effect: 'its tasks keep running', fields: ['Labels.a: "1" → none'] },
+    { effect: 'its tasks keep running', fields: ['Labels.a is removed'] },
   ],
   [
     'the image',
@@ -64,9 +69,45 @@ test.each<[string, ServiceSpec, ServiceSpec, object | undefined]>([
   else expect(serviceChange(before, after)).toMatchObject(told);
 });
 
+test.each<[string, (text: string) => ServiceSpec]>([
+  ['an argument', (text) => withContainer({ Args: ['--requirepass', text] })],
+  ['the entrypoint', (text) => withContainer({ Command: [text] })],
+  ['a health check', (text) => withContainer({ Healthcheck: { Test: ['CMD-SHELL', text] } })],
+  ['a container label', (text) => withContainer({ Labels: { auth: text } })],
+  ['a service label', (text) => spec({}, { Labels: { auth: text } })],
+  ['a dump command', (text) => spec({}, { Labels: { 'natswarm.backup.command': text } })],
+  ['a log option', (text) => spec({ LogDriver: { Name: 'splunk', Options: { token: text } } })],
+  [
+    'a volume’s driver option',
+    (text) => {
+      const VolumeOptions = { DriverConfig: { Options: { o: `password=${text}` } } };
+      return withContainer({
+        Mounts: [{ Type: 'volume', Source: 'a', Target: '/a', VolumeOptions }],
+      });
+    },
+  ],
+])('a dry run masks %s that is added, changed or removed, as release diff does', (_what, of) => {
+  const contentOf = (one: ServiceSpec): StackContent => ({
+    services: [{ id: 'web', spec: one }],
+    files: [],
+    networks: [],
+  });
+  for (const [before, after] of [
+    [spec(), of('hush1')],
+    [of('hush1'), of('hush2')],
+    [of('hush2'), spec()],
+  ] as const) {
+    const fields = serviceChange(before, after)?.fields;
+    expect(fields).toEqual([expect.stringMatching(/ (is new|changes|is removed)$/)]);
+    expect(String(fields)).not.toContain('hush');
+    expect(changesBetween(contentOf(before), contentOf(after))[0]?.Details).toEqual(fields);
+  }
+});
+
 test('long values are cut, and do nothing to a terminal', () => {
-  const change = serviceChange(spec(), spec({}, { Labels: { a: `\u009b${'x'.repeat(1_000)}` } }));
-  expect(change?.fields[0]).toMatch(/^Labels\.a: none → "\ufffdx{58}…$/);
+  const Labels = { 'natswarm.a': `\u009b${'x'.repeat(1_000)}` };
+  const change = serviceChange(spec(), spec({}, { Labels }));
+  expect(change?.fields[0]).toMatch(/^Labels\.natswarm\.a: none → "\ufffdx{58}…$/);
 });
 
 test('a name server that is no address is refused, but for a service that has it already', () => {
