@@ -45,14 +45,14 @@ export async function applyStack(
   let lines: readonly string[];
   try {
     interruption.hold(`Interrupted; stack ${stack} may be partially deployed.`);
-    await renewContents(api, content, before !== undefined);
+    const secrets = await renewContents(api, content, before !== undefined, warn);
     const prune = (service: ApiService): Promise<void> =>
       before === undefined ? remove(api, service, options) : suspend(api, service);
     // a route always has a service, but a port cannot have two
     const isLast = ({ Spec }: ApiService): boolean =>
       httpRoutesOf(Spec.Labels) !== undefined && !Spec.EndpointSpec?.Ports?.length;
     for (const service of pruned.filter((one) => !isLast(one))) await prune(service);
-    for (const part of parts) await send(part);
+    for (const part of parts) await send({ ...part, secrets });
     for (const service of pruned.filter(isLast)) await prune(service);
     // secrets must not stay on the disk while the command waits
     removeFiles();

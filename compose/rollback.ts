@@ -1,10 +1,10 @@
 import { anyError, retry } from '../client/wait.ts';
 import { errorText } from '../domain/errors.ts';
-import type { ApiService, ApiObject } from '../domain/model/docker-api.ts';
+import type { ApiObject, ApiService } from '../domain/model/docker-api.ts';
 import { sameData } from '../domain/same-data.ts';
 import { suspended } from '../domain/stacks/suspended.ts';
-import type { StackApi } from './stack-api.ts';
 import { rotations } from './contents.ts';
+import type { StackApi } from './stack-api.ts';
 
 const contents = ['secrets', 'configs', 'networks'] as const;
 const idOf = ({ ID, Id }: ApiObject): string => ID ?? Id ?? '';
@@ -82,7 +82,7 @@ export async function rollBack(
     for (const object of await api.list<ApiObject>(noun)) {
       const Name = nameOf(object);
       const id = before.others.get(`${noun}/${Name}`);
-      const request = { spec: { Name }, noRoll: true, restore: id };
+      const request = { spec: { Name }, noRoll: true, restore: id, deploy: true };
       if (id === undefined) await step(Name, 'removed', remove(api, `/${noun}/${idOf(object)}`));
       else if (id === idOf(object)) continue;
       else if (noun === 'networks') failures.push(`${Name}: the network was recreated`);

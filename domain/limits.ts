@@ -143,6 +143,8 @@ export const limits = {
   secretCallMs: 30_000,
   secretWaitMs: 8_000,
   secretKeptMs: 10_000,
+  /** A secret records the digests of this many values that rotations have replaced. */
+  rotatedValuesMax: 16,
   /** Volumes of one CSI plugin that are created, attached or removed at the same time, and how long a step may take, ms. */
   volumeStepsMax: 8,
   volumeStepMs: 15_000,

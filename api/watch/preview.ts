@@ -67,6 +67,7 @@ export async function rehearse(
     newId: rehearsal.newId,
     newJoinToken: refuse,
     newUnlockKey: refuse,
+    sha256: refuse,
   };
   rehearsal.apply(command.decide(rehearsal.state, context, body).changes);
   await rehearsal.run(rest);

@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import { hostFlag } from '../../client/host.ts';
 import { repeatable } from '../../daemon/option-values.ts';
-import { reporting } from '../reporting.ts';
 import { pruneOption, resolveImageOption } from '../compose/options.ts';
+import { reporting } from '../reporting.ts';
 import type { PlanOptions } from './run.ts';
 
 /** `natswarm plan`: what `docker stack deploy` would change. */
@@ -20,7 +20,7 @@ export function addPlanCommand(program: Command): void {
     .option(...hostFlag)
     .addHelpText(
       'after',
-      '\nMarks objects as created (+), changed (~), removed (-) or rejected (!).\nRequires the docker CLI. Changes to secret values are not detected.\nExit code: 0 for no changes, 2 for pending changes, 1 on error.',
+      '\nMarks objects as created (+), changed (~), removed (-) or rejected (!).\nA secret whose value could not be compared is unknown (?). Requires the docker CLI.\nExit code: 0 for no changes, 2 for pending or unknown changes, 1 on error.',
     )
     .action((stack: string, options: PlanOptions) =>
       reporting(async () => (await import('./run.ts')).plan(stack, options)),

@@ -1,14 +1,15 @@
-import { Client } from '../../client/client.ts';
-import { compareText } from '../../domain/ids.ts';
-import type { ApiObject } from '../../domain/model/docker-api.ts';
 import { askHost, findHost } from '../../client/ask-daemon.ts';
+import { Client } from '../../client/client.ts';
 import type { DaemonHost } from '../../client/host.ts';
-import { columns } from '../../lib/columns.ts';
-import { isOneOffJob } from '../../compose/stack-api.ts';
-import type { StackDeployOptions } from '../../compose/stack-deploy.ts';
 import { type PlanRow, planRow } from '../../compose/plan/plan.ts';
 import type { RehearsedCall } from '../../compose/plan/rehearsal.ts';
+import { isOneOffJob } from '../../compose/stack-api.ts';
+import type { StackDeployOptions } from '../../compose/stack-deploy.ts';
 import { rehearse, rehearsedSubmission, withResolveImage } from '../../compose/submission.ts';
+import { compareText } from '../../domain/ids.ts';
+import type { ApiObject } from '../../domain/model/docker-api.ts';
+import { keptSecretWarning } from '../../domain/stacks/secret-values.ts';
+import { columns } from '../../lib/columns.ts';
 import { showWarnings } from '../release/follow.ts';
 import { checkRelease, type Verdict } from './check.ts';
 
@@ -28,19 +29,16 @@ export async function plan(stack: string, options: PlanOptions): Promise<string>
   const { steps, said } = await rehearse(daemon, stack, options);
   const submission = { ...rehearsedSubmission(stack, steps), prune: options.prune };
   const request = options.isRelease ? withResolveImage(submission, options) : submission;
-  const { refusal, warnings, images } = await checkRelease(daemon, request);
-  const rows = await rowsOf(daemon, steps, options, images);
+  const verdict = await checkRelease(daemon, request);
+  const { refusal, warnings, secrets = [] } = verdict;
+  const rows = await rowsOf(daemon, steps, options, verdict);
+  // `docker stack deploy` refuses the secrets that a release keeps.
+  const kept = [...secrets].filter(([, change]) => change === 'kept' && options.renewsContents);
+  const keptWarnings = kept.map(([name]) => keptSecretWarning(name));
   // The docker CLI's warning about an unresolved image would contradict the refusal.
-  showWarnings(refusal && options.isRelease ? '' : said, warnings);
+  showWarnings(refusal && options.isRelease ? '' : said, [...warnings, ...keptWarnings]);
   // the leader reports only its first refusal, which such a row has already
   if (refusal && rows.every(({ mark }) => mark !== '!')) rows.push(refusal);
-  if (
-    options.renewsContents &&
-    steps.some(({ noun, verb }) => noun === 'secret' && verb === 'update')
-  )
-    process.stderr.write(
-      'Note: the contents of secrets cannot be read, so they were not compared.\n',
-    );
   const isRefused = rows.some(({ mark }) => mark === '!');
   const placement = options.isRelease && !isRefused ? await placementLines(daemon, steps) : [];
   if (rows.length === 0) return ['Nothing would change.', ...placement].join('\n');
@@ -70,7 +68,7 @@ async function rowsOf(
   daemon: DaemonHost,
   steps: readonly RehearsedCall[],
   { renewsContents, keepsJobs }: PlanOptions,
-  images: Verdict['images'],
+  { refusal, images, secrets }: Verdict,
 ): Promise<PlanRow[]> {
   const look = async (path: string): Promise<unknown> => {
     const { status, body } = await askHost(daemon, { method: 'GET', path });
@@ -83,8 +81,9 @@ async function rowsOf(
     const found = step.word === '' ? undefined : await look(`/${step.noun}s/${step.word}`);
     const object = found as ApiObject | undefined;
     if (keepsJobs && step.verb === 'remove' && isOneOffJob(object?.Spec)) continue;
-    const row = planRow(step, object, networks, renewsContents, images);
-    if (row !== undefined) rows.push(row);
+    const row = planRow(step, object, networks, { renewsContents, images, secrets });
+    // A refused deploy changes no secret.
+    if (row !== undefined && !(refusal && row.mark === '?')) rows.push(row);
   }
   // the CLI sends them in a random order
   return rows.sort((a, b) => compareText(a.text, b.text));

@@ -1,5 +1,6 @@
-import { startPeriodAdvice } from '../new-defaults.ts';
+import { userMessage } from '../../client/user-message.ts';
 import { type SpecImage, withImage, withKeptDigest } from '../../domain/images/kept-digest.ts';
+import type { ContentChange } from '../../domain/model/dependency.ts';
 import type { ApiObject } from '../../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
 import { proxyNetworkNames } from '../../domain/proxy/service.ts';
@@ -8,30 +9,38 @@ import { envSecretsOf } from '../../domain/spec/env-secrets.ts';
 import { checkHttpLabels, httpRoutesOf } from '../../domain/spec/http-labels.ts';
 import { checkServiceLabelNames } from '../../domain/spec/known-labels.ts';
 import { checkServiceSpec, convertServiceSpec } from '../../domain/spec/service.ts';
+import { startPeriodAdvice } from '../new-defaults.ts';
 import type { RehearsedCall } from './rehearsal.ts';
 import { serviceChange } from './service-change.ts';
-import { userMessage } from '../../client/user-message.ts';
 
 export interface PlanRow {
-  /** `!`: the daemon would refuse it. */
-  readonly mark: '+' | '~' | '-' | '!';
+  /** `!`: the daemon would refuse it. `?`: it is unknown whether it would change. */
+  readonly mark: '+' | '~' | '-' | '!' | '?';
   readonly text: string;
   readonly details: readonly string[];
 }
+
+export interface PlanFacts {
+  /** Secrets and configs get new content under their names. */
+  readonly renewsContents?: boolean | undefined;
+  /** The image that the manager would give each service; unknown if it refuses the stack. */
+  readonly images?: ReadonlyMap<string, SpecImage> | undefined;
+  /** The secrets that the manager has compared, by their names. */
+  readonly secrets?: ReadonlyMap<string, ContentChange> | undefined;
+}
+
+const unknownContent = 'unknown whether its content would change';
 
 /**
  * The change by one request; undefined for none.
  * @param found the present object
  * @param networks IDs of the cluster's networks, by name
- * @param renewsContents secrets and configs get new content under their names
- * @param images the image that the manager would give each service; unknown if it refuses the stack
  */
 export function planRow(
   step: RehearsedCall,
   found: ApiObject | undefined,
   networks: ReadonlyMap<string, string>,
-  renewsContents = false,
-  images?: ReadonlyMap<string, SpecImage>,
+  { renewsContents, images, secrets }: PlanFacts = {},
 ): PlanRow | undefined {
   const { noun, verb, word, body } = step;
   const given = (body ?? {}) as { readonly Name?: string };
@@ -55,7 +64,8 @@ export function planRow(
       const advice = startPeriodAdvice(spec);
       if (!before) return row('+', `: ${spec.TaskTemplate.ContainerSpec.Image}`, advice);
       const names = new Map([...networks].map(([network, id]) => [id, network]));
-      const change = serviceChange(before, withProxyNetwork(spec, before, networks), names);
+      const planned = renewsContents ? withRenewedSecrets(spec, secrets) : spec;
+      const change = serviceChange(before, withProxyNetwork(planned, before, networks), names);
       return change && row('~', `: ${change.effect}`, [...change.fields, ...advice]);
     } catch (error) {
       return row('!', `: ${userMessage(error)}`);
@@ -63,11 +73,33 @@ export function planRow(
   }
   if (verb === 'create') return row('+');
   const { Labels, Data } = body as NonNullable<ApiObject['Spec']>;
-  if (found?.Spec?.Data !== undefined && Data !== found.Spec.Data)
-    return renewsContents
-      ? row('~', ': new content; the tasks that use it are replaced')
-      : row('!', `: content is immutable; rename it, or use natswarm ${noun} update`);
-  return sameData(Labels ?? {}, found?.Spec?.Labels ?? {}) ? undefined : row('~', ': labels');
+  // The API never shows a secret's data, so only the manager can compare it. A secret with a driver has none.
+  const content = noun === 'secret' && Data ? secrets?.get(name) : shownContentChange(found, Data);
+  const hasOtherLabels = !sameData(Labels ?? {}, found?.Spec?.Labels ?? {});
+  if (content === undefined)
+    return hasOtherLabels
+      ? row('~', `: labels; ${unknownContent}`)
+      : row('?', `: ${unknownContent}`);
+  if (content !== 'unchanged' && !renewsContents)
+    return row('!', `: content is immutable; rename it, or use natswarm ${noun} update`);
+  if (content === 'changed') return row('~', ': new content; the tasks that use it are replaced');
+  return hasOtherLabels ? row('~', ': labels') : undefined;
+}
+
+const shownContentChange = (
+  found: ApiObject | undefined,
+  data: string | undefined,
+): ContentChange =>
+  found?.Spec?.Data === undefined || data === found.Spec.Data ? 'unchanged' : 'changed';
+
+/** The docker CLI refers to a secret's present version, although the deploy would give the service a new one. */
+function withRenewedSecrets(spec: ServiceSpec, secrets: PlanFacts['secrets']): ServiceSpec {
+  const { ContainerSpec: container } = spec.TaskTemplate;
+  const Secrets = container.Secrets?.map((one) =>
+    secrets?.get(one.SecretName) === 'changed' ? { ...one, SecretID: 'planned' } : one,
+  );
+  const ContainerSpec = { ...container, ...(Secrets && { Secrets }) };
+  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec } };
 }
 
 /** The daemon attaches a service with routes to a proxy network. */

@@ -7,6 +7,7 @@ import { type FieldSchemas, type FieldsOf, readFields } from '../read-fields.ts'
 import { isRecord } from '../same-data.ts';
 import { isFigure } from '../spec/figure.ts';
 import type { NextRun } from '../spec/schedule-labels.ts';
+import type { Sha256 } from '../stacks/secret-values.ts';
 import type { Change } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 
@@ -27,6 +28,7 @@ export interface CommandContext extends Context {
   readonly newJoinToken: (role: NodeRole, rootPem: string) => string;
   /** Creates a key that locks managers (`SWMKEY-1-…`). */
   readonly newUnlockKey: () => string;
+  readonly sha256: Sha256;
   /** Without it, schedules are refused. */
   readonly nextRun?: NextRun;
   /** The Docker plugin that a new network needs. */

@@ -16,12 +16,23 @@ export interface DependencySpec extends Annotations {
   readonly Templating?: { readonly Name: 'golang' };
 }
 
+export interface ValueDigest {
+  readonly salt: string;
+  readonly digest: string;
+}
+
+/** What a deploy does to existing content. `kept`: the deploy has a value that a rotation has replaced, so the current one stays. */
+export const contentChanges = ['unchanged', 'changed', 'kept'] as const;
+export type ContentChange = (typeof contentChanges)[number];
+
 export interface Dependency extends Stored {
   readonly spec: DependencySpec;
   /** ID of the newest version, on an older one that services or tasks still use. Older versions are found by ID only. */
   readonly replacedBy?: string;
   /** On an older version of a secret: a rotation has replaced it, so no release keeps or restores it. */
   readonly isWithdrawn?: true;
+  /** On the newest version of a secret: the values that rotations have replaced, oldest first. They allow guessing, so they are never shown. */
+  readonly rotatedValues?: readonly ValueDigest[];
 }
 
 /** Decodes base64-encoded text; `domain/` has no Buffer. */

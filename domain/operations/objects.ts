@@ -7,10 +7,10 @@ import {
   dockerObject,
   flag,
   id,
+  lenientFor,
   list,
   needs,
   objectOf,
-  lenientFor,
   takes,
   text,
   texts,
@@ -68,8 +68,16 @@ const rotate = (kind: DependencyKind) =>
       noRoll: takes(flag, 'do not update the services'),
       keep: takes(flag, 'retain the replaced version, even if it is unused'),
       restore: takes(text, 'ID of a retained version to use instead of `Data`'),
+      deploy: takes(
+        flag,
+        'act as a deploy: a secret is `Kept` if an earlier call without this flag has replaced `Data`',
+      ),
     },
-    response: v.object({ ...changed.entries, Services: v.exactOptional(v.array(v.string())) }),
+    response: v.object({
+      ...changed.entries,
+      Services: v.exactOptional(v.array(v.string())),
+      Kept: v.exactOptional(v.boolean()),
+    }),
   }) as const;
 
 const logOmission = v.object({

@@ -124,8 +124,7 @@ const specsOf = async (name: string): Promise<readonly object[]> => {
     await daemon.mustDocker('stack', 'deploy', ...args);
     const specs = await specsOf('Same_1');
     expect(specs).toHaveLength(2);
-    const stderr = 'Note: the contents of secrets cannot be read, so they were not compared.\n';
-    const nothing = { code: 0, stdout: 'Nothing would change.\n', stderr };
+    const nothing = { code: 0, stdout: 'Nothing would change.\n', stderr: '' };
     expect(await deploy('--detach', 'Same_1')).toMatchObject({ code: 0, stderr: '' });
     const withoutVolumeLabels = JSON.stringify(await specsOf('Same_1'), (key, value: unknown) =>
       key.startsWith('natswarm.volumes') ? undefined : value,

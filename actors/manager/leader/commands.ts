@@ -27,6 +27,7 @@ import { findListeners, type PortCheckPorts, UncheckedPorts } from './port-check
 import type { TermPorts } from './ports.ts';
 import type { Origin } from './proposal.ts';
 import type { CaReconciler } from './reconcile/ca.ts';
+import { sha256 } from './sha256.ts';
 
 export interface LeaderCommandsPorts
   extends Pick<TermPorts, 'bus' | 'room' | 'random' | 'report'>,
@@ -73,7 +74,7 @@ export class LeaderCommands {
     const renewed = name === 'lease.hold' ? this.#renew(body) : undefined;
     if (renewed !== undefined) return renewed;
     const sender = senderIn(body);
-    const given = { newJoinToken, newUnlockKey, random, nextRun, sender: sender?.by };
+    const given = { newJoinToken, newUnlockKey, random, nextRun, sha256, sender: sender?.by };
     const context = { ...given, now: committer.now(), newId: () => '' };
     const ca = caCommands.has(name)
       ? await this.#ports.ca?.inquire(command, body, context)

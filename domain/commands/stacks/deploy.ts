@@ -1,8 +1,3 @@
-import { createOf, updateOf } from '../dependency.ts';
-import { networkCreate } from '../network.ts';
-import { renewOf } from '../new-version.ts';
-import { PortConflict } from '../port-conflicts.ts';
-import { serviceCreate, serviceRemove, serviceUpdateWith } from '../service.ts';
 import { listIn } from '../../kinds/kind.ts';
 import type { DependencyKind } from '../../model/dependency.ts';
 import { isJob, jobRunOf } from '../../model/mode.ts';
@@ -15,14 +10,20 @@ import { claimsOf } from '../../proxy/routes.ts';
 import { plainFields, sameData } from '../../same-data.ts';
 import { dependencySpecFrom } from '../../spec/dependency.ts';
 import { invalid } from '../../spec/faults.ts';
-import { httpLabels } from '../../spec/http-labels.ts';
 import { jobBefore } from '../../spec/gate-labels.ts';
+import { httpLabels } from '../../spec/http-labels.ts';
 import { stackLabel, stackOf } from '../../spec/stack-label.ts';
-import type { View } from '../../store/view.ts';
 import { newestOf, servicesOf } from '../../stacks/content.ts';
 import { Interim } from '../../stacks/interim.ts';
-import { type Draft, inAnyOrder, type Step } from './draft.ts';
+import { contentChangeOf, keptSecretWarning } from '../../stacks/secret-values.ts';
 import { suspended } from '../../stacks/suspended.ts';
+import type { View } from '../../store/view.ts';
+import { createOf, updateOf } from '../dependency.ts';
+import { networkCreate } from '../network.ts';
+import { renewOf } from '../new-version.ts';
+import { PortConflict } from '../port-conflicts.ts';
+import { serviceCreate, serviceRemove, serviceUpdateWith } from '../service.ts';
+import { type Draft, inAnyOrder, type Step } from './draft.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -138,7 +139,8 @@ export class Deploy {
 
   #file(kind: DependencyKind, given: object): void {
     const [draft, body] = [this.#draft, this.#body(given)];
-    const { Name, Data } = dependencySpecFrom(kind, body.spec, body.apiVersion);
+    const spec = dependencySpecFrom(kind, body.spec, body.apiVersion);
+    const { Name, Data } = spec;
     const known = newestOf(draft.view, kind, Name);
     if (known === undefined) {
       this.created.push({ kind, id: draft.run(createOf(kind), body) });
@@ -147,10 +149,13 @@ export class Deploy {
     }
     const kept = this.#interim.keptFiles.find((one) => one.kind === kind && one.name === Name);
     if (kept && kept.id !== known.id) return;
-    if (stackOf(known.spec.Labels) === this.#stack && Data !== '' && Data !== known.spec.Data)
-      draft.run(renewOf(kind, 'deploy'), { spec: { Name, Data }, noRoll: true, keep: true });
+    const change = contentChangeOf(draft.ctx.sha256, known, Data);
+    if (change === 'kept') draft.warnings.push(keptSecretWarning(Name));
+    if (change === 'changed' && stackOf(known.spec.Labels) === this.#stack)
+      draft.run(renewOf(kind), { spec: { Name, Data }, noRoll: true, keep: true, deploy: true });
     const { id, meta } = newestOf(draft.view, kind, Name) ?? known;
-    draft.run(updateOf(kind), { ...body, id, version: meta.version });
+    const update = change === 'kept' ? { spec: { ...spec, Data: '' } } : body;
+    draft.run(updateOf(kind), { ...update, id, version: meta.version });
   }
 
   /** @param mayReturn it is only stopped for now, and keeps its ID */

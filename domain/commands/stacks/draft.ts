@@ -1,11 +1,11 @@
 import { assert } from '../../assert.ts';
-import type { Command, CommandContext } from '../command.ts';
 import { Fault } from '../../errors.ts';
 import type { Change } from '../../store/changes.ts';
 import { Store } from '../../store/store.ts';
 import type { Context, View } from '../../store/view.ts';
+import type { Command, CommandContext } from '../command.ts';
 
-const unused = (): never => assert(false, 'a release creates no names or keys') as never;
+const unused = (): never => assert(false, 'this step needs no names, keys or digests') as never;
 
 /** Decides several commands, each on the result of those before, so that they become one transaction. */
 export class Draft {
@@ -16,7 +16,13 @@ export class Draft {
 
   constructor(view: View, ctx: Context | CommandContext) {
     this.view = Store.copyOf(view);
-    this.ctx = { random: unused, newJoinToken: unused, newUnlockKey: unused, ...ctx };
+    this.ctx = {
+      random: unused,
+      newJoinToken: unused,
+      newUnlockKey: unused,
+      sha256: unused,
+      ...ctx,
+    };
   }
 
   apply(...changes: readonly Change[]): void {

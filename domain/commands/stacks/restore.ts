@@ -1,6 +1,3 @@
-import { networkCreate } from '../network.ts';
-import { renewOf } from '../new-version.ts';
-import { recreated, restoredTo, serviceRemove } from '../service.ts';
 import { daemonFault, type Fault } from '../../errors.ts';
 import type { Dependency } from '../../model/dependency.ts';
 import type { Service } from '../../model/objects.ts';
@@ -12,9 +9,12 @@ import { referencesOf } from '../../spec/dependency.ts';
 import { withQuorumOf } from '../../spec/quorum-label.ts';
 import { scaleRuleOf } from '../../spec/scale-labels.ts';
 import { stackOf } from '../../spec/stack-label.ts';
-import type { View } from '../../store/view.ts';
 import { comparable, newestOf, servicesOf, versionOf } from '../../stacks/content.ts';
 import { Interim } from '../../stacks/interim.ts';
+import type { View } from '../../store/view.ts';
+import { networkCreate } from '../network.ts';
+import { renewOf } from '../new-version.ts';
+import { recreated, restoredTo, serviceRemove } from '../service.ts';
 import { type Draft, inAnyOrder } from './draft.ts';
 import { nearData, stillTracked } from './near-data.ts';
 
@@ -97,8 +97,14 @@ export class Restore {
         `secret ${name} keeps its present value, because it was rotated or created again since`,
       );
     if (found.replacedBy === undefined || stackOf(found.spec.Labels) !== this.#stack) return;
-    const body = { spec: { Name: name }, restore: found.id, noRoll: true, keep: true };
-    draft.run(renewOf(kind, 'deploy'), body);
+    const body = {
+      spec: { Name: name },
+      restore: found.id,
+      noRoll: true,
+      keep: true,
+      deploy: true,
+    };
+    draft.run(renewOf(kind), body);
     this.steps.push(`${name}: restored`);
   }
 

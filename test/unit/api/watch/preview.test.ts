@@ -30,6 +30,7 @@ function create(world: World, name: string, more: object = {}): string {
     random: ports.random,
     newJoinToken: refuse,
     newUnlockKey: refuse,
+    sha256: refuse,
   };
   const made = (commands['service.create'] as Command).decide(world.store, ctx, body);
   world.apply(made.changes);

@@ -2,6 +2,7 @@ import { expect, test } from '@jest/globals';
 import { changesBetween } from '../../../../api/view/release.ts';
 import { planRow } from '../../../../compose/plan/plan.ts';
 import { serviceChange } from '../../../../compose/plan/service-change.ts';
+import type { ContentChange } from '../../../../domain/model/dependency.ts';
 import type { StackContent } from '../../../../domain/model/release.ts';
 import type { ServiceSpec } from '../../../../domain/model/spec.ts';
 import { convertServiceSpec } from '../../../../domain/spec/service.ts';
@@ -157,4 +158,25 @@ test('another build of a local image is shown by its short ID', () => {
   expect(serviceChange(built('a'), built('b'))?.fields).toEqual([
     'TaskTemplate.ContainerSpec.ImageID: "aaaaaaaaaaaa" → "bbbbbbbbbbbb"',
   ]);
+});
+
+test.each<[ContentChange | undefined, string | undefined, string | undefined]>([
+  ['unchanged', undefined, undefined],
+  ['changed', '~', '!'],
+  ['kept', undefined, '!'],
+  [undefined, '?', '?'],
+])('a secret that is %s has the mark %s, and %s for docker stack deploy', (change, ...marks) => {
+  const body = { Name: 'key', Data: btoa('hush') };
+  const step = { noun: 'secret', verb: 'update', word: 'key', body, apiVersion: '1.51' } as const;
+  const secrets = new Map(change && [['key', change]]);
+  const rows = [true, false].map((renewsContents) =>
+    planRow(step, { Spec: { Name: 'key' } }, new Map(), { renewsContents, secrets }),
+  );
+  expect(rows.map((row) => row?.mark)).toEqual(marks);
+});
+
+test('a secret with a driver has no content that could be unknown', () => {
+  const body = { Name: 'key', Driver: { Name: 'vault' } };
+  const step = { noun: 'secret', verb: 'update', word: 'key', body, apiVersion: '1.51' } as const;
+  expect(planRow(step, { Spec: { Name: 'key' } }, new Map())).toBeUndefined();
 });

@@ -1,4 +1,5 @@
 import { expect, test } from '@jest/globals';
+import { sha256 } from '../../../../actors/manager/leader/sha256.ts';
 import {
   allClients,
   clientOf,
@@ -16,7 +17,7 @@ import type { Node, Task } from '../../../../domain/model/objects.ts';
 import { clientLabel } from '../../../../domain/spec/client-label.ts';
 import { patchOf } from '../../../../domain/store/changes.ts';
 import { clusterOf, type World } from '../orchestrate/world.ts';
-import { file, service, Shop, withFiles } from '../stacks/world.ts';
+import { file, Shop, service, withFiles } from '../stacks/world.ts';
 
 const allowing = (allow: string) => ({ Labels: { [clientLabel]: allow } });
 
@@ -37,7 +38,12 @@ const createClient = (world: World, Name: string, ...Allow: string[]) =>
 
 /** Decides a command as the leader does for a bus client. */
 function sendAs(world: World, client: string, name: string, body: object): void {
-  const ctx = { ...world.ctx(), random: () => 0, sender: `client ${client}` } as CommandContext;
+  const ctx = {
+    ...world.ctx(),
+    random: () => 0,
+    sha256,
+    sender: `client ${client}`,
+  } as CommandContext;
   world.apply(decideOnce(commands[name]!, world.store, ctx, body).changes);
 }
 

@@ -1,3 +1,4 @@
+import { sha256 } from '../../../../actors/manager/leader/sha256.ts';
 import type { CommandContext } from '../../../../domain/commands/command.ts';
 import { commands } from '../../../../domain/commands/mod.ts';
 import { newestLevel } from '../../../../domain/format/levels.ts';
@@ -51,6 +52,7 @@ export class World {
     now,
     newId: () => `id${++this.#ids}`,
     random: () => 0,
+    sha256,
     newJoinToken: (role) => `new-${role}`,
     newUnlockKey: () => `key-${++this.#keys}`,
   };

@@ -2,8 +2,11 @@
 // attaches disks, and a leader that may be lost between any two steps.
 
 import { strict as assert } from 'node:assert';
+import { sha256 } from '../../../../actors/manager/leader/sha256.ts';
 import { nodeVolumeOf } from '../../../../domain/assign/node-volume.ts';
 import { commands } from '../../../../domain/commands/mod.ts';
+import type { Task } from '../../../../domain/model/objects.ts';
+import type { VolumeAccessMode } from '../../../../domain/model/volume.ts';
 import { planVolume } from '../../../../domain/orchestrate/plan-volume.ts';
 import {
   isSameStep,
@@ -12,8 +15,6 @@ import {
   stepsToBegin,
   type VolumeStep,
 } from '../../../../domain/orchestrate/volume-steps.ts';
-import type { Task } from '../../../../domain/model/objects.ts';
-import type { VolumeAccessMode } from '../../../../domain/model/volume.ts';
 import { isTerminal, isWanted, type TaskState } from '../../../../domain/task-state.ts';
 import { Cluster } from '../schedule/cluster.ts';
 
@@ -66,7 +67,7 @@ export class VolumeWorld {
   }
 
   run(command: string, body: object): void {
-    const ctx = { now: this.cluster.now, newId: () => 'x', random: () => 0 };
+    const ctx = { now: this.cluster.now, newId: () => 'x', random: () => 0, sha256 };
     const decided = commands[command]?.decide(this.store, ctx as never, body);
     this.cluster.apply(decided?.changes ?? []);
     this.check();

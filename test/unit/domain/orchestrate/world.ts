@@ -1,4 +1,5 @@
 import { nextRun } from '../../../../actors/manager/leader/next-run.ts';
+import { sha256 } from '../../../../actors/manager/leader/sha256.ts';
 import { Allocator } from '../../../../domain/allocate/allocator.ts';
 import { nodeReady, nodesSilent } from '../../../../domain/assign/node-status.ts';
 import { taskReports } from '../../../../domain/assign/reports.ts';
@@ -188,7 +189,7 @@ export class World {
 
   /** Runs a real command. */
   send(name: string, body: object, more: Partial<CommandContext> = {}): Result {
-    const ctx = { ...this.ctx(), random: () => 0, nextRun, ...more } as CommandContext;
+    const ctx = { ...this.ctx(), random: () => 0, nextRun, sha256, ...more } as CommandContext;
     const { changes, result } = commands[name]!.decide(this.store, ctx, body);
     this.apply(changes);
     return result as Result;
