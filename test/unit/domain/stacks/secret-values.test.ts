@@ -129,6 +129,18 @@ describe('a deploy', () => {
   });
 });
 
+test('a rollback does not restore a value that a rotation has replaced before the first release', () => {
+  shop = new Shop();
+  const Labels = { 'com.docker.stack.namespace': 'shop' };
+  const { id } = send('secret.create', { spec: { ...file('key', 'leaked'), Labels } });
+  const Secrets = withFiles.Secrets.map((one) => ({ ...one, SecretID: id }));
+  send('service.create', service('web', 'web:0', { Secrets }, { Labels }));
+  rotate('fresh', { noRoll: true });
+  deploy('fresh');
+  shop.rollBack(1);
+  expect(shop.running()).toEqual(['web:0 fresh']);
+});
+
 describe('the digests', () => {
   test('cover the last 16 values, and only the newest version has them', () => {
     for (const n of range(0, 17)) rotate(`value${n}`);
