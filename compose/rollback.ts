@@ -1,10 +1,10 @@
 import { anyError, retry } from '../client/wait.ts';
 import { errorText } from '../domain/errors.ts';
-import type { ApiObject, ApiService } from '../domain/model/docker-api.ts';
+import type { ApiService, ApiObject } from '../domain/model/docker-api.ts';
 import { sameData } from '../domain/same-data.ts';
 import { suspended } from '../domain/stacks/suspended.ts';
-import { rotations } from './contents.ts';
 import type { StackApi } from './stack-api.ts';
+import { rotations } from './contents.ts';
 
 const contents = ['secrets', 'configs', 'networks'] as const;
 const idOf = ({ ID, Id }: ApiObject): string => ID ?? Id ?? '';

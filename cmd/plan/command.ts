@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import { hostFlag } from '../../client/host.ts';
 import { repeatable } from '../../daemon/option-values.ts';
-import { pruneOption, resolveImageOption } from '../compose/options.ts';
 import { reporting } from '../reporting.ts';
+import { pruneOption, resolveImageOption } from '../compose/options.ts';
 import type { PlanOptions } from './run.ts';
 
 /** `natswarm plan`: what `docker stack deploy` would change. */

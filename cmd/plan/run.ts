@@ -1,15 +1,15 @@
-import { askHost, findHost } from '../../client/ask-daemon.ts';
 import { Client } from '../../client/client.ts';
-import type { DaemonHost } from '../../client/host.ts';
-import { type PlanRow, planRow } from '../../compose/plan/plan.ts';
-import type { RehearsedCall } from '../../compose/plan/rehearsal.ts';
-import { isOneOffJob } from '../../compose/stack-api.ts';
-import type { StackDeployOptions } from '../../compose/stack-deploy.ts';
-import { rehearse, rehearsedSubmission, withResolveImage } from '../../compose/submission.ts';
 import { compareText } from '../../domain/ids.ts';
 import type { ApiObject } from '../../domain/model/docker-api.ts';
 import { keptSecretWarning } from '../../domain/stacks/secret-values.ts';
+import { askHost, findHost } from '../../client/ask-daemon.ts';
+import type { DaemonHost } from '../../client/host.ts';
 import { columns } from '../../lib/columns.ts';
+import { isOneOffJob } from '../../compose/stack-api.ts';
+import type { StackDeployOptions } from '../../compose/stack-deploy.ts';
+import { type PlanRow, planRow } from '../../compose/plan/plan.ts';
+import type { RehearsedCall } from '../../compose/plan/rehearsal.ts';
+import { rehearse, rehearsedSubmission, withResolveImage } from '../../compose/submission.ts';
 import { showWarnings } from '../release/follow.ts';
 import { checkRelease, type Verdict } from './check.ts';
 

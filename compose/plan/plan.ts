@@ -1,4 +1,4 @@
-import { userMessage } from '../../client/user-message.ts';
+import { startPeriodAdvice } from '../new-defaults.ts';
 import { type SpecImage, withImage, withKeptDigest } from '../../domain/images/kept-digest.ts';
 import type { ContentChange } from '../../domain/model/dependency.ts';
 import type { ApiObject } from '../../domain/model/docker-api.ts';
@@ -9,9 +9,9 @@ import { envSecretsOf } from '../../domain/spec/env-secrets.ts';
 import { checkHttpLabels, httpRoutesOf } from '../../domain/spec/http-labels.ts';
 import { checkServiceLabelNames } from '../../domain/spec/known-labels.ts';
 import { checkServiceSpec, convertServiceSpec } from '../../domain/spec/service.ts';
-import { startPeriodAdvice } from '../new-defaults.ts';
 import type { RehearsedCall } from './rehearsal.ts';
 import { serviceChange } from './service-change.ts';
+import { userMessage } from '../../client/user-message.ts';
 
 export interface PlanRow {
   /** `!`: the daemon would refuse it. `?`: it is unknown whether it would change. */

@@ -10,6 +10,10 @@ import { compact } from '../spec/compact.ts';
 import { invalid } from '../spec/faults.ts';
 import { stackLabel, stackOf } from '../spec/stack-label.ts';
 import { contentOf, isSameContent, servicesOf, withUnusedFiles } from '../stacks/content.ts';
+import { begin, shortText, type Submitter } from './stacks/begin.ts';
+import { checkSecrets } from './stacks/check-secrets.ts';
+import { Deploy, nameIn } from './stacks/deploy.ts';
+import { Draft } from './stacks/draft.ts';
 import { unchangedIn } from '../stacks/excuses.ts';
 import {
   attendanceMs,
@@ -26,6 +30,8 @@ import {
   unfinishedOf,
 } from '../stacks/history.ts';
 import { uncheckedTemplates } from '../stacks/likely-nodes.ts';
+import { defaultTargetOf, recordDrift, recordFirst } from './stacks/record.ts';
+import { Restore } from './stacks/restore.ts';
 import { isFaulty, isStrandedRepeat } from '../stacks/review.ts';
 import { brokenServices } from '../stacks/standing.ts';
 import { patchOf } from '../store/changes.ts';
@@ -33,12 +39,6 @@ import type { Context, View } from '../store/view.ts';
 import { checkDirectoriesOf, pathReports } from '../tracking/directory-checks.ts';
 import { type Command, command, type Decision, field } from './command.ts';
 import { refuseForeignVolumes } from './foreign-volumes.ts';
-import { begin, type Submitter, shortText } from './stacks/begin.ts';
-import { checkSecrets } from './stacks/check-secrets.ts';
-import { Deploy, nameIn } from './stacks/deploy.ts';
-import { Draft } from './stacks/draft.ts';
-import { defaultTargetOf, recordDrift, recordFirst } from './stacks/record.ts';
-import { Restore } from './stacks/restore.ts';
 
 /** Throws if a rollback or a replacement has overtaken this deploy: it would undo that. */
 function waitersBefore(view: View, stack: string, key: string | undefined, now: number) {

@@ -1,10 +1,10 @@
 // `docker swarm ca --rotate` of the real CLI, with its progress, against the API in front of decisions of domain/ca and
 // real certificates. Manager and nodes are played here; the real ones are in ca-rotation.test.ts.
 
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { createApi } from '../../api/server.ts';
 import { planRotation } from '../../domain/ca/plan-rotation.ts';
 import { authorityOf, trustedRootsPem } from '../../domain/ca/signing.ts';

@@ -1,9 +1,9 @@
 // `natswarm plan` with the real docker CLI: what it tells is what the deploy then does.
 
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { type Daemon, startDaemon } from '../support/daemon.ts';
 import {
   type CommandResult,

@@ -1,3 +1,8 @@
+import { createOf, updateOf } from '../dependency.ts';
+import { networkCreate } from '../network.ts';
+import { renewOf } from '../new-version.ts';
+import { PortConflict } from '../port-conflicts.ts';
+import { serviceCreate, serviceRemove, serviceUpdateWith } from '../service.ts';
 import { listIn } from '../../kinds/kind.ts';
 import type { DependencyKind } from '../../model/dependency.ts';
 import { isJob, jobRunOf } from '../../model/mode.ts';
@@ -10,20 +15,15 @@ import { claimsOf } from '../../proxy/routes.ts';
 import { plainFields, sameData } from '../../same-data.ts';
 import { dependencySpecFrom } from '../../spec/dependency.ts';
 import { invalid } from '../../spec/faults.ts';
-import { jobBefore } from '../../spec/gate-labels.ts';
 import { httpLabels } from '../../spec/http-labels.ts';
+import { jobBefore } from '../../spec/gate-labels.ts';
 import { stackLabel, stackOf } from '../../spec/stack-label.ts';
+import type { View } from '../../store/view.ts';
 import { newestOf, servicesOf } from '../../stacks/content.ts';
 import { Interim } from '../../stacks/interim.ts';
 import { contentChangeOf, keptSecretWarning } from '../../stacks/secret-values.ts';
-import { suspended } from '../../stacks/suspended.ts';
-import type { View } from '../../store/view.ts';
-import { createOf, updateOf } from '../dependency.ts';
-import { networkCreate } from '../network.ts';
-import { renewOf } from '../new-version.ts';
-import { PortConflict } from '../port-conflicts.ts';
-import { serviceCreate, serviceRemove, serviceUpdateWith } from '../service.ts';
 import { type Draft, inAnyOrder, type Step } from './draft.ts';
+import { suspended } from '../../stacks/suspended.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 

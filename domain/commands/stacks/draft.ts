@@ -1,9 +1,9 @@
 import { assert } from '../../assert.ts';
+import type { Command, CommandContext } from '../command.ts';
 import { Fault } from '../../errors.ts';
 import type { Change } from '../../store/changes.ts';
 import { Store } from '../../store/store.ts';
 import type { Context, View } from '../../store/view.ts';
-import type { Command, CommandContext } from '../command.ts';
 
 const unused = (): never => assert(false, 'this step needs no names, keys or digests') as never;
 

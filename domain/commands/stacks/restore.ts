@@ -1,3 +1,6 @@
+import { networkCreate } from '../network.ts';
+import { renewOf } from '../new-version.ts';
+import { recreated, restoredTo, serviceRemove } from '../service.ts';
 import { daemonFault, type Fault } from '../../errors.ts';
 import type { Dependency } from '../../model/dependency.ts';
 import type { Service } from '../../model/objects.ts';
@@ -9,12 +12,9 @@ import { referencesOf } from '../../spec/dependency.ts';
 import { withQuorumOf } from '../../spec/quorum-label.ts';
 import { scaleRuleOf } from '../../spec/scale-labels.ts';
 import { stackOf } from '../../spec/stack-label.ts';
+import type { View } from '../../store/view.ts';
 import { comparable, newestOf, servicesOf, versionOf } from '../../stacks/content.ts';
 import { Interim } from '../../stacks/interim.ts';
-import type { View } from '../../store/view.ts';
-import { networkCreate } from '../network.ts';
-import { renewOf } from '../new-version.ts';
-import { recreated, restoredTo, serviceRemove } from '../service.ts';
 import { type Draft, inAnyOrder } from './draft.ts';
 import { nearData, stillTracked } from './near-data.ts';
 

@@ -17,7 +17,7 @@ import type { Node, Task } from '../../../../domain/model/objects.ts';
 import { clientLabel } from '../../../../domain/spec/client-label.ts';
 import { patchOf } from '../../../../domain/store/changes.ts';
 import { clusterOf, type World } from '../orchestrate/world.ts';
-import { file, Shop, service, withFiles } from '../stacks/world.ts';
+import { file, service, Shop, withFiles } from '../stacks/world.ts';
 
 const allowing = (allow: string) => ({ Labels: { [clientLabel]: allow } });
 

@@ -5,8 +5,6 @@ import { strict as assert } from 'node:assert';
 import { sha256 } from '../../../../actors/manager/leader/sha256.ts';
 import { nodeVolumeOf } from '../../../../domain/assign/node-volume.ts';
 import { commands } from '../../../../domain/commands/mod.ts';
-import type { Task } from '../../../../domain/model/objects.ts';
-import type { VolumeAccessMode } from '../../../../domain/model/volume.ts';
 import { planVolume } from '../../../../domain/orchestrate/plan-volume.ts';
 import {
   isSameStep,
@@ -15,6 +13,8 @@ import {
   stepsToBegin,
   type VolumeStep,
 } from '../../../../domain/orchestrate/volume-steps.ts';
+import type { Task } from '../../../../domain/model/objects.ts';
+import type { VolumeAccessMode } from '../../../../domain/model/volume.ts';
 import { isTerminal, isWanted, type TaskState } from '../../../../domain/task-state.ts';
 import { Cluster } from '../schedule/cluster.ts';
 
