@@ -1,8 +1,34 @@
 import { didYouMean } from '../domain/nearest.ts';
 import { shellWord } from '../domain/shell.ts';
+import { mapped } from './kept-fields.ts';
 import type { Before } from './left-behind.ts';
 import type { StackApi } from './stack-api.ts';
 import type { ComposeProject } from './stack-file.ts';
+import type { DeployTarget } from './stateful.ts';
+
+const mountedBy = (services: Before['services']): readonly string[] =>
+  services
+    .flatMap(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.Mounts ?? [])
+    .flatMap(({ Source }) => Source ?? []);
+
+/** Releases up to 0.7.0 mounted the volume `KEY` in place of an external `STACK_KEY`. Such a stack stays on the volume that has its data. */
+export function withDeployedExternals(
+  project: ComposeProject,
+  { services, warn }: Pick<DeployTarget, 'services' | 'warn'>,
+): ComposeProject {
+  const mounted = mountedBy(services);
+  const declared = Object.values(project.volumes ?? {}).map((volume) => volume?.name);
+  const volumes = mapped(project.volumes ?? {}, (volume, key) => {
+    const name = `${project.name}_${key}`;
+    const isMistaken = mounted.includes(key) && !mounted.includes(name) && !declared.includes(key);
+    if (!volume?.external || volume.name !== name || !isMistaken) return volume;
+    warn(
+      `Warning: the stack keeps the volume ${key}, which has its data, in place of the external volume ${name}. Set "name: ${key}" to confirm that, or give the volume another key to switch.`,
+    );
+    return { ...volume, name: key };
+  });
+  return { ...project, volumes };
+}
 
 /**
  * Throws if a service would mount an external volume that no node has, because the engine would create it empty.
@@ -13,9 +39,7 @@ export async function refuseAbsentVolumes(
   { services = {}, volumes = {} }: ComposeProject,
   before: Pick<Before, 'services' | 'tracked'>,
 ): Promise<void> {
-  const mounted = before.services
-    .flatMap(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.Mounts ?? [])
-    .flatMap(({ Source }) => Source ?? []);
+  const mounted = mountedBy(before.services);
   const external = Object.values(services)
     .flatMap((service) => service.volumes ?? [])
     .flatMap(({ type, source = '' }) => {

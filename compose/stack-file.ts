@@ -14,19 +14,18 @@ import { type ComposeServices, networkOfMode, stackService } from './service.ts'
 
 interface Named {
   readonly name?: string;
+  readonly external?: boolean;
 }
 interface Driven extends Named {
   readonly driver?: string;
   readonly driver_opts?: Labels;
   readonly labels?: Labels;
-  readonly external?: boolean;
 }
 
 interface ComposeContent extends Named {
   readonly file?: string;
   readonly content?: string;
   readonly environment?: string;
-  readonly external?: boolean;
 }
 
 /** A project as `docker compose config` prints it. `$` is written as `$$`, as stack files have it. */
@@ -138,12 +137,12 @@ function namesOfNoted(all: readonly Noted[]): string {
     .join('; ');
 }
 
-/** Compose writes the names that it gives by itself, which Docker's client derives from the name of the stack. */
+/** Compose writes the names that it gives by itself, which Docker's client derives from the name of the stack, except for external objects. */
 export function withoutUsualNames(project: ComposeProject): ComposeProject {
   const named = <T extends Named | null>(all: Readonly<Record<string, T>> = {}) =>
     mapped(all, (one, key) => {
       const { name, ...others } = one ?? {};
-      return name === `${project.name}_${key}` ? (others as T) : one;
+      return name === `${project.name}_${key}` && !one?.external ? (others as T) : one;
     });
   const { networks, volumes, secrets, configs } = project;
   return {

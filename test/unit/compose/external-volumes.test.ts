@@ -1,5 +1,6 @@
-import { expect, test } from '@jest/globals';
-import { refuseAbsentVolumes } from '../../../compose/external-volumes.ts';
+import { describe, expect, test } from '@jest/globals';
+import { refuseAbsentVolumes, withDeployedExternals } from '../../../compose/external-volumes.ts';
+import { withoutUsualNames } from '../../../compose/stack-file.ts';
 import type { ApiService } from '../../../domain/model/docker-api.ts';
 
 /** Deploys one mount to a swarm whose nodes have no volumes. */
@@ -26,4 +27,23 @@ test.each([
   ['a lost volume that the stack mounts already', 'volume', true, 'orders'],
 ])('%s causes no refusal', async (_, type, external, deployed) => {
   await expect(check(type, external, deployed)).resolves.toBeUndefined();
+});
+
+describe('an external volume with the name that the stack would give its own', () => {
+  const shop = { name: 'shop', volumes: { data: { name: 'shop_data', external: true } } };
+
+  test.each([
+    [[], 'shop_data'],
+    [['shop_data'], 'shop_data'],
+    [['data'], 'data'],
+  ])('in a stack that mounts %j is %s', (sources, name) => {
+    const Mounts = sources.map((Source) => ({ Source }));
+    const services = [
+      { Spec: { TaskTemplate: { ContainerSpec: { Mounts } } } } as unknown as ApiService,
+    ];
+    const warnings: string[] = [];
+    const adapted = withDeployedExternals(shop, { services, warn: (line) => warnings.push(line) });
+    expect(withoutUsualNames(adapted).volumes).toEqual({ data: { name, external: true } });
+    expect(warnings).toHaveLength(name === 'data' ? 1 : 0);
+  });
 });
