@@ -1,11 +1,11 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { repeatable } from '../../daemon/option-values.ts';
 import { hostFlag } from '../../client/host.ts';
+import { repeatable } from '../../daemon/option-values.ts';
 import { shellWord } from '../../domain/shell.ts';
 import { reporting } from '../reporting.ts';
 import { limitIn } from '../time-flag.ts';
-import { pruneOption, resolveImageOption } from './options.ts';
 import type { DeployOptions } from './deploy.ts';
+import { pruneOption, resolveImageOption } from './options.ts';
 
 const waitMs = 600_000;
 
@@ -52,7 +52,7 @@ export function addDeployCommand(program: Command): void {
     .option(...hostFlag)
     .addHelpText(
       'after',
-      '\nRequires Docker Compose and the docker CLI.\nExit code: 0 if all services are running, otherwise 1. --dry-run uses the exit codes of natswarm plan.',
+      '\nRequires Docker Compose and the docker CLI.\nExit code: 0 if all services are running, otherwise 1; also 1 if a registry outage may have hidden a new build. --dry-run uses the exit codes of natswarm plan.',
     )
     .action((stack: string | undefined, options: DeployOptions) =>
       reporting(async () => {

@@ -13,7 +13,7 @@ import {
 } from '../support/applications/faulty-registry.ts';
 import { type CommandResult, SLEEP } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
-import { build, mixedStore, markOf } from '../support/images.ts';
+import { build, markOf, mixedStore } from '../support/images.ts';
 import { containerOf, join, said, swarmOfManagers } from '../support/swarm-hosts.ts';
 
 const subnet = '10.77.50';
@@ -202,12 +202,39 @@ test.each([429, 503, 'disconnect', 'silence', 'token'] as const)(
     const planned = await exits(2, deploy('--dry-run'));
     expect(planned).toContain('keeps its current digest');
     expect(planned).not.toContain('service shop_db');
-    expect(await exits(0, deploy())).toContain('keeps its current digest');
+    expect(await exits(1, deploy())).toContain('keeps its current digest');
     expect(await containers()).toEqual([db, expect.not.stringContaining(web)]);
     fault = undefined;
     await exits(0, deploy('--dry-run'));
   },
 );
+
+test('a deploy that misses a new build exits with 1, but its release succeeds, and both remedies work', async () => {
+  const [[db, web], mark] = [await containers(), await publish()];
+  writeStack('missed');
+  fault = 429;
+  const output = await exits(1, deploy('--rollback-on-failure'));
+  expect(output).toContain(`a new build of ${registry}/app:main may not have been deployed`);
+  expect(await containers()).toEqual([db, expect.not.stringContaining(web)]);
+  const releases = await exits(0, manager.daemon.natswarm({}, 'release', 'ls', 'shop'));
+  expect(releases).not.toMatch(/failed|rolled/);
+  await exits(1, deploy('--detach'));
+  await exits(0, deploy('--resolve-image=changed'));
+  fault = undefined;
+  await exits(0, deploy());
+  await expectMark(mark);
+});
+
+test('a service with a version tag is updated while the registry is unavailable', async () => {
+  await publish('db:16.4');
+  const deployDb = (version: string): Promise<CommandResult> =>
+    deployOther('pinned', { db: { ...serviceOn(manager, 'db:16.4'), environment: { version } } });
+  await exits(0, deployDb('first'));
+  const before = await containerOf(manager, 'pinned_db');
+  fault = 429;
+  expect(await exits(0, deployDb('second'))).toContain('keeps its current digest');
+  expect(await containerOf(manager, 'pinned_db')).not.toBe(before);
+});
 
 test('a new tag fails the release before any change while the token server is unavailable', async () => {
   await publish('app:2');

@@ -2,7 +2,9 @@ import { expect, test } from '@jest/globals';
 import { imageAskFrom } from '../../../../bus/image-bodies.ts';
 import {
   decisiveLookup,
+  isMovingTag,
   isRegistryTag,
+  type Lookup,
   resolutionOf,
   wasLookedUp,
 } from '../../../../domain/images/unresolved-tag.ts';
@@ -10,6 +12,7 @@ import { limits } from '../../../../domain/limits.ts';
 import type { ServiceSpec } from '../../../../domain/model/spec.ts';
 import { releaseOperations } from '../../../../domain/operations/release.ts';
 import { readRequest } from '../../../../domain/operations/request.ts';
+import { shortImageName } from '../../../../domain/spec/image.ts';
 import { convertServiceSpec } from '../../../../domain/spec/service.ts';
 import type { View } from '../../../../domain/store/view.ts';
 
@@ -77,8 +80,34 @@ test('a service never keeps the digest of another tag, and gets no advice to kee
   expect(imageError).not.toContain('--resolve-image');
 });
 
-test('a client cannot submit an image error', () => {
-  const request = { id: 'shop', services: [{ spec: {}, imageError: 'forged' }] };
+test.each([
+  ['acme/app', 1, true],
+  ['acme/app:latest', 1, true],
+  ['registry1.example:5000/app2', 1, true],
+  ['registry1.example:5000/app2:main', 1, true],
+  ['acme/db:16.4', 1, false],
+  ['acme/app:sha-1f3a', 1, false],
+  ['acme/app:v2', 2, true],
+  ['redis:latest', 2, false],
+  ['docker.io/library/redis', 1, false],
+])('whether %s moves, if it was pinned to %i digests', (tag, count, moves) => {
+  const services = ['a', 'b'].slice(0, count).map((digit) => ({
+    spec: specOf(`${shortImageName(tag)}@sha256:${digit.repeat(64)}`),
+  }));
+  const view = { list: (kind: string) => (kind === 'service' ? services : []) } as unknown as View;
+  expect(isMovingTag(view, tag)).toBe(moves);
+});
+
+test('only a moving tag whose registry is unavailable is reported as unresolved', () => {
+  const tagAfter = (lookup: Lookup, isMoving: boolean): string | undefined =>
+    resolutionOf(specOf('app:1'), pinned, lookup, isMoving).unresolvedTag;
+  expect(tagAfter({ outcome: 'unavailable' }, true)).toBe('app:1');
+  expect(tagAfter({ outcome: 'unavailable' }, false)).toBeUndefined();
+  expect(tagAfter({ outcome: 'missing', isDeleted: true }, true)).toBeUndefined();
+});
+
+test.each(['imageError', 'unresolvedTag'])('a client cannot submit the field %s', (field) => {
+  const request = { id: 'shop', services: [{ spec: {}, [field]: 'forged' }] };
   const definition = releaseOperations['release.submit'];
   expect(() => readRequest('release.submit', definition, 'http', request)).toThrow('services');
 });
