@@ -1,7 +1,5 @@
-import { lackOf } from '../../domain/model/engine-disk.ts';
 import { daemonFault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
-import { hasBoundData } from '../../domain/volumes/bound-data.ts';
 import {
   pinnedPathsOn,
   tenantsOf,
@@ -11,7 +9,10 @@ import {
 import { evacuationOf, pausedUpdateAmong } from '../../domain/maintenance/evacuation.ts';
 import { obstacleOn, warningsOn } from '../../domain/maintenance/members.ts';
 import type { EngineDisk } from '../../domain/model/disks.ts';
+import { lackOf } from '../../domain/model/engine-disk.ts';
 import { isActive } from '../../domain/orchestrate/update-state.ts';
+import { hasBoundData } from '../../domain/volumes/bound-data.ts';
+import { portDefaultsOf } from '../../engine/port-defaults.ts';
 import { senderIn } from '../call.ts';
 import { getNode } from '../resolve.ts';
 import type { Handlers } from './handler.ts';
@@ -36,6 +37,7 @@ export const maintenanceHandlers: Handlers = {
       };
     });
   },
+  'node.port-defaults': ({ engine }) => portDefaultsOf(engine),
   async 'node.dependents'({ swarm, wallNow }, request) {
     const view = await swarm.read();
     const { id, status } = getNode(view, request.id);

@@ -1,7 +1,7 @@
 // The operations of a real manager, through the typed clients of the SDK and the CLI. Each response must match its published schema.
 
-import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { mkdtemp, rm } from 'node:fs/promises';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import * as v from 'valibot';
 import { socketHost } from '../../client/ask-daemon.ts';
 import { Client } from '../../client/client.ts';
@@ -285,6 +285,7 @@ test('the other responses match their schemas', async () => {
     version: Version.Index,
   });
   expect(await http('volume.placement', { services: [Spec as object] })).toHaveLength(1);
+  expect(await http('node.port-defaults', {})).not.toHaveProperty('NewNetworks');
   await http('volume.seed', { id: 'data', files: ['t1'] });
   expect(await http('volume.survey', { names: ['data', 'dtaa', '../..'] })).toEqual([
     { ID: 'data', Absent: false, Seed: ['t1'] },

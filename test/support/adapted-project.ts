@@ -12,6 +12,8 @@ export interface Swarm {
   readonly networks?: ComposeProject['networks'];
   readonly configs?: ComposeProject['configs'];
   readonly allowUnsafe?: boolean;
+  /** Responds to `node.port-defaults`. */
+  readonly portDefaults?: (() => Promise<object>) | undefined;
 }
 
 interface Result {
@@ -28,6 +30,7 @@ export async function deploy(given: ComposeServices, swarm: Swarm = {}): Promise
     stack: 'app',
     get: async () => ({}),
     list: async (noun: string) => (noun === 'services' ? present : []),
+    call: swarm.portDefaults ?? (async () => ({})),
     survey: async () => [],
   } as unknown as StackApi;
   const services = Object.fromEntries(

@@ -1,0 +1,36 @@
+/** The addresses on which the engine publishes a container's port that names none. */
+import type { ResponseOf } from '../domain/operations/mod.ts';
+import { compact } from '../domain/spec/compact.ts';
+import { Queue } from '../lib/async.ts';
+import { ifAbsent } from './docker-errors.ts';
+import type { EngineClient } from './engine-client.ts';
+import { engineNetwork, removeEngineNetwork } from './engine-networks.ts';
+
+/** The name is fixed, so that the next query removes a network that a killed daemon has left. */
+const sampleName = 'natswarm-default-options';
+const queries = new Queue();
+
+async function addressOn(engine: EngineClient, name: string): Promise<string | undefined> {
+  const network = await engineNetwork(engine, name);
+  return network?.Options?.['com.docker.network.bridge.host_binding_ipv4'];
+}
+
+/** The API shows `default-network-opts` only on a new network. One that is only a configuration gets no device, subnet or rule. */
+async function addressOnNewNetwork(engine: EngineClient): Promise<string | undefined> {
+  const remove = (): Promise<unknown> => removeEngineNetwork(engine, sampleName).catch(ifAbsent);
+  if (await engineNetwork(engine, sampleName)) await remove();
+  const body = { Name: sampleName, Driver: 'bridge', ConfigOnly: true };
+  await engine.send({ method: 'POST', path: '/networks/create', body });
+  return addressOn(engine, sampleName).finally(remove);
+}
+
+/** Resolves with the engine's `ip`, and the `host_binding_ipv4` of its `default-network-opts`. */
+export async function portDefaultsOf(
+  engine: EngineClient,
+): Promise<ResponseOf<'node.port-defaults'>> {
+  const [DefaultBridge, NewNetworks] = await Promise.all([
+    addressOn(engine, 'bridge'),
+    queries.run(() => addressOnNewNetwork(engine)),
+  ]);
+  return compact({ DefaultBridge, NewNetworks });
+}
