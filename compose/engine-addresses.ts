@@ -13,7 +13,12 @@ import type { StackApi } from './stack-api.ts';
 import type { ComposeProject } from './stack-file.ts';
 
 /** A range is published at its first port. */
-const configOf = ({ mode = 'ingress', published = '', target, protocol = 'tcp' }: ComposePort) =>
+const configOf = ({
+  mode = 'ingress',
+  published = '',
+  target,
+  protocol = 'tcp',
+}: ComposePort): PortConfig =>
   ({
     PublishMode: mode,
     PublishedPort: Number(published.split('-')[0]),
@@ -33,7 +38,7 @@ function isBoundByLabel(port: PortConfig, service: Labels = {}, container: Label
 }
 
 const openPortsOf = ({ Spec }: ApiService): readonly PortConfig[] =>
-  (Spec.EndpointSpec?.Ports ?? []).filter(
+  ((Spec.EndpointSpec?.Ports ?? []) as readonly PortConfig[]).filter(
     (port) => !isBoundByLabel(port, Spec.Labels, Spec.TaskTemplate.ContainerSpec?.Labels),
   );
 
