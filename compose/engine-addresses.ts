@@ -39,7 +39,8 @@ function isBoundByLabel(port: PortConfig, service: Labels = {}, container: Label
 
 const openPortsOf = ({ Spec }: ApiService): readonly PortConfig[] =>
   ((Spec.EndpointSpec?.Ports ?? []) as readonly PortConfig[]).filter(
-    (port) => !isBoundByLabel(port, Spec.Labels, Spec.TaskTemplate.ContainerSpec?.Labels),
+    (port) =>
+      !isBoundByLabel(port, Spec.Labels ?? {}, Spec.TaskTemplate.ContainerSpec?.Labels ?? {}),
   );
 
 function defaultAddressOf(
