@@ -1,4 +1,5 @@
 import { abortedError, EngineError } from '../actors/agent/ports/executor.ts';
+import { startFailureText } from '../domain/model/task-phase.ts';
 import { linesOf } from '../lib/lines.ts';
 import { jsonFrom } from '../lib/parse-json.ts';
 
@@ -71,5 +72,5 @@ export function describeStart(error: unknown): never {
   const remedy = /cannot assign requested address/i.test(error.message)
     ? ". This node does not have the port's address; add a placement constraint for the node that has it"
     : '';
-  throw new EngineError(`starting container failed: ${error.message}${remedy}`, false);
+  throw new EngineError(`${startFailureText}: ${error.message}${remedy}`, false);
 }

@@ -2,13 +2,21 @@ import type Docker from 'dockerode';
 import type { NetworkInspectInfo } from 'dockerode';
 import { EngineError } from '../actors/agent/ports/executor.ts';
 import type { LocalNetwork, LocalNetworks } from '../actors/agent/ports/networks.ts';
+import type { Labels } from '../domain/model/spec.ts';
 import { localLabel, standInLabel } from '../domain/network/stand-in.ts';
+import { driverErrorText } from '../domain/redaction/errors.ts';
 import { Queue } from '../lib/async.ts';
 import { engineError, hasStatus } from './docker-errors.ts';
 import { asBody } from './engine-client.ts';
 
 /** A temporary network. Its name is fixed, so that one that a crash has left is found: it would block its subnet and parent interface. */
 const probeName = 'natswarm-config-probe';
+
+interface WithOptions {
+  readonly Options?: Labels | undefined;
+  readonly [field: string]: unknown;
+}
+type NetworkBody = WithOptions & { readonly IPAM?: WithOptions };
 
 /** The port, over the engine's API. */
 export class DockerLocalNetworks implements LocalNetworks {
@@ -96,10 +104,12 @@ export class DockerLocalNetworks implements LocalNetworks {
   }
 
   /** @param name the user's name of the network, for errors */
-  async #create(name: string, body: object): Promise<void> {
+  async #create(name: string, body: NetworkBody): Promise<void> {
     await this.#docker.createNetwork(asBody(body)).catch((error: unknown) => {
-      const { message, retryable } = engineError(error);
-      throw new EngineError(`this node cannot create network ${name}: ${message}`, retryable);
+      const cause = engineError(error);
+      const options = { driver_opts: body.Options, 'ipam.options': body.IPAM?.Options };
+      const message = driverErrorText(cause, options, [name]);
+      throw new EngineError(`this node cannot create network ${name}: ${message}`, cause.retryable);
     });
   }
 

@@ -44,12 +44,16 @@ export class Tracer {
     return origin === undefined ? undefined : this.#source?.begin(name, origin, fields);
   }
 
-  /** Measures work. Its span ends with it, whether it succeeds or fails. */
+  /**
+   * Measures work. Its span ends with it, whether it succeeds or fails.
+   * @param redact returns what the span may show of an error
+   */
   async run<T>(
     name: string,
     origin: string | undefined,
     fields: SpanFields,
     work: (traceparent: string | undefined) => Promise<T>,
+    redact = (error: unknown): unknown => error,
   ): Promise<T> {
     const span = this.begin(name, origin, fields);
     if (span === undefined) return work(undefined);
@@ -58,7 +62,7 @@ export class Tracer {
       span.end();
       return result;
     } catch (error) {
-      span.end(error);
+      span.end(redact(error));
       throw error;
     }
   }

@@ -1,7 +1,8 @@
 import { errorText } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
-import type { ContainerStatus, TaskStatus } from '../../domain/model/objects.ts';
+import type { ContainerStatus, Task, TaskStatus } from '../../domain/model/objects.ts';
 import { lacksUnnamedVolumes } from '../../domain/model/task-status.ts';
+import { taskErrorText } from '../../domain/redaction/errors.ts';
 import {
   type DesiredState,
   failureState,
@@ -137,6 +138,10 @@ const reasonCodes = new Map<ContainerExit['reason'], TaskStatus['reason']>([
 ]);
 
 export const shortErrorText = (error: unknown): string => shorten(errorText(error));
+
+/** Returns the text of a task's error for its status or the log. It is shortened last, because a truncated value is harder to recognize. */
+export const failureText = (task: Task, error: unknown): string =>
+  shorten(taskErrorText(task, error));
 
 const shorten = (text: string): string => text.slice(0, limits.statusTextLengthMax);
 

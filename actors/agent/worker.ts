@@ -19,7 +19,7 @@ import type { TaskHooks } from './hooks/task-hooks.ts';
 import type { AgentPartPorts, StatusReporter } from './ports/agent.ts';
 import { abortedError, type Controller, type Executor } from './ports/executor.ts';
 import { desireEvent, type TaskEngine, taskLogic } from './task.machine.ts';
-import { endStatus, isRetryable, shortErrorText } from './task-status.ts';
+import { endStatus, failureText, isRetryable, shortErrorText } from './task-status.ts';
 import { TaskTemplates } from './templates.ts';
 
 export interface WorkerPorts extends AgentPartPorts {
@@ -271,11 +271,11 @@ export class Worker {
     if (entry === undefined) return;
     if (exit.kind === 'error' && !entry.crashed) {
       entry.crashed = true;
-      this.#start(entry, `agent: ${shortErrorText(exit.error)}`);
+      this.#start(entry, `agent: ${failureText(entry.task, exit.error)}`);
       if (entry.leaving) this.#stop(entry);
     } else if (entry.leaving) this.#removeSoon(entry);
     else if (exit.kind === 'error') {
-      const failed = this.#fail(entry, `agent: ${shortErrorText(exit.error)}`);
+      const failed = this.#fail(entry, `agent: ${failureText(entry.task, exit.error)}`);
       background(failed, this.#ports.log, 'failure_not_reported');
     }
   }
@@ -358,7 +358,7 @@ export class Worker {
   /** Repeats an operation, and waits while the engine is away. Resolves with false after too many other failures. */
   async #insist(
     event: string,
-    fields: object,
+    fields: { readonly task?: string },
     run: (scope: AbortSignal) => Promise<void>,
   ): Promise<boolean> {
     const { clock, log, scope } = this.#ports;
@@ -368,7 +368,8 @@ export class Worker {
         return true;
       } catch (error) {
         if (scope.aborted) return false;
-        log(event, { ...fields, error: shortErrorText(error) });
+        const task = this.#entries.get(fields.task ?? '')?.task;
+        log(event, { ...fields, error: task ? failureText(task, error) : shortErrorText(error) });
         if (!isRetryable(error)) tries++;
         await inScope([scope], (own) => pause(clock, removeRetryMs, own));
         // it rejects only with the scope, which ends the loop

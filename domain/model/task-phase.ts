@@ -31,13 +31,15 @@ export const isOnItsWay = ({ desired, status }: Task): boolean =>
 export const endedItself = ({ status: { state }, endedInOutage }: Task): boolean =>
   !endedInOutage && (state === 'complete' || state === 'failed' || state === 'rejected');
 
+export const startFailureText = 'starting container failed';
+
 /**
  * Nodes of all versions send no code for the engine's refusal, only Swarm's fixed words. Any other failure may follow a start. So may a
  * rejection with an exit code: a daemon that stopped before it had reported the start finds the container's exit afterwards.
  */
 export const isStartFailure = ({ state, err = '', container }: Task['status']): boolean =>
   (state === 'rejected' && !container?.exitCode) ||
-  (state === 'failed' && err.startsWith('starting container failed'));
+  (state === 'failed' && err.startsWith(startFailureText));
 
 /** Whether the task is known to have ended without a container that ran. From `starting` on, a status names the container. */
 export function endedUnstarted({ runningAt, status }: Task): boolean {

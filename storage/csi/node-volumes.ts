@@ -2,22 +2,23 @@ import { join, relative } from 'node:path';
 import type { StoredList } from '../../actors/agent/ports/agent.ts';
 import { abortedError, EngineError } from '../../actors/agent/ports/executor.ts';
 import type { MountedVolume, NodeVolumes } from '../../actors/agent/ports/volumes.ts';
-import type { EngineClient } from '../../engine/engine-client.ts';
 import type { NodeVolume } from '../../domain/assign/node-volume.ts';
 import { errorText } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
+import { driverErrorText } from '../../domain/redaction/errors.ts';
+import type { EngineClient } from '../../engine/engine-client.ts';
 import { listContainers } from '../../engine/engine-containers.ts';
 import { engineRootDir } from '../../engine/engine-facts.ts';
-import { KeyedQueue, within } from '../../lib/async.ts';
-import { timeoutSignal } from '../../lib/clock.ts';
-import type { Report } from '../../lib/report.ts';
-import { firstToEnd } from '../../lib/scopes.ts';
 import {
   type ManagedPlugin,
   managedPlugin,
   type PluginDirs,
   pluginDirs,
 } from '../../engine/plugins/engine-plugins.ts';
+import { KeyedQueue, within } from '../../lib/async.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
+import type { Report } from '../../lib/report.ts';
+import { firstToEnd } from '../../lib/scopes.ts';
 import { capabilityOf, isCapable, withCsi } from './csi.ts';
 import type { CsiPlugin } from './csi-client.ts';
 import { stagesVolumes } from './csi-protocol.ts';
@@ -36,7 +37,7 @@ interface Mounting {
 /** Mounts and unmounts volumes, without regard to other calls. */
 function mounts({ engine, mounted, dirs }: Mounting) {
   const call = async <T>(
-    driver: string,
+    { driver, volumeContext, secrets }: MountedVolume & Partial<NodeVolume>,
     scope: AbortSignal,
     work: (csi: CsiPlugin, plugin: ManagedPlugin) => Promise<T>,
   ): Promise<T> => {
@@ -45,13 +46,15 @@ function mounts({ engine, mounted, dirs }: Mounting) {
       if (plugin?.Enabled !== true) throw new Error('it is not installed and enabled');
       return await withCsi(pluginSocketOf(plugin, dirs), scope, (csi) => work(csi, plugin));
     } catch (error) {
-      throw new EngineError(`volume plugin ${driver}: ${errorText(error)}`, false);
+      // Plugins copy the volume's options into its context.
+      const cause = driverErrorText(error, { driver_opts: volumeContext, secrets });
+      throw new EngineError(`volume plugin ${driver}: ${cause}`, false);
     }
   };
   const stages = (csi: CsiPlugin, scope: AbortSignal): Promise<boolean> =>
     isCapable(csi, ['Node', 'NodeGetCapabilities'], stagesVolumes, scope);
   const mount = (volume: NodeVolume, scope: AbortSignal): Promise<string> =>
-    call(volume.driver, scope, async (csi, plugin) => {
+    call(volume, scope, async (csi, plugin) => {
       const { id, volumeId, driver, secrets, volumeContext = {}, publishContext = {} } = volume;
       // first, because the call may take effect without its answer
       const others = mounted.read().filter((one) => one.id !== id);
@@ -66,8 +69,9 @@ function mounts({ engine, mounted, dirs }: Mounting) {
       await csi.call('Node', 'NodePublishVolume', request, scope);
       return onMachine(plugin, targetPath, await engineRootDir(engine, scope));
     });
-  const unmount = ({ id, volumeId, driver }: MountedVolume, scope: AbortSignal): Promise<void> =>
-    call(driver, scope, async (csi, plugin) => {
+  const unmount = (volume: MountedVolume, scope: AbortSignal): Promise<void> =>
+    call(volume, scope, async (csi, plugin) => {
+      const { id, volumeId } = volume;
       const targetPath = join(places.published, id);
       const path = onMachine(plugin, targetPath, await engineRootDir(engine, scope));
       // after an outage of the node, a task that was given up may still run

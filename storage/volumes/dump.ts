@@ -1,10 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { PassThrough, type Writable } from 'node:stream';
 import { errorText } from '../../domain/errors.ts';
+import { variableValues } from '../../domain/redaction/private-values.ts';
+import { type PrivateValue, redact } from '../../domain/redaction/redact.ts';
 import type { BackupPlan } from '../../domain/spec/backup-labels.ts';
 import { ArchiveMatcher, type ArchiveRoot } from '../../domain/transfers/archive-layout.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
-import { execIn, isActiveContainer } from '../../engine/engine-containers.ts';
+import { execIn, inspectContainer, isActiveContainer } from '../../engine/engine-containers.ts';
 import { within } from '../../lib/async.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import { gunzipped, isEmptyGzip, listArchive, Trailer } from './archive.ts';
@@ -37,6 +39,7 @@ export async function launchDump(
   scope: AbortSignal,
 ): Promise<Dump> {
   const container = await containerFor(engine, plan);
+  const variables = await variablesOf(engine, container, scope);
   const ofJob = `NATSWARM_DUMP=${jobId}-`;
   const mark = ofJob + randomUUID();
   // the engine cannot end an exec; a container without these programs keeps it
@@ -52,7 +55,10 @@ export async function launchDump(
     const done = execIn(engine, container, command, { scope, env: [mark], onOutput })
       .finally(() => stdout.end())
       .then(
-        (exit) => requireSuccess('the dump command', exit, tolerated),
+        (exit) => {
+          const stderr = redact(exit.stderr, variables);
+          requireSuccess('the dump command', { ...exit, stderr }, tolerated);
+        },
         (error: unknown) => {
           scope.throwIfAborted();
           throw new Error(`the dump command failed: ${errorText(error)}`);
@@ -72,6 +78,19 @@ export async function launchDump(
   const warning =
     'the container has no shell with pipefail, so a failure inside the dump’s pipeline would go unnoticed. Remove the pipeline; restic compresses the dump itself';
   return { ...start(plan.command), warning };
+}
+
+/**
+ * Returns the container's variables, which a dump may print although they are not in the spec of its job. Lists of paths are left out,
+ * because images define them, and errors name them.
+ */
+async function variablesOf(
+  engine: EngineClient,
+  container: string,
+  scope: AbortSignal,
+): Promise<readonly PrivateValue[]> {
+  const { Config } = await inspectContainer(engine, container, scope);
+  return variableValues(Config.Env ?? []).filter(({ text }) => !/^\/[a-z\d/:._-]*$/.test(text));
 }
 
 async function containerFor(

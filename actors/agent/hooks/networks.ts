@@ -8,8 +8,8 @@ import { inScope } from '../../../lib/scopes.ts';
 import { abortedError } from '../ports/executor.ts';
 import type { ContainerHost, ContainerParts, TaskHook } from '../ports/hooks.ts';
 import type { Netplane } from '../ports/networks.ts';
-import { isRetryable, shortErrorText } from '../task-status.ts';
-import { type WaitingPorts, refusalOf } from '../uplink.ts';
+import { failureText, isRetryable } from '../task-status.ts';
+import { refusalOf, type WaitingPorts } from '../uplink.ts';
 
 type NetworksHookPorts = Omit<WaitingPorts, 'note'> & Partial<WaitingPorts>;
 
@@ -91,7 +91,7 @@ export class NetworksHook implements TaskHook {
 
   #attach(task: Task, { root }: ContainerHost, scope: AbortSignal): ReturnType<Netplane['attach']> {
     return this.#netplane.attach(task, scope, root).catch((error: unknown) => {
-      const reason = `waiting for its networks: ${shortErrorText(error)}`;
+      const reason = `waiting for its networks: ${failureText(task, error)}`;
       if (isRetryable(error) && !scope.aborted && this.#reasons.get(task.id) !== reason)
         this.#ports.note?.(task.id, reason);
       this.#reasons.set(task.id, reason);

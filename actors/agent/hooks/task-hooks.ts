@@ -11,7 +11,7 @@ import type {
 import type { ImageExchange, LocatedImage } from '../ports/images.ts';
 import type { Netplane } from '../ports/networks.ts';
 import type { NodeVolumes } from '../ports/volumes.ts';
-import { shortErrorText } from '../task-status.ts';
+import { failureText } from '../task-status.ts';
 import type { WaitingPorts } from '../uplink.ts';
 import { filesHook } from './files.ts';
 import { ImagesHook } from './images.ts';
@@ -129,7 +129,7 @@ export class TaskHooks implements ControllerHooks {
       if (step.status === 'rejected')
         this.#report(
           'task_hook_failed',
-          { task: task.id, error: shortErrorText(step.reason) },
+          { task: task.id, error: failureText(task, step.reason) },
           'warn',
         );
   }

@@ -1,6 +1,7 @@
 import type { DependencyAnswer, DrivenSecret } from '../../../../domain/assign/dependency.ts';
-import { errorText, Fault } from '../../../../domain/errors.ts';
+import { Fault } from '../../../../domain/errors.ts';
 import { limits } from '../../../../domain/limits.ts';
+import { driverErrorText } from '../../../../domain/redaction/errors.ts';
 import { KeyedQueue, within } from '../../../../lib/async.ts';
 import { timeoutOn } from '../../../../lib/clock.ts';
 import { firstToEnd } from '../../../../lib/scopes.ts';
@@ -68,9 +69,12 @@ export class DrivenSecrets {
       return await within(scope, secretDrivers.fetch(driver, request, scope), late);
     } catch (error) {
       const manager = replica.store.node(nodeId)?.description?.hostname ?? nodeId;
+      const { SecretName, SecretLabels, ServiceName = '', ServiceLabels } = request;
+      const labels = { 'secrets.labels': SecretLabels, 'deploy.labels': ServiceLabels };
+      const cause = driverErrorText(error, labels, [SecretName, ServiceName]);
       throw new Fault(
         'NotFound',
-        `unable to get secret ${request.SecretName} from driver ${driver} on manager ${manager}: ${errorText(error)}`,
+        `unable to get secret ${SecretName} from driver ${driver} on manager ${manager}: ${cause}`,
         'manager',
         'driver-failed',
       );

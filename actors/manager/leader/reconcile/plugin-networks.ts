@@ -1,6 +1,6 @@
-import { errorText } from '../../../../domain/errors.ts';
 import { limits } from '../../../../domain/limits.ts';
 import type { Network } from '../../../../domain/model/objects.ts';
+import { driverErrorText } from '../../../../domain/redaction/errors.ts';
 import { type Applied, patchOf } from '../../../../domain/store/changes.ts';
 import { within } from '../../../../lib/async.ts';
 import { timeoutOn } from '../../../../lib/clock.ts';
@@ -54,7 +54,10 @@ export class PluginNetworks implements ClusterReconciler {
     const { id, spec } = network;
     const given = await this.#call((drivers, scope) => drivers.allocate(network, scope)).then(
       (options) => ({ options }),
-      (error: unknown) => ({ error: errorText(error).slice(0, limits.pluginErrorLengthMax) }),
+      (error: unknown) => {
+        const text = driverErrorText(error, { driver_opts: spec.Options }, [spec.Name]);
+        return { error: text.slice(0, limits.pluginErrorLengthMax) };
+      },
     );
     if ('error' in given)
       report('network_not_allocated', { network: id, driver: spec.Driver, ...given }, 'warn');

@@ -1,8 +1,7 @@
-import { subjects } from '../../../../bus/subjects.ts';
 import { statusReplyFrom } from '../../../../bus/protocol.ts';
+import { subjects } from '../../../../bus/subjects.ts';
 import { faultOf } from '../../../../bus/wire-fault.ts';
 import { volumeSecrets } from '../../../../domain/assign/node-volume.ts';
-import { errorText } from '../../../../domain/errors.ts';
 import { limits } from '../../../../domain/limits.ts';
 import type { ClusterVolume } from '../../../../domain/model/volume.ts';
 import { planVolume } from '../../../../domain/orchestrate/plan-volume.ts';
@@ -16,6 +15,7 @@ import {
   stepsToBegin,
   type VolumeStep,
 } from '../../../../domain/orchestrate/volume-steps.ts';
+import { driverErrorText } from '../../../../domain/redaction/errors.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import { backoffMs, KeyedQueue, within } from '../../../../lib/async.ts';
 import { timeoutOn } from '../../../../lib/clock.ts';
@@ -106,7 +106,8 @@ export class VolumeReconciler implements ClusterReconciler {
           const times = (this.#failed.get(key)?.times ?? 0) + 1;
           const until = now() + backoffMs(backoff, times);
           this.#failed.set(key, { volumeId: volume.id, nodeId: nodeOfStep(step), times, until });
-          const reason = errorText(error);
+          const { Name, Driver } = volume.spec;
+          const reason = driverErrorText(error, { driver_opts: Driver.Options }, [Name]);
           const about = { volume: volume.id, driver, step: step.do, error: reason };
           report('volume_step_failed', about, 'warn');
           return this.#note(volume.id, step, reason);
