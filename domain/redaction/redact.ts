@@ -137,7 +137,7 @@ function isOption(error: string, words: readonly Word[]): boolean {
 
 function isQuoted(error: string, words: readonly Word[]): boolean {
   const { before, after } = placeOf(error, words);
-  return /["'`][^\s\w]*$/.test(before) && /^[^\s\w]*["'`]/.test(after);
+  return /["'`][^\s\w:,]*$/.test(before) && /^[^\s\w:,]*["'`]/.test(after);
 }
 
 /** Replaces each match together with the symbols around it. Neighbours from the same field share one placeholder. */

@@ -157,7 +157,7 @@ test('a backup stops the service meanwhile; a failed one raises an alert and is 
 
   await h1.mustDocker('service', 'update', '--detach', '--restart-condition=none', 'twice-backup');
   await expect(
-    volume('backup', 'twice', '--dump=echo half; echo broken >&2; false'),
+    volume('backup', 'twice', '--dump=echo half; echo it is broken >&2; false'),
   ).rejects.toThrow('broken');
   await until(
     async () =>

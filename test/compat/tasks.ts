@@ -64,7 +64,11 @@ const ends: readonly Row[] = [
   docker(ps('three'), { until: over }),
   docker(ps('zero'), { until: over }),
   docker(ps('no-program'), { until: over }),
-  docker(ps('no-user'), { until: over }),
+  docker(ps('no-user'), {
+    until: over,
+    differs: 'redacts the free text of a spec',
+    natswarm: /unable to find user \[redacted user\]: no matching entries in passwd file/,
+  }),
   docker(ps('no-bind'), { until: over }),
   docker(ps('no-target'), { until: over }),
   docker(ps('no-sysctl'), { until: over }),
