@@ -38,6 +38,8 @@ const tokenForm = new RegExp(`${escapeForm.source}|(${wordForm.source})`, 'gu');
 
 /** A word that was truncated, or joined with another one, is recognized by this many consecutive characters. */
 const fragmentLength = 6;
+/** The lengths at which the start of a word is recognized by itself. The engine splits a size after its last digit, for example. */
+const prefixLengths = [3, 4, 5] as const;
 /** The longest run of symbols or quotes that is examined on each side of a match. */
 const marginLength = 8;
 
@@ -76,6 +78,9 @@ const fragmentsOf = ({ key }: Word): readonly string[] =>
     key.slice(i, i + fragmentLength),
   );
 
+const prefixesOf = ({ key }: Word): readonly string[] =>
+  prefixLengths.map((length) => key.slice(0, length));
+
 const pairOf = (first: Word, second: Word): string => `${first.key} ${second.key}`;
 
 /** Maps the words of the values, their pairs of adjacent words, and the fragments of unusual words to the first field that has them. */
@@ -88,7 +93,7 @@ function indexOf(
     let previous: Word | undefined;
     for (const word of wordsOf(text)) {
       const pair = previous ? [pairOf(previous, word)] : [];
-      const fragments = isOrdinary(word) ? [] : fragmentsOf(word);
+      const fragments = isOrdinary(word) ? [] : [...prefixesOf(word), ...fragmentsOf(word)];
       for (const key of [word.key, ...pair, ...fragments]) index.getOrInsert(key, field);
       previous = word;
     }

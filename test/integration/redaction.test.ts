@@ -112,11 +112,11 @@ const template = `${marker}{{if eq .Node.Hostname "one"}}{{.${marker}}}{{end}}`;
 const seccomp = { Mode: 'custom', Profile: btoa(JSON.stringify({ defaultAction: marker })) };
 
 test.each<[string, object, string, object?]>([
-  ['program', { Command: ['nginx'] }, 'exec: \\"nginx\\": executable file not found in $PATH'],
+  ['program', { Command: ['nginx'] }, 'exec: "nginx": executable file not found in $PATH'],
   [
     'entrypoint',
     { Command: [`redis-server --requirepass ${awkward}`] },
-    'redis-server [redacted entrypoint]\\": executable file not found',
+    'redis-server [redacted entrypoint]": executable file not found',
   ],
   [
     'path',
@@ -145,13 +145,13 @@ test.each<[string, object, string, object?]>([
     volume('aa', { type: 'tmpfs', device: `${marker}1`, o: `ro,secret=${awkward}` }),
     'data: [redacted driver_opts.o]: invalid argument',
   ],
-  ['size', volume('bb', { size: `${marker}x` }), "invalid size: '[redacted driver_opts.size]'"],
+  ['size', volume('bb', { size: `${marker}1` }), 'parsing "[redacted driver_opts.size]"'],
   ['plugin', volume('cc', { token: `${marker}1` }, 'disks'), '[redacted driver_opts.token]'],
   [
     'log',
     {},
-    "invalid size: '[redacted logging.options.max-size]'",
-    logging('json-file', { 'max-size': `${marker}x` }),
+    'parsing "[redacted logging.options.max-size]"',
+    logging('json-file', { 'max-size': `${marker}1` }),
   ],
   [
     'url',
@@ -194,9 +194,9 @@ test('the failures of a dump and of a check name their causes', async () => {
   await node.shell('db', 'echo row >rows');
   const backUp = (...flags: string[]) =>
     natswarm('volume', 'backup', 'db', '--secret=restic', ...flags);
-  const command = `ls ${marker}1 $KEY`;
+  const command = `ls -d ${marker}1 $KEY`;
   const outputs = [await backUp('--dump', command)];
-  await backUp('--method=live');
+  await backUp('--live');
   outputs.push(await natswarm('volume', 'verify', 'db', `--check=${command}`));
   expect(outputs).toEqual(
     ['dump', 'check'].map((field) =>
@@ -227,7 +227,7 @@ test('no report of these failures, or of a failed deploy, contains the marker', 
   const cause = 'redis-server [redacted entrypoint]';
   const alerted = [cause, '[redacted driver_opts.o]', '[redacted secrets.labels.token]'];
   const hasAlerts = (): boolean => alerted.every((text) => requests('/alerts').includes(text));
-  await until(hasAlerts, 120_000, 'the alerts').catch(() => undefined); // DEBUG2
+  await until(hasAlerts, 120_000, 'the alerts');
   const { body: tasks } = await node.daemon.api('GET', '/tasks');
   const reports = {
     deploy,
@@ -241,7 +241,6 @@ test('no report of these failures, or of a failed deploy, contains the marker', 
   };
   const leak = new RegExp(`.{0,200}(?:${marker}|${otherMarker}).{0,50}`, 'gi');
   for (const [name, text] of Object.entries(reports)) {
-    await writeFile('/tmp/errors-scratch/' + name, text); // DEBUG
     expect([name, text.includes(cause), text.match(leak)]).toEqual([name, true, null]);
   }
 }, 600_000);

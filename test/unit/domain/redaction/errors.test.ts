@@ -63,6 +63,7 @@ test.each<[Partial<ContainerSpec>, string, string]>([
   [{ Env: ['aGk5=='] }, 'invalid variable: aGk5==', 'invalid variable: [redacted environment]'],
   [{ Env: ['A=ab\0cd'] }, 'null: "A=ab\\x00cd"', 'null: "A=[redacted environment.A]"'],
   [{ Env: ['A=hunter2hunter3'] }, 'at <hunter2hun...>', 'at <[redacted environment.A]...>'],
+  [{ Env: ['A=ab1cdefg'] }, 'parsing "ab1"', 'parsing "[redacted environment.A]"'],
   [{ Env: ['A=hunter2'] }, 'bad flag -phunter2', 'bad flag [redacted environment.A]'],
   [{ Env: ['A=пароль'] }, encodeURI('GET /пароль'), 'GET%20/[redacted environment.A]'],
   [{ User: 'ann:ops' }, 'unable to find user ann: no', 'unable to find user [redacted user]: no'],
