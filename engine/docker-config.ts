@@ -11,11 +11,10 @@ import {
   devicesOf,
   isPrivileged,
 } from '../domain/spec/access-labels.ts';
-import type { TypeOf } from '../domain/model/decode.ts';
 import { usableDns } from '../domain/spec/dns.ts';
 import { hostAddressesOf, securityOptionsIn } from '../domain/spec/engine-labels.ts';
 import { expandContainer } from '../domain/spec/expand.ts';
-import type { containerType } from '../domain/model/task-types.ts';
+import type { Privileges } from '../domain/model/task-types.ts';
 import { type TemplateNode, templateDataOf } from '../domain/spec/template/data.ts';
 import { isTemplate } from '../domain/spec/template/template.ts';
 import { tmpfsIn } from '../domain/spec/tmpfs-label.ts';
@@ -271,8 +270,6 @@ const extraHosts = (spec: ContainerSpec): readonly string[] | undefined =>
   spec.Hosts?.map((entry) => entry.trim().split(/\s+/)).flatMap(([ip, name]) =>
     name === undefined ? [] : [`${name}:${ip}`],
   );
-
-type Privileges = Partial<NonNullable<TypeOf<typeof containerType>['Privileges']>>;
 
 /** Credential specs are Windows' own and not handed on. */
 function securityOptions(spec: ContainerSpec): readonly string[] {

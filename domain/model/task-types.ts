@@ -12,6 +12,7 @@ import {
   pointer,
   stringMap,
   struct,
+  type TypeOf,
   textType,
   uint32,
   uint64,
@@ -128,6 +129,8 @@ const privilegesType = struct('swarm.Privileges', {
   ),
   NoNewPrivileges: always(boolType, 44),
 });
+
+export type Privileges = Partial<TypeOf<typeof privilegesType>>;
 
 const healthcheckType = struct('v1.HealthcheckConfig', {
   Test: omitEmpty(listType(textType())),

@@ -8,6 +8,7 @@ import { optionValues, privateValuesOf, publicNamesOf } from './private-values.t
 import { placeholderOf, redact } from './redact.ts';
 
 /** Matches the parts that stay as they are: two phrases that managers rely on, and the placeholders of an earlier redaction. */
+// oxlint-disable-next-line regex/linear-time -- it consists of fixed phrases
 const fixedForm = new RegExp(
   `(^${startFailureText}|${RegExp.escape(outputMark)}|\\[redacted [\\w.-]+\\])`,
 );

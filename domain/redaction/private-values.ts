@@ -2,6 +2,7 @@
 import { dataText } from '../model/dependency.ts';
 import type { Task } from '../model/objects.ts';
 import type { ContainerSpec, Labels, Mount } from '../model/spec.ts';
+import type { Privileges } from '../model/task-types.ts';
 import { verifyPlanOf } from '../recovery/verify-plan.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { securityOptionsIn } from '../spec/engine-labels.ts';
@@ -104,9 +105,10 @@ function mountValues({ VolumeOptions, TmpfsOptions }: Mount): readonly PrivateVa
 }
 
 function settingValues(container: ContainerSpec): readonly PrivateValue[] {
-  const { DNSConfig: dns = {}, Labels: labels, Privileges: privileges } = container;
-  const { User, Role, Type, Level } = privileges?.SELinuxContext ?? {};
-  const seccomp = dataText(privileges?.Seccomp?.Profile ?? '');
+  const { DNSConfig: dns = {}, Labels: labels } = container;
+  const { SELinuxContext, Seccomp } = (container.Privileges ?? {}) as Privileges;
+  const { User, Role, Type, Level } = SELinuxContext ?? {};
+  const seccomp = dataText(Seccomp?.Profile ?? '');
   return [
     ...valuesOf('user', [container.User]),
     ...valuesOf('group_add', container.Groups),

@@ -34,6 +34,7 @@ interface Match {
 const escapeForm = /\\+(?:x[\da-f]{2}|u[\da-f]{4}|U[\da-f]{8}|[abfnrtv])?|%[0-7][\dA-Fa-f]/u;
 /** A word consists of letters and digits, or of symbols that are not punctuation. */
 const wordForm = /(?:[\p{L}\p{N}\p{M}]|%[89A-F][\dA-F])+|[^\p{L}\p{N}\s"'`\\:;,./=()[\]<>-]{2,}/u;
+// oxlint-disable-next-line regex/linear-time -- both parts are checked above
 const tokenForm = new RegExp(`${escapeForm.source}|(${wordForm.source})`, 'gu');
 
 /** A word that was truncated, or joined with another one, is recognized by this many consecutive characters. */
@@ -142,7 +143,7 @@ function isOption(error: string, words: readonly Word[]): boolean {
 
 function isQuoted(error: string, words: readonly Word[]): boolean {
   const { before, after } = placeOf(error, words);
-  return /["'`][^\s\w:,]*$/.test(before) && /^[^\s\w:,]*["'`]/.test(after);
+  return /["'`][^\s\w:,]{0,8}$/.test(before) && /^[^\s\w:,]*["'`]/.test(after);
 }
 
 /** Replaces each match together with the symbols around it. Neighbours from the same field share one placeholder. */
@@ -152,7 +153,7 @@ function replace(error: string, matches: readonly Match[]): string {
   let lastField: string | undefined;
   for (const { field, words } of matches) {
     const { start, end, before, after } = placeOf(error, words);
-    const leading = /[-!#$%&*+?@^~|{]*$/.exec(before)?.[0] ?? '';
+    const leading = /[-!#$%&*+?@^~|{]{0,8}$/.exec(before)?.[0] ?? '';
     const trailing = /^(?:[-!#$%&*+?@^~|}=]|\/(?==))*/.exec(after)?.[0] ?? '';
     const gap = error.slice(done, start - leading.length);
     const isNeighbour = field === lastField && !/[\p{L}\p{N}]|: /u.test(gap);
