@@ -10,7 +10,7 @@ import { placeholderOf, redact } from './redact.ts';
 /** Matches the parts that stay as they are: two phrases that managers rely on, and the placeholders of an earlier redaction. */
 // oxlint-disable-next-line regex/linear-time -- it consists of fixed phrases
 const fixedForm = new RegExp(
-  `(^${startFailureText}|${RegExp.escape(outputMark)}|\\[redacted [\\w.-]+\\])`,
+  `(^${startFailureText}|${outputMark.replaceAll('.', '[.]')}|\\[redacted [\\w.-]+\\])`,
 );
 /** Matches the options in the error of the engine's volume driver. A volume that already existed has others than the spec. */
 const mountOptionsForm = /(mount local volume: .{0,1000}?, data: ).*(?=: )/s;

@@ -95,7 +95,8 @@ function indexOf(
     for (const word of wordsOf(text)) {
       const pair = previous ? [pairOf(previous, word)] : [];
       const fragments = isOrdinary(word) ? [] : [...prefixesOf(word), ...fragmentsOf(word)];
-      for (const key of [word.key, ...pair, ...fragments]) index.getOrInsert(key, field);
+      for (const key of [word.key, ...pair, ...fragments])
+        if (!index.has(key)) index.set(key, field);
       previous = word;
     }
   }
