@@ -12,7 +12,15 @@ import { shellWord } from '../shell.ts';
 /** Returns the hex-encoded SHA-256 of a text. */
 export type Sha256 = (text: string) => string;
 
-const digestOf = (sha256: Sha256, salt: string, data: string): string => sha256(`${salt}:${data}`);
+/** Returns the bytes of base64 data without a byte order mark, carriage returns or trailing white space, which editors and Git add. */
+const bareValueOf = (data: string): string =>
+  atob(data)
+    .replace(/^\xEF\xBB\xBF/, '')
+    .replaceAll('\r', '')
+    .trimEnd();
+
+const digestOf = (sha256: Sha256, salt: string, data: string): string =>
+  sha256(`${salt}:${bareValueOf(data)}`);
 
 const isDigestOf = (sha256: Sha256, { salt, digest }: ValueDigest, data: string): boolean =>
   digestOf(sha256, salt, data) === digest;
@@ -29,10 +37,9 @@ export function rotatedValuesAfter(
   { id: salt, spec, rotatedValues = [] }: Dependency,
   data: string,
 ): readonly ValueDigest[] {
-  const replaced = { salt, digest: digestOf(sha256, salt, spec.Data) };
-  return [...rotatedValues, replaced]
-    .filter((one) => !isDigestOf(sha256, one, data))
-    .slice(-limits.rotatedValuesMax);
+  const others = rotatedValues.filter((one) => !isDigestOf(sha256, one, data));
+  const replaced = spec.Data === data ? [] : [{ salt, digest: digestOf(sha256, salt, spec.Data) }];
+  return [...others, ...replaced].slice(-limits.rotatedValuesMax);
 }
 
 export const keptSecretWarning = (name: string): string =>

@@ -61,6 +61,19 @@ describe('a deploy', () => {
     expect(deploy('fresh')).toBe('unchanged');
   });
 
+  test.each(['leaked\n', 'leaked\r\n', '\xEF\xBB\xBFleaked'])(
+    'recognizes a replaced value saved as %j',
+    (text) => {
+      rotate('fresh');
+      expect(deploy(text)).toBe('kept');
+    },
+  );
+
+  test('does not undo a rotation that has changed only the line end', () => {
+    rotate('leaked\n');
+    expect([deploy('leaked'), deploy('leaked\n')]).toEqual(['kept', 'unchanged']);
+  });
+
   test('with a replaced value gives the current one to services that the rotation has skipped', () => {
     rotate('fresh', { noRoll: true });
     expect([deploy('leaked'), shop.running()]).toEqual(['kept', ['web:1 fresh']]);
