@@ -47,6 +47,7 @@ import { ImageVolumes } from './image-volumes.ts';
 import { DockerLocalNetworks } from './local-networks.ts';
 import { LogLimits } from './log-limit.ts';
 import { InstalledPlugins, PluginController } from './plugin-controller.ts';
+import { managedPlugins } from './plugins/engine-plugins.ts';
 
 const readyRetry = { firstMs: 50, maxMs: 1_000 } as const;
 const pingMs = 2_000;
@@ -144,7 +145,7 @@ class DockerExecutor implements Executor {
     // dockerode's types give no signal to `info` and `ping`
     const info = (await this.#client.send({ path: '/info', signal: scope })) as EngineInfo &
       EngineSettings;
-    const description = descriptionOf(info);
+    const description = descriptionOf(info, await managedPlugins(this.#client, scope));
     const { architecture, os } = description.platform;
     const Platform = { Architecture: architecture, OS: os };
     this.#host = { node: { Hostname: description.hostname, Platform }, ...traitsOf(info) };

@@ -162,3 +162,20 @@ test('a service installs a plugin from a registry, keeps it as its spec says, an
   await until(async () => (await tasks()).trim() === '[]', 20_000, 'no task');
   expect(await plugin('vault')).toBe('false []');
 });
+
+test('a node reports its managed volume plugins, so that services with their volumes run on it', async () => {
+  const driver = `require('http').createServer((req, res) => {
+    const Volume = { Name: 'files', Mountpoint: '/tmp' };
+    res.end(JSON.stringify({ Volume, Volumes: [], Mountpoint: '/tmp', Capabilities: { Scope: 'local' } }));
+  }).listen('/run/docker/plugins/plugin.sock');`;
+  await createPlugin(engine, 'disks', { types: ['docker.volumedriver/1.0'], program: driver });
+  await engine.mustDocker('plugin', 'enable', 'disks');
+  await daemon.mustDocker(
+    ...'service create --detach --no-resolve-image --name=files'.split(' '),
+    '--mount=type=volume,src=files,dst=/files,volume-driver=disks,volume-nocopy',
+    SLEEP,
+  );
+  const nodeOfTask = () => daemon.mustDocker('service', 'ps', '--format={{.Node}}', 'files');
+  await until(async () => (await nodeOfTask()) !== '', 30_000, 'the task to be scheduled');
+  expect(await errorOf('files')).not.toContain('missing plugin');
+});
