@@ -13,6 +13,7 @@ import { isOrphanedVolume, slotsMounting } from '../volumes/claims.ts';
 import { volumeOfCopy } from '../volumes/copies.ts';
 import { isDirectory, volumeWord } from '../volumes/directories.ts';
 import { pinnedPathsOfService } from '../volumes/host-paths.ts';
+import { unnamedProblem } from '../volumes/kept-paths.ts';
 import { mountsOf } from '../volumes/mounts.ts';
 import { holdsData } from '../volumes/notices.ts';
 
@@ -115,5 +116,9 @@ export function unmovableData(
   const others = [...present].flatMap(([name, isShared]) =>
     isShared || known.has(name) ? [] : { name, reason: 'a volume that the swarm does not track' },
   );
-  return [...mounts, ...copies, ...others];
+  const unnamed = volumesOn(view, nodeId).flatMap((name) => {
+    const problem = unnamedProblem(view, name, nodeId);
+    return problem ? { name, reason: `this one needs no copy or --abandon, but ${problem}` } : [];
+  });
+  return [...mounts, ...copies, ...unnamed, ...others];
 }

@@ -405,7 +405,7 @@ export interface Task extends Stored {
   readonly serviceAuth?: string;
   /** In assignments only: it is a member of a replicated database, and outlasts a failing health check once it has run this long, ms. */
   readonly memberMonitorMs?: number;
-  /** In assignments only: its volume policy is `any`, so it keeps anonymous volumes only if its label says so. */
+  /** In assignments only: by its service's present labels or the swarm's, it keeps anonymous volumes only with its own label `keep`. */
   readonly discardsData?: true;
   /** Never stored: it has failed, belongs to no slot, and is kept for its log (`Evidence`). */
   readonly isEvidence?: true;

@@ -21,6 +21,7 @@ import {
   isSystemPath,
   isTrackable,
 } from '../volumes/directories.ts';
+import { keptDataPathsOf } from '../volumes/kept-paths.ts';
 import { mountsOf } from '../volumes/mounts.ts';
 import { verifyPlanOf } from './verify-plan.ts';
 import { excluded } from './volume-labels.ts';
@@ -100,14 +101,19 @@ function gapOf(view: View, service: Service, mount: Mount): Gap | undefined {
   };
 }
 
-/** Returns the anonymous volumes that cannot be backed up, because they still have the engine's name. */
-function unnamedVolumeGaps(view: View, service: Service): readonly Gap[] {
+/** Returns the kept anonymous volumes that cannot be backed up: those of a global service, and those that still have the engine's name. */
+function keptVolumeGaps(view: View, service: Service): readonly Gap[] {
+  const nameAt = (Target: string): string => gapName(service, { Type: 'volume', Target });
+  if (isGlobal(service))
+    return keptDataPathsOf(view, service)
+      .filter((path) => !mountsOf(service).some(({ Target }) => Target === path))
+      .map((path) => ({ name: nameAt(path), reason: 'volume of a global service' }));
   if (volumePolicyOf(view, service) === 'any') return [];
   const paths = [...view.tasksOfService(service.id)]
     .filter(isHere)
     .flatMap(({ status }) => status.container?.unnamedVolumes ?? []);
-  return [...new Set(paths)].map((Target) => ({
-    name: gapName(service, { Type: 'volume', Target }),
+  return [...new Set(paths)].map((path) => ({
+    name: nameAt(path),
     reason: 'anonymous volume, which is backed up from the next task on',
     remedy: `run "docker service update --force ${shellWord(service.spec.Name)}"`,
   }));
@@ -119,7 +125,7 @@ export function untrackedData(view: View): readonly Gap[] {
     .filter(({ spec }) => !backupPlanOf(spec.TaskTemplate) && !verifyPlanOf(spec.TaskTemplate))
     .flatMap((service) => [
       ...mountsOf(service).flatMap((mount) => gapOf(view, service, mount) ?? []),
-      ...unnamedVolumeGaps(view, service),
+      ...keptVolumeGaps(view, service),
     ]);
   const secrets = [...view.list('secret')]
     .filter(({ spec }) => spec.Driver !== undefined)

@@ -1,10 +1,11 @@
 import { isGlobal, isJob } from '../model/mode.ts';
 import type { Task } from '../model/objects.ts';
+import { shellWord } from '../shell.ts';
 import { dataKindOf } from '../spec/data-paths.ts';
 import { anonymousVolumeName, mayKeepAnonymous } from '../spec/volume-labels.ts';
 import type { Draft } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
-import { chosenPolicyOf, isMountedOver, volumePolicyOf } from './claims.ts';
+import { chosenPolicyOf, isMountedOver, tasksUsing, volumePolicyOf } from './claims.ts';
 
 /** The anonymous volumes that a service keeps. Only nodes know the `VOLUME`s of an image, so tasks report their paths. */
 
@@ -19,6 +20,15 @@ export const isUnnamedIn = (task: Task, name: string): boolean =>
   task.status.container?.unnamedVolumes?.some((path) => anonymousVolumeName(task, path) === name) ??
   false;
 
+/** Explains why a node cannot read the volume yet; undefined if it can. */
+export function unnamedProblem(view: View, name: string, nodeId: string): string | undefined {
+  const task = tasksUsing(view, name, nodeId).find((one) => isUnnamedIn(one, name));
+  return (
+    task &&
+    `it gets its name when its present container ends: run "docker service update --force ${shellWord(task.serviceName)}" first`
+  );
+}
+
 /** Returns the paths at which the service's tasks keep data, and at which its next task will. */
 export function keptDataPathsOf(view: View, { id, spec }: Draft<'service'>): readonly string[] {
   if (!mayKeepAnonymous(spec.Labels)) return [];
@@ -31,5 +41,6 @@ export function withDataPolicy(view: View, task: Task): Task {
   const service = view.service(task.serviceId);
   if (service === undefined || isJob(service)) return task;
   const policy = isGlobal(service) ? chosenPolicyOf(view, service) : volumePolicyOf(view, service);
-  return policy === 'any' ? { ...task, discardsData: true } : task;
+  const discards = policy === 'any' || !mayKeepAnonymous(service.spec.Labels);
+  return discards ? { ...task, discardsData: true } : task;
 }

@@ -116,6 +116,8 @@ export function bound(home: Home, own: VolumeCopy, user: string, users: readonly
   const copies = base.copies.map((copy): VolumeCopy => {
     if (!copy.users.includes(user)) return copy;
     const others = copy.users.filter((other) => other !== user);
+    // No data is left behind in an empty volume.
+    if (copy.emptyAt !== undefined && others.length === 0) return leftover(copy, 'found');
     return {
       ...copy,
       users: others,

@@ -7,6 +7,7 @@ import { anonymousPathOf } from '../spec/volume-labels.ts';
 import type { Draft } from '../store/changes.ts';
 import { homesOf } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
+import { isBlank } from './blank.ts';
 import { anonymousHomesOf, firstSlotOf, waitsForData } from './claims.ts';
 import { cleanPath, holdsNoData } from './directories.ts';
 import { isPerSlot } from './interchangeable.ts';
@@ -42,6 +43,7 @@ export function singleDatabasePathOf(view: View, service: Draft<'service'>): str
   if (mounts.some(({ Source = '' }) => isPerSlot(Source, first))) return undefined;
   if (anonymousHomesOf(view, { ...first, slot: 2 }).length > 0) return undefined;
   return anonymousHomesOf(view, first)
+    .filter((home) => !isBlank(view, home))
     .map(({ id }) => anonymousPathOf(id))
     .find(isDatabasePath);
 }

@@ -4,7 +4,10 @@ import { describe, expect, test } from '@jest/globals';
 import { taskReports } from '../../../../domain/assign/reports.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import type { Mount } from '../../../../domain/model/spec.ts';
-import { untrackedData } from '../../../../domain/recovery/uncovered.ts';
+import { unmovableData } from '../../../../domain/maintenance/dependents.ts';
+import { volumeProblems } from '../../../../domain/problems/volumes.ts';
+import { backupTermsOf } from '../../../../domain/volumes/backup-terms.ts';
+import { type Gap, untrackedData } from '../../../../domain/recovery/uncovered.ts';
 import { hasAffinity } from '../../../../domain/schedule/affinity.ts';
 import { clusterDefaults } from '../../../../domain/spec/cluster.ts';
 import { dataKindOf } from '../../../../domain/spec/data-paths.ts';
@@ -37,6 +40,12 @@ const elsewhere = [expect.stringMatching(/^n[23]$/)];
 function createWith(path: string, patch?: SpecPatch, mounts: readonly Mount[] = []): void {
   world.imageVolumes = ({ serviceId }) => (serviceId === 'db' ? [path] : []);
   create(mounts, patch);
+}
+
+function gaps(): readonly Gap[] {
+  const rootCa = { ...world.store.cluster()!.rootCa, keyPem: 'key' };
+  world.apply([patchOf('cluster', 'c', { rootCa })]);
+  return untrackedData(world.store);
 }
 
 function crash(): void {
@@ -129,6 +138,7 @@ test('a database stops first while its first task still initializes', () => {
 test('a global service keeps its data, and stops first', () => {
   createWith(pgData, { Mode: { Global: {} }, ...on('n1'), ...startFirst });
   expect(wanted()[0]?.status.container?.volumes).toEqual([pgData]);
+  expect(gaps()).toEqual([{ name: `${pgData} (db)`, reason: 'volume of a global service' }]);
   expect(overlapDuring(() => world.request('db', { image: 'app:2' }), 5_000)).toBe(1);
 });
 
@@ -178,6 +188,79 @@ test('a volume on which no container has started pins nothing', () => {
   world.run(0);
   setAvailability('n1', 'drain');
   expect(places()).toEqual(elsewhere);
+});
+
+test('the label discard ends a running cache’s affinity at once', () => {
+  createWith('/data');
+  update(discard);
+  expect(hasAffinity(world.store, wanted()[0]!)).toBe(false);
+});
+
+test.each([
+  ['/data', true],
+  [pgData, false],
+])('whether a backup of %s may begin a history beside that of other data is %s', (path, may) => {
+  createWith(path);
+  const home = world.store.get('home', nameAt(path))!;
+  expect(backupTermsOf(world.store, home, wanted()[0]!, 'n1').mayBranch).toBe(may);
+});
+
+test('a volume is not moved to a node of 0.7, which would not mount it', () => {
+  createWith(pgData);
+  const description = { ...world.store.node('n2')!.description!, featureLevel: 29 };
+  world.apply([patchOf('node', 'n2', { description })]);
+  const move = () => world.send('home.move', { id: nameAt(pgData), node: 'n2' });
+  expect(move).toThrow('needs an upgrade');
+  update({ Labels: { 'natswarm.volumes.anonymous': 'keep' }, image: 'app:2' });
+  expect(move).not.toThrow();
+});
+
+describe('a database’s image whose volume is empty', () => {
+  function measure(isEmpty: boolean): void {
+    const home = world.store.get('home', nameAt(pgData))!;
+    const report = () => ({ size: 4_096, dataId: 'a', isEmpty });
+    world.apply(measured(world.store, home, report, world.now));
+  }
+
+  function createClient(): void {
+    createWith(pgData);
+    world.run(60_000);
+    measure(true);
+  }
+
+  test('leaves a drained node, and nothing is reported as left behind', () => {
+    createClient();
+    setAvailability('n1', 'drain');
+    expect(places()).toEqual(elsewhere);
+    expect([volumeProblems(world.store), unmovableData(world.store, 'n1', new Map())]).toEqual([
+      [],
+      [],
+    ]);
+  });
+
+  test('scales', () => {
+    createClient();
+    update(replicas(2));
+    expect(wanted()).toHaveLength(2);
+  });
+
+  test('costs no record for each measurement', () => {
+    createClient();
+    const { index } = world.store;
+    world.now += 30_000;
+    measure(true);
+    expect(world.store.index).toBe(index);
+  });
+
+  test.each<[string, () => void]>([
+    ['has only just started', () => [createWith(pgData), measure(true)]],
+    ['has got files', () => [createClient(), measure(false)]],
+    ['has a new task', () => [createClient(), update({ image: 'app:2' }), measure(true)]],
+  ])('is pinned if it %s', (_, prepare) => {
+    prepare();
+    setAvailability('n1', 'drain');
+    expect(places()).toEqual(waitsForN1);
+  });
 });
 
 describe('a container from before the upgrade', () => {
@@ -236,13 +319,14 @@ describe('a container from before the upgrade', () => {
 
   test('is neither moved nor counted as backed up until it is replaced', () => {
     createUpgraded();
-    const rootCa = { ...world.store.cluster()!.rootCa, keyPem: 'key' };
-    world.apply([patchOf('cluster', 'c', { rootCa })]);
     const advice = 'run "docker service update --force db"';
     expect(() => world.send('home.move', { id: name, node: 'n2' })).toThrow(advice);
-    expect(untrackedData(world.store)).toMatchObject([{ name: `${pgData} (db)`, remedy: advice }]);
+    expect(() => world.send('home.backup', { id: name, secret: 'restic' })).toThrow(advice);
+    const reason = expect.stringContaining(advice);
+    expect(unmovableData(world.store, 'n1', new Map())).toEqual([{ name, reason }]);
+    expect(gaps()).toMatchObject([{ name: `${pgData} (db)`, remedy: advice }]);
     update({ image: 'app:2' });
-    expect(untrackedData(world.store)).toEqual([]);
+    expect(gaps()).toEqual([]);
   });
 
   test('is reported once, and only its data paths are recorded, up to the limit', () => {
