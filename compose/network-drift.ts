@@ -33,6 +33,8 @@ interface Setting {
   readonly field: string;
   readonly declared: string | boolean;
   readonly deployed: string | boolean;
+  /** Its values are free text, which may contain a password. */
+  readonly isPrivate?: boolean;
 }
 
 const encryptedField = 'driver_opts.encrypted';
@@ -67,15 +69,19 @@ export function networkDrifts(
     const lacksIsolation = declaration.internal === true && network.Internal !== true;
     const text = [
       `network ${name} already exists and cannot be changed, so these settings are not in force:`,
-      ...differences.map(
-        ({ field, declared, deployed }) =>
-          `  ${field}: ${declared} in the file, ${deployed} on the network`,
-      ),
+      ...differences.map(differenceText),
       ...(lacksEncryption ? [encryptionAdvice(isTrafficEncrypted)] : []),
       ...replacementAdvice(key, declaration, network),
     ].join('\n  ');
     return { text, lacksProtection: lacksIsolation || (lacksEncryption && !isTrafficEncrypted) };
   });
+}
+
+function differenceText({ field, declared, deployed, isPrivate }: Setting): string {
+  const shown = (value: string | boolean, word: string) =>
+    isPrivate && value !== unset ? word : value;
+  const other = declared === unset ? 'set' : 'another value';
+  return `  ${field}: ${shown(declared, 'set')} in the file, ${shown(deployed, other)} on the network`;
 }
 
 function settingsOf(declaration: DeclaredNetwork, network: ApiNetwork): readonly Setting[] {
@@ -125,6 +131,7 @@ function entrySettings(
       // Stack files escape each dollar sign.
       declared: quoted(declared[key]).replaceAll('$$', '$'),
       deployed: quoted(deployed[key]),
+      isPrivate: !key.startsWith('com.docker.network.'),
     }));
 }
 

@@ -22,3 +22,7 @@ export function bytes(value: number): string {
 /** Formats a time in ms: `2026-01-02 03:04 UTC`. */
 export const utcTime = (at: number): string =>
   `${new Date(at).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+
+/** Removes credentials and queries from the URLs in a text. The URL of an update's check, or of a repository, may have a token. */
+export const withoutTokens = (text: string): string =>
+  text.replaceAll(/(https?:\/\/)(?:[^\s/]*@)?([^\s?]*)(?:\?\S*)?/g, '$1$2');

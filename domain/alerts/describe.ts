@@ -4,7 +4,7 @@ import { printableLine } from '../printable.ts';
 import type { Problem } from '../problems/problem.ts';
 import { backupPlanOf, copiesFiles } from '../spec/backup-labels.ts';
 import type { View } from '../store/view.ts';
-import { listed } from '../words.ts';
+import { listed, withoutTokens } from '../words.ts';
 
 const lengthMax = { title: 200, text: 700, effects: 400 } as const;
 
@@ -20,10 +20,6 @@ function withoutOutput(view: View, text: string): string {
     .sort((a, b) => b.length - a.length)
     .reduce((rest, error) => rest.replaceAll(error, 'its dump has failed'), text);
 }
-
-/** The URL of an update's check, or of a repository, may have a token. */
-const withoutTokens = (text: string): string =>
-  text.replaceAll(/(https?:\/\/)(?:[^\s/]*@)?([^\s?]*)(?:\?\S*)?/g, '$1$2');
 
 /** The effects that fit into one alert, each with its own name. The others need alerts of their own. */
 export function nameable(effects: readonly Problem[]): readonly Problem[] {

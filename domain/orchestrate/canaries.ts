@@ -10,6 +10,7 @@ import { isWanted } from '../task-state.ts';
 import { isGated, stableTemplateOf, stableVersionOf } from './gates.ts';
 import { isUnprepared } from './job-before.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
+import { withoutTokens } from '../words.ts';
 import { stopUpdate } from './update-failure.ts';
 import { isActive, isPaused, rolloutOf, updateVersionOf } from './update-state.ts';
 import { hasFailedForGood, nodeWaitOf, ranAt } from './update-steps.ts';
@@ -141,7 +142,7 @@ function isChecked(builder: ServicePlanBuilder, waiting: number): boolean {
   if (progress.check === undefined)
     builder.patchService({ updateProgress: { ...progress, check: { since } } });
   builder.wake(since + check.timeoutMs);
-  builder.note({ kind: 'update-check', url: check.url, error }, waiting);
+  builder.note({ kind: 'update-check', url: withoutTokens(check.url), error }, waiting);
   return false;
 }
 
@@ -152,5 +153,9 @@ export function stopUnchecked(builder: ServicePlanBuilder): void {
   const { since, error = 'no response' } = service.updateProgress?.check ?? {};
   if (check === undefined || since === undefined || now < since + check.timeoutMs) return;
   if (isActive(service) && awaitsCheck(service))
-    stopUpdate(builder, rolloutOf(service), `failure of the check ${check.url}: ${error}`);
+    stopUpdate(
+      builder,
+      rolloutOf(service),
+      `failure of the check ${withoutTokens(check.url)}: ${error}`,
+    );
 }

@@ -108,3 +108,14 @@ test.each<[DeclaredNetwork, Deployed, boolean, boolean]>([
     expect(driftOf(declared, deployed, isTrafficEncrypted)).toMatchObject({ lacksProtection });
   },
 );
+
+test('the values of labels and of other programs’ options are hidden, because they may be passwords', () => {
+  const text = warningFor(
+    { labels: { key: 'hush' }, driver_opts: { token: 'hush-new', [mtuOption]: '1300' } },
+    { Options: { token: 'hush-old' } },
+  );
+  expect(text).not.toContain('hush');
+  expect(text).toContain('labels.key: set in the file, not set on the network');
+  expect(text).toContain('driver_opts.token: set in the file, another value on the network');
+  expect(text).toContain(`${mtuOption}: "1300" in the file`);
+});

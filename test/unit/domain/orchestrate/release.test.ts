@@ -164,6 +164,15 @@ describe('an address that is checked', () => {
     expect(status(world)?.state).toBe('rollback_completed');
   });
 
+  test('is named without its query, which may have a token', () => {
+    const world = withCheck(4, { 'natswarm.update.check': `${url}?token=hush` }, 'pause');
+    world.update('web', { image: 'app:2' });
+    world.run(minute);
+    expect(world.plan('web').reasons).toMatchObject([{ kind: 'update-check', url }]);
+    world.run(3 * minute);
+    expect(status(world)?.message).toContain(`the check ${url}: no response`);
+  });
+
   test('is asked when the canaries have run for their time', () => {
     const world = withCheck(
       4,
