@@ -69,13 +69,13 @@ const commands = {
     if (
       !force &&
       !(await isConfirmed(
-        `The services of ${name} will start without its data.`,
+        `The services of ${name} will start without its data, unless that is on a network file system.`,
         `start the services of ${name} without its data`,
       ))
     )
       return 'Nothing was changed.';
     await changeVolume(client, 'volume.release', { id: name, node });
-    return `Released ${name}. Its services start on an empty volume.`;
+    return `Released ${name}. Its services start on an empty volume, unless its files are on a network file system.`;
   },
 } satisfies Readonly<Record<string, Run>>;
 

@@ -73,7 +73,9 @@ export const nodeUpdate: Command = command(
     const fields = { spec, ...roleAfter(node, spec) };
     const isChanged = spec.Availability !== node.spec.Availability;
     const isWithdrawn = isChanged && spec.Availability !== 'active';
-    const result = isWithdrawn ? nodeWarnings(view, node.id, conditionOf({ ...node, spec })) : {};
+    const result = isWithdrawn
+      ? nodeWarnings(view, node.id, conditionOf({ ...node, spec }), spec.Availability === 'drain')
+      : {};
     return { changes: [{ op: 'patch', kind: 'node', id: node.id, fields }], result };
   },
 );

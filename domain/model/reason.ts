@@ -21,7 +21,7 @@ const texts = {
   'restart-policy': 'not restarted by its restart policy',
   'old-task-stopping': 'waiting for the old task to stop',
   'sole-writer': ({ node }: OfNode) =>
-    `node ${node} is down, but its task may still run, and a second one would write to the same storage. Start natswarm there, or stop the container and run "docker node update --availability drain ${shellWord(node)}"`,
+    `node ${node} is down, but its task may still run, and a second one would write to the same storage. Start natswarm there, or stop the container. If the wait continues, stop all service containers on that node, and only then run "docker node update --availability drain ${shellWord(node)}"`,
   'stand-in': 'a higher slot stays until a lower one is healthy',
   'earlier-run-stopping': 'waiting for the previous run to stop',
   'job-queued': 'waiting for earlier jobs of its template',

@@ -1,11 +1,12 @@
 import { takesClients } from '../model/node-state.ts';
+import { newestOf, runs, type Slot, wantedOf } from '../replicas/slot.ts';
 import { hasAffinity } from '../schedule/affinity.ts';
 import type { View } from '../store/view.ts';
 import { sidecarsOf } from '../volumes/claims.ts';
 import { heldTemplate } from './canaries.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
+import { isRespondingWriter, writerWaitIn } from './sole-writer.ts';
 import { standInsFor } from './stand-ins.ts';
-import { newestOf, runs, type Slot, wantedOf } from '../replicas/slot.ts';
 
 /**
  * Adds or removes slots until there are as many as the spec says (swarm-compat §4.2). Returns the slots that remain, new
@@ -52,7 +53,8 @@ function added(builder: ServicePlanBuilder, count: number): readonly Slot[] {
       break;
     }
     const slot = builder.slot(key);
-    builder.create(slot, { desired: 'running' }, heldTemplate(builder, slot));
+    const desired = writerWaitIn(builder.view, slot) ? 'ready' : 'running';
+    builder.create(slot, { desired }, heldTemplate(builder, slot));
     made.push(slot);
   }
   return made;
@@ -60,13 +62,14 @@ function added(builder: ServicePlanBuilder, count: number): readonly Slot[] {
 
 /**
  * Chooses the slots to remove so that `count` remain: first those without a working node or with several tasks, then those on the
- * nodes with the most tasks of the service, so that the rest stays spread.
+ * nodes with the most tasks of the service, so that the rest stays spread. A held writer goes last, because nothing can stop it.
  */
 function surplus(view: View, slots: readonly Slot[], count: number): readonly Slot[] {
   const perNode = new Map<string, number>();
   const ranked = slots.toSorted(runningThenLower(view)).map((slot) => {
     const wanted = wantedOf(slot);
     const task = wanted.length === 0 ? newestOf(slot) : wanted[0];
+    if (slot.tasks.some((one) => isRespondingWriter(view, one))) return { slot, place: 0 };
     if (task === undefined || !takesClients(view.node(task.nodeId)) || wanted.length > 1)
       return { slot, place: Number.POSITIVE_INFINITY };
     const place = (perNode.get(task.nodeId) ?? 0) + 1;

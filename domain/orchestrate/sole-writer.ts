@@ -4,6 +4,7 @@
  *
  * - The task stays, and no successor starts, until the probes have failed. So a new leader or a short grace period cannot outrun them.
  * - A task that has responded in this outage counts as stopped only after it has been silent for the default grace period.
+ * - Such a task keeps its slot's successors waiting even if the service is scaled meanwhile.
  * - A probe that could not run is no evidence against the task.
  * - `start-first` and the policy `prefer` allow two writers, and a drain of the node overrides the probes.
  */
@@ -15,8 +16,11 @@ import { absenceOf, downSince, isSilent } from '../model/node-state.ts';
 import type { Node, Task } from '../model/objects.ts';
 import type { Reason } from '../model/reason.ts';
 import type { Mount } from '../model/spec.ts';
+import { isStopping } from '../model/task-phase.ts';
+import type { Slot } from '../replicas/slot.ts';
 import { isNodeLocal } from '../spec/volume-labels.ts';
 import { type Change, patchNode } from '../store/changes.ts';
+import { homesOf } from '../store/homes.ts';
 import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import {
@@ -28,7 +32,7 @@ import {
 } from '../volumes/claims.ts';
 import { pinnedPathsOf, writtenPathsOf } from '../volumes/host-paths.ts';
 
-/** Whether a volume's data may be on another machine. A `device` counts unless the replica is pinned to it. */
+/** Whether a volume's data may be on another machine. Any `device` counts, because not every network file system is recognized. */
 function mayBeShared(view: View, slot: Claimant, mount: Mount): boolean {
   const { Type, Source = '', VolumeOptions } = mount;
   const { Name: driver, Options: options } = VolumeOptions?.DriverConfig ?? {};
@@ -69,18 +73,26 @@ const isSuperseded = (view: View, { id, serviceId, slot, meta }: Task): boolean 
       other.meta.createdAt > meta.createdAt,
   );
 
-/** Whether the task was started on a silent node, and must not run twice. A pinned replica waits for its node in any case. */
+/** Whether the replica waits for this node in any case. That ends when its volume is released, or gets a home on another node. */
+const isPinnedToItsNode = (view: View, task: Task): boolean =>
+  pinnedPathsOf(view, task).length > 0 ||
+  localClaimsOf(view, task).some(
+    ({ name, isPinned }) =>
+      isPinned && homesOf(view.get('home', name)).some(({ nodeId }) => nodeId === task.nodeId),
+  );
+
+/** Whether the task was started on a silent node, and must not run twice. */
 function isSoleWriter(view: View, task: Task): boolean {
   const node = view.node(task.nodeId);
   if (node === undefined || !isSilent(node) || absenceOf(node) === undefined) return false;
   if (node.spec.Availability === 'drain') return false;
   if (task.status.state !== 'starting' && task.status.state !== 'running') return false;
   const service = view.service(task.serviceId);
-  if (service?.spec.Mode.Replicated?.Replicas !== 1) return false;
+  if (service === undefined) return false;
+  if (service.spec.Mode.Replicated?.Replicas !== 1 && verdictOn(view, task) !== true) return false;
   if (service.spec.UpdateConfig?.Order === 'start-first') return false;
   if (volumePolicyOf(view, service) === 'prefer') return false;
-  if (localClaimsOf(view, task).some(({ isPinned }) => isPinned)) return false;
-  if (pinnedPathsOf(view, task).length > 0) return false;
+  if (isPinnedToItsNode(view, task)) return false;
   return (
     withSidecars(view, task).some((slot) => writesSharedStorage(view, slot, node.id)) &&
     !isSuperseded(view, task)
@@ -102,6 +114,17 @@ export function writerWaitOf(view: View, task: Task): Reason | undefined {
   if (verdictOn(view, main) === false || !isSoleWriter(view, main)) return undefined;
   return { kind: 'sole-writer', node: hostOfNode(view, task.nodeId) };
 }
+
+/** Returns why no task of the slot may start: an old one that cannot be stopped may still write. This wait has no time limit. */
+export const writerWaitIn = (view: View, { tasks }: Slot): Reason | undefined =>
+  tasks
+    .filter(isStopping)
+    .map((task) => writerWaitOf(view, task))
+    .find((wait) => wait !== undefined);
+
+/** Whether the task is held, and the probes have found it responding. */
+export const isRespondingWriter = (view: View, task: Task): boolean =>
+  verdictOn(view, task) === true && isSoleWriter(view, task);
 
 /** Returns the tasks of a node that need probes. */
 export const soleWritersOn = (view: View, node: Node): readonly Task[] =>

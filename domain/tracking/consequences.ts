@@ -1,5 +1,7 @@
+import { backupJobOf } from '../backups/backup.ts';
 import type { Service } from '../model/objects.ts';
 import { isManagedJob, isRecoveryOn } from '../model/recovery.ts';
+import { soleWritersOn, writerWaitOf } from '../orchestrate/sole-writer.ts';
 import { canRefill } from '../replicas/quorum.ts';
 import { shellWord } from '../shell.ts';
 import { backupPlanOf, volumesSavedBy } from '../spec/backup-labels.ts';
@@ -7,8 +9,6 @@ import type { Home } from '../store/homes.ts';
 import { hostOfNode, isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
-import { listed } from '../words.ts';
-import { backupJobOf } from '../backups/backup.ts';
 import { claimsOf } from '../volumes/claims.ts';
 import { copiesIn } from '../volumes/copies.ts';
 import { volumeWord } from '../volumes/directories.ts';
@@ -23,6 +23,7 @@ import {
   strandedJob,
   strandedVolume,
 } from '../volumes/notices.ts';
+import { listed } from '../words.ts';
 
 /**
  * What a command does to volumes and backup jobs, from the state before it. The docker CLI prints no part of a successful response to
@@ -52,16 +53,34 @@ function warned(find: () => readonly Notice[]): Warned {
   }
 }
 
-/** @param condition the node's, after the command */
+/** Names the services whose held replicas are replaced when this node is drained or removed. */
+function writerNotices(view: View, nodeId: string): readonly Notice[] {
+  const node = view.node(nodeId);
+  const held = (node ? soleWritersOn(view, node) : []).filter((task) => writerWaitOf(view, task));
+  if (held.length === 0) return [];
+  return [
+    {
+      name: `node ${hostOfNode(view, nodeId)}`,
+      what: `may still run ${listed([...new Set(held.map(({ serviceName }) => serviceName))], warningsMax)}, whose replacements write to the same storage`,
+      remedy: 'stop all service containers on that node now',
+    },
+  ];
+}
+
+/**
+ * @param condition the node's, after the command
+ * @param isEmptied the command drains or removes the node
+ */
 export const nodeWarnings = (
   view: View,
   nodeId: string,
   condition: NodeCondition | undefined,
+  isEmptied = condition === 'removed',
 ): Warned =>
   warned(() => {
     if (condition === undefined) return [];
     const leaving = condition === 'drained' ? unpinnedOn(view, nodeId) : undefined;
-    return byRisk([...view.list('home')]).flatMap((home) => {
+    const ofVolumes = byRisk([...view.list('home')]).flatMap((home) => {
       const copy = copiesIn(home, 'live').find((one) => one.nodeId === nodeId);
       if (copy === undefined) return [];
       const volume = strandedVolume(view, home, copy, condition);
@@ -71,6 +90,7 @@ export const nodeWarnings = (
       const job = backupJobOf(view, home.id);
       return job ? [volume, strandedJob(view, job, home, copy, condition)] : [volume];
     });
+    return [...(isEmptied ? writerNotices(view, nodeId) : []), ...ofVolumes];
   });
 
 /** The volumes that this node's tasks use under the policy `prefer`. */

@@ -115,5 +115,8 @@ export function waysToReplace(view: View, id: string, nodeFlag = ''): string {
   const fill = home?.isExcluded && home.lastBackupAt === undefined ? 'import' : 'restore';
   if (canRefill(view, id))
     return `${refillAdvice(id)}. Only if it cannot, ${adopt}${adopt && 'or '}run "natswarm volume ${fill} ${shellWord(name)} --to NODE"`;
-  return `${adopt}run "natswarm volume ${fill} ${shellWord(name)} --to NODE", or start empty with "natswarm volume release ${shellWord(name)}${nodeFlag}"`;
+  const release = homesOf(home).some(({ isOnNetwork }) => isOnNetwork)
+    ? 'stop its containers and continue on another node, with the same files on the network file system, by running'
+    : 'start empty with';
+  return `${adopt}run "natswarm volume ${fill} ${shellWord(name)} --to NODE", or ${release} "natswarm volume release ${shellWord(name)}${nodeFlag}"`;
 }

@@ -148,6 +148,21 @@ test('the writer stays through lost probes', async () => {
   await expectToStay(60_000);
 });
 
+test('the writer remains the only one after scaling to 0 and back, until its host dies', async () => {
+  await start();
+  home.kill();
+  await expectToStay(60_000);
+  for (const Replicas of [0, 1]) {
+    const { id, spec, meta } = cluster.audit.store.serviceByName('db') ?? {};
+    const Mode = { Replicated: { Replicas } };
+    void cluster.command('service.update', { id, version: meta?.version, spec: { ...spec, Mode } });
+    await expectToStay(60_000);
+    expect(cluster.audit.store.serviceByName('db')?.spec.Mode).toEqual(Mode);
+  }
+  powerOff(home);
+  expect(await timeToMove('db')).toBeLessThan(30_000);
+});
+
 test('a drain replaces the writer at once', async () => {
   await start();
   home.kill();

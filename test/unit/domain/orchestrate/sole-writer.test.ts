@@ -11,6 +11,8 @@ import {
 } from '../../../../domain/orchestrate/sole-writer.ts';
 import { gateOf } from '../../../../domain/stacks/standing.ts';
 import { patchNode } from '../../../../domain/store/changes.ts';
+import type { Home } from '../../../../domain/store/homes.ts';
+import { putHome } from '../../../../domain/volumes/copies.ts';
 import { serve } from '../proxy/world.ts';
 import { clusterOf, replicas, type SpecPatch, type World } from './world.ts';
 
@@ -160,6 +162,101 @@ test.each<[string, () => unknown]>([
   change();
   world.run(1_000);
   expect(hasSuccessor()).toBe(true);
+});
+
+describe('the warnings of a node command', () => {
+  const setAvailability = (Availability: string): readonly string[] | undefined => {
+    const { id, meta, spec } = node();
+    const body = { id, version: meta.version, spec: { ...spec, Availability } };
+    return world.send('node.update', body).warnings;
+  };
+  beforeEach(() => {
+    for (const id of ['n2', 'n3', 'n4']) world.node(id, { spec: { Availability: 'pause' } });
+    start(nfs);
+    world.create('files', { task: { ContainerSpec: { Image: 'a:1', Mounts: [bind('/mnt/a')] } } });
+    world.create('web');
+    world.run(10_000);
+  });
+
+  test.each<[string, () => unknown]>([
+    ['a drain', () => setAvailability('drain')],
+    ['a removal', () => world.send('node.remove', { id: writer.nodeId }).warnings],
+  ])('name all writers that %s releases', (_, command) => {
+    killDaemon();
+    expect(command()).toEqual([
+      'node n1 may still run db and files, whose replacements write to the same storage: stop all service containers on that node now',
+    ]);
+  });
+
+  test('name none for a pause, or for a node that can stop them', () => {
+    killDaemon();
+    expect(setAvailability('pause')).toBeUndefined();
+    world.back(writer.nodeId);
+    expect(setAvailability('drain')).toBeUndefined();
+  });
+});
+
+describe('a pinned volume whose device is on a network file system', () => {
+  beforeEach(() => {
+    start(volume('local', { type: 'none', o: 'bind', device: '/mnt/nas' }), policy('pinned'));
+    const home = world.store.get('home', 'data') as Home;
+    const copies = home.copies.map((copy) => ({ ...copy, isOnNetwork: true as const }));
+    world.apply([putHome({ ...home, copies })]);
+    world.lose(writer.nodeId);
+    world.run(minute);
+  });
+
+  test('is not promised to start empty', () => {
+    expect(present().status.err).toContain('with the same files on the network file system');
+    expect(present().status.err).not.toContain('empty');
+  });
+
+  test.each<[string, () => void]>([
+    ['has stopped', () => probed(limits.outageGraceMs)],
+    ['has its daemon again', () => world.back(writer.nodeId)],
+  ])('gets no second writer after a release, until the first one %s', (_, end) => {
+    world.send('home.release', { id: 'data' });
+    world.run(minute);
+    expect(soleWritersOn(world.store, node())).toEqual([present()]);
+    probed();
+    world.run(3 * day);
+    expect(hasSuccessor()).toBe(false);
+    expect(present().status.err).toContain('the same storage');
+    end();
+    world.run(minute);
+    expect([hasSuccessor(), present().status.err]).toEqual([true, undefined]);
+  });
+});
+
+describe.each<[string, Mount]>([
+  ['a volume', nfs],
+  ['a bind mount', bind('/mnt/nas')],
+])('a held writer of %s', (_, mount) => {
+  const running = (): readonly string[] =>
+    world.tasks('db').flatMap(({ id, status }) => (status.state === 'running' ? id : []));
+
+  test.each([0, 2])('remains the only one after scaling to %i and back', (count) => {
+    start(mount);
+    killDaemon();
+    for (const next of [count, 1]) {
+      world.update('db', replicas(next));
+      world.run(10 * minute);
+      expect(running()).toHaveLength(Math.max(next, 1));
+    }
+    expect(running()).toEqual([writer.id]);
+    expect(present().status.err).toContain('the same storage');
+    probed(limits.outageGraceMs);
+    world.run(minute);
+    expect(hasSuccessor()).toBe(true);
+  });
+});
+
+test('scaling down keeps the healthy replica, not one on a silent node that was never probed', () => {
+  start(nfs, replicas(2));
+  world.lose(writer.nodeId);
+  world.update('db', replicas(1));
+  world.run(1_000);
+  expect(present().desired).toBe('remove');
 });
 
 test('a writer that was given up delays no later update', () => {
