@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { lstatSync, readlinkSync } from 'node:fs';
+import { existsSync, lstatSync, readlinkSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { runProcess } from '../lib/process.ts';
 
@@ -55,6 +55,17 @@ export async function isCommitted(path: string): Promise<boolean> {
   const [committed] = await git(dir, ['rev-parse', '--verify', `HEAD:./${name}`], '\n');
   return (await presentIds(dir, [name])).get(name) === committed;
 }
+
+/** Whether the directory is in a clone, but Git is not installed or refuses to read it, as it does if another user owns it. */
+export const isInUnreadableClone = async (dir: string): Promise<boolean> =>
+  isInClone(dir) &&
+  git(dir, ['rev-parse', '--git-dir']).then(
+    () => false,
+    () => true,
+  );
+
+const isInClone = (dir: string): boolean =>
+  existsSync(join(dir, '.git')) || (dirname(dir) !== dir && isInClone(dirname(dir)));
 
 const blobId = (text: string): string =>
   createHash('sha1')

@@ -1,9 +1,13 @@
-import { basename } from 'node:path';
-import { isCommitted } from './git-files.ts';
+import { lstatSync } from 'node:fs';
+import { basename, dirname } from 'node:path';
+import { isCommitted, isInUnreadableClone } from './git-files.ts';
 
 /**
  * Whether the path is a README or a licence as every clone has it, and therefore no data. One that the user has changed, or that
- * Git does not track or cannot examine, is data.
+ * Git does not track, is data. In a clone that Git cannot read, the name decides, because a database would otherwise start empty.
  */
-export const isPlaceholder = async (path: string): Promise<boolean> =>
-  /^(?:README|LICENSE)/i.test(basename(path)) && isCommitted(path).catch(() => false);
+export async function isPlaceholder(path: string): Promise<boolean> {
+  if (!/^(?:README|LICENSE)/i.test(basename(path))) return false;
+  if (lstatSync(path, { throwIfNoEntry: false })?.isDirectory()) return false;
+  return isCommitted(path).catch(() => isInUnreadableClone(dirname(path)));
+}

@@ -151,6 +151,8 @@ test.each<[string, Case]>([
 describe('with a README and a licence in Git', () => {
   const shell = (script: string): unknown => execFileSync('sh', ['-ec', script], { cwd: root });
   const commit = 'git add .; git -c user.name=a -c user.email=a@example.com commit -qm files';
+  // Git fails as it does for a clone of another user, which only root could create.
+  const unreadable = 'echo [ >>.git/config';
   let clones = 0;
 
   /** Returns the name of a new clone, in which the script has run. */
@@ -169,6 +171,7 @@ describe('with a README and a licence in Git', () => {
     ['a fresh clone', ''],
     ['other modes', 'chmod -R 777 data'],
     ['converted line endings', 'git config core.autocrlf true; rm -r data; git checkout -q .'],
+    ['a clone that Git refuses to read', unreadable],
   ])('%s does not count as data', async (_, script) => {
     const checkout = clone(script);
     for (const given of [
@@ -185,16 +188,24 @@ describe('with a README and a licence in Git', () => {
     ['an untracked README', 'echo text >data/README.txt'],
     ['another tracked file', `echo rows >data/seed.sql; ${commit}`],
     ['a README outside a repository', 'rm -rf .git'],
+    ['a copy into an unreadable clone', `${unreadable}; echo rows >data/table`],
+    [
+      'a directory named README in an unreadable clone',
+      `${unreadable}; mkdir data/README; echo rows >data/README/table`,
+    ],
   ])('%s counts as data', async (_, script) => {
     await expect(check({ deployed: 'old', checkout: clone(script) })).resolves.toBeUndefined();
   });
 
-  test('a second clone is refused only once the service has written to the first', async () => {
-    const given = { deployed: clone(), checkout: clone() };
-    await expect(check(given)).resolves.toBeUndefined();
-    shell(`echo rows >${given.deployed}/data/table`);
-    await expect(check(given)).rejects.toThrow('is missing or empty');
-  });
+  test.each(['', unreadable])(
+    'a second clone is refused only once the service has written to the first: %j',
+    async (script) => {
+      const given = { deployed: clone(script), checkout: clone(script) };
+      await expect(check(given)).resolves.toBeUndefined();
+      shell(`echo rows >${given.deployed}/data/table`);
+      await expect(check(given)).rejects.toThrow('is missing or empty');
+    },
+  );
 
   test('the README of the earlier directory is data if the new one is empty', async () => {
     await expect(check({ deployed: clone() })).rejects.toThrow('is missing or empty');
