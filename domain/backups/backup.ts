@@ -103,6 +103,10 @@ export function backupFailureOf(view: View, volume: string): string | undefined 
   return status?.state === 'complete' ? undefined : status?.err;
 }
 
+/** Returns the warning of the volume's last complete backup, unless a later one has failed. */
+export const backupRemarkOf = (view: View, { id, backup }: Home): string | undefined =>
+  backup?.warning && backupFailureOf(view, id) === undefined ? backup.warning : undefined;
+
 function backedUp(view: View, home: Home, task: Task): Home {
   const { lastBackupAt = 0, backup } = home;
   const { at, err: warning } = task.status;

@@ -1,3 +1,4 @@
+import { awaitsConsent, backupRemarkOf, consentAdvice } from '../backups/backup.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
 import { shellWord } from '../shell.ts';
 import { isMemberSpec } from '../spec/quorum-label.ts';
@@ -5,12 +6,11 @@ import { volumeLabels } from '../spec/volume-labels.ts';
 import type { Draft } from '../store/changes.ts';
 import type { Home } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
-import { listed } from '../words.ts';
-import { awaitsConsent, consentAdvice } from '../backups/backup.ts';
-import { chosenPolicyOf, type Claimant, localMountsOf, presentUsers } from '../volumes/claims.ts';
+import { type Claimant, chosenPolicyOf, localMountsOf, presentUsers } from '../volumes/claims.ts';
 import { areOnNetwork, copiesIn, hostOfCopy, replacedSets } from '../volumes/copies.ts';
 import { volumeWord } from '../volumes/directories.ts';
 import { exclusiveDataOf } from '../volumes/exclusive-data.ts';
+import { listed } from '../words.ts';
 
 const wantsOverlap = ({ spec }: Draft<'service'>): boolean =>
   [spec.UpdateConfig?.Order, spec.RollbackConfig?.Order].includes('start-first') &&
@@ -48,11 +48,12 @@ export function volumeWarnings(view: View, home: Home): readonly string[] {
     live.flatMap((copy) => presentUsers(view, home.id, copy).map(({ serviceId }) => serviceId)),
   );
   const services = [...ids].flatMap((id) => view.service(id) ?? []);
+  const remark = backupRemarkOf(view, home);
   return [
     ...splitWarnings(view, home, live),
     ...services.flatMap((service) => overlapWarnings(view, service)),
-    ...(home.backup?.warning
-      ? [`the last backup of volume ${volumeWord(home.id)} is complete, but ${home.backup.warning}`]
+    ...(remark
+      ? [`the last backup of volume ${volumeWord(home.id)} is complete, but ${remark}`]
       : []),
     ...(awaitsConsent(view, home.id) && services.length > 0
       ? [`${volumeWord(home.id)} is not backed up: ${consentAdvice}`]

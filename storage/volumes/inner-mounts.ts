@@ -31,11 +31,13 @@ export async function checkInnerMounts(
     const isEmpty = await holdsNothing(point, isIgnored).catch(() => false);
     if (!isEmpty) disks.push(volumeWord(name) + point.slice(dir.length));
   }
+  // A job can back up several directories, all of which show its message.
+  const snapshot = `the snapshot of ${volumeWord(name)}`;
   const [disk] = disks;
   if (disk === undefined)
-    return unlisted[0] && `it omits ${unlisted[0]}, which is another file system`;
+    return unlisted[0] && `${snapshot} omits ${unlisted[0]}, which is another file system`;
   const others = disks.length > 1 ? `. The same applies to ${disks.slice(1).join(', ')}` : '';
   throw new FinalError(
-    `the snapshot was saved, but it omits ${disk}, which is another local file system with files. Add "${disk}" to the service's label ${directoriesLabel} to track it as a directory with its own backups, or "${disk}=none" to exclude it${others}`,
+    `${snapshot} was saved, but it omits ${disk}, which is another local file system with files. Add "${disk}" to the service's label ${directoriesLabel} to track it, or "${disk}=none" to exclude it. Beside a manual backup job, a tracked disk needs its own "natswarm volume backup"${others}`,
   );
 }

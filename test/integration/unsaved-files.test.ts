@@ -45,11 +45,14 @@ test('a backup keeps its snapshot and fails until the label lists or excludes an
   const backUp = (path = data): Promise<string> => node.volume('backup', path, '--secret=restic');
   try {
     expect(await deploy('photos', 'photos')).toMatchObject({ code: 0 });
-    expect(await backUp()).toContain(`omits ${media}, which is another file system`);
+    expect(await backUp()).toContain(`of ${data} omits ${media}, which is another file system`);
 
     await onNode(`echo photo >${media}/a`);
     await expect(backUp()).rejects.toThrow(`Add "${media}" to the service's label`);
     expect(await node.snapshots(data)).toHaveLength(2);
+    const listed = await node.volume('ls');
+    expect(listed).toContain('needs its own "natswarm volume backup"');
+    expect(listed).not.toContain('is complete');
 
     expect(await deploy('photos', 'photos', `${media}=none`)).toMatchObject({ code: 0 });
     expect(await backUp()).not.toContain('omits');
