@@ -171,6 +171,9 @@ export function lockOn(view: View, task: Task, home: Home): Wait | undefined {
     if (others.some(stopsUsers)) return { err: `waiting for the backup of volume ${id}` };
     if (others.some((other) => !isWanted(other.desired) && slotNameOf(other) === slotNameOf(task)))
       return { err: '' };
+    // A stack may be removed and deployed under another name before its containers have stopped.
+    const removed = others.filter(({ serviceId }) => view.service(serviceId) === undefined);
+    if (removed.some((other) => writesTo(other, id) && writesTo(task, id))) return { err: '' };
   }
   return undefined;
 }
