@@ -35,9 +35,15 @@ export function switchedVolumeWarnings(project: ComposeProject, swarm: Swarm): r
     const [own, mounts] = [`${stack}_${name}`, mountsOf(service)];
     const deployed = services.find(({ Spec }) => Spec.Name === own);
     // A new service may be a renamed one.
-    const earlier = (deployed ? [deployed] : dropped)
-      .flatMap((one) => writtenVolumesOf(one, mounts, swarm))
-      .filter(({ Source }) => !mounts.some((mount) => mount.Source === Source));
+    const written = deployed
+      ? namedVolumesOf(deployed, swarm)
+      : dropped.flatMap((one) => [
+          ...namedVolumesOf(one, swarm),
+          ...keptVolumesOf(one, mounts, swarm),
+        ]);
+    const earlier = written.filter(
+      ({ Source }) => !mounts.some((mount) => mount.Source === Source),
+    );
     const changes = changedMounts(earlier, mounts);
     const ofChanged = changes
       .filter(({ to }) => !hasHome(tracked, to))
@@ -63,30 +69,34 @@ const liveCopiesOf = (tracked: Swarm['tracked'], name: string): LocalVolume['Cop
 const standsInForDirectory = (name: string, stack: string): boolean =>
   name.startsWith(`${stack}_${directoryVolumePrefix}`);
 
-/**
- * Returns the mounts of volumes that may have the service's data. That includes those that the swarm does not track, such as NFS, and the
- * anonymous ones that it keeps at the targets of `wanted`.
- */
-function writtenVolumesOf(
-  { ID: serviceId, Spec }: ApiService,
-  wanted: readonly NamedMount[],
-  { stack, tracked }: Swarm,
-): readonly NamedMount[] {
-  const mounts = (Spec.TaskTemplate.ContainerSpec?.Mounts ?? []).filter(({ Source }) => Source);
+const mountsWithSource = ({ Spec }: ApiService) =>
+  (Spec.TaskTemplate.ContainerSpec?.Mounts ?? []).filter(({ Source }) => Source);
+
+/** Returns the mounts of named volumes that may have the service's data. That includes those that the swarm does not track, such as NFS. */
+function namedVolumesOf(service: ApiService, { stack, tracked }: Swarm): readonly NamedMount[] {
   const isLost = (name: string): boolean =>
     tracked.some(({ ID }) => ID === name) && liveCopiesOf(tracked, name).length === 0;
-  const named = mounts
+  return mountsWithSource(service)
     .filter(({ Type, ReadOnly }) => Type === 'volume' && !ReadOnly)
     .filter(({ VolumeOptions }) => VolumeOptions?.DriverConfig?.Options?.['type'] !== 'tmpfs')
     .map(({ Source = '', Target = '' }) => ({ Source, Target }))
     .filter(({ Source }) => !standsInForDirectory(Source, stack) && !isLost(Source));
-  const firstSlot = { serviceId, serviceName: Spec.Name, slot: 1 };
-  const anonymous = wanted
+}
+
+/** Returns the anonymous volumes that a dropped service keeps at the targets of `wanted`. The leader warns of those of an updated service. */
+function keptVolumesOf(
+  service: ApiService,
+  wanted: readonly NamedMount[],
+  { tracked }: Swarm,
+): readonly NamedMount[] {
+  const firstSlot = { serviceId: service.ID, serviceName: service.Spec.Name, slot: 1 };
+  return wanted
     .map(({ Target }) => cleanPath(Target))
-    .filter((path) => !mounts.some(({ Target = '' }) => cleanPath(Target) === path))
+    .filter(
+      (path) => !mountsWithSource(service).some(({ Target = '' }) => cleanPath(Target) === path),
+    )
     .map((Target) => ({ Source: anonymousVolumeName(firstSlot, Target), Target }))
     .filter(({ Source }) => liveCopiesOf(tracked, Source).length > 0);
-  return [...named, ...anonymous];
 }
 
 /** Returns the named volumes that a removed service has used, unless it returns only to volumes that have data. */

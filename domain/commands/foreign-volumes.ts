@@ -30,31 +30,51 @@ interface Writer {
   readonly declaresSharing: boolean;
 }
 
+interface Conflict {
+  readonly own: Writer;
+  readonly other: Writer;
+}
+
 /**
  * Refuses a service that would make its stack a second writer of another stack's local volume. Rollbacks and restores never come here.
  * @param view the state before a whole release, so that a mount can pass from one of the stack's services to another
  * @param service with its new spec
  */
 export function refuseForeignVolumes(view: View, service: Draft<'service'>): void {
-  if (!isStackMember(service)) return;
+  const conflict = conflictOf(view, service);
+  if (conflict === undefined) return;
+  throw daemonFault(
+    'FailedPrecondition',
+    `${conflictText(conflict)}. To give stack ${conflict.own.stack} its own volume, remove or change the volume's "name" in the file. To share it, declare it with "external: true", or mount it read-only`,
+    'volume-in-use',
+  );
+}
+
+/** Returns the warning for a rollback that `refuseForeignVolumes` would refuse as a deploy. */
+export function foreignVolumeWarnings(view: View, service: Draft<'service'>): readonly string[] {
+  const conflict = conflictOf(view, service);
+  return conflict ? [`${conflictText(conflict)}, so stop one of them`] : [];
+}
+
+const conflictText = ({ own, other }: Conflict): string =>
+  `${own.service} would write to volume ${own.volume}, which ${other.service} of stack ${other.stack} already writes to. Two writers can corrupt its data`;
+
+function conflictOf(view: View, service: Draft<'service'>): Conflict | undefined {
+  if (!isStackMember(service)) return undefined;
   const present = view.service(service.id);
   const deployed = present ? writersIn(view, claimantsOf(present)) : [];
   const added = writersIn(view, claimantsOf(service)).filter(
     (own) => !own.declaresSharing && !continues(own, deployed) && !isOnSharedStorage(view, own),
   );
-  if (added.length === 0) return;
+  if (added.length === 0) return undefined;
   const writers = writersIn(view, slotsOfStacks(view));
   const byVolume = Map.groupBy(writers, ({ volume }) => volume);
   for (const own of added) {
     const others = (byVolume.get(own.volume) ?? []).filter(({ stack }) => stack !== own.stack);
     const other = others.find((one) => !(one.declaresSharing && isReturning(view, own)));
-    if (other === undefined || continues(own, writers)) continue;
-    throw daemonFault(
-      'FailedPrecondition',
-      `${own.service} would write to volume ${own.volume}, which ${other.service} of stack ${other.stack} already writes to. Two writers can corrupt its data. To give stack ${own.stack} its own volume, remove or change the volume's "name" in the file. To share it, declare it with "external: true", or mount it read-only`,
-      'volume-in-use',
-    );
+    if (other && !continues(own, writers)) return { own, other };
   }
+  return undefined;
 }
 
 /** The docker CLI puts the stack's label on the mount of each volume that the file declares, except an external one. */

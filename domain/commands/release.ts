@@ -10,10 +10,6 @@ import { compact } from '../spec/compact.ts';
 import { invalid } from '../spec/faults.ts';
 import { stackLabel, stackOf } from '../spec/stack-label.ts';
 import { contentOf, isSameContent, servicesOf, withUnusedFiles } from '../stacks/content.ts';
-import { begin, shortText, type Submitter } from './stacks/begin.ts';
-import { checkSecrets } from './stacks/check-secrets.ts';
-import { Deploy, nameIn } from './stacks/deploy.ts';
-import { Draft } from './stacks/draft.ts';
 import { unchangedIn } from '../stacks/excuses.ts';
 import {
   attendanceMs,
@@ -30,15 +26,20 @@ import {
   unfinishedOf,
 } from '../stacks/history.ts';
 import { uncheckedTemplates } from '../stacks/likely-nodes.ts';
-import { defaultTargetOf, recordDrift, recordFirst } from './stacks/record.ts';
-import { Restore } from './stacks/restore.ts';
 import { isFaulty, isStrandedRepeat } from '../stacks/review.ts';
 import { brokenServices } from '../stacks/standing.ts';
 import { patchOf } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 import { checkDirectoriesOf, pathReports } from '../tracking/directory-checks.ts';
+import { coveredVolumeWarnings } from '../tracking/switched-volumes.ts';
 import { type Command, command, type Decision, field } from './command.ts';
-import { refuseForeignVolumes } from './foreign-volumes.ts';
+import { foreignVolumeWarnings, refuseForeignVolumes } from './foreign-volumes.ts';
+import { begin, type Submitter, shortText } from './stacks/begin.ts';
+import { checkSecrets } from './stacks/check-secrets.ts';
+import { Deploy, nameIn } from './stacks/deploy.ts';
+import { Draft } from './stacks/draft.ts';
+import { defaultTargetOf, recordDrift, recordFirst } from './stacks/record.ts';
+import { Restore } from './stacks/restore.ts';
 
 /** Throws if a rollback or a replacement has overtaken this deploy: it would undo that. */
 function waitersBefore(view: View, stack: string, key: string | undefined, now: number) {
@@ -116,6 +117,7 @@ export const releaseSubmit: Command = command(
     // clients print a deploy's warnings as they are, as the docker CLI does
     for (const line of [
       ...checkDirectoriesOf(draft.view, deployed, body.reports),
+      ...deployed.flatMap((service) => coveredVolumeWarnings(view, service)),
       ...kept,
       ...suggested,
     ])
@@ -270,6 +272,8 @@ export function rollbackOf(
       'FailedPrecondition',
       `release ${target.number} cannot be restored, so nothing was changed: ${refusals.map(({ message }) => message).join('; ')}`,
     );
+  for (const service of servicesOf(draft.view, stack))
+    draft.warnings.push(...foreignVolumeWarnings(view, service));
   if (!isGood(target)) draft.warnings.push(`release ${target.number} has never succeeded`);
   if (to === undefined && steps.length === 0)
     draft.warnings.push(

@@ -253,7 +253,9 @@ test('a deploy and its dry run name the volume that a service gives up for a new
   const warns = (text: RegExp) => ({ stdout: expect.stringMatching(text) });
   expect(await deploy('notes', notes('/data'))).toMatchObject(withoutWarning);
   expect(await deploy('notes', notes('first:/data'))).toMatchObject(
-    warns(/Warning: db starts without notes_db\.1-data\.\w+ on node \S+, and mounts notes_first /),
+    warns(
+      /Warning: notes_db starts without notes_db\.1-data\.\w+ on node \S+, and mounts notes_first /,
+    ),
   );
   await inside('notes_db', 'echo rows >/data/file');
   for (const flags of [['--dry-run'], []])

@@ -14,6 +14,10 @@ interface Scene {
 const old = { Type: 'volume', Source: 'shop_old', Target: '/data' };
 const withType = (type: string) => ({ VolumeOptions: { DriverConfig: { Options: { type } } } });
 const anonymous = 'shop_db.1-data.service1';
+const withAnonymous = {
+  deployed: { Type: 'volume', Target: '/data' },
+  tracked: { [anonymous]: 'live' },
+};
 
 /** @param wanted mounts such as `new:/data` */
 function warnings(wanted: readonly string[], scene: Scene): readonly string[] {
@@ -68,10 +72,10 @@ test.each<[string, readonly string[], Scene, string]>([
     'db starts without shop_old, and mounts shop_new',
   ],
   [
-    'a name for an anonymous volume',
+    'a name for the anonymous volume of a renamed service',
     ['new:/data'],
-    { deployed: { Type: 'volume', Target: '/data' }, tracked: { [anonymous]: 'live' } },
-    `db starts without ${anonymous} on node one`,
+    { ...withAnonymous, service: 'pg' },
+    `pg starts without ${anonymous} on node one`,
   ],
 ])('%s leaves data behind', (_, wanted, scene, text) => {
   expect(warnings(wanted, scene)).toEqual([expect.stringContaining(text)]);
@@ -90,6 +94,7 @@ test.each<[string, readonly string[], Scene]>([
   ['a volume that is missing', ['new:/data'], { deployed: old, tracked: { shop_old: 'missing' } }],
   ['a tmpfs volume', ['new:/data'], { deployed: { ...old, ...withType('tmpfs') }, tracked: {} }],
   ['a removed service’s anonymous volume', ['new:/data'], { tracked: { [anonymous]: 'live' } }],
+  ['an anonymous volume that the leader warns of', ['new:/data'], withAnonymous],
   ['a new service with other paths', ['new:/cache'], { deployed: old, service: 'cache' }],
   ['a project directory', ['new:/data'], { deployed: { ...old, Source: 'shop_dir-data' } }],
 ])('%s gets no warning', (_, wanted, scene) => {

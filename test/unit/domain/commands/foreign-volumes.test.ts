@@ -188,7 +188,7 @@ describe('existing sharing', () => {
   test.each([
     ['service', 'service.update'],
     ['release', 'release.rollback'],
-  ])('returns with the rollback of a %s, but not with a deploy', (kind, command) => {
+  ])('returns with the rollback of a %s and a warning, but not with a deploy', (kind, command) => {
     const world = sharing();
     const fixed = specOf('staging', { volume: 'own' });
     submit(world, 'staging', [fixed]);
@@ -196,7 +196,11 @@ describe('existing sharing', () => {
     const { id, meta } = world.service(idOf(world, 'staging_db'));
     const ofService = { id, version: meta.version, spec: specOf('staging'), rollback: 'previous' };
     const ofRelease = { id: 'staging', to: 2, ignoreImages: true };
-    world.run(command, kind === 'service' ? ofService : ofRelease);
+    expect(world.run(command, kind === 'service' ? ofService : ofRelease)).toMatchObject({
+      warnings: expect.arrayContaining([
+        expect.stringMatching(/^staging_db .* data17, which prod_db /),
+      ]),
+    });
     expect(sourceOf(world, 'staging_db')).toBe('data17');
   });
 
@@ -213,6 +217,23 @@ describe('existing sharing', () => {
     expect(sourceOf(world, 'prod_db')).toBe(source);
   });
 });
+
+test.each([
+  ['data17', 1],
+  ['data18', 0],
+])(
+  'the rollback of a removed stack, beside one that writes to %s, has %i warnings of it',
+  (volume, count) => {
+    const world = new World();
+    submit(world, 'prod', [specOf('prod')]);
+    world.run('service.remove', { id: idOf(world, 'prod_db') });
+    submit(world, 'prod2', [specOf('prod2', { volume })]);
+    const result = world.run('release.rollback', { id: 'prod', to: 1, ignoreImages: true });
+    const { warnings } = result as { warnings: string[] };
+    expect(warnings.filter((text) => text.includes('prod2_db of stack prod2'))).toHaveLength(count);
+    expect(sourceOf(world, 'prod_db')).toBe('data17');
+  },
+);
 
 test('a one-off job is neither refused nor a reason to refuse', () => {
   const world = new World();
