@@ -6,6 +6,7 @@ import { anonymousPathOf } from '../spec/volume-labels.ts';
 import type { Draft } from '../store/changes.ts';
 import { homesOf } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
+import { isBlank } from '../volumes/blank.ts';
 import {
   anonymousHomesOf,
   type Claimant,
@@ -28,11 +29,13 @@ export const leftVolumeWarnings = (view: View, updated: Service): readonly strin
 /** Warns of the kept anonymous volumes that the update mounts over. The new mount may have a home, and yet lack their data. */
 export const coveredVolumeWarnings = (view: View, updated: Service): readonly string[] =>
   warningsOf(view, updated, (slot, next) =>
-    anonymousHomesOf(view, slot).flatMap(({ id: from }) => {
-      const target = anonymousPathOf(from);
-      const { Type, Source = '' } = mountOver(next.spec, target) ?? {};
-      return Type ? { target, from, to: stableName(Source, next) || Source || `a ${Type}` } : [];
-    }),
+    anonymousHomesOf(view, slot)
+      .filter((home) => !isBlank(view, home))
+      .flatMap(({ id: from }) => {
+        const target = anonymousPathOf(from);
+        const { Type, Source = '' } = mountOver(next.spec, target) ?? {};
+        return Type ? { target, from, to: stableName(Source, next) || Source || `a ${Type}` } : [];
+      }),
   );
 
 /** Warns of the named volumes that the update replaces with a source that has no home. */

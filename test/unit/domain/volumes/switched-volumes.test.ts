@@ -4,6 +4,7 @@ import { expect, test } from '@jest/globals';
 import type { Mount } from '../../../../domain/model/spec.ts';
 import { stackLabel } from '../../../../domain/spec/stack-label.ts';
 import { anonymousVolumeName } from '../../../../domain/spec/volume-labels.ts';
+import { measured } from '../../../../domain/volumes/sizes.ts';
 import { replicas, specOf } from '../orchestrate/world.ts';
 import { bind, create, mounting, update, volume, world } from './unlabelled-db.ts';
 
@@ -49,6 +50,14 @@ test('a release and its dry run name the kept anonymous volume, once', () => {
     expect(send(command, pgData)).toEqual([
       expect.stringMatching(/^Warning: shop_db starts without shop_db\.1-var-lib-postgresql-data/),
     ]);
+});
+
+test('a mount over a kept anonymous volume that has stayed empty gets no warning', () => {
+  createPostgres();
+  world.run(60_000);
+  const report = () => ({ size: 4_096, dataId: 'a', isEmpty: true });
+  world.apply(measured(world.store, world.store.get('home', kept)!, report, world.now));
+  expect(warnings([named('pg', pgData)])).toEqual([]);
 });
 
 test('an update that leaves the kept anonymous volume mounted gets no warning', () => {
