@@ -1,24 +1,26 @@
-import type { LocalVolume, LocalVolumeCopy } from '../../domain/operations/local-volume.ts';
+import { backupFailureOf, backupJobOf } from '../../domain/backups/backup.ts';
 import type { VolumeCopy, VolumeHome } from '../../domain/model/volume-home.ts';
+import type { LocalVolume, LocalVolumeCopy } from '../../domain/operations/local-volume.ts';
 import { testOf } from '../../domain/problems/recovery-status.ts';
 import { verifierOf } from '../../domain/recovery/verification.ts';
 import { compact } from '../../domain/spec/compact.ts';
-import { isHome } from '../../domain/store/homes.ts';
+import { homesOf, isHome } from '../../domain/store/homes.ts';
 import { hostOfNode, isNodeUp } from '../../domain/store/lookups.ts';
 import type { View } from '../../domain/store/view.ts';
+import { volumeWarnings } from '../../domain/tracking/warnings.ts';
+import { awaitsSource } from '../../domain/transfers/erasure.ts';
 import { lastBackupOf } from '../../domain/volumes/backup-terms.ts';
-import { backupFailureOf, backupJobOf } from '../../domain/backups/backup.ts';
 import { isOrphanedVolume, presentUsers } from '../../domain/volumes/claims.ts';
 import { hostOfCopy, servicesOfCopy } from '../../domain/volumes/copies.ts';
 import { pathOfDirectory } from '../../domain/volumes/directories.ts';
-import { awaitsSource } from '../../domain/transfers/erasure.ts';
-import { volumeWarnings } from '../../domain/tracking/warnings.ts';
+import { isOutdatedCopy, outdatedProblem } from '../../domain/volumes/marks.ts';
 import { goTime } from './meta.ts';
 
 export function localVolumeView(view: View, home: VolumeHome): LocalVolume {
   const { id, copies, transfer, lastTransfer, verification: { request, last } = {} } = home;
   const verifier = verifierOf(view, home);
   const lastBackupAt = lastBackupOf(home);
+  const outdated = homesOf(home).filter(isOutdatedCopy);
   // nobody needs to know of a spare that is about to go, and holds nothing of value
   const shown = copies.filter(({ volume, proof }) => !volume || proof !== 'none');
   return compact({
@@ -60,7 +62,10 @@ export function localVolumeView(view: View, home: VolumeHome): LocalVolume {
     LastTransfer:
       lastTransfer &&
       compact({ ID: lastTransfer.id, Error: lastTransfer.error, Warning: lastTransfer.warning }),
-    Warnings: volumeWarnings(view, home),
+    Warnings: [
+      ...outdated.map((copy) => outdatedProblem(view, id, copy)),
+      ...volumeWarnings(view, home),
+    ],
   });
 }
 

@@ -1,6 +1,7 @@
 // A move marks its source, and a state that is restored from before the move does not start pinned tasks there.
 
 import { beforeEach, describe, expect, test } from '@jest/globals';
+import { localVolumeView } from '../../../../api/view/local-volume.ts';
 import { storageAskFrom, storageReplies } from '../../../../bus/storage-bodies.ts';
 import { readAs } from '../../../../bus/wire.ts';
 import { latestTime } from '../../../../domain/model/volume-home.ts';
@@ -190,8 +191,18 @@ describe('after a restore of the state from before a move', () => {
     await start();
     await restoreAfterMove();
     await expect(send('move', { node: 'n3' })).rejects.toThrow('adopt data --node n2');
-    await send('backup', { secret: 'restic', method: 'live' });
+    const backup = { secret: 'restic', method: 'live' };
+    await expect(send('backup', backup)).rejects.toThrow('adopt data --node n2');
+    await send('backup', { ...backup, schedule: '* * * * *' });
     expect(disks.repositories.texts()).toEqual([]);
+  });
+
+  test('the list of volumes warns of the outdated copy until a user has chosen', async () => {
+    await start();
+    await restoreAfterMove();
+    expect(localVolumeView(world.store, home()).Warnings).toEqual([waitOf()]);
+    await send('adopt', { node: 'n2' });
+    expect(localVolumeView(world.store, home()).Warnings.join()).not.toContain('was moved');
   });
 
   test('a move that the state has as unfinished does not send the outdated copy again', async () => {
