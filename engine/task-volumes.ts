@@ -39,7 +39,7 @@ export interface CheckedVolumes {
 function missing(name: string): EngineError {
   const word = volumeWord(name);
   return new EngineError(
-    `volume ${word} is missing on its node: run "natswarm volume restore ${shellWord(word)} --overwrite", or start empty with "natswarm volume release ${shellWord(word)}"`,
+    `volume ${word} is missing on its node: adopt another copy if "natswarm volume ls" shows one. Otherwise run "natswarm volume restore ${shellWord(word)} --overwrite", or start empty with "natswarm volume release ${shellWord(word)}"`,
     false,
   );
 }

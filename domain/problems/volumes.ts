@@ -11,6 +11,7 @@ import { isFailure } from '../task-state.ts';
 import { presentUsers } from '../volumes/claims.ts';
 import { areOnNetwork, foundCopies, hostOfCopy } from '../volumes/copies.ts';
 import { volumeWord } from '../volumes/directories.ts';
+import { continuationsOf, isGone } from '../volumes/lost-homes.ts';
 import { isOutdatedCopy, outdatedProblem } from '../volumes/marks.ts';
 import { protectionOf } from '../volumes/notices.ts';
 import { homeProblem } from '../volumes/outage.ts';
@@ -39,7 +40,7 @@ export const volumeProblems = (view: View): readonly Found[] =>
       !areOnNetwork([copy, ...live.filter(({ dataId }) => dataId !== undefined)]);
     const left =
       home.copies.filter(({ leftBy }) => leftBy).find(differs) ??
-      (live.length > 0 ? foundCopies(home).find(differs) : undefined);
+      (live.length > 0 && !lost ? foundCopies(home).find(differs) : undefined);
     const found: Found[] = [];
     if (lost)
       found.push({
@@ -76,6 +77,9 @@ export const volumeProblems = (view: View): readonly Found[] =>
 
 function lossText(view: View, home: VolumeHome, copy: VolumeCopy): string {
   const [host, protection] = [hostOfCopy(view, copy), protectionOf(view, home, copy.nodeId)];
+  const [other] = isGone(view, copy) ? continuationsOf(home, copy) : [];
+  if (other)
+    return `It is gone from ${host}, but node ${hostOfCopy(view, other)} has a copy of its data. Run natswarm doctor.`;
   if (view.node(copy.nodeId) === undefined)
     return `It is on the disk of ${host}, which was removed from the swarm (${protection}). On that server, run docker swarm leave --force, which keeps its volumes, and join it again. natswarm doctor then shows how to use the volume again.`;
   return copy.state === 'missing'

@@ -9,6 +9,7 @@ import type {
 } from '../model/volume-home.ts';
 import { type Home, homesOf, isHome, isSameCopy } from '../store/homes.ts';
 import { copiesIn, copyOn, isUnfinished, isUnused, replacedSets, spareOf } from './copies.ts';
+import { continuationsOf } from './lost-homes.ts';
 
 /*
  * Every transition of a volume's copies. The rules:
@@ -263,14 +264,17 @@ export function adopted(home: Home, target: VolumeCopy, now: number): Home {
 
 /**
  * Returns the copies that the adoption of `target` replaces: those that the volume's tasks use, or could have used. A choice between
- * an outdated home and the target of its move leaves the other homes of a split volume alone.
+ * a home and the target of its unrecorded move leaves the other homes of a split volume alone.
  */
 export function contendersOf(home: Home, target: VolumeCopy): readonly VolumeCopy[] {
   const homes = homesOf(home);
   const isChoiceFor = ({ mark, nodeId }: VolumeCopy): boolean =>
     mark !== undefined &&
     ([nodeId, mark.nodeId].includes(target.nodeId) || mark.hostname === target.hostname);
-  const outdated = homes.length > 1 ? homes.find(isChoiceFor) : undefined;
+  const isContinued = (copy: VolumeCopy): boolean =>
+    continuationsOf(home, copy).some((one) => isSameCopy(one, target));
+  const outdated =
+    homes.length > 1 ? (homes.find(isChoiceFor) ?? homes.find(isContinued)) : undefined;
   if (outdated) return homes.filter((copy) => copy === outdated || isSameCopy(copy, target));
   return home.copies.filter(
     (copy) => !copy.volume && (isHome(copy) || ['found', 'abandoned'].includes(copy.state)),

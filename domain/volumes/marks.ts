@@ -71,7 +71,7 @@ export const outdatedText = (name: string, mark: MoveMark, target = mark.hostnam
   `volume ${name} was moved to node ${mark.hostname} at ${timeOf(mark)}, and the swarm's state is older than that. Use the newer data with "natswarm volume adopt ${shellWord(name)} --node ${shellWord(target)}"`;
 
 /** Returns what names the node in a command. A restored swarm may list its hostname twice, once for a node that is down. */
-function wordFor(view: View, place: Pick<MoveMark, 'nodeId' | 'hostname'>): string {
+export function wordFor(view: View, place: Pick<MoveMark, 'nodeId' | 'hostname'>): string {
   const host = hostOfCopy(view, place);
   const isAmbiguous = [...view.list('node')].some(
     ({ id, description }) => id !== place.nodeId && description?.hostname === host,

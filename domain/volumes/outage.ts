@@ -7,13 +7,15 @@ import { canRefill } from '../replicas/quorum.ts';
 import { shellWord } from '../shell.ts';
 import { isRebooting } from '../spec/reboot-labels.ts';
 import { volumeLabels } from '../spec/volume-labels.ts';
-import { homesOf } from '../store/homes.ts';
+import { type Home, homesOf, isSameCopy } from '../store/homes.ts';
 import { isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
+import { listed } from '../words.ts';
 import type { VolumeClaim } from './claims.ts';
 import { hostOfCopy, isAdoptable, namesakesOf, nodeWordOf } from './copies.ts';
 import { isDirectory, volumeWord } from './directories.ts';
-import { isOutdatedCopy, outdatedProblem } from './marks.ts';
+import { continuationsOf, homesOutOfReach } from './lost-homes.ts';
+import { isOutdatedCopy, outdatedProblem, wordFor } from './marks.ts';
 
 /** Until when a task that prefers this node waits for it, ms. */
 export function awaitedUntil(node: Node | undefined): number {
@@ -62,7 +64,7 @@ function rejoinAdvice(view: View, id: string, copy: VolumeCopy): string {
 export function homeProblem(view: View, id: string, copy: VolumeCopy, refusal?: string): string {
   const [node, name] = [view.node(copy.nodeId), volumeWord(id)];
   const where = `volume ${name} is on node ${hostOfCopy(view, copy)}`;
-  const replace = waysToReplace(view, id, nodeFlagFor(view, id, copy));
+  const replace = waysToReplace(view, id, copy);
   const move = hasHomeEverywhere(view, id) ? '' : `, or ${wayToMoveCopy(view, id, copy)}`;
   if (node === undefined)
     return `${where}, which was removed: ${rejoinAdvice(view, id, copy)}${replace}`;
@@ -103,8 +105,24 @@ export const wayToMoveCopy = (view: View, id: string, copy: VolumeCopy): string 
 export const refillAdvice = (id: string): string =>
   `run "natswarm volume release ${shellWord(volumeWord(id))}", so that the member starts empty and copies its data from the others`;
 
-/** @param nodeFlag selects the copy to release, if the volume has several homes */
-export function waysToReplace(view: View, id: string, nodeFlag = ''): string {
+/** Returns the advice to adopt the same data on another node, if the search has found it there. */
+function continuationAdvice(
+  view: View,
+  home: Home,
+  lost: VolumeCopy | undefined,
+): string | undefined {
+  const copies = homesOutOfReach(view, home)
+    .filter((one) => lost === undefined || isSameCopy(one, lost))
+    .flatMap((one) => continuationsOf(home, one));
+  const [copy, other] = copies;
+  if (copy === undefined) return undefined;
+  const hosts = listed(copies.map((one) => hostOfCopy(view, one)));
+  const condition = other || isNodeUp(view, copy.nodeId) ? '' : ', when that node is back';
+  return `use the copy of its data on ${hosts}, which may be newer, with "natswarm volume adopt ${shellWord(home.id)} --node ${shellWord(other ? 'NODE' : wordFor(view, copy))}"${condition}`;
+}
+
+/** @param lost the home to replace, if the volume may have several */
+export function waysToReplace(view: View, id: string, lost?: VolumeCopy): string {
   const [home, name] = [view.get('home', id), volumeWord(id)];
   const outdated = homesOf(home).find(isOutdatedCopy);
   if (outdated) return `choose its data: ${outdatedProblem(view, id, outdated)}`;
@@ -118,5 +136,8 @@ export function waysToReplace(view: View, id: string, nodeFlag = ''): string {
   const release = homesOf(home).some(({ isOnNetwork }) => isOnNetwork)
     ? 'stop its containers and continue on another node, with the same files on the network file system, by running'
     : 'start empty with';
-  return `${adopt}run "natswarm volume ${fill} ${shellWord(name)} --to NODE", or ${release} "natswarm volume release ${shellWord(name)}${nodeFlag}"`;
+  const nodeFlag = lost ? nodeFlagFor(view, id, lost) : '';
+  const continuation = home && continuationAdvice(view, home, lost);
+  const first = continuation ? `${continuation}. Only if that data is lost, ` : adopt;
+  return `${first}run "natswarm volume ${fill} ${shellWord(name)} --to NODE", or ${release} "natswarm volume release ${shellWord(name)}${nodeFlag}"`;
 }
