@@ -5,6 +5,7 @@ import { Fault } from '../domain/errors.ts';
 import { containerName, type Task } from '../domain/model/objects.ts';
 import { hostPorts } from '../domain/model/ports.ts';
 import type { ContainerSpec, Labels, Mount, PortConfig } from '../domain/model/spec.ts';
+import type { Privileges } from '../domain/model/task-types.ts';
 import {
   accessDenied,
   accessNeeded,
@@ -14,7 +15,6 @@ import {
 import { usableDns } from '../domain/spec/dns.ts';
 import { hostAddressesOf, securityOptionsIn } from '../domain/spec/engine-labels.ts';
 import { expandContainer } from '../domain/spec/expand.ts';
-import type { Privileges } from '../domain/model/task-types.ts';
 import { type TemplateNode, templateDataOf } from '../domain/spec/template/data.ts';
 import { isTemplate } from '../domain/spec/template/template.ts';
 import { tmpfsIn } from '../domain/spec/tmpfs-label.ts';
@@ -29,6 +29,8 @@ export const swarmLabels = {
   task: `${labelPrefix}.task`,
   taskId: `${labelPrefix}.task.id`,
   nodeId: `${labelPrefix}.node.id`,
+  serviceId: `${labelPrefix}.service.id`,
+  serviceName: `${labelPrefix}.service.name`,
 } as const;
 
 const stopGraceSecondsDefault = 10;
@@ -216,8 +218,8 @@ const containerLabels = (task: Task): Labels => ({
   [swarmLabels.taskId]: task.id,
   [`${labelPrefix}.task.name`]: containerName(task),
   [swarmLabels.nodeId]: task.nodeId,
-  [`${labelPrefix}.service.id`]: task.serviceId,
-  [`${labelPrefix}.service.name`]: task.serviceName,
+  [swarmLabels.serviceId]: task.serviceId,
+  [swarmLabels.serviceName]: task.serviceName,
 });
 
 /** Adds `:latest` to a name; a tag, a digest or an image ID stays. */

@@ -48,6 +48,7 @@ import { DockerLocalNetworks } from './local-networks.ts';
 import { LogLimits } from './log-limit.ts';
 import { InstalledPlugins, PluginController } from './plugin-controller.ts';
 import { managedPlugins } from './plugins/engine-plugins.ts';
+import { Predecessors } from './predecessors.ts';
 
 const readyRetry = { firstMs: 50, maxMs: 1_000 } as const;
 const pingMs = 2_000;
@@ -120,6 +121,7 @@ class DockerExecutor implements Executor {
       imageVolumes: new ImageVolumes(docker),
       logLimits,
       containerIds: new ContainerIds(),
+      predecessors: new Predecessors(this.#client, options.report),
       operations: new Queue(limits.engineOperationsMax, abortedError),
       isShuttingDown: options.isShuttingDown,
       recordedExits: options.recordedExits,
