@@ -71,13 +71,13 @@ async function loseAndRestoreManager(): Promise<void> {
 }
 
 /** Waits until the task waits with advice that can be followed at once. Resolves with the arguments of its two commands. */
-async function adviceOfTask(): Promise<readonly (readonly string[])[]> {
+async function adviceOfTask(
+  pattern = /^Pending .*was moved to node.*"\. Only if.*$/m,
+): Promise<readonly (readonly string[])[]> {
   const ps = ['service', 'ps', '--no-trunc', '--format={{.CurrentState}} {{.Error}}', 'db'];
   let line: string | undefined;
   const isWaiting = async (): Promise<boolean> => {
-    line = /^Pending .*was moved to node.*"\. Only if.*$/m.exec(
-      (await manager.docker(...ps)).stdout,
-    )?.[0];
+    line = pattern.exec((await manager.docker(...ps)).stdout)?.[0];
     return line !== undefined;
   };
   await until(isWaiting, 120_000, 'the task to wait');
@@ -89,6 +89,18 @@ async function untilReady(host: Host): Promise<void> {
     said(await manager.docker('node', 'inspect', '--format={{.Status.State}}', host.name)) ===
       'ready' && said(await host.docker('info', '--format={{.Swarm.LocalNodeState}}')) === 'active';
   await until(responds, 60_000, `${host.name} to be ready`);
+}
+
+async function removeFormerManagers(): Promise<void> {
+  const nodes = await manager.mustDocker(
+    'node',
+    'ls',
+    '--format={{.ID}} {{.Hostname}} {{.ManagerStatus}}',
+  );
+  for (const [, id = ''] of nodes.matchAll(new RegExp(`^(\\S+) ${manager.name} ?$`, 'gm')))
+    await manager.mustDocker('node', 'rm', '--force', id);
+  // The restored node has a hostname only after its agent has connected.
+  await untilReady(manager);
 }
 
 beforeAll(async () => {
@@ -125,6 +137,8 @@ test('after backup, move, write and restore, the task waits, and its advice lead
   expect(said(await manager.daemon.natswarm({}, 'doctor'))).toContain(
     `is outdated on ${first.name}`,
   );
+  expect(await volume('ls')).toContain(`Warning: volume data was moved to node ${second.name}`);
+  await expect(volume('backup', 'data', '--secret=restic')).rejects.toThrow('was moved to node');
   await until(async () => !(await runsOn(second)), 60_000, 'the unknown task to stop');
   await mustRun(manager, ...newer);
   expect(await rowsOn(second)).toBe('200');
@@ -162,15 +176,7 @@ test('a source of the last release gives a warning, is marked after its upgrade,
 }, 400_000);
 
 test("the restored manager's own copy is outdated too, although its node has a new ID", async () => {
-  const nodes = await manager.mustDocker(
-    'node',
-    'ls',
-    '--format={{.ID}} {{.Hostname}} {{.ManagerStatus}}',
-  );
-  for (const [, id = ''] of nodes.matchAll(new RegExp(`^(\\S+) ${manager.name} ?$`, 'gm')))
-    await manager.mustDocker('node', 'rm', '--force', id);
-  // The restored node has a hostname only after its agent has connected.
-  await untilReady(manager);
+  await removeFormerManagers();
   await move(manager);
   expect(await rowsOn(manager)).toBe('300');
   await backUp();
@@ -182,4 +188,44 @@ test("the restored manager's own copy is outdated too, although its node has a n
   expect(await runsOn(manager)).toBe(false);
   await mustRun(manager, ...newer);
   expect(await rowsOn(first)).toBe('400');
+}, 400_000);
+
+test('after the source of the move was pruned, the swarm finds the newer rows', async () => {
+  await backUp();
+  await volume('move', 'data', `--to=${second.name}`, '--overwrite');
+  await addRows(second);
+  await volume('prune', 'data', '--force');
+  await until(() => !existsSync(dataDirOf(first, 'data')), 60_000, 'the source to be deleted');
+  await loseAndRestoreManager();
+
+  const [newer = []] = await adviceOfTask(/^Pending .*is missing on its node.*"\. Only if.*$/m);
+  expect(newer).toEqual(['volume', 'adopt', 'data', '--node', second.name]);
+  expect(await volume('ls')).toContain(`${second.name} (found)`);
+  expect(said(await manager.daemon.natswarm({}, 'doctor'))).toContain(newer.join(' '));
+  await until(async () => !(await runsOn(second)), 60_000, 'the unknown task to stop');
+  await mustRun(manager, ...newer);
+  expect(await rowsOn(second)).toBe('500');
+}, 400_000);
+
+test('a container that has outlived the state of its host stops before its successor starts', async () => {
+  await removeFormerManagers();
+  await volume('move', 'data', `--to=${manager.name}`, '--overwrite');
+  await addRows(manager);
+  await backUp();
+  const old = await containerOf(manager, 'db');
+  await loseAndRestoreManager();
+
+  const filter = '--filter=label=com.docker.swarm.service.name=db';
+  const running = async (): Promise<string> =>
+    said(await manager.engine.docker('ps', '-q', filter));
+  const isReplaced = async (): Promise<boolean> =>
+    (await running()).split('\n').some((id) => id !== '' && !old.startsWith(id));
+  await until(isReplaced, 120_000, 'a new container');
+  const stateOf = async (id: string): Promise<Record<string, unknown>> =>
+    JSON.parse(await manager.engine.mustDocker('inspect', '--format={{json .State}}', id));
+  const before = await stateOf(old);
+  expect(before).toMatchObject({ Status: 'exited', ExitCode: 0 });
+  const after = await stateOf(await running());
+  expect(Date.parse(`${before['FinishedAt']}`)).toBeLessThan(Date.parse(`${after['StartedAt']}`));
+  expect(await rowsOn(manager)).toBe('600');
 }, 400_000);
