@@ -233,7 +233,7 @@ export const isPinned = (image: string): boolean => image.includes('@') || isIma
 export const isImageId = (image: string): boolean => /^(sha256:)?[0-9a-f]{64}$/.test(image);
 
 /** Seconds between stop signal and kill, whole ones as Swarm's. */
-export const stopGraceSeconds = ({ StopGracePeriod }: ContainerSpec): number =>
+export const stopGraceSeconds = ({ StopGracePeriod }: Partial<ContainerSpec>): number =>
   StopGracePeriod === undefined ? stopGraceSecondsDefault : Math.trunc(StopGracePeriod / 1e9);
 
 /** An empty list means "the image's" to Swarm. */

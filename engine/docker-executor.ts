@@ -88,6 +88,7 @@ export const createDockerExecutor = (options: DockerExecutorOptions): Executor =
 
 class DockerExecutor implements Executor {
   readonly localNetworks: DockerLocalNetworks;
+  readonly predecessors: Predecessors;
   readonly #client: EngineClient;
   readonly #hasDockerSocket: boolean;
   readonly #shared: Shared & { readonly images: Images };
@@ -105,6 +106,7 @@ class DockerExecutor implements Executor {
     const uses = options.pluginUses ?? { read: () => [], write: () => undefined };
     this.#plugins = new InstalledPlugins(this.#client, systemClock, uses);
     this.localNetworks = new DockerLocalNetworks(docker);
+    this.predecessors = new Predecessors(this.#client, options.report);
     const logLimits = new LogLimits(docker);
     this.#shared = {
       docker,
@@ -121,7 +123,7 @@ class DockerExecutor implements Executor {
       imageVolumes: new ImageVolumes(docker),
       logLimits,
       containerIds: new ContainerIds(),
-      predecessors: new Predecessors(this.#client, options.report),
+      predecessors: this.predecessors,
       operations: new Queue(limits.engineOperationsMax, abortedError),
       isShuttingDown: options.isShuttingDown,
       recordedExits: options.recordedExits,

@@ -1,6 +1,11 @@
 import type { ContainerInfo } from 'dockerode';
-import { EngineError } from '../actors/agent/ports/executor.ts';
-import { isPredecessor, obstacleAmong, type TaskContainer } from '../domain/assign/predecessors.ts';
+import { EngineError, type PredecessorControl } from '../actors/agent/ports/executor.ts';
+import {
+  obstacleAmong,
+  type PredecessorStop,
+  stopFor,
+  type TaskContainer,
+} from '../domain/assign/predecessors.ts';
 import type { Task } from '../domain/model/objects.ts';
 import type { Mount } from '../domain/model/spec.ts';
 import type { Report } from '../lib/report.ts';
@@ -9,17 +14,17 @@ import { ifAbsent } from './docker-errors.ts';
 import type { EngineClient } from './engine-client.ts';
 import { isActiveContainer, listContainers } from './engine-containers.ts';
 
-const taskContainerOf = ({ Id, Names, Labels, Mounts = [] }: ContainerInfo): TaskContainer => ({
+const taskContainerOf = ({ Id, Names, Labels, Mounts }: ContainerInfo): TaskContainer => ({
   id: Id,
   name: Names[0]?.slice(1) ?? Id,
   nodeId: Labels[swarmLabels.nodeId] ?? '',
   serviceId: Labels[swarmLabels.serviceId] ?? '',
   serviceName: Labels[swarmLabels.serviceName] ?? '',
-  written: Mounts.filter(({ RW }) => RW).map(({ Name, Source }) => Name || Source),
+  written: (Mounts ?? []).filter(({ RW }) => RW).map(({ Name, Source }) => Name || Source),
 });
 
-/** Keeps tasks from starting beside the containers of this host's earlier node IDs, by the rules in `domain/assign/predecessors.ts`. */
-export class Predecessors {
+/** The containers of this host's earlier node IDs. `domain/assign/predecessors.ts` has the rules. */
+export class Predecessors implements PredecessorControl {
   readonly #engine: Pick<EngineClient, 'send' | 'docker'>;
   readonly #report: Report | undefined;
   /** The services that have containers of other node IDs here. No more can appear, so the tasks of other services cost no request. */
@@ -30,26 +35,26 @@ export class Predecessors {
     this.#report = report;
   }
 
+  async services(nodeId: string, scope: AbortSignal): Promise<readonly string[]> {
+    return [...new Set((await this.#running(nodeId, scope)).map(({ serviceId }) => serviceId))];
+  }
+
+  async stop(nodeId: string, stops: readonly PredecessorStop[], scope: AbortSignal): Promise<void> {
+    await this.#stopAmong(await this.#running(nodeId, scope), stops, scope);
+  }
+
   /** Resolves when the task's predecessors have exited. Rejects if a container that it must not stop writes to its data. */
   async clearFor(task: Task, mounts: readonly Mount[], scope: AbortSignal): Promise<void> {
     const known = this.#known;
     if (known?.nodeId === task.nodeId && !known.services.has(task.serviceName)) return;
-    const running = await this.#runningUnderOtherIds(task, scope);
-    if (running.length === 0) return;
-    const { Swarm } = (await this.#engine.send({ path: '/info', signal: scope })) as {
-      readonly Swarm?: { readonly NodeID?: string };
-    };
-    const own = running.filter((one) => isPredecessor(one, task, Swarm?.NodeID));
-    const others = running.filter((one) => !own.includes(one));
+    const running = await this.#running(task.nodeId, scope);
+    const others = await this.#stopAmong(running, [stopFor(task.serviceId, task.spec)], scope);
     const obstacle = obstacleAmong(others, task, mounts);
     if (obstacle !== undefined) throw new EngineError(obstacle, false);
-    await Promise.all(own.map((container) => this.#stop(container, task, scope)));
   }
 
-  async #runningUnderOtherIds(
-    { nodeId }: Task,
-    scope: AbortSignal,
-  ): Promise<readonly TaskContainer[]> {
+  /** Lists the running containers of all node IDs but this one. */
+  async #running(nodeId: string, scope: AbortSignal): Promise<readonly TaskContainer[]> {
     const filters = { label: [swarmLabels.nodeId] };
     const listed = (await listContainers(this.#engine, { all: true, filters }, scope)).filter(
       ({ Labels }) => Labels[swarmLabels.nodeId] !== nodeId,
@@ -59,15 +64,27 @@ export class Predecessors {
     return listed.filter(isActiveContainer).map(taskContainerOf);
   }
 
-  /** The container is not removed, because that would delete its anonymous volumes. */
-  async #stop({ id, name, nodeId }: TaskContainer, task: Task, scope: AbortSignal): Promise<void> {
-    const t = stopGraceSeconds(task.spec.ContainerSpec);
-    await this.#engine.docker.getContainer(id).stop({ t, abortSignal: scope }).catch(ifAbsent);
-    this.#report?.('predecessor_stopped', {
-      task: task.id,
-      container: id,
-      name,
-      formerNode: nodeId,
-    });
+  /** Resolves with the containers that it has left running. None is removed, because that would delete its anonymous volumes. */
+  async #stopAmong(
+    containers: readonly TaskContainer[],
+    stops: readonly PredecessorStop[],
+    scope: AbortSignal,
+  ): Promise<readonly TaskContainer[]> {
+    if (containers.length === 0) return [];
+    const { Swarm } = (await this.#engine.send({ path: '/info', signal: scope })) as {
+      readonly Swarm?: { readonly NodeID?: string };
+    };
+    const left = await Promise.all(
+      containers.map(async (container) => {
+        const { id, name, nodeId, serviceId } = container;
+        const stop = stops.find((one) => one.serviceId === serviceId);
+        if (stop === undefined || nodeId === Swarm?.NodeID) return [container];
+        const t = stopGraceSeconds(stop);
+        await this.#engine.docker.getContainer(id).stop({ t, abortSignal: scope }).catch(ifAbsent);
+        this.#report?.('predecessor_stopped', { service: serviceId, container: id, name });
+        return [];
+      }),
+    );
+    return left.flat();
   }
 }

@@ -1,13 +1,16 @@
 /*
- * A host that loses its state gets a new node ID, while the containers of its earlier ID keep running. Before a task's container is created:
+ * A host that loses its state gets a new node ID, while the containers of its earlier ID keep running. Docker's swarm mode has no such
+ * containers, because they end with its daemon. The rules:
  *
- * 1. Those of its own service are stopped. The service's ID proves that this swarm has started them.
- * 2. One that has only the service's name belongs to another swarm, or to an earlier service. It is never stopped, but the task is
+ * 1. A container with the ID of one of this swarm's services is stopped, unless the engine's own swarm mode runs it. The leader requests
+ *    that when the node becomes ready, and a task of that service does it before its own container is created.
+ * 2. One that has only the service's name belongs to another swarm, or to an earlier service. It is never stopped, but a task is
  *    rejected if both would write to the same data.
  */
 import type { Task } from '../model/objects.ts';
-import type { Mount } from '../model/spec.ts';
+import type { ContainerSpec, Mount, TaskSpec } from '../model/spec.ts';
 import { shellWord } from '../shell.ts';
+import type { View } from '../store/view.ts';
 import { isSystemPath } from '../volumes/directories.ts';
 
 /** A container with the labels of a task. */
@@ -21,15 +24,22 @@ export interface TaskContainer {
   readonly written: readonly string[];
 }
 
-/**
- * Applies rule 1.
- * @param engineNodeId the engine's node ID in Docker's own swarm mode, if it has one
- */
-export const isPredecessor = (
-  { nodeId, serviceId }: TaskContainer,
-  task: Task,
-  engineNodeId: string | undefined,
-): boolean => serviceId === task.serviceId && nodeId !== task.nodeId && nodeId !== engineNodeId;
+/** The request to stop the predecessors of one service. */
+export interface PredecessorStop extends Pick<ContainerSpec, 'StopGracePeriod'> {
+  readonly serviceId: string;
+}
+
+export function stopFor(serviceId: string, spec: TaskSpec): PredecessorStop {
+  const { StopGracePeriod } = spec.ContainerSpec;
+  return { serviceId, ...(StopGracePeriod !== undefined && { StopGracePeriod }) };
+}
+
+/** Applies rule 1 to the service IDs that a node has reported. */
+export const stopsAmong = (view: View, serviceIds: readonly string[]): readonly PredecessorStop[] =>
+  serviceIds.flatMap((id) => {
+    const service = view.service(id);
+    return service ? stopFor(id, service.spec.TaskTemplate) : [];
+  });
 
 /** Applies rule 2 to the running containers of other node IDs. Returns the task's error, if it has one. */
 export function obstacleAmong(

@@ -211,6 +211,13 @@ test('a container that has outlived the state of its host stops before its succe
   await removeFormerManagers();
   await volume('move', 'data', `--to=${manager.name}`, '--overwrite');
   await addRows(manager);
+  // This service has no successor on the host, because its constraint names the earlier node ID.
+  const nodeId = said(await manager.docker('info', '--format={{.Swarm.NodeID}}'));
+  const flags = `--detach --no-resolve-image --name=bound --constraint=node.id==${nodeId} --label=natswarm.volumes=any`;
+  await manager.mustDocker('service', 'create', ...flags.split(' '), 'database:1');
+  const isBoundRunning = (): Promise<boolean> =>
+    containerOf(manager, 'bound').then(Boolean, () => false);
+  await until(isBoundRunning, 60_000, 'the other service');
   await backUp();
   const old = await containerOf(manager, 'db');
   await loseAndRestoreManager();
@@ -228,4 +235,5 @@ test('a container that has outlived the state of its host stops before its succe
   const after = await stateOf(await running());
   expect(Date.parse(`${before['FinishedAt']}`)).toBeLessThan(Date.parse(`${after['StartedAt']}`));
   expect(await rowsOn(manager)).toBe('600');
+  await until(async () => !(await isBoundRunning()), 60_000, 'the other container to stop');
 }, 400_000);

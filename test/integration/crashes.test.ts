@@ -106,6 +106,7 @@ const others = [
   'manager/leader/node-plans/*',
   'manager/leader/nodes/*',
   'manager/leader/plugin-networks',
+  'manager/leader/predecessors',
   'manager/leader/proxy-feed',
   'manager/leader/recovery-jobs',
   'manager/leader/recovery-state',

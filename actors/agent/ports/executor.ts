@@ -1,4 +1,5 @@
 import type { ExitKind } from '../../../domain/assign/interruption.ts';
+import type { PredecessorStop } from '../../../domain/assign/predecessors.ts';
 import type { LogQuery } from '../../../domain/logs/options.ts';
 import type { ContainerStatus, NodeDescription, Task } from '../../../domain/model/objects.ts';
 import type { PortConfig } from '../../../domain/model/spec.ts';
@@ -102,6 +103,14 @@ export interface ImagePull {
   bytes(): number;
 }
 
+/** The running containers that this host has under other node IDs than `nodeId`. */
+export interface PredecessorControl {
+  /** Resolves with the IDs of their services. */
+  services(nodeId: string, scope: AbortSignal): Promise<readonly string[]>;
+  /** Resolves when those of these services have exited. */
+  stop(nodeId: string, stops: readonly PredecessorStop[], scope: AbortSignal): Promise<void>;
+}
+
 export interface Executor {
   /** Forgets the results of earlier pulls. The credentials are tried in order. */
   imagePull(image: string, credentials: readonly (string | undefined)[]): ImagePull;
@@ -110,6 +119,8 @@ export interface Executor {
   controller(task: Task, hooks?: ControllerHooks, traceparent?: string): Controller;
   /** Without it tasks are on overlay networks only. */
   readonly localNetworks?: LocalNetworks | undefined;
+  /** Absent if no container outlives its node's state. */
+  readonly predecessors?: PredecessorControl | undefined;
   /** IDs of this node's tasks (label `com.docker.swarm.node.id`) that have containers, running or not. */
   taskIds(nodeId: string, scope: AbortSignal): Promise<readonly string[]>;
   /** Removes the container of a task that is no longer assigned. */

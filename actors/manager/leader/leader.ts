@@ -38,6 +38,7 @@ import { type LogServersEvent, LogServersReconciler } from './reconcile/log-serv
 import { nodeDisksOf } from './reconcile/node-disks.ts';
 import { nodePlans } from './reconcile/nodes.ts';
 import { PluginNetworks } from './reconcile/plugin-networks.ts';
+import { predecessorsOf } from './reconcile/predecessors.ts';
 import { type ClusterReconciler, Reconcilers } from './reconcile/reconciler.ts';
 import { recoveryJobsOf } from './reconcile/recovery-jobs.ts';
 import { RecoveryState, type RecoveryStatePorts } from './reconcile/recovery-state.ts';
@@ -85,6 +86,7 @@ const storageReconcilers = (ports: RecoveryStatePorts): readonly ClusterReconcil
   volumeSizesOf(ports),
   hostPathsOf(ports),
   nodeDisksOf(ports),
+  predecessorsOf(ports),
   evidenceOf(ports),
   jobBuildsOf(ports),
   new VolumeTransfers(ports),

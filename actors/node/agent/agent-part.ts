@@ -1,11 +1,11 @@
+import { imagesNotice, prefetchAskFrom } from '../../../bus/image-bodies.ts';
 import type { Bus } from '../../../bus/ports.ts';
 import {
   isNewer,
-  membershipFrom,
   type MembershipNotice,
+  membershipFrom,
   type NodeLoad,
 } from '../../../bus/protocol.ts';
-import { imagesNotice, prefetchAskFrom } from '../../../bus/image-bodies.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import type { ManagerAddress } from '../../../domain/ca/membership.ts';
 import { errorText } from '../../../domain/errors.ts';
@@ -191,7 +191,14 @@ export async function runAgent(options: AgentPartOptions, scope: AbortSignal): P
     ? shareImages(images, prefetcher, { bus, nodeId }, scope)
     : {};
   const volumes = ports.volumes?.(report);
-  const storage = new StorageHandler({ storage: ports.storage, clock, terms: files.terms, scope });
+  const control = ports.executor.predecessors;
+  const storage = new StorageHandler({
+    storage: ports.storage,
+    predecessors: control && { nodeId, control },
+    clock,
+    terms: files.terms,
+    scope,
+  });
   const agent = new Agent({
     clock,
     wallNow,

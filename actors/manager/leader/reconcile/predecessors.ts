@@ -1,0 +1,61 @@
+import { stopsAmong } from '../../../../domain/assign/predecessors.ts';
+import { Fault } from '../../../../domain/errors.ts';
+import { limits } from '../../../../domain/limits.ts';
+import { isNodeUp } from '../../../../domain/store/lookups.ts';
+import { backoffMs, Queue } from '../../../../lib/async.ts';
+import { askStorage } from '../../remote/storage.ts';
+import type { ClusterReconciler } from './reconciler.ts';
+import type { StoragePorts } from './volume-homes.ts';
+
+/** The pause before another request to a node that has not responded, or whose containers are still stopping, ms. */
+const retry = { firstMs: 1_000, maxMs: 60_000 } as const;
+const atOnce = { at: 0, failures: 0 };
+
+/** Has each node that becomes ready stop the containers that this swarm's services have there under an earlier node ID. */
+export function predecessorsOf({
+  bus,
+  view,
+  now,
+  term,
+}: Omit<StoragePorts, 'propose' | 'report'>): ClusterReconciler {
+  /** For each node that needs a request, the earliest time for it, ms. */
+  const due = new Map(Array.from(view.list('node'), ({ id }) => [id, atOnce]));
+  const turns = new Queue(limits.imageNodesAskedMax);
+
+  async function clear(nodeId: string): Promise<void> {
+    const { services } = await askStorage(bus, nodeId, { ask: 'predecessors' });
+    const stops = stopsAmong(view, services);
+    if (stops.length > 0) await askStorage(bus, nodeId, { ask: 'stop-predecessors', term, stops });
+  }
+
+  async function attempt(nodeId: string): Promise<void> {
+    const failures = (due.get(nodeId)?.failures ?? 0) + 1;
+    due.delete(nodeId);
+    await clear(nodeId).catch((error: unknown) => {
+      const isEarlierVersion = error instanceof Fault && error.code === 'InvalidArgument';
+      if (!isEarlierVersion) due.set(nodeId, { at: now() + backoffMs(retry, failures), failures });
+    });
+  }
+
+  return {
+    name: 'predecessors',
+    observe(applied) {
+      const returned = applied.filter(
+        ({ kind, before, after }) =>
+          kind === 'node' && after?.status.state === 'ready' && before?.status.state !== 'ready',
+      );
+      for (const { id } of returned) due.set(id, atOnce);
+      return returned.length > 0;
+    },
+    async plan() {
+      for (const id of due.keys()) if (!isNodeUp(view, id)) due.delete(id);
+      const nodes = [...due].flatMap(([id, { at }]) => (at <= now() ? id : []));
+      await Promise.all(nodes.map((id) => turns.run(() => attempt(id))));
+      return {
+        gone: false,
+        idle: true,
+        ...(due.size > 0 && { wakeAt: Math.min(...due.values().map(({ at }) => at)) }),
+      };
+    },
+  };
+}
