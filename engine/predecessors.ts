@@ -1,13 +1,13 @@
 import type { ContainerInfo } from 'dockerode';
 import { EngineError, type PredecessorControl } from '../actors/agent/ports/executor.ts';
+import type { Task } from '../domain/model/objects.ts';
+import type { Mount } from '../domain/model/spec.ts';
 import {
   obstacleAmong,
   type PredecessorStop,
   stopFor,
   type TaskContainer,
-} from '../domain/assign/predecessors.ts';
-import type { Task } from '../domain/model/objects.ts';
-import type { Mount } from '../domain/model/spec.ts';
+} from '../domain/volumes/predecessors.ts';
 import type { Report } from '../lib/report.ts';
 import { stopGraceSeconds, swarmLabels } from './docker-config.ts';
 import { ifAbsent } from './docker-errors.ts';
@@ -23,7 +23,7 @@ const taskContainerOf = ({ Id, Names, Labels, Mounts }: ContainerInfo): TaskCont
   written: (Mounts ?? []).filter(({ RW }) => RW).map(({ Name, Source }) => Name || Source),
 });
 
-/** The containers of this host's earlier node IDs. `domain/assign/predecessors.ts` has the rules. */
+/** The containers of this host's earlier node IDs. `domain/volumes/predecessors.ts` has the rules. */
 export class Predecessors implements PredecessorControl {
   readonly #engine: Pick<EngineClient, 'send' | 'docker'>;
   readonly #report: Report | undefined;

@@ -1,8 +1,8 @@
 import type { ExitKind } from '../../../domain/assign/interruption.ts';
-import type { PredecessorStop } from '../../../domain/assign/predecessors.ts';
 import type { LogQuery } from '../../../domain/logs/options.ts';
 import type { ContainerStatus, NodeDescription, Task } from '../../../domain/model/objects.ts';
 import type { PortConfig } from '../../../domain/model/spec.ts';
+import type { PredecessorStop } from '../../../domain/volumes/predecessors.ts';
 import type { StoredList } from './agent.ts';
 import type { ControllerHooks } from './hooks.ts';
 import type { LocalNetworks } from './networks.ts';

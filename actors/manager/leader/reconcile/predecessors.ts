@@ -1,7 +1,7 @@
-import { stopsAmong } from '../../../../domain/assign/predecessors.ts';
 import { Fault } from '../../../../domain/errors.ts';
 import { limits } from '../../../../domain/limits.ts';
 import { isNodeUp } from '../../../../domain/store/lookups.ts';
+import { stopsAmong } from '../../../../domain/volumes/predecessors.ts';
 import { backoffMs, Queue } from '../../../../lib/async.ts';
 import { askStorage } from '../../remote/storage.ts';
 import type { ClusterReconciler } from './reconciler.ts';

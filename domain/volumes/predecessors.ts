@@ -11,7 +11,7 @@ import type { Task } from '../model/objects.ts';
 import type { ContainerSpec, Mount, TaskSpec } from '../model/spec.ts';
 import { shellWord } from '../shell.ts';
 import type { View } from '../store/view.ts';
-import { isSystemPath } from '../volumes/directories.ts';
+import { isSystemPath } from './directories.ts';
 
 /** A container with the labels of a task. */
 export interface TaskContainer {
