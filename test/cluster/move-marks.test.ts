@@ -2,7 +2,7 @@
 // continues from the one before.
 
 import { existsSync } from 'node:fs';
-import { readdir, rm } from 'node:fs/promises';
+import { readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { builtEntry } from '../support/daemon.ts';
@@ -115,6 +115,9 @@ beforeAll(async () => {
   await Promise.all([manager.startDaemon(), versions.upgrade(first), second.startDaemon()]);
   await manager.mustDocker('swarm', 'init', '--advertise-addr', manager.ip);
   for (const host of [first, second]) await joinSwarm(host, manager, 'worker');
+  const secret = join(hosts.dir, 'restic');
+  await writeFile(secret, `RESTIC_REPOSITORY=${join(hosts.dir, 'repository')}\nRESTIC_PASSWORD=x`);
+  await manager.mustDocker('secret', 'create', 'restic', secret);
   await first.engine.mustDocker('volume', 'create', 'data');
   const flags = `--detach --no-resolve-image --name=db --restart-delay=1s --mount=src=data,dst=${postgres().dataDir}`;
   await manager.mustDocker('service', 'create', ...flags.split(' '), 'database:1');
