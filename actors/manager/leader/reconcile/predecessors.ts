@@ -54,7 +54,7 @@ export function predecessorsOf({
       return {
         gone: false,
         idle: true,
-        ...(due.size > 0 && { wakeAt: Math.min(...due.values().map(({ at }) => at)) }),
+        ...(due.size > 0 && { wakeAt: Math.min(...Array.from(due.values(), ({ at }) => at)) }),
       };
     },
   };
