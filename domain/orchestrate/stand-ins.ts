@@ -6,6 +6,7 @@
  * 2. A stand-in is restarted and updated like any other replica.
  * 3. A higher slot that has never run stands in for nothing.
  * 4. An outdated slot leaves if only its own resources keep the update's new task from starting.
+ * 5. A writer that is held on a node without its daemon needs none, because it still runs.
  *
  * Nothing marks a stand-in, so any leader derives the same ones from the tasks.
  */
@@ -20,6 +21,7 @@ import { isPinned, keptAgainst } from '../schedule/reservation.ts';
 import type { View } from '../store/view.ts';
 import { hasInterchangeableReplicas } from '../volumes/interchangeable.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
+import { isRespondingWriter } from './sole-writer.ts';
 
 /** Interval at which a lower slot that is starting is checked, because its progress does not wake the plan, ms. */
 const healthCheckMs = 1_000;
@@ -34,7 +36,8 @@ export function standInsFor(
   higher: readonly Slot[],
 ): readonly Slot[] {
   const { view, service, now } = builder;
-  const lacking = lower.filter((slot) => !isHealthy(builder, slot));
+  const isHeld = ({ tasks }: Slot): boolean => tasks.some((one) => isRespondingWriter(view, one));
+  const lacking = lower.filter((slot) => !isHealthy(builder, slot) && !isHeld(slot));
   if (lacking.length === 0 || !hasInterchangeableReplicas(view, service)) return [];
   const waiting = lacking.flatMap(wantedOf).filter(isWaiting);
   const worth = (slot: Slot): number => Number(isHealthy(builder, slot)) + Number(runs(view, slot));

@@ -51,6 +51,11 @@ function start(mount: Mount, patch: SpecPatch = {}): void {
 const probed = (silentMs?: number): void =>
   world.apply(writersProbed(world.store, node(), new Map([[writer.id, silentMs]])));
 
+function reportOnNetwork(home: Home): void {
+  const copies = home.copies.map((copy) => ({ ...copy, isOnNetwork: true as const }));
+  world.apply([putHome({ ...home, copies })]);
+}
+
 function killDaemon(): void {
   world.lose(writer.nodeId);
   probed();
@@ -199,9 +204,7 @@ describe('the warnings of a node command', () => {
 describe('a pinned volume whose device is on a network file system', () => {
   beforeEach(() => {
     start(volume('local', { type: 'none', o: 'bind', device: '/mnt/nas' }), policy('pinned'));
-    const home = world.store.get('home', 'data') as Home;
-    const copies = home.copies.map((copy) => ({ ...copy, isOnNetwork: true as const }));
-    world.apply([putHome({ ...home, copies })]);
+    reportOnNetwork(world.store.get('home', 'data') as Home);
     world.lose(writer.nodeId);
     world.run(minute);
   });
@@ -231,12 +234,14 @@ describe('a pinned volume whose device is on a network file system', () => {
 describe.each<[string, Mount]>([
   ['a volume', nfs],
   ['a bind mount', bind('/mnt/nas')],
+  ['a device', volume('local', { type: 'none', o: 'bind', device: '/mnt/nas' })],
 ])('a held writer of %s', (_, mount) => {
   const running = (): readonly string[] =>
     world.tasks('db').flatMap(({ id, status }) => (status.state === 'running' ? id : []));
 
   test.each([0, 2])('remains the only one after scaling to %i and back', (count) => {
     start(mount);
+    for (const home of world.store.list('home')) reportOnNetwork(home);
     killDaemon();
     for (const next of [count, 1]) {
       world.update('db', replicas(next));
