@@ -2,7 +2,7 @@
  * A database's image also serves as its client, for example in a loop of dumps. Its `VOLUME` then stays empty, and must not pin the replica.
  * A server fills its volume when it starts, so the volume counts as blank only if it is still empty well after the slot's last start.
  */
-import type { VolumeCopy } from '../model/volume-home.ts';
+import type { Observation, VolumeCopy } from '../model/volume-home.ts';
 import { type Home, homesOf } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 
@@ -25,16 +25,17 @@ export function isBlank(view: View, home: Home): boolean {
   return copy?.state === 'live' && other === undefined && isBlankCopy(view, home, copy);
 }
 
-/** Returns the copy's `emptyAt` after a report. It changes only when the verdict does, because each change is a record in the log. */
-export function emptyAtOf(
+/** Applies a report to the copy of an anonymous volume. `emptyAt` changes only when the verdict does, because each change is a record in the log. */
+export function withEmptiness(
   view: View,
   home: Home,
   copy: VolumeCopy,
-  isEmpty: boolean | undefined,
+  { isEmpty, noFilesIn }: Observation,
   now: number,
-): number | undefined {
-  if (home.anonymousOf === undefined || isEmpty === false) return undefined;
-  const isNews =
-    isEmpty && !isBlankCopy(view, home, copy) && wasInitializedAt(view, home, copy, now);
-  return isNews ? now : copy.emptyAt;
+): VolumeCopy {
+  if (home.anonymousOf === undefined || isEmpty === undefined) return copy;
+  // The mount point of another volume is an empty directory in this one.
+  if (!isEmpty && noFilesIn !== 'all') return { ...copy, isEmpty: undefined, emptyAt: undefined };
+  const isNews = !isBlankCopy(view, home, copy) && wasInitializedAt(view, home, copy, now);
+  return { ...copy, isEmpty: true, emptyAt: isNews ? now : copy.emptyAt };
 }

@@ -4,6 +4,8 @@ import { describe, expect, test } from '@jest/globals';
 import { taskReports } from '../../../../domain/assign/reports.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import type { Mount } from '../../../../domain/model/spec.ts';
+import type { Observation } from '../../../../domain/model/volume-home.ts';
+import { ownClaimsOf } from '../../../../domain/volumes/claims.ts';
 import { unmovableData } from '../../../../domain/maintenance/dependents.ts';
 import { volumeProblems } from '../../../../domain/problems/volumes.ts';
 import { backupTermsOf } from '../../../../domain/volumes/backup-terms.ts';
@@ -216,9 +218,9 @@ test('a volume is not moved to a node of 0.7, which would not mount it', () => {
 });
 
 describe('a database’s image whose volume is empty', () => {
-  function measure(isEmpty: boolean): void {
+  function measure(isEmpty: boolean, more: Partial<Observation> = {}): void {
     const home = world.store.get('home', nameAt(pgData))!;
-    const report = () => ({ size: 4_096, dataId: 'a', isEmpty });
+    const report = () => ({ size: 4_096, dataId: 'a', isEmpty, ...more });
     world.apply(measured(world.store, home, report, world.now));
   }
 
@@ -242,6 +244,19 @@ describe('a database’s image whose volume is empty', () => {
     createClient();
     update(replicas(2));
     expect(wanted()).toHaveLength(2);
+  });
+
+  test.each<[boolean, Partial<Observation>, boolean]>([
+    [true, {}, false],
+    [false, { noFilesIn: 'all' }, false],
+    [false, {}, true],
+  ])('(%s, %j) beside a named database volume pins: %s', (isEmpty, more, isPinned) => {
+    createWith(pgData, {}, [{ Type: 'volume', Source: 'pg', Target: '/var/lib/postgresql' }]);
+    measure(isEmpty, more);
+    expect(ownClaimsOf(world.store, wanted()[0]!)).toMatchObject([
+      { name: 'pg', isPinned: true },
+      { name: nameAt(pgData), isPinned },
+    ]);
   });
 
   test('costs no record for each measurement', () => {
