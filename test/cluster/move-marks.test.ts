@@ -236,7 +236,9 @@ test('a container that has outlived the state of its host stops before its succe
   const before = await stateOf(old);
   expect(before).toMatchObject({ Status: 'exited', ExitCode: 0 });
   const after = await stateOf(await running());
-  expect(Date.parse(`${before['FinishedAt']}`)).toBeLessThan(Date.parse(`${after['StartedAt']}`));
+  expect(Date.parse(String(before['FinishedAt']))).toBeLessThan(
+    Date.parse(String(after['StartedAt'])),
+  );
   expect(await rowsOn(manager)).toBe('600');
   await until(async () => !(await isBoundRunning()), 60_000, 'the other container to stop');
 }, 400_000);

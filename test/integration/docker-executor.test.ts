@@ -264,7 +264,7 @@ describe('what only a real engine shows', () => {
   test.each(['running', 'paused'])(
     'a %s container that is killed keeps its anonymous volume for the next task',
     async (state) => {
-      const Mounts = [{ Type: 'volume', Target: '/data' }] as const;
+      const Mounts = [{ Type: 'volume', Target: '/scratch' }] as const;
       const controller = executor.controller(task({ ...shell(rest), Mounts }));
       await controller.kill?.(scope());
       const { id } = await controller.prepare(scope());

@@ -169,6 +169,16 @@ function shareImages(
   return { handler: { answer }, imageParts };
 }
 
+function storageHandlerOf(
+  { ports, identity, runtime: { clock } }: AgentPartOptions,
+  scope: AbortSignal,
+): StorageHandler {
+  const control = ports.executor.predecessors;
+  const predecessors = control && { nodeId: identity().nodeId, control };
+  const { storage, files } = ports;
+  return new StorageHandler({ storage, predecessors, clock, terms: files.terms, scope });
+}
+
 /** Runs the node's agent until `scope` ends. Rejects when it gives up. */
 export async function runAgent(options: AgentPartOptions, scope: AbortSignal): Promise<void> {
   const { ports, identity, emit, onAgent, runtime, report } = options;
@@ -191,14 +201,7 @@ export async function runAgent(options: AgentPartOptions, scope: AbortSignal): P
     ? shareImages(images, prefetcher, { bus, nodeId }, scope)
     : {};
   const volumes = ports.volumes?.(report);
-  const control = ports.executor.predecessors;
-  const storage = new StorageHandler({
-    storage: ports.storage,
-    predecessors: control && { nodeId, control },
-    clock,
-    terms: files.terms,
-    scope,
-  });
+  const storage = storageHandlerOf(options, scope);
   const agent = new Agent({
     clock,
     wallNow,
