@@ -28,7 +28,8 @@ export function successions(
       const [{ id = '', service, image, at }] = steps;
       const previous = slot[i - 1]?.[0];
       const changedAt = reconfiguredAt(histories.service.get(service?.id ?? ''), at);
-      if (previous?.image !== image || (previous?.at ?? at) < changedAt) exits = [];
+      const isUpdated = previous?.image !== image || (previous?.at ?? at) < changedAt;
+      if (isUpdated || isStoppedAfter(slot[i - 1] ?? [], at)) exits = [];
       found.set(id, { exits, replacedAt: slot[i + 1]?.[0].at });
       const delayMs = restartDelayMs(serviceOf(service?.id ?? '')?.spec.TaskTemplate);
       exits = exitsAfter(exits, steps, delayMs);
@@ -36,6 +37,10 @@ export function successions(
   }
   return found;
 }
+
+/** Whether a task was told to stop only after this time. Its successor then belongs to a start-first move, and carries no exits. */
+const isStoppedAfter = (steps: readonly Step[], at: number): boolean =>
+  (steps.find(({ desiredState }) => desiredState === 'shutdown')?.at ?? at) > at;
 
 /** What a task with these events passed on to its successor. */
 function exitsAfter(
