@@ -8,6 +8,7 @@ import { type Task, taskName } from '../domain/model/objects.ts';
 import type { Mount } from '../domain/model/spec.ts';
 import { dataKindOf } from '../domain/spec/data-paths.ts';
 import { anonymousVolumeName, isVolumeName, keepsData } from '../domain/spec/volume-labels.ts';
+import { swarmLabels } from './docker-config.ts';
 import { ifAbsent } from './docker-errors.ts';
 import { asBody } from './engine-client.ts';
 
@@ -30,7 +31,7 @@ export async function previousVolumes(
   docker: Docker,
   task: Task,
 ): Promise<ReadonlyMap<string, string>> {
-  const label = [`com.docker.swarm.service.id=${task.serviceId}`];
+  const label = [`${swarmLabels.serviceId}=${task.serviceId}`];
   const listed = (await docker.listContainers({ all: true, filters: { label } })).filter(
     ({ Labels }) => Labels['com.docker.swarm.task.name']?.startsWith(`${taskName(task)}.`),
   );

@@ -6,6 +6,8 @@ import { isAnswer, type TaskProbe } from '../../../../domain/assign/stopped-node
 import { limits } from '../../../../domain/limits.ts';
 import type { Node } from '../../../../domain/model/objects.ts';
 import type { ProbeHost } from '../../ports.ts';
+import { isSilent } from '../../../../domain/model/node-state.ts';
+import type { Applied } from '../../../../domain/store/changes.ts';
 
 export interface HostProbePorts {
   readonly bus: Pick<Bus, 'request'>;
@@ -37,3 +39,9 @@ export async function hostAnswers(
     if ((await probeHost(status.addr)) !== 'nothing') return true;
   return false;
 }
+
+/** Whether a node has fallen silent or has returned, which starts or ends its probes. */
+export const changesSilence = (applied: readonly Applied[]): boolean =>
+  applied.some(
+    ({ kind, before, after }) => kind === 'node' && isSilent(before) !== isSilent(after),
+  );

@@ -9,7 +9,7 @@ import {
   writerProbes,
   writersProbed,
 } from '../../../../domain/orchestrate/sole-writer.ts';
-import { type HostProbePorts, hostAnswers, taskAnswers } from './host-probes.ts';
+import { changesSilence, type HostProbePorts, hostAnswers, taskAnswers } from './host-probes.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
 
 /** Each probe of a task starts a process, and an outage can last for days. */
@@ -58,10 +58,7 @@ export function soleWritersOf(ports: ReconcilerPorts & HostProbePorts): ClusterR
 
   return {
     name,
-    observe: (applied) =>
-      applied.some(
-        ({ kind, before, after }) => kind === 'node' && isSilent(before) !== isSilent(after),
-      ),
+    observe: changesSilence,
     async plan() {
       const wakeAt = now() + roundEveryMs;
       // A new label or spec can turn any task on these nodes into a sole writer.
