@@ -8,16 +8,22 @@
  */
 import { daemonFault } from '../errors.ts';
 import type { Service } from '../model/objects.ts';
-import type { Labels, Mount } from '../model/spec.ts';
+import type { Mount } from '../model/spec.ts';
 import { isHere } from '../model/task-phase.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { stackLabel, stackOf } from '../spec/stack-label.ts';
-import { isVolumeName, volumePolicyIn } from '../spec/volume-labels.ts';
+import { isVolumeName } from '../spec/volume-labels.ts';
 import type { Draft } from '../store/changes.ts';
 import { homesOf } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
-import { type Claimant, claimantsOf, localMountsOf, stableName } from '../volumes/claims.ts';
+import {
+  type Claimant,
+  chosenPolicyOf,
+  claimantsOf,
+  localMountsOf,
+  stableName,
+} from '../volumes/claims.ts';
 import { areOnNetwork, servicesOfCopy } from '../volumes/copies.ts';
 
 /** A stack's writable mount of a local volume. */
@@ -97,9 +103,6 @@ const slotsOfStacks = (view: View): readonly Claimant[] =>
       ...[...view.tasksOfService(service.id)].filter((one) => isHere(one) && isWanted(one.desired)),
     ]);
 
-const hasPolicyAny = (view: View, labels: Labels): boolean =>
-  (volumePolicyIn(labels) ?? volumePolicyIn(view.cluster()?.spec.Labels)) === 'any';
-
 function writersIn(view: View, slots: readonly Claimant[]): readonly Writer[] {
   return slots.flatMap((slot) =>
     localMountsOf(slot.spec).flatMap((mount) => {
@@ -107,7 +110,8 @@ function writersIn(view: View, slots: readonly Claimant[]): readonly Writer[] {
       const stack = stackOf(slot.serviceLabels);
       const volume = stableName(source, slot);
       if (ReadOnly || stack === undefined || !isVolumeName(volume)) return [];
-      const declaresSharing = isExternal(mount) || hasPolicyAny(view, slot.serviceLabels);
+      const declaresSharing =
+        isExternal(mount) || chosenPolicyOf(view, slot.serviceLabels) === 'any';
       return { stack, service: slot.serviceName, source, volume, declaresSharing };
     }),
   );

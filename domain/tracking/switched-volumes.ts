@@ -6,7 +6,7 @@ import { anonymousPathOf } from '../spec/volume-labels.ts';
 import type { Draft } from '../store/changes.ts';
 import { homesOf } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
-import { isBlank } from '../volumes/blank.ts';
+import { blankOf } from '../volumes/blank.ts';
 import {
   anonymousHomesOf,
   type Claimant,
@@ -30,7 +30,7 @@ export const leftVolumeWarnings = (view: View, updated: Service): readonly strin
 export const coveredVolumeWarnings = (view: View, updated: Service): readonly string[] =>
   warningsOf(view, updated, (slot, next) =>
     anonymousHomesOf(view, slot)
-      .filter((home) => !isBlank(view, home))
+      .filter((home) => !blankOf(home))
       .flatMap(({ id: from }) => {
         const target = anonymousPathOf(from);
         const { Type, Source = '' } = mountOver(next.spec, target) ?? {};

@@ -33,7 +33,7 @@ export function startFirstWarnings(view: View, service: Draft<'service'>): reado
 function overlapWarnings(view: View, service: Draft<'service'>): readonly string[] {
   const { Name, TaskTemplate } = service.spec;
   if (!wantsOverlap(service)) return [];
-  if (chosenPolicyOf(view, service) !== 'prefer') return [];
+  if (chosenPolicyOf(view, service.spec.Labels) !== 'prefer') return [];
   return localMountsOf(TaskTemplate)
     .filter(({ ReadOnly }) => !ReadOnly)
     .map(

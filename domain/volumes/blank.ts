@@ -1,41 +1,56 @@
 /*
- * A database's image also serves as its client, for example in a loop of dumps. Its `VOLUME` then stays empty, and must not pin the replica.
- * A server fills its volume when it starts, so the volume counts as blank only if it is still empty well after the slot's last start.
+ * A database's image also serves as its client, for example in a loop of dumps. Its `VOLUME` then stays without files.
+ * A running container can write at any time, so only a report from after its end proves that the volume has no data.
  */
+import type { Task } from '../model/objects.ts';
+import { isHere } from '../model/task-phase.ts';
 import type { Observation, VolumeCopy } from '../model/volume-home.ts';
 import { type Home, homesOf } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 
+/** A server has filled its volume this long after its start, ms. */
 const initializationMs = 60_000;
 
-/** Whether each container of the volume's slot on this node had had the time to fill it at `at`. */
-const wasInitializedAt = (view: View, home: Home, copy: VolumeCopy, at: number): boolean =>
-  [...view.tasksOfNode(copy.nodeId)].every(
-    ({ serviceId, slot, status, runningAt, meta }) =>
-      `${serviceId}.${slot}` !== home.anonymousOf ||
-      status.container === undefined ||
-      (runningAt ?? meta.updatedAt) + initializationMs <= at,
-  );
+/** Returns the tasks of the anonymous volume's slot that may have a container on the node of this copy. */
+export const writersOf = (view: View, home: Home, copy: VolumeCopy): readonly Task[] =>
+  home.anonymousOf === undefined
+    ? []
+    : [...view.tasksOfNode(copy.nodeId)].filter(
+        (task) => isHere(task) && `${task.serviceId}.${task.slot}` === home.anonymousOf,
+      );
 
-const isBlankCopy = (view: View, home: Home, copy: VolumeCopy): boolean =>
-  copy.emptyAt !== undefined && wasInitializedAt(view, home, copy, copy.emptyAt);
-
-export function isBlank(view: View, home: Home): boolean {
+/** Returns what is known about the volume's emptiness, if it has a single home. */
+export function blankOf(home: Home): VolumeCopy['blank'] {
   const [copy, other] = homesOf(home);
-  return copy?.state === 'live' && other === undefined && isBlankCopy(view, home, copy);
+  return copy?.state === 'live' && other === undefined ? copy.blank : undefined;
 }
 
-/** Applies a report to the copy of an anonymous volume. `emptyAt` changes only when the verdict does, because each change is a record in the log. */
-export function withEmptiness(
+function blankIn(
   view: View,
   home: Home,
   copy: VolumeCopy,
-  { isEmpty, noFilesIn }: Observation,
+  report: Observation | undefined,
   now: number,
-): VolumeCopy {
-  if (home.anonymousOf === undefined || isEmpty === undefined) return copy;
+): VolumeCopy['blank'] {
+  if (copy.state === 'missing') return undefined;
+  if (report?.isEmpty === undefined) return copy.blank;
   // The mount point of another volume is an empty directory in this one.
-  if (!isEmpty && noFilesIn !== 'all') return { ...copy, isEmpty: undefined, emptyAt: undefined };
-  const isNews = !isBlankCopy(view, home, copy) && wasInitializedAt(view, home, copy, now);
-  return { ...copy, isEmpty: true, emptyAt: isNews ? now : copy.emptyAt };
+  if (!report.isEmpty && report.noFilesIn !== 'all') return undefined;
+  const writers = writersOf(view, home, copy);
+  if (writers.length === 0) return 'proven';
+  const hadTime = writers.every(({ runningAt = now }) => runningAt + initializationMs <= now);
+  return hadTime ? 'so-far' : undefined;
+}
+
+/** Applies reports to an anonymous volume. Its writers must not have changed since the reports were requested. */
+export function withBlanks(
+  view: View,
+  home: Home,
+  reportOf: (copy: VolumeCopy) => Observation | undefined,
+  now: number,
+): Home {
+  if (home.anonymousOf === undefined) return home;
+  const blanks = home.copies.map((copy) => blankIn(view, home, copy, reportOf(copy), now));
+  if (home.copies.every(({ blank }, i) => blank === blanks[i])) return home;
+  return { ...home, copies: home.copies.map((copy, i) => ({ ...copy, blank: blanks[i] })) };
 }

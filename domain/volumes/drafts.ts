@@ -7,7 +7,7 @@ import type { View } from '../store/view.ts';
 import { serviceOfUser, type VolumeClaim } from './claims.ts';
 import { copyOn, isUnfinished, newCopy, putHome, recordOf } from './copies.ts';
 import { isDirectory } from './directories.ts';
-import { awaiting, bound } from './lifecycle.ts';
+import { awaiting, bound, reused } from './lifecycle.ts';
 
 /** Adds a task to the first ones of a new copy. Beyond the limit, the copy counts as used. */
 function withTask(ids: readonly string[] | undefined, id: string): readonly string[] | undefined {
@@ -47,6 +47,9 @@ export class HomeDrafts {
   place(claim: VolumeClaim, nodeId: string, taskId: string): void {
     const isNew = this.#createsCopy(claim, nodeId);
     this.bind(claim, nodeId, taskId, isNew);
+    const home = this.get(claim.name);
+    const copy = home && copyOn(home, nodeId);
+    if (home && copy?.blank) this.set(reused(home, copy));
   }
 
   /** A volume that was released, or that the slot has left on another node, keeps its new home, so that the old data stays given up. */

@@ -40,7 +40,9 @@ export function keptDataPathsOf(view: View, { id, spec }: Draft<'service'>): rea
 export function withDataPolicy(view: View, task: Task): Task {
   const service = view.service(task.serviceId);
   if (service === undefined || isJob(service)) return task;
-  const policy = isGlobal(service) ? chosenPolicyOf(view, service) : volumePolicyOf(view, service);
+  const policy = isGlobal(service)
+    ? chosenPolicyOf(view, service.spec.Labels)
+    : volumePolicyOf(view, service);
   const discards = policy === 'any' || !mayKeepAnonymous(service.spec.Labels);
   return discards ? { ...task, discardsData: true } : task;
 }

@@ -105,20 +105,20 @@ const rehomed = (
 ): Home =>
   withCopy(
     { ...retired(home, former, state), isShared: undefined },
-    { ...target, state: 'live', users: former.flatMap(({ users }) => users) },
+    { ...target, state: 'live', blank: undefined, users: former.flatMap(({ users }) => users) },
   );
 
 // ---- Tasks
 
 /** A slot uses the volume on the node of `own` from now on. `users` are all of that copy's users. */
 export function bound(home: Home, own: VolumeCopy, user: string, users: readonly string[]): Home {
-  const leavesData = home.copies.some((copy) => copy.users.includes(user));
-  const base = leavesData || homesOf(home).length === 0 ? superseded(home) : home;
+  const left = home.copies.find((copy) => copy.users.includes(user));
+  const base = left || homesOf(home).length === 0 ? superseded(home) : home;
   const copies = base.copies.map((copy): VolumeCopy => {
     if (!copy.users.includes(user)) return copy;
     const others = copy.users.filter((other) => other !== user);
     // No data is left behind in an empty volume.
-    if (copy.emptyAt !== undefined && others.length === 0) return leftover(copy, 'found');
+    if (copy.blank && others.length === 0) return leftover(copy, 'found');
     return {
       ...copy,
       users: others,
@@ -128,8 +128,14 @@ export function bound(home: Home, own: VolumeCopy, user: string, users: readonly
   });
   // only the disk can show that a missing volume is back
   const state = own.state === 'missing' ? 'missing' : 'live';
-  return withCopy({ ...base, copies }, { ...spared(own), state, users, leftBy: undefined });
+  // The backups of an empty volume must not block those of the next one.
+  const next = { ...base, copies, ...(left?.blank && { newHistoryAt: left.confirmedAt }) };
+  return withCopy(next, { ...spared(own), state, users, leftBy: undefined });
 }
+
+/** A new task may write to this copy, so earlier reports no longer show that it is empty. */
+export const reused = (home: Home, copy: VolumeCopy): Home =>
+  withCopy(home, { ...copy, blank: undefined });
 
 /** A task has started on its home. */
 export const confirmed = (home: Home, copy: VolumeCopy, now: number): Home =>

@@ -42,7 +42,7 @@ export function conditionOf(
 export const holdsData = (copy: VolumeCopy): boolean =>
   !copy.isPruned &&
   !isUnused(copy) &&
-  copy.emptyAt === undefined &&
+  !copy.blank &&
   ['live', 'found', 'abandoned', 'replaced', 'moved'].includes(copy.state);
 
 /** What remains if this node is lost: `only copy, never backed up`. */

@@ -7,17 +7,10 @@ import { anonymousPathOf } from '../spec/volume-labels.ts';
 import type { Draft } from '../store/changes.ts';
 import { homesOf } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
-import { isBlank } from './blank.ts';
-import { anonymousHomesOf, firstSlotOf, waitsForData } from './claims.ts';
-import { cleanPath, holdsNoData } from './directories.ts';
+import { blankOf } from './blank.ts';
+import { anonymousHomesOf, firstSlotOf, isDatabaseMount, waitsForData } from './claims.ts';
 import { isPerSlot } from './interchangeable.ts';
 import { mountsOf } from './mounts.ts';
-
-const isDatabaseMount = ({ Type, Source, Target = '', ReadOnly, VolumeOptions }: Mount): boolean =>
-  (Type === 'bind' ? !holdsNoData(Source ?? '') : Type === 'volume' && Boolean(Source)) &&
-  !ReadOnly &&
-  VolumeOptions?.DriverConfig?.Options?.['type'] !== 'tmpfs' &&
-  isDatabasePath(cleanPath(Target));
 
 /**
  * Returns a database path that has only ever had one replica. A second one would start empty behind the same name, or write to the
@@ -43,7 +36,7 @@ export function singleDatabasePathOf(view: View, service: Draft<'service'>): str
   if (mounts.some(({ Source = '' }) => isPerSlot(Source, first))) return undefined;
   if (anonymousHomesOf(view, { ...first, slot: 2 }).length > 0) return undefined;
   return anonymousHomesOf(view, first)
-    .filter((home) => !isBlank(view, home))
+    .filter((home) => !blankOf(home))
     .map(({ id }) => anonymousPathOf(id))
     .find(isDatabasePath);
 }

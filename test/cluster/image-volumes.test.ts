@@ -256,3 +256,19 @@ test('a cache keeps its data through a crash, and leaves a drained node', async 
   await replacing('cache', (_, host) => setAvailability(host, 'drain'));
   expect(await inContainer('cache', 'cat /data/file')).toBe('cold');
 });
+
+describe('a database’s image that runs another program', () => {
+  beforeAll(() => Promise.all(workers.map((host) => setAvailability(host, 'active'))));
+
+  test('leaves a drained node, unless it has just written to its volume', async () => {
+    const flags = ['--stop-grace-period=0s', '--entrypoint=sleep'];
+    await createService('client', ...flags, 'database:1', '3600');
+    const first = await untilOn('client');
+    await replacing('client', () => setAvailability(first, 'drain'));
+    await setAvailability(first, 'active');
+    await inContainer('client', `echo late >${dataDir}/file`);
+    await expect(drain('client', other(first))).resolves.toMatch(/^client\.1-var-lib/);
+    await setAvailability(other(first), 'active');
+    expect(await inContainer('client', `cat ${dataDir}/file`)).toBe('late');
+  });
+});

@@ -9,6 +9,7 @@ import { ownClaimsOf } from '../../../../domain/volumes/claims.ts';
 import { unmovableData } from '../../../../domain/maintenance/dependents.ts';
 import { volumeProblems } from '../../../../domain/problems/volumes.ts';
 import { backupTermsOf } from '../../../../domain/volumes/backup-terms.ts';
+import { hasData } from '../../../../domain/recovery/jobs.ts';
 import { type Gap, untrackedData } from '../../../../domain/recovery/uncovered.ts';
 import { hasAffinity } from '../../../../domain/schedule/affinity.ts';
 import { clusterDefaults } from '../../../../domain/spec/cluster.ts';
@@ -230,14 +231,52 @@ describe('a database’s image whose volume is empty', () => {
     measure(true);
   }
 
-  test('leaves a drained node, and nothing is reported as left behind', () => {
+  test('leaves a drained node once that has confirmed it, and nothing is reported as left behind', () => {
     createClient();
     setAvailability('n1', 'drain');
+    expect(places()).toEqual(waitsForN1);
+    measure(true);
+    world.run(1_000);
     expect(places()).toEqual(elsewhere);
     expect([volumeProblems(world.store), unmovableData(world.store, 'n1', new Map())]).toEqual([
       [],
       [],
     ]);
+  });
+
+  test('stays if it has written since the last report', () => {
+    createClient();
+    setAvailability('n1', 'drain');
+    measure(false);
+    world.run(60_000);
+    expect(places()).toEqual(waitsForN1);
+  });
+
+  test('waits for a node that is down, because it may have written since the last report', () => {
+    createClient();
+    const [task] = wanted();
+    loseForAnHour('n1');
+    expect(wanted()).toMatchObject([{ id: task?.id, isStranded: true }]);
+  });
+
+  test('is pinned again by its next task, whatever was proven before', () => {
+    createClient();
+    update(replicas(0));
+    measure(true);
+    update(replicas(1));
+    setAvailability('n1', 'drain');
+    expect(places()).toEqual(waitsForN1);
+  });
+
+  test('is backed up, and may begin another history on its next node', () => {
+    createClient();
+    const home = () => world.store.get('home', nameAt(pgData))!;
+    expect(hasData(home())).toBe(true);
+    setAvailability('n1', 'drain');
+    measure(true);
+    world.run(1_000);
+    const [task] = wanted() as [Task];
+    expect(backupTermsOf(world.store, home(), task, task.nodeId).mayBranch).toBe(true);
   });
 
   test('scales', () => {
@@ -252,6 +291,7 @@ describe('a database’s image whose volume is empty', () => {
     [false, {}, true],
   ])('(%s, %j) beside a named database volume pins: %s', (isEmpty, more, isPinned) => {
     createWith(pgData, {}, [{ Type: 'volume', Source: 'pg', Target: '/var/lib/postgresql' }]);
+    world.run(60_000);
     measure(isEmpty, more);
     expect(ownClaimsOf(world.store, wanted()[0]!)).toMatchObject([
       { name: 'pg', isPinned: true },
@@ -271,8 +311,9 @@ describe('a database’s image whose volume is empty', () => {
     ['has only just started', () => [createWith(pgData), measure(true)]],
     ['has got files', () => [createClient(), measure(false)]],
     ['has a new task', () => [createClient(), update({ image: 'app:2' }), measure(true)]],
-  ])('is pinned if it %s', (_, prepare) => {
+  ])('is pinned, and not scaled, if it %s', (_, prepare) => {
     prepare();
+    expect(() => update(replicas(2))).toThrow(pgData);
     setAvailability('n1', 'drain');
     expect(places()).toEqual(waitsForN1);
   });
