@@ -5,6 +5,7 @@ import { backupPlanOf } from '../spec/backup-labels.ts';
 import type { Home } from '../store/homes.ts';
 import { isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
+import { utcTime } from '../words.ts';
 import { ownClaimsOf, presentUsers, volumeNamesOf, writtenVolumesOf } from './claims.ts';
 import { hostOfCopy, namesakesOf } from './copies.ts';
 
@@ -60,15 +61,12 @@ export function continuingTask(
   return [...view.tasksOfNode(copy.nodeId)].find((task) => hasWritten(task) && speaksForAll(task));
 }
 
-const timeOf = ({ at }: MoveMark): string =>
-  `${new Date(at).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
-
 /**
  * Returns the first advice for an outdated copy. A node reports this text alone, because it does not know the swarm's other nodes.
  * @param target the word that names the move's target in a command
  */
 export const outdatedText = (name: string, mark: MoveMark, target = mark.hostname): string =>
-  `volume ${name} was moved to node ${mark.hostname} at ${timeOf(mark)}, and the swarm's state is older than that. Use the newer data with "natswarm volume adopt ${shellWord(name)} --node ${shellWord(target)}"`;
+  `volume ${name} was moved to node ${mark.hostname} at ${utcTime(mark.at)}, and the swarm's state is older than that. Use the newer data with "natswarm volume adopt ${shellWord(name)} --node ${shellWord(target)}"`;
 
 /** Returns what names the node in a command. A restored swarm may list its hostname twice, once for a node that is down. */
 export function wordFor(view: View, place: Pick<MoveMark, 'nodeId' | 'hostname'>): string {
