@@ -8,7 +8,7 @@ import { utcTime } from '../words.ts';
  * Decisions about the snapshots in one volume's repository.
  *
  * - A history is the snapshots of one piece of data, whose identity each of them carries. Retention never crosses histories.
- * - Data without snapshots begins a history only in an empty repository, or with a user's consent.
+ * - Data without snapshots begins a history only if the repository has no data, or with a user's consent.
  * - A node of 60a07b41 gives its snapshots no identity (`initialHistory`), and drops that of a volume which moves through it. If the
  *   swarm knows that the data is the same, it inherits the history: its snapshots then name the identities that they continue.
  * - A snapshot counts only when it is complete, which is known after restic has stored it. The tags that say so are added to it. Where
@@ -147,7 +147,8 @@ export function nextHistory(
     return continuing(newest.history === initialHistory ? initialHistory : dataId);
   const isExpected = (terms.dataId ?? dataId) === dataId;
   if (isExpected && terms.mayInherit) return continuing(newest.history);
-  if (isExpected && terms.mayBranch) return continuing(dataId);
+  const hasNoData = snapshots.every(({ bytes }) => bytes === 0);
+  if (hasNoData || (isExpected && terms.mayBranch)) return continuing(dataId);
   throw new Error(
     `the repository has backups of other data than volume ${volume} holds now, the latest from ${utcTime(newest.at)} (${sizeText(newest.bytes)}). Get that data back with "natswarm volume restore ${shellWord(volume)} --overwrite", or keep both the volume and those backups, and begin others with "natswarm volume backup ${shellWord(volume)} --new-history"`,
   );

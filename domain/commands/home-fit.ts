@@ -113,6 +113,8 @@ function volumesApart(view: View, user: Claimant, name: string, to: string): rea
     const [other] = homes;
     const isThere = homes.some(({ nodeId }) => nodeId === to);
     if (claim.name === name || !claim.isPinned || other === undefined || isThere) return [];
+    // The slot leaves an empty anonymous volume as soon as its node has confirmed that.
+    if (other.blank && isNodeUp(view, other.nodeId)) return [];
     const needs = `${user.serviceName} also needs volume ${volumeWord(claim.name)}, which is on node ${hostOfCopy(view, other)}`;
     const canRunThere =
       other.state === 'live' &&

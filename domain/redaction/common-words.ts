@@ -14,9 +14,9 @@ const vocabulary = `
   evaluate exceeded exec executable executing exist exists exit exited expanding expected external
   failed failure false fatal field file files filesystem find flags for format found from function
   get gone group gzip has have healthy host hostname http https id if image in index init initialize
-  install installed interface internal invalid io ip is it its json keep key label large leader left
+  install installed interface internal invalid io ip is it its json keep key label large last leader left
   lib limit line list listen local lock log logger logging login longer lookup lstat manager
-  manifest map matching may memory method missing mkdir mode more mount mounting mounts must name
+  manifest map matching may memory method missing mkdir mode modified more mount mounting mounts must name
   natswarm needs net network networking networks new no node nodes none not nothing null number oci
   of off on one only open operation opt option options or other out output overlay overwrite parse
   parsing passed passwd password path permission permitted pipeline placement plain plugin pool port

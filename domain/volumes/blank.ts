@@ -7,6 +7,7 @@ import { isHere } from '../model/task-phase.ts';
 import type { Observation, VolumeCopy } from '../model/volume-home.ts';
 import { type Home, homesOf } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
+import { seemsBlank } from './copies.ts';
 
 /** A server has filled its volume this long after its start, ms. */
 const initializationMs = 60_000;
@@ -19,10 +20,10 @@ export const writersOf = (view: View, home: Home, copy: VolumeCopy): readonly Ta
         (task) => isHere(task) && `${task.serviceId}.${task.slot}` === home.anonymousOf,
       );
 
-/** Returns what is known about the volume's emptiness, if it has a single home. */
+/** Returns the `blank` of the volume's only home, if that has stayed without files. */
 export function blankOf(home: Home): VolumeCopy['blank'] {
   const [copy, other] = homesOf(home);
-  return copy?.state === 'live' && other === undefined ? copy.blank : undefined;
+  return copy?.state === 'live' && other === undefined && seemsBlank(copy) ? copy.blank : undefined;
 }
 
 function blankIn(
@@ -39,7 +40,7 @@ function blankIn(
   const writers = writersOf(view, home, copy);
   if (writers.length === 0) return 'proven';
   const hadTime = writers.every(({ runningAt = now }) => runningAt + initializationMs <= now);
-  return hadTime ? 'so-far' : undefined;
+  return hadTime ? 'so-far' : 'new';
 }
 
 /** Applies reports to an anonymous volume. Its writers must not have changed since the reports were requested. */

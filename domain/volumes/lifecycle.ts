@@ -8,7 +8,15 @@ import type {
   VolumeTransfer,
 } from '../model/volume-home.ts';
 import { type Home, homesOf, isHome, isSameCopy } from '../store/homes.ts';
-import { copiesIn, copyOn, isUnfinished, isUnused, replacedSets, spareOf } from './copies.ts';
+import {
+  copiesIn,
+  copyOn,
+  isUnfinished,
+  isUnused,
+  replacedSets,
+  seemsBlank,
+  spareOf,
+} from './copies.ts';
 import { continuationsOf } from './lost-homes.ts';
 
 /*
@@ -112,13 +120,13 @@ const rehomed = (
 
 /** A slot uses the volume on the node of `own` from now on. `users` are all of that copy's users. */
 export function bound(home: Home, own: VolumeCopy, user: string, users: readonly string[]): Home {
-  const left = home.copies.find((copy) => copy.users.includes(user));
-  const base = left || homesOf(home).length === 0 ? superseded(home) : home;
+  const leavesData = home.copies.some((copy) => copy.users.includes(user));
+  const base = leavesData || homesOf(home).length === 0 ? superseded(home) : home;
   const copies = base.copies.map((copy): VolumeCopy => {
     if (!copy.users.includes(user)) return copy;
     const others = copy.users.filter((other) => other !== user);
     // No data is left behind in an empty volume.
-    if (copy.blank && others.length === 0) return leftover(copy, 'found');
+    if (seemsBlank(copy) && others.length === 0) return leftover(copy, 'found');
     return {
       ...copy,
       users: others,
@@ -128,9 +136,7 @@ export function bound(home: Home, own: VolumeCopy, user: string, users: readonly
   });
   // only the disk can show that a missing volume is back
   const state = own.state === 'missing' ? 'missing' : 'live';
-  // The backups of an empty volume must not block those of the next one.
-  const next = { ...base, copies, ...(left?.blank && { newHistoryAt: left.confirmedAt }) };
-  return withCopy(next, { ...spared(own), state, users, leftBy: undefined });
+  return withCopy({ ...base, copies }, { ...spared(own), state, users, leftBy: undefined });
 }
 
 /** A new task may write to this copy, so earlier reports no longer show that it is empty. */

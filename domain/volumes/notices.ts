@@ -9,7 +9,7 @@ import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
 import { lastBackupOf } from './backup-terms.ts';
 import { isOrphanedVolume, localMountsOf } from './claims.ts';
-import { copiesIn, hostOfCopy, isUnused, servicesOfCopy } from './copies.ts';
+import { copiesIn, hostOfCopy, isUnused, seemsBlank, servicesOfCopy } from './copies.ts';
 import { isDirectory, volumeWord } from './directories.ts';
 import { nodeFlagFor, refillAdvice, wayToMoveCopy } from './outage.ts';
 
@@ -42,7 +42,7 @@ export function conditionOf(
 export const holdsData = (copy: VolumeCopy): boolean =>
   !copy.isPruned &&
   !isUnused(copy) &&
-  !copy.blank &&
+  !seemsBlank(copy) &&
   ['live', 'found', 'abandoned', 'replaced', 'moved'].includes(copy.state);
 
 /** What remains if this node is lost: `only copy, never backed up`. */

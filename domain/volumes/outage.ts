@@ -54,9 +54,22 @@ export function adoptionAdvice(
 
 /** `adopt` would merge several homes. One of them follows its server by itself, once the old node is removed. */
 function rejoinAdvice(view: View, id: string, copy: VolumeCopy): string {
+  const home = view.get('home', id);
+  // A copy that a move may have left on another node comes first.
+  if (home && continuationAdvice(view, home, copy)) return '';
   if (!isSplit(view, id)) return adoptionAdvice(view, volumeWord(id), copy);
   return view.node(copy.nodeId) && namesakesOf(view, copy).length > 0
     ? `if it has joined again with its data, run "docker node rm ${shellWord(copy.nodeId)}". Otherwise `
+    : '';
+}
+
+/** A server that joins again before its old node is down does not get its hostname for constraints. */
+function hostnameAdvice(view: View, { borrowed, description }: Node): string {
+  const isHolder = (other: Node): boolean =>
+    isDown(other) && other.description?.hostname === description?.hostname;
+  const holder = borrowed?.includes('hostname') && [...view.list('node')].find(isHolder);
+  return holder
+    ? `if it has joined again, run "docker node rm ${shellWord(holder.id)}", which has its hostname. Otherwise `
     : '';
 }
 
@@ -75,7 +88,7 @@ export function homeProblem(view: View, id: string, copy: VolumeCopy, refusal?: 
     return `${where}, which is down: ${rejoinAdvice(view, id, copy)}bring it back, ${canRefill(view, id) ? 'or ' : ''}${replace}`;
   const { Availability } = node.spec;
   if (Availability === 'active')
-    return `${where}, which does not fit (${refusal}): change the service${move}`;
+    return `${where}, which does not fit (${refusal}): ${hostnameAdvice(view, node)}change the service${move}`;
   return `${where}, which is ${Availability === 'drain' ? 'drained' : 'paused'}: activate it${move}`;
 }
 

@@ -28,20 +28,28 @@ export const services: ObjectReconciler = {
       else if (change.kind === 'task') yield* ofTask(view, change);
       else if (change.kind === 'node' && nodeMattersToPlans(change))
         for (const { serviceId } of view.tasksOfNode(change.id)) yield serviceId;
+      // The advice of a stranded task depends on the other copies of its volumes.
+      else if (change.kind === 'home')
+        for (const { nodeId } of change.after?.copies ?? [])
+          yield* strandedOn(view, view.node(nodeId));
     yield* plansAroundMembers(view, applied);
     for (const name of new Set(applied.flatMap(queueOf))) yield* nextInQueue(view, name);
     if (!applied.some(concernsAllPlans)) return;
     for (const service of view.list('service')) if (isGlobal(service)) yield service.id;
     // a stranded task may be able to run elsewhere now
-    for (const node of view.list('node'))
-      for (const task of isDown(node) ? view.tasksOfNode(node.id) : [])
-        if (task.isStranded) yield task.serviceId;
+    for (const node of view.list('node')) yield* strandedOn(view, node);
   },
   plan: planService,
   isBusy: (view, id) => [...view.tasksOfService(id)].some(isUnderWay),
   phase: servicePhase,
   isGone: (view, id) => view.service(id) === undefined && !hasTasks(view, id),
 };
+
+/** Yields the service of each task that is stranded on this node. */
+function* strandedOn(view: View, node: Node | undefined): Iterable<string> {
+  for (const task of node && isDown(node) ? view.tasksOfNode(node.id) : [])
+    if (task.isStranded) yield task.serviceId;
+}
 
 /** The task is starting, stopping or stranded, or is a job's and has not finished. */
 function isUnderWay({ status, desired, isStranded }: Task): boolean {

@@ -28,6 +28,7 @@ describe('the history of the next backup', () => {
     ['begins in an empty repository', [], {}, []],
     ['ignores failed runs of other data', ['a data=other'], {}, []],
     ['continues', ['a complete data=mine', 'b complete data=other'], {}, []],
+    ['branches from snapshots without data', ['a complete empty data=other'], {}, []],
     ['branches with consent', ['a complete data=other'], { mayBranch: true }, []],
     [
       'takes over the snapshots of its job under 60a07b41',
@@ -54,6 +55,7 @@ describe('the history of the next backup', () => {
 
   test.each<[string, string[], Partial<BackupTerms>]>([
     ['other data', ['a complete data=other'], {}],
+    ['other data that was emptied', ['a complete data=other', 'b complete empty data=other'], {}],
     ['another swarm under 60a07b41', ['a complete'], {}],
     [
       'other data, with consent for a volume that was since created again',

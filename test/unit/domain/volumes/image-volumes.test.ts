@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from '@jest/globals';
 import { taskReports } from '../../../../domain/assign/reports.ts';
+import { requireRehoming } from '../../../../domain/commands/home-fit.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import type { Mount } from '../../../../domain/model/spec.ts';
 import type { Observation } from '../../../../domain/model/volume-home.ts';
@@ -268,15 +269,9 @@ describe('a database’s image whose volume is empty', () => {
     expect(places()).toEqual(waitsForN1);
   });
 
-  test('is backed up, and may begin another history on its next node', () => {
+  test('is backed up, because it may have got files since the last report', () => {
     createClient();
-    const home = () => world.store.get('home', nameAt(pgData))!;
-    expect(hasData(home())).toBe(true);
-    setAvailability('n1', 'drain');
-    measure(true);
-    world.run(1_000);
-    const [task] = wanted() as [Task];
-    expect(backupTermsOf(world.store, home(), task, task.nodeId).mayBranch).toBe(true);
+    expect(hasData(world.store.get('home', nameAt(pgData))!)).toBe(true);
   });
 
   test('scales', () => {
@@ -299,6 +294,16 @@ describe('a database’s image whose volume is empty', () => {
     ]);
   });
 
+  test('does not keep a named database volume from being restored on another node', () => {
+    createWith(pgData, {}, [{ Type: 'volume', Source: 'pg', Target: '/var/lib/postgresql' }]);
+    const check = () =>
+      requireRehoming(world.store, world.store.get('home', 'pg')!, 'n2', world.now);
+    measure(false);
+    expect(check).toThrow('also needs volume');
+    measure(true);
+    expect(check()).toEqual([]);
+  });
+
   test('costs no record for each measurement', () => {
     createClient();
     const { index } = world.store;
@@ -317,6 +322,15 @@ describe('a database’s image whose volume is empty', () => {
     setAvailability('n1', 'drain');
     expect(places()).toEqual(waitsForN1);
   });
+});
+
+test('a replica whose hostname constraint selects the server’s old node is told to remove that', () => {
+  createWith(pgData, { task: { Placement: { Constraints: ['node.hostname==n1'] } } });
+  world.addNode('old', {}, 'n1');
+  world.lose('old');
+  world.apply([patchOf('node', 'n1', { borrowed: ['hostname'] })]);
+  crash();
+  expect(places()).toEqual([expect.stringContaining('run "docker node rm old"')]);
 });
 
 describe('a container from before the upgrade', () => {

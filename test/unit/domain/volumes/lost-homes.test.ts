@@ -65,6 +65,18 @@ test('the target is found while the source is down, and after its removal', asyn
   expect(waitOf()).toContain(`which was removed: ${advice('n2')}`);
 });
 
+test('the target comes before the source’s server that has joined again', async () => {
+  await start();
+  const restoreState = backUpState();
+  await send('move', { node: 'n2' });
+  await send('prune');
+  world.lose('n1');
+  await restoreState();
+  world.addNode('n4', {}, 'n1');
+  await run();
+  expect(waitOf()).toContain(`which is down: bring it back, ${advice('n2')}`);
+});
+
 test('a target that was down is found when it returns', async () => {
   await start();
   const restoreState = backUpState();
