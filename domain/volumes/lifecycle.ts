@@ -113,7 +113,12 @@ const rehomed = (
 ): Home =>
   withCopy(
     { ...retired(home, former, state), isShared: undefined },
-    { ...target, state: 'live', blank: undefined, users: former.flatMap(({ users }) => users) },
+    {
+      ...target,
+      state: 'live',
+      users: former.flatMap(({ users }) => users),
+      blank: state === 'moved' && former[0]?.blank ? 'new' : undefined,
+    },
   );
 
 // ---- Tasks
@@ -139,9 +144,9 @@ export function bound(home: Home, own: VolumeCopy, user: string, users: readonly
   return withCopy({ ...base, copies }, { ...spared(own), state, users, leftBy: undefined });
 }
 
-/** A new task may write to this copy, so earlier reports no longer show that it is empty. */
+/** A new task may write to this copy, so earlier reports no longer prove that it is empty. */
 export const reused = (home: Home, copy: VolumeCopy): Home =>
-  withCopy(home, { ...copy, blank: undefined });
+  withCopy(home, { ...copy, blank: 'new' });
 
 /** A task has started on its home. */
 export const confirmed = (home: Home, copy: VolumeCopy, now: number): Home =>

@@ -302,6 +302,8 @@ describe('a database’s image whose volume is empty', () => {
     expect(check).toThrow('also needs volume');
     measure(true);
     expect(check()).toEqual([]);
+    crash();
+    expect(check()).toEqual([]);
   });
 
   test('costs no record for each measurement', () => {
