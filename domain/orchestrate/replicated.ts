@@ -5,7 +5,7 @@ import type { View } from '../store/view.ts';
 import { sidecarsOf } from '../volumes/claims.ts';
 import { heldTemplate } from './canaries.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
-import { isRespondingWriter, writerWaitIn } from './sole-writer.ts';
+import { hasRespondingWriter, writerWaitIn } from './sole-writer.ts';
 import { standInsFor } from './stand-ins.ts';
 
 /**
@@ -69,7 +69,7 @@ function surplus(view: View, slots: readonly Slot[], count: number): readonly Sl
   const ranked = slots.toSorted(runningThenLower(view)).map((slot) => {
     const wanted = wantedOf(slot);
     const task = wanted.length === 0 ? newestOf(slot) : wanted[0];
-    if (slot.tasks.some((one) => isRespondingWriter(view, one))) return { slot, place: 0 };
+    if (hasRespondingWriter(view, slot)) return { slot, place: 0 };
     if (task === undefined || !takesClients(view.node(task.nodeId)) || wanted.length > 1)
       return { slot, place: Number.POSITIVE_INFINITY };
     const place = (perNode.get(task.nodeId) ?? 0) + 1;

@@ -122,9 +122,9 @@ export const writerWaitIn = (view: View, { tasks }: Slot): Reason | undefined =>
     .map((task) => writerWaitOf(view, task))
     .find((wait) => wait !== undefined);
 
-/** Whether the task is held, and the probes have found it responding. */
-export const isRespondingWriter = (view: View, task: Task): boolean =>
-  verdictOn(view, task) === true && isSoleWriter(view, task);
+/** Whether the slot has a task that is held, and that the probes have found responding. */
+export const hasRespondingWriter = (view: View, { tasks }: Slot): boolean =>
+  tasks.some((task) => verdictOn(view, task) === true && isSoleWriter(view, task));
 
 /** Returns the tasks of a node that need probes. */
 export const soleWritersOn = (view: View, node: Node): readonly Task[] =>

@@ -21,7 +21,7 @@ import { isPinned, keptAgainst } from '../schedule/reservation.ts';
 import type { View } from '../store/view.ts';
 import { hasInterchangeableReplicas } from '../volumes/interchangeable.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
-import { isRespondingWriter } from './sole-writer.ts';
+import { hasRespondingWriter } from './sole-writer.ts';
 
 /** Interval at which a lower slot that is starting is checked, because its progress does not wake the plan, ms. */
 const healthCheckMs = 1_000;
@@ -36,8 +36,9 @@ export function standInsFor(
   higher: readonly Slot[],
 ): readonly Slot[] {
   const { view, service, now } = builder;
-  const isHeld = ({ tasks }: Slot): boolean => tasks.some((one) => isRespondingWriter(view, one));
-  const lacking = lower.filter((slot) => !isHealthy(builder, slot) && !isHeld(slot));
+  const lacking = lower.filter(
+    (slot) => !isHealthy(builder, slot) && !hasRespondingWriter(view, slot),
+  );
   if (lacking.length === 0 || !hasInterchangeableReplicas(view, service)) return [];
   const waiting = lacking.flatMap(wantedOf).filter(isWaiting);
   const worth = (slot: Slot): number => Number(isHealthy(builder, slot)) + Number(runs(view, slot));
