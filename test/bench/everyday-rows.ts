@@ -31,6 +31,8 @@ interface Row {
   readonly prepare?: (contender: Contender) => Promise<unknown>;
   /** Returns the figure of one round. Less is better. */
   readonly measure: (contender: Contender, round: number) => Promise<number>;
+  /** Removes what the round has created. */
+  readonly cleanUp?: (contender: Contender, round: number) => Promise<void>;
 }
 
 export async function startContender(
@@ -71,11 +73,8 @@ async function removeStack(cluster: Cluster, name: string): Promise<void> {
 
 export const rows: Readonly<Record<string, Row>> = {
   deploy: {
-    async measure({ cluster }, round) {
-      const ms = await timed(() => deployStack(cluster, `shop${round}`));
-      await removeStack(cluster, `shop${round}`);
-      return ms;
-    },
+    measure: ({ cluster }, round) => timed(() => deployStack(cluster, `shop${round}`)),
+    cleanUp: ({ cluster }, round) => removeStack(cluster, `shop${round}`),
   },
   jobs: {
     measure: ({ runJob }, round) =>
@@ -86,6 +85,11 @@ export const rows: Readonly<Record<string, Row>> = {
           }),
         ),
       ),
+  },
+  tasks: {
+    measure: ({ cluster }) =>
+      timed(() => cluster.create('web', 30).then(() => cluster.untilRunning(30))),
+    cleanUp: ({ cluster }) => cluster.clear(),
   },
   logs: {
     prepare: ({ cluster }) => startTalkers(cluster),

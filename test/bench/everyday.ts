@@ -40,7 +40,7 @@ async function alternate(
   name: string,
   contenders: readonly Contender[],
 ): Promise<ReadonlyMap<System, number[]>> {
-  const { prepare, measure } = rows[name]!;
+  const { prepare, measure, cleanUp } = rows[name]!;
   const samples = new Map(contenders.map(({ cluster }) => [cluster.system, [] as number[]]));
   await Promise.all(contenders.map(async (contender) => prepare?.(contender)));
   const { hosts } = contenders[0]!.cluster;
@@ -49,8 +49,10 @@ async function alternate(
     { leader: hosts.host(1).pid('daemon'), worker: hosts.host(4).pid('daemon') },
     async () => {
       for (const round of range(0, Number(EVERYDAY_ROUNDS)))
-        for (const contender of round % 2 === 0 ? contenders : contenders.toReversed())
+        for (const contender of round % 2 === 0 ? contenders : contenders.toReversed()) {
           samples.get(contender.cluster.system)?.push(await measure(contender, round));
+          await cleanUp?.(contender, round);
+        }
     },
   );
   await Promise.all(contenders.map(({ cluster }) => cluster.clear()));

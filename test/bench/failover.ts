@@ -10,10 +10,12 @@ import {
   write,
 } from '../support/swarm-hosts.ts';
 import { profiledMachine } from './profile.ts';
-import { median } from './statistics.ts';
+import { selected } from './selection.ts';
+import { median, quantile } from './statistics.ts';
 
 /** Services, without tasks, that the cluster has before. */
 const services = Number(process.env['FAILOVER_SERVICES'] ?? 0);
+const { FAILOVER_ROUNDS } = process.env;
 const arrangeLimitMs = 60_000;
 /** More than a manager waits after its start before it supports a lease. */
 const settleMs = 2_000;
@@ -61,8 +63,8 @@ const cases: readonly Case[] = [
 /**
  * Three managers on hosts of their own. How long after a loss the next write is acknowledged through another manager,
  * ms: of the host with the swarm's leader, of the host with the log's leader, of a host with both (power cut each), and
- * of the leader by SIGTERM, in `rollingStop` as soon as the manager before is shown as reachable. Medians of five (SIGTERM: 15), and the
- * longest. `…WaitMs`: the longest that one of the writes took that were begun from SIGTERM on.
+ * of the leader by SIGTERM, in `rollingStop` as soon as the manager before is shown as reachable. Medians of five (SIGTERM: 15), the 99th
+ * percentile and the longest. `…WaitMs`: the longest that one of the writes took that were begun from SIGTERM on.
  */
 export async function bench(progress: (line: string) => void): Promise<Record<string, number>> {
   const hosts = await startHosts(3);
@@ -71,8 +73,12 @@ export async function bench(progress: (line: string) => void): Promise<Record<st
     await swarmOfManagers(hosts.all);
     await fill(hosts.all[0] as Host);
     const figures: Record<string, number> = {};
-    for (const each of cases) {
-      const { rounds = 5 } = each;
+    const names = selected(
+      'FAILOVER_CASES',
+      cases.map(({ name }) => name),
+    );
+    for (const each of cases.filter(({ name }) => names.includes(name))) {
+      const rounds = Number(FAILOVER_ROUNDS ?? each.rounds ?? 5);
       const times: number[] = [];
       const waits: number[] = [];
       for (let round = 1; round <= rounds; round++) {
@@ -84,6 +90,7 @@ export async function bench(progress: (line: string) => void): Promise<Record<st
         waits.push(waitMs);
       }
       figures[`${each.name}Ms`] = Math.round(median(times));
+      figures[`${each.name}MsP99`] = Math.round(quantile(times, 0.99));
       figures[`${each.name}MsMax`] = Math.round(Math.max(...times));
       if (each.fail !== stop) continue;
       figures[`${each.name}WaitMs`] = Math.round(median(waits));

@@ -48,6 +48,7 @@ const benches: Readonly<Record<string, () => Promise<{ readonly bench: Bench }>>
   start: () => import('./start.ts'),
   starved: () => import('./starved.ts'),
   swarm: () => import('./swarm.ts'),
+  'task-cost': () => import('./task-cost.ts'),
   volumes: () => import('./volumes.ts'),
   wake: () => import('./wake.ts'),
 };

@@ -173,7 +173,8 @@ export const steps: Readonly<
   },
 
   async idle(cluster, progress) {
-    await sleep(15_000);
+    // V8 compiles and collects for about a minute after the joins, which is not the cost of rest.
+    await sleep(120_000);
     const { cpu, memory } = await idleUse(cluster, 20_000, progress);
     return {
       'Idle CPU, manager host, % of a core': cpu[0],
