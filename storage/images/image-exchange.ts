@@ -23,12 +23,12 @@ import type { ImageCleanup } from './cleanup.ts';
 import {
   createdAtOf,
   formerImages,
-  inspectImage,
   keyOf,
   listImages,
   renameImage,
   variantsOf,
 } from '../../engine/engine-images.ts';
+import { ImageInspections } from '../../engine/image-inspections.ts';
 import { ExportedImage } from './exported-image.ts';
 import { type FetchPorts, ImageFetch } from './fetch-image.ts';
 import type { SharedImage } from './image-listener.ts';
@@ -73,11 +73,11 @@ export class EngineImages implements ImageExchange {
   readonly #exports = new Map<string, ExportedImage>();
   /** By the name and the key of the image: a name may be built again during a transfer. */
   readonly #transfers = new Map<string, Transfer>();
-  /** Inspections that have begun, by the name of the image. */
-  readonly #looks = new Map<string, ReturnType<typeof inspectImage>>();
+  readonly #inspections: ImageInspections;
 
   constructor(options: ImageExchangeOptions) {
     this.#options = options;
+    this.#inspections = new ImageInspections(options.engine, systemClock);
   }
 
   async offers(
@@ -117,7 +117,7 @@ export class EngineImages implements ImageExchange {
       found && (mayBeGiven(found) || origins.isOfSwarm(found.Id, image))
         ? variantsOf(engine, found)
         : [];
-    const named = await given(await inspectImage(engine, image));
+    const named = await given(await this.#inspections.inspect(image));
     // An offer would pin a registry's tag to this build, and have it backed up. Existing pins still find their build.
     if (pins.length === 0) return named.filter(({ Id }) => !origins.wasPulled(Id, image));
     if (named.some(isAmong(pins))) return named;
@@ -141,7 +141,7 @@ export class EngineImages implements ImageExchange {
   }
 
   async #listed(name: string): Promise<ImageList['images']> {
-    const found = await this.#inspect(name);
+    const found = await this.#inspections.inspect(name);
     return found ? [{ name, id: found.Id, bytes: found.Size, createdAt: createdAtOf(found) }] : [];
   }
 
@@ -167,23 +167,16 @@ export class EngineImages implements ImageExchange {
   }
 
   async has(image: string, key: string): Promise<boolean> {
-    const found = await this.#inspect(image);
+    const found = await this.#inspections.inspect(image);
     return found !== undefined && keyOf(found) === key;
   }
 
   async locate(image: string, pins: readonly PinnedImage[]): Promise<LocatedImage | undefined> {
-    const named = await this.#inspect(image);
+    const named = await this.#inspections.inspect(image);
     if (named !== undefined && isAmong(pins)(named)) return { id: named.Id, hasName: true };
     for await (const former of formerImages(this.#options.engine, image, pins))
       if (isAmong(pins)(former)) return { id: former.Id, hasName: false };
     return undefined;
-  }
-
-  /** Tasks that start together need one inspection. */
-  #inspect(image: string): ReturnType<typeof inspectImage> {
-    return entryIn(this.#looks, image, () =>
-      inspectImage(this.#options.engine, image).finally(() => this.#looks.delete(image)),
-    );
   }
 
   /** The image of this ID, if the node that requests it has the ticket. */
