@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream';
 import { afterEach, expect, test } from '@jest/globals';
 import { ImageOrigins } from '../../../../domain/images/origins.ts';
 import { EngineImages } from '../../../../storage/images/image-exchange.ts';
@@ -15,6 +16,7 @@ test('tasks that start together look once at their image', async () => {
       },
       send: async ({ path }) => {
         paths.push(path);
+        if (path === '/events') return Readable.from([]);
         return { Id: 'sha256:1', Architecture: 'amd64', Os: 'linux' };
       },
     },
@@ -31,5 +33,5 @@ test('tasks that start together look once at their image', async () => {
   expect(new Set(await Promise.all(looks))).toEqual(new Set([false]));
   expect(paths).toEqual(['/images/app%3A1/json']);
   await images.has('app:1', 'another');
-  expect(paths).toHaveLength(2);
+  expect(paths).toEqual(['/images/app%3A1/json', '/events']);
 });
