@@ -185,3 +185,37 @@ test('the kernel’s routes are read without default routes', () => {
     { to: '192.168.2.9', device: 'eth0' },
   ]);
 });
+
+test('a routine check waits for a starting container', async () => {
+  const { checks, until } = await idleNode();
+  checks.noteStarting('task', true);
+  checks.noteChange();
+  expect(await until(13)).toEqual([]);
+  checks.noteStarting('task', false);
+  expect(await until(20)).toEqual([14]);
+});
+
+test('a container that never starts delays one check, by five seconds', async () => {
+  const { checks, until } = await idleNode();
+  checks.noteStarting('task', true);
+  checks.noteChange();
+  expect(await until(20)).toEqual([16]);
+  checks.noteChange();
+  expect(await until(30)).toEqual([21]);
+});
+
+test('containers that keep starting do not prevent checks', async () => {
+  const { checks, until } = await idleNode();
+  const start = (): void => {
+    checks.noteStarting('task', true);
+    checks.noteChange();
+  };
+  expect(await until(30, start)).toEqual([16, 22, 28]);
+});
+
+test('the repair after a flush does not wait for a starting container', async () => {
+  const { checks, monitor, until } = await idleNode();
+  checks.noteStarting('task', true);
+  monitor().onChange('flush');
+  expect(await until(13)).toEqual([11, 12]);
+});
