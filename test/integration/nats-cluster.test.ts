@@ -218,6 +218,7 @@ describe('three managers', () => {
         system,
         group: () => group,
         stalledForMs: () => writer.stalledForMs(),
+        nextRequest: () => Promise.resolve(),
         clock: systemClock,
         report: (event) => events.push(event),
       }).run(scope.signal);
@@ -256,6 +257,7 @@ describe('three managers', () => {
         if (++asked === 6) end.abort();
         return 10_000;
       },
+      nextRequest: () => Promise.resolve(),
       clock: systemClock,
       report: (event, fields) => events.push({ event, ...fields }),
     }).run(end.signal);

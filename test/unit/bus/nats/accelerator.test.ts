@@ -31,6 +31,22 @@ test('whatever fails on the way, elections are watched on until the scope ends',
   await run;
 });
 
+test('the log is not polled while it gets no request', async () => {
+  const clock = new VirtualClock();
+  const scope = new AbortController();
+  let polls = 0;
+  const run = new Accelerator({
+    clock,
+    stalledForMs: () => (polls++, 0),
+    nextRequest: (own: AbortSignal) => pause(clock, 60_000, own),
+  } as unknown as AcceleratorOptions).run(scope.signal);
+  await runUntil(clock, 59_000);
+  expect(polls).toBe(1);
+  scope.abort();
+  await runUntil(clock, 61_000);
+  await run;
+});
+
 /** Subjects of all requests during a stall that begins after a second, and what is reported; one server for each version. */
 async function stallWith(versions: readonly string[]) {
   const clock = new VirtualClock();
@@ -42,6 +58,7 @@ async function stallWith(versions: readonly string[]) {
     {
       clock,
       stalledForMs: () => Math.max(0, clock.now() - 1_000),
+      nextRequest: () => pause(clock, 1_000 - clock.now(), scope.signal),
       system: {
         requestMany: async (subject: string) => {
           requests.add(subject);
@@ -116,6 +133,7 @@ async function pokesUntil(end: number, scenario: Scenario): Promise<readonly num
   const run = new Accelerator({
     clock,
     stalledForMs: () => stalledForMs(clock.now(), pokedAt.length),
+    nextRequest: () => Promise.resolve(),
     commitMs: () => commitMs,
     group: () => 'log',
     system: {
