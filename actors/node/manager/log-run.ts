@@ -6,6 +6,7 @@ import { background, type Report } from '../../../lib/report.ts';
 import { firstToEnd } from '../../../lib/scopes.ts';
 import type { Manager } from '../../manager/manager.ts';
 import type { ManagerEvent, ManagerOptions } from '../../manager/ports.ts';
+import type { NodeIdentity } from '../identity.ts';
 import { announceAddresses, announceStart, followState, keepMarks, watchDisk } from './duties.ts';
 import {
   areJoinersLost,
@@ -27,8 +28,7 @@ export class LogRun {
   readonly #own: OwnManager;
   readonly #report: Report;
   readonly #follower: LogFollower;
-  /** The run before this one had ended by then. */
-  readonly #createdAt: number;
+  readonly #form: NodeIdentity['form'];
   readonly #end = new AbortController();
   /** Aborts when the managers that join the generation that begins here are lost before one of them counts. */
   readonly #joinersLost = new AbortController();
@@ -41,7 +41,7 @@ export class LogRun {
 
   constructor(own: OwnManager) {
     this.#own = own;
-    this.#createdAt = own.ports.clock.now();
+    this.#form = own.identity.form;
     this.#report = own.ports.reportOf('manager');
     this.#follower = new LogFollower(own, this.#report);
   }
@@ -97,7 +97,7 @@ export class LogRun {
       nodeId,
       generation,
       form,
-      noGrantSince: this.#createdAt,
+      noGrantSince: this.#own.noGrantSince,
       isFounder: founding !== undefined,
       bus,
       stateLog: log,
@@ -219,6 +219,9 @@ export class LogRun {
     await this.#opening?.catch(() => undefined);
     this.#own.setManager(undefined);
     await this.#manager?.stop();
+    // The only manager of a log supports no other one, so its first joiner need not wait for the end of a lease.
+    if (this.#manager !== undefined && this.#form === 'several')
+      this.#own.noGrantSince = this.#own.ports.clock.now();
     await this.#links?.close();
   }
 

@@ -42,6 +42,8 @@ export class OwnManager {
   writeError: WriteError | undefined;
   /** The server's consecutive write errors, and when the last one was, on the clock. */
   writeFailures = { count: 0, at: 0 };
+  /** Since when this node has supported no other manager's lease, on the clock, as of the end of the last run. */
+  noGrantSince: number;
   readonly #options: OwnManagerOptions;
   readonly #listeners = new Set<(manager: Manager | undefined) => void>();
   #identity: NodeIdentity;
@@ -55,6 +57,7 @@ export class OwnManager {
     this.emit = emit;
     this.untilSession = untilSession;
     this.isFounding = isFounding;
+    this.noGrantSince = ports.clock.now();
     this.#identity = identity;
     this.starts = new Starts(ports.files.starts, ports.newStartId);
     this.seen = new SeenDisks(ports.files.seen);

@@ -60,13 +60,15 @@ export class LogServersReconciler implements ClusterReconciler {
     try {
       return await this.#plan();
     } catch (error) {
-      const { clock, report } = this.#ports;
+      const { clock, now, report } = this.#ports;
       // JetStream lists a new server shortly before it can place a replica there
       const isEarly =
         error instanceof BusError &&
         error.code === 'no-responder' &&
         clock.now() - this.#changedAt < lookMs.settled;
       report('managers_step_failed', { error: String(error) }, isEarly ? 'info' : 'warn');
+      // The backoff of a failed plan would delay the join by up to the time that it has waited already.
+      if (isEarly) return { wakeAt: now() + this.#pauseMs(false), gone: false, idle: false };
       throw error;
     }
   };
