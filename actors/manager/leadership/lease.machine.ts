@@ -13,6 +13,8 @@ export interface LeaseMachinePorts {
   readonly managers: () => readonly string[];
   /** The nodes that get heartbeats: the managers, and those that are about to be. */
   readonly listeners: () => readonly string[];
+  /** The log's last record. */
+  readonly index: () => number;
   /** When this manager began to grant itself the lease. */
   readonly ownFrom: number;
   /** Sends a heartbeat to a manager; undefined without a reply. Never rejects. */
@@ -50,11 +52,12 @@ export function holdsLease(ports: LeaseMachinePorts, { sentAt }: Context): boole
 /** Sends heartbeats to all other managers periodically, and checks the lease with each round and each reply. */
 const heartbeats = (ports: LeaseMachinePorts) =>
   fromCallback<LeaseEvent, Context>(({ input, sendBack }) => {
-    const { clock, listeners, nodeId, heartbeat, epoch, report } = ports;
+    const { clock, listeners, nodeId, heartbeat, epoch, index, report } = ports;
     const { scope, sentAt, kept, rooms } = input;
     let timer: number | undefined;
     let open = true;
     let held = false;
+    let lastRound: { readonly at: number; readonly index: number } | undefined;
     const close = (): void => {
       open = false;
       clock.clearTimeout(timer);
@@ -76,11 +79,18 @@ const heartbeats = (ports: LeaseMachinePorts) =>
       sentAt.set(manager, Math.max(at, sentAt.get(manager) ?? at));
       look();
     };
+    const isAtRest = (others: readonly string[]): boolean => {
+      if (lastRound?.index !== index()) return false;
+      const { at } = lastRound;
+      return others.every((id) => (sentAt.get(id) ?? Number.NEGATIVE_INFINITY) >= at);
+    };
     const round = (): void => {
       if (scope.aborted) return;
-      timer = clock.setTimeout(round, untilTick(clock, termMs.heartbeatEvery));
-      for (const id of listeners())
-        if (id !== nodeId) background(tell(id), report, 'heartbeat_failed');
+      const others = listeners().filter((id) => id !== nodeId);
+      const periodMs = isAtRest(others) ? termMs.heartbeatAtRest : termMs.heartbeatEvery;
+      timer = clock.setTimeout(round, untilTick(clock, periodMs));
+      lastRound = { at: clock.now(), index: index() };
+      for (const id of others) background(tell(id), report, 'heartbeat_failed');
       look();
     };
     scope.addEventListener('abort', close, { once: true });

@@ -55,6 +55,7 @@ export class Lease {
       epoch: term.epoch,
       managers,
       listeners: () => listenersOf(replica.store),
+      index: () => replica.store.index,
       ownFrom,
       heartbeat: (manager) => this.#heartbeat(manager),
       report,

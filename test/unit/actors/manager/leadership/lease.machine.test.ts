@@ -18,6 +18,7 @@ function buildLease(managers: readonly string[], ownFrom = 0) {
   const heartbeatOf: string[] = [];
   const events: string[] = [];
   const broken = new Set<string>();
+  const log = { index: 1 };
   const ports: LeaseMachinePorts = {
     clock,
     nodeId: 'a',
@@ -25,6 +26,7 @@ function buildLease(managers: readonly string[], ownFrom = 0) {
     managers: () => ids.now,
     listeners: () => ids.now,
     ownFrom,
+    index: () => log.index,
     heartbeat: (manager) => {
       heartbeatOf.push(manager);
       if (broken.has(manager)) return Promise.reject(new Error('bug'));
@@ -46,7 +48,8 @@ function buildLease(managers: readonly string[], ownFrom = 0) {
   const answer = (manager: string, reply: Partial<HeartbeatReply> = {}): void =>
     void replies.set(manager, { ok: true, epoch: 3, kept: 0, ...reply });
   const holds = (): boolean => holdsLease(ports, actor.getSnapshot().context);
-  return { actor, broken, events, scope, replies, ids, held, ends, heartbeatOf, go, answer, holds };
+  const seen = { events, held, ends, heartbeatOf };
+  return { actor, broken, scope, replies, ids, log, go, answer, holds, ...seen };
 }
 
 test('a manager that is alone has the lease at once and for good', async () => {
@@ -141,4 +144,25 @@ test('what the others have on their disks is remembered', async () => {
   lease.answer('b', { kept: 17 });
   await lease.go(300);
   expect([...lease.actor.getSnapshot().context.kept]).toEqual([['b', 17]]);
+});
+
+test('heartbeats are half as frequent while nothing is written and all managers acknowledge', async () => {
+  const lease = buildLease(['a', 'b', 'c']);
+  const roundsInFiveSeconds = async (each = (): void => undefined): Promise<number> => {
+    for (let step = -10; step < 50; step++) {
+      if (step === 0) lease.heartbeatOf.length = 0;
+      each();
+      await lease.go(100);
+    }
+    return lease.heartbeatOf.filter((id) => id === 'b').length;
+  };
+  lease.answer('b');
+  expect(await roundsInFiveSeconds()).toBe(20);
+  lease.answer('c');
+  expect(await roundsInFiveSeconds()).toBe(10);
+  expect(await roundsInFiveSeconds(() => void lease.log.index++)).toBe(20);
+  expect(await roundsInFiveSeconds()).toBe(10);
+  lease.answer('c', { ok: false });
+  expect(await roundsInFiveSeconds()).toBe(20);
+  expect(lease.held).toEqual([true]);
 });
