@@ -1,5 +1,4 @@
 import { randomInt } from 'node:crypto';
-import { connect as connectHttp2 } from 'node:http2';
 import type { Socket } from 'node:net';
 import { addAbortSignal } from 'node:stream';
 import type { ProbeAsk } from '../../bus/probe-bodies.ts';
@@ -35,7 +34,10 @@ function resultInHttp2(
   signal: AbortSignal,
 ): Promise<ProbeResult> {
   const origin = `${scheme === 'https' ? 'https' : 'http'}://${host}`;
-  const session = connectHttp2(origin, { createConnection: () => socket });
+  // Few daemons ever need the module, so it is not loaded at their start.
+  const session = process
+    .getBuiltinModule('node:http2')
+    .connect(origin, { createConnection: () => socket });
   return new Promise<ProbeResult>((resolve) => {
     let isHttp2 = false;
     signal.addEventListener('abort', () => resolve('silence'));

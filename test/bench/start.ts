@@ -11,15 +11,19 @@ const rounds = 11;
 const restMs = 1_000;
 
 /**
- * A daemon without a swarm: `startMs` until its API answers, `startCpuMs` and `startRssMb` a second later. `helpMs` and `helpCpuMs` of
- * `natswarm --help`. Medians of eleven.
+ * A daemon without a swarm: `startMs` until its API answers, `startCpuMs` and `startRssMb` a second later. The time and CPU of
+ * `natswarm --help` and `natswarm version`. Medians of eleven.
  */
 export async function bench(progress: (line: string) => void): Promise<Record<string, number>> {
   const engine = await startEngine({ name: 'start' });
   const runs: Record<string, number>[] = [];
   try {
     for (let round = 1; round <= rounds; round++) {
-      const run = { ...(await startOnce(engine)), ...help() };
+      const run = {
+        ...(await startOnce(engine)),
+        ...timeCommand('help', '--help'),
+        ...timeCommand('version', 'version'),
+      };
       runs.push(run);
       progress(`round ${round}/${rounds}: ${JSON.stringify(run)}`);
     }
@@ -47,9 +51,11 @@ async function startOnce(
   }
 }
 
-function help(): Record<string, number> {
+function timeCommand(name: string, ...args: string[]): Record<string, number> {
   const [began, before] = [performance.now(), childrenCpuS()];
-  spawnSync(process.execPath, [builtEntry, '--help']);
-  const helpMs = Math.round(performance.now() - began);
-  return { helpMs, helpCpuMs: Math.round((childrenCpuS() - before) * 1_000) };
+  spawnSync(process.execPath, [builtEntry, ...args]);
+  return {
+    [`${name}Ms`]: Math.round(performance.now() - began),
+    [`${name}CpuMs`]: Math.round((childrenCpuS() - before) * 1_000),
+  };
 }

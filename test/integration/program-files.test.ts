@@ -1,5 +1,6 @@
-// The built program as an upgrade finds it: its files are replaced while a daemon runs from them.
+// What the built program loads. An upgrade replaces its files while a daemon runs from them.
 
+import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test } from '@jest/globals';
@@ -31,3 +32,14 @@ test('a daemon needs none of its files after its start', async () => {
     remove();
   }
 });
+
+test.each(['--help', 'daemon --help'])(
+  '`natswarm %s` loads neither undici nor HTTP/2, which a plain import of node:http would',
+  (args) => {
+    const list = 'process.on("exit", () => console.error(process.moduleLoadList.join()))';
+    const command = ['--import', `data:text/javascript,${list}`, builtEntry, ...args.split(' ')];
+    const { status, stderr } = spawnSync(process.execPath, command, { encoding: 'utf8' });
+    expect([status, stderr]).toEqual([0, expect.stringContaining('NativeModule net,')]);
+    expect(stderr).not.toMatch(/undici|NativeModule http2/);
+  },
+);

@@ -2,6 +2,7 @@
 
 import { afterEach, expect, test } from '@jest/globals';
 import { UnauthenticatedConnections } from '../../bus/nats/unauthenticated.ts';
+import { openSockets } from '../../daemon/manager/open-sockets.ts';
 import { limits } from '../../domain/limits.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { until } from '../support/engine.ts';
@@ -72,6 +73,22 @@ test('against connections that come again and again, too', async () => {
   await until(() => events.length > 0, 10_000, 'them to be noticed');
   await until(() => mutes.open <= 100, 10_000, 'no more than may wait');
   expect(known.isConnected()).toBe(true);
+});
+
+test('the server is not asked while the host has too few sockets for a surplus', async () => {
+  const { bus, port } = await fullBus();
+  const options = { clock: systemClock, report: () => undefined, openSockets };
+  const system = await bus.link('system');
+  const requests = (): number => system.connection().stats().outMsgs;
+  const within = (max: number): UnauthenticatedConnections =>
+    new UnauthenticatedConnections({ ...options, system, shares: { max, perAddressMin: 16 } });
+  const mutes = new Mutes(port, '127.0.0.2', 200);
+  ends.push(() => mutes.end());
+  await mutes.hold(200);
+  mutes.rest();
+  const before = requests();
+  expect([await within(1_000_000).look(), requests()]).toEqual([0, before]);
+  expect(await within(100).look()).toBeGreaterThan(0);
 });
 
 test('a daemon keeps its bus port open', async () => {

@@ -1,5 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import { drawHandover, simulateHandover } from './handover/run.ts';
+import { termMs } from '../../actors/manager/leadership/quorum.ts';
+import type { HandoverHost } from './handover/host.ts';
+import { drawHandover, found, hasPlace, simulateHandover } from './handover/run.ts';
+import { HandoverWorld } from './handover/world.ts';
 import { fullTest } from '../support/full-test.ts';
 import { range, sample } from '../support/tier.ts';
 
@@ -10,6 +13,22 @@ test('one manager becomes three, three become one, and three again', async () =>
   expect(failure).toBeUndefined();
   expect(generation).toBe(4);
   expect(acknowledged).toBeGreaterThan(40);
+});
+
+test('the first manager leads its new generation without waiting for the end of a lease', async () => {
+  const world = new HandoverWorld({ seed: 1, hosts: 2 });
+  const [founder, joiner] = world.hosts as [HandoverHost, HandoverHost];
+  try {
+    await found(world);
+    await world.run(5_000);
+    joiner.join();
+    await world.run(30_000, () => founder.generation === 2);
+    const movedAt = world.clock.now();
+    await world.run(30_000, () => hasPlace(world)(joiner) && founder.manager?.isLeading() === true);
+    expect(world.clock.now() - movedAt).toBeLessThan(termMs.grantGap);
+  } finally {
+    world.end();
+  }
 });
 
 test('a machine loses its power before or behind any write to a disk', async () => {

@@ -2,8 +2,8 @@ import { describe, expect, test } from '@jest/globals';
 import type { Proposal } from '../../../../../../actors/manager/leader/proposal.ts';
 import { LogServersReconciler } from '../../../../../../actors/manager/leader/reconcile/log-servers.ts';
 import { isRoleSettled } from '../../../../../../api/promotion.ts';
-import type { LogGroup } from '../../../../../../bus/ports.ts';
-import type { Draft } from '../../../../../../domain/store/changes.ts';
+import { BusError, type LogGroup } from '../../../../../../bus/ports.ts';
+import { type Draft, patchOf } from '../../../../../../domain/store/changes.ts';
 import type { Context, View } from '../../../../../../domain/store/view.ts';
 import { runUntil } from '../../../../../../simulation/drive.ts';
 import { settle } from '../../../../../support/settle.ts';
@@ -58,6 +58,26 @@ test('a manager that has just come is not unreachable before it was asked', asyn
   await runUntil(clock, 70_000);
   await duty.plan();
   expect(reachability('b')).toBe('unreachable');
+});
+
+test('a replica that JetStream cannot place yet is retried without a backoff, but only soon after a change', async () => {
+  const refusal = new BusError('no-responder', 'no suitable peers for placement');
+  const server = (nodeId: string, copy: 'current' | 'none') =>
+    ({ peer: nodeId, nodeId, online: true, copy }) as const;
+  const servers = [server('a', 'current'), server('b', 'current'), server('c', 'none')];
+  const { world, clock, duty } = build({
+    survey: () => Promise.resolve({ replicas: 2, servers, leader: 'b' }),
+    setReplicas: () => Promise.reject(refusal),
+  });
+  const log = { generation: 2, form: 'several' } as const;
+  world.apply([
+    patchOf('cluster', world.store.cluster()?.id ?? '', { log }),
+    { op: 'put', kind: 'node', object: manager('b') },
+    { op: 'put', kind: 'node', object: manager('c') },
+  ]);
+  expect(await duty.plan()).toEqual({ wakeAt: 300, gone: false, idle: false });
+  await runUntil(clock, 10_000);
+  await expect(duty.plan()).rejects.toBe(refusal);
 });
 
 test('one that comes back as a manager is not judged by what was heard of it before', async () => {
