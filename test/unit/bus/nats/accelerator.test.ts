@@ -6,7 +6,7 @@ import {
   accelerateElections,
   testedServers,
 } from '../../../../bus/nats/accelerator.ts';
-import { pause } from '../../../../lib/clock.ts';
+import { aborted, pause } from '../../../../lib/clock.ts';
 import { runUntil } from '../../../../simulation/drive.ts';
 import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 
@@ -45,6 +45,26 @@ test('the log is not polled while it gets no request', async () => {
   scope.abort();
   await runUntil(clock, 61_000);
   await run;
+});
+
+test('a manager that sends the log no request still notices a new version of nats-server', async () => {
+  const clock = new VirtualClock();
+  const scope = new AbortController();
+  const reports: string[] = [];
+  const server = () => ({ name: 'a', ver: clock.now() < 10_000 ? testedServers[0] : '9.0.0' });
+  accelerateElections(
+    {
+      clock,
+      stalledForMs: () => 0,
+      nextRequest: aborted,
+      system: { requestMany: async () => [{ json: () => ({ server: server() }) }] },
+      report: (event: string) => reports.push(event),
+    } as unknown as AcceleratorOptions,
+    scope.signal,
+  );
+  await runUntil(clock, 35_000);
+  scope.abort();
+  expect(reports).toEqual(['elections_not_accelerated']);
 });
 
 /** Subjects of all requests during a stall that begins after a second, and what is reported; one server for each version. */

@@ -34,9 +34,11 @@ test('a current follower sends the log no request until a heartbeat is late', as
   expect(requests).toEqual(['bounds at 10605']);
 });
 
-test('a record that a heartbeat names, and that was not published, is read within 250 ms', async () => {
+test('a record that a heartbeat names, and that was not published, is read with the next heartbeat', async () => {
   const { clock, tail, requests } = await idleFollower();
   tail.noteHeartbeat(8, lateMs);
-  await runUntil(clock, 10_300);
+  await runUntil(clock, 10_250);
+  expect(requests).toEqual([]);
+  tail.noteHeartbeat(8, lateMs);
   expect(requests).toEqual(['read 8 at 10250']);
 });
