@@ -12,7 +12,7 @@ export const reusedMs = 2_000;
 export const inspectionsMax = 64;
 /** The engine keeps this many events, so a list of this length may lack some. */
 const eventsKept = 256;
-const eventsTimeoutMs = 500;
+const eventsTimeoutMs = 250;
 
 interface Inspection {
   /** When it began, on the monotonic clock and on the wall clock, ms. */

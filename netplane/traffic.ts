@@ -93,7 +93,7 @@ export class Traffic {
     this.#cuts.note({ dead: [...dead].flatMap(ofBoth), leaving: [...leaving].flatMap(ofBoth) });
   }
 
-  /** Loads natswarm's rules again if they were removed. Resolves with whether they were. */
+  /** Loads natswarm's rules again if they were removed. Resolves with whether they were, also if an update has restored them since. */
   async check(): Promise<boolean> {
     const { problems } = this.#options;
     let isRemoved = false;
@@ -107,7 +107,7 @@ export class Traffic {
     const hadStrays = this.#hadStrays;
     await this.direct();
     if (hadStrays) await this.#cutStrayQueries();
-    return isRemoved;
+    return this.#rules.takeLoss() || isRemoved;
   }
 
   /** Causes all settings to be verified: other programs may have changed some. */

@@ -16,6 +16,7 @@ export class Rules {
     | { readonly text: string; readonly chains: Set<string>; readonly chainsMax: number }
     | undefined;
   #isEmpty: boolean;
+  #wereLost = false;
 
   /** @param isEmpty whether there are none yet */
   constructor(machine: Pick<Machine, 'nft' | 'tables'>, isEmpty: boolean) {
@@ -33,6 +34,13 @@ export class Rules {
     const loaded = this.#there?.text.match(/(?<=^table )\w+/gm);
     const found = loaded && (await this.#machine.tables(true));
     return loaded?.some((family) => !found?.includes(family)) ?? false;
+  }
+
+  /** Returns whether an update has found all tables gone since the last call. Other rules of the machine may then be gone too. */
+  takeLoss(): boolean {
+    const wereLost = this.#wereLost;
+    this.#wereLost = false;
+    return wereLost;
   }
 
   /** Notes that other programs may have changed them. */
@@ -62,7 +70,9 @@ export class Rules {
     const chains = new Set<string>();
     const all = changesFrom(new Map(), this.elements.takeAll());
     // in one transaction, so that every packet passes all rules
-    const removal = wasEmpty ? '' : removalText(await this.#machine.tables());
+    const found = wasEmpty ? undefined : await this.#machine.tables();
+    this.#wereLost ||= found?.length === 0;
+    const removal = found === undefined ? '' : removalText(found);
     await this.#machine.nft(`${removal}${text}\n${changeText(shape, all, chains)}`);
     this.#there = { text, chains, chainsMax: 2 * chains.size + unusedChainsMax };
     return [];

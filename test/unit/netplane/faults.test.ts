@@ -238,3 +238,20 @@ test('only a task beside an IPv6 network gets routes for its replies, again afte
     expect.stringMatching(/via 10.0.0.1 [^]*ipproto 17 sport 53 [^]*from 10.0.0.2 /),
   ]);
 });
+
+test('the tunnel’s guard returns after a flush that a task’s change has noticed before a check', async () => {
+  await share(1, [node(2)], { isEncrypted: true });
+  await plane.check();
+  const loaded = new Set<string>();
+  host.machine.tables = async () => (loaded.has('natswarm') ? ['ip', 'bridge'] : []);
+  host.machine.nft = async (text) => {
+    const table = /^table ip (\w+) \{/m.exec(text)?.[1];
+    if (table !== undefined) loaded.add(table);
+    else if (!loaded.has('natswarm')) throw new Error('nft: No such file or directory');
+  };
+  const put = [{ ...taskOn(1, '10.0.1.3'), id: 'other' } as TableRow];
+  await plane.apply({ networkId: 'net1', isWhole: false, put, remove: [] });
+  expect([...loaded]).toEqual(['natswarm']);
+  await plane.check();
+  expect([...loaded]).toEqual(['natswarm', 'tunnel_natswarm']);
+});
