@@ -148,7 +148,7 @@ test('what the others have on their disks is remembered', async () => {
 
 test('heartbeats are half as frequent while nothing is written and all managers acknowledge', async () => {
   const lease = buildLease(['a', 'b', 'c']);
-  const roundsInFiveSeconds = async (each = (): void => undefined): Promise<number> => {
+  const roundsInFiveSeconds = async (each = (): unknown => undefined): Promise<number> => {
     for (let step = -10; step < 50; step++) {
       if (step === 0) lease.heartbeatOf.length = 0;
       each();
@@ -160,7 +160,7 @@ test('heartbeats are half as frequent while nothing is written and all managers 
   expect(await roundsInFiveSeconds()).toBe(20);
   lease.answer('c');
   expect(await roundsInFiveSeconds()).toBe(10);
-  expect(await roundsInFiveSeconds(() => void lease.log.index++)).toBe(20);
+  expect(await roundsInFiveSeconds(() => (lease.log.index += 1))).toBe(20);
   expect(await roundsInFiveSeconds()).toBe(10);
   lease.answer('c', { ok: false });
   expect(await roundsInFiveSeconds()).toBe(20);
