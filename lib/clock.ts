@@ -29,9 +29,10 @@ export function pause(clock: Clock, ms: number, scope: AbortSignal): Promise<voi
   });
 }
 
-/** Distances of ticks, ms, and how much too early a timer may fire. */
+/** Distances of ticks, ms. */
 const ticksMs = [1_000, 500, 250] as const;
-const earlyMs = 5;
+/** A timer can fire this much too early, ms. */
+export const earlyMs = 5;
 
 /** Shortens a pause to the last tick within it. Periodic checks then wake an idle process together, which costs less than one by one. */
 export function untilTick(clock: Pick<Clock, 'now'>, ms: number): number {

@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { childrenOf } from '../support/engine.ts';
 import { range } from '../support/tier.ts';
 import { type Contender, rows, startContender } from './everyday-rows.ts';
 import { selected } from './selection.ts';
@@ -101,9 +102,6 @@ async function traced(
   }
   return readFileSync(output, 'utf8').split('\n');
 }
-
-const childrenOf = (pid: number): readonly number[] =>
-  (readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').match(/\d+/g) ?? []).map(Number);
 
 function count(calls: readonly string[]): Figures {
   const counts: Figures = {};
