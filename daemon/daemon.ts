@@ -32,6 +32,7 @@ import { storedList } from '../storage/stored-list.ts';
 import { nodeApi, serveApi } from './serve-api.ts';
 import { startTraces } from './traces.ts';
 import { pointToState } from './state-pointer.ts';
+import { trimMemory } from './trim-memory.ts';
 
 /** Limit for a clean shutdown, ms. Containers continue in either case. */
 const stopLimitMs = 9_000;
@@ -57,6 +58,7 @@ export async function runDaemon(config: Config, parts: DaemonParts = {}): Promis
   } catch {
     // a container may lack the permission: the daemon runs with the normal priority
   }
+  trimMemory();
   const scope = new AbortController();
   const stop = (signal: NodeJS.Signals): void => {
     logger.info({ signal }, 'stopping');
