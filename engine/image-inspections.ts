@@ -1,7 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import type { InspectedImage } from '../domain/images/offer.ts';
 import { setNewest } from '../domain/maps.ts';
-import { Rounds } from '../lib/async.ts';
 import { type Clock, timeoutSignal } from '../lib/clock.ts';
 import { linesOf } from '../lib/lines.ts';
 import type { EngineClient } from './engine-client.ts';
@@ -18,7 +17,7 @@ interface Inspection {
   /** When it began, on the monotonic clock and on the wall clock, ms. */
   readonly beganAt: number;
   readonly beganAtWall: number;
-  readonly image: InspectedImage | undefined;
+  readonly image: Promise<InspectedImage | undefined>;
 }
 
 /**
@@ -28,8 +27,8 @@ interface Inspection {
 export class ImageInspections {
   readonly #engine: Pick<EngineClient, 'send'>;
   readonly #clock: Pick<Clock, 'now'>;
-  /** The rounds of each name; the name that was used last is the last one. */
-  readonly #rounds = new Map<string, Rounds<InspectedImage | undefined>>();
+  /** The newest inspection of each name, which may still run. */
+  readonly #newest = new Map<string, Inspection>();
 
   constructor(engine: Pick<EngineClient, 'send'>, clock: Pick<Clock, 'now'>) {
     this.#engine = engine;
@@ -37,23 +36,28 @@ export class ImageInspections {
   }
 
   /** Resolves with undefined if the engine does not have the image. The result reflects every change that ended before this call. */
-  inspect(name: string): Promise<InspectedImage | undefined> {
-    const rounds = this.#rounds.get(name) ?? this.#roundsOf(name);
-    setNewest(this.#rounds, name, rounds, inspectionsMax);
-    return rounds.next();
+  async inspect(name: string): Promise<InspectedImage | undefined> {
+    const earlier = this.#newest.get(name);
+    if (earlier !== undefined && (await this.#isCurrent(earlier))) return earlier.image;
+    // An inspection that began after this call needs no check.
+    const newest = this.#newest.get(name);
+    return (newest === undefined || newest === earlier ? this.#begin(name) : newest).image;
   }
 
-  #roundsOf(name: string): Rounds<InspectedImage | undefined> {
-    let last: Inspection | undefined;
-    return new Rounds(async () => {
-      if (last === undefined || !(await this.#isCurrent(last))) {
-        const times = { beganAt: this.#clock.now(), beganAtWall: Date.now() };
-        last = { ...times, image: await inspectImage(this.#engine, name) };
-      }
-      return last.image;
+  #begin(name: string): Inspection {
+    const inspection = {
+      beganAt: this.#clock.now(),
+      beganAtWall: Date.now(),
+      image: inspectImage(this.#engine, name),
+    };
+    setNewest(this.#newest, name, inspection, inspectionsMax);
+    inspection.image.catch(() => {
+      if (this.#newest.get(name) === inspection) this.#newest.delete(name);
     });
+    return inspection;
   }
 
+  /** Tells whether the inspection is recent, and no image has changed since it began. */
   async #isCurrent({ beganAt, beganAtWall }: Inspection): Promise<boolean> {
     if (this.#clock.now() - beganAt >= reusedMs) return false;
     const types = await this.#eventTypesSince(beganAtWall).catch(() => undefined);

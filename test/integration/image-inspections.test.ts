@@ -30,11 +30,13 @@ describe.each(Object.entries(stores))('with the %s store', (_, flag) => {
     await engine?.stop();
   });
 
-  function subject() {
+  /** @param firstResponse replaces the engine's response to the first inspection */
+  function subject(firstResponse?: () => Promise<never>) {
     const state = { now: 0, inspections: 0 };
     const send = (call: EngineCall): Promise<unknown> => {
-      if (call.path.startsWith('/images/')) state.inspections += 1;
-      return client.send(call);
+      if (!call.path.startsWith('/images/')) return client.send(call);
+      state.inspections += 1;
+      return (state.inspections === 1 && firstResponse?.()) || client.send(call);
     };
     const images = new ImageInspections({ send }, { now: () => state.now });
     return { state, idOf: async (name: string) => (await images.inspect(name))?.Id };
@@ -54,6 +56,31 @@ describe.each(Object.entries(stores))('with the %s store', (_, flag) => {
     state.now = reusedMs;
     expect(await idOf(SLEEP)).toBe(id);
     expect(state.inspections).toBe(2);
+  });
+
+  test('concurrent calls share one inspection, also after a change', async () => {
+    const { state, idOf } = subject();
+    for (const image of [WEB_1, WEB_2]) {
+      await tag(image, 'shared');
+      // The list of events starts at a whole millisecond, so the tag must be older than that.
+      const id = await realId(image);
+      const ids = await Promise.all(range(0, 20).map(() => idOf('shared')));
+      expect(new Set(ids)).toEqual(new Set([id]));
+    }
+    expect(state.inspections).toBe(2);
+  });
+
+  test('an inspection that hangs does not block later calls', async () => {
+    const { state, idOf } = subject(() => new Promise(() => undefined));
+    void idOf(SLEEP);
+    state.now = reusedMs;
+    expect(await idOf(SLEEP)).toBe(await realId(SLEEP));
+  });
+
+  test('a failed inspection is not reused', async () => {
+    const { idOf } = subject(() => Promise.reject(new Error('connection reset')));
+    await expect(idOf(SLEEP)).rejects.toThrow('connection reset');
+    expect(await idOf(SLEEP)).toBe(await realId(SLEEP));
   });
 
   test('a new, a moved and a removed tag are seen by the very next call', async () => {
