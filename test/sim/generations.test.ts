@@ -1,5 +1,6 @@
-import { describe, expect, test } from '@jest/globals';
+import { describe, expect, jest, test } from '@jest/globals';
 import { termMs } from '../../actors/manager/leadership/quorum.ts';
+import { Manager } from '../../actors/manager/manager.ts';
 import type { HandoverHost } from './handover/host.ts';
 import { drawHandover, found, hasPlace, simulateHandover } from './handover/run.ts';
 import { HandoverWorld } from './handover/world.ts';
@@ -27,6 +28,27 @@ test('the first manager leads its new generation without waiting for the end of 
     await world.run(30_000, () => hasPlace(world)(joiner) && founder.manager?.isLeading() === true);
     expect(world.clock.now() - movedAt).toBeLessThan(termMs.grantGap);
   } finally {
+    world.end();
+  }
+});
+
+test('one of several managers that restarts within its daemon waits for the end of the lease that it supported', async () => {
+  const world = new HandoverWorld({ seed: 1, hosts: 2 });
+  const joiner = world.hosts[1]!;
+  const open = jest.spyOn(Manager, 'open');
+  const newestOptions = () => open.mock.calls.findLast(([{ nodeId }]) => nodeId === joiner.id)![0];
+  try {
+    await found(world);
+    joiner.join();
+    await world.run(30_000);
+    const [before, crashedAt] = [newestOptions(), joiner.process!.clock.now()];
+    // The world would take the crash for a bug.
+    jest.spyOn(world, 'hear').mockReturnValue();
+    before.emit({ type: 'crashed', error: new Error('planted') });
+    await world.run(30_000, () => newestOptions() !== before);
+    expect(newestOptions().noGrantSince).toBeGreaterThanOrEqual(crashedAt);
+  } finally {
+    open.mockRestore();
     world.end();
   }
 });
