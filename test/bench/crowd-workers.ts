@@ -5,6 +5,7 @@ import { randomBytes } from 'node:crypto';
 import process from 'node:process';
 import { newestLevel } from '../../domain/format/levels.ts';
 import { Agent } from '../../actors/agent/agent.ts';
+import { StorageHandler } from '../../actors/agent/storage-handler.ts';
 import { BusConnection } from '../../bus/nats/bus.ts';
 import { connectLink, type NatsLink } from '../../bus/nats/link.ts';
 import { type LeaderTerm, membershipFrom } from '../../bus/protocol.ts';
@@ -96,6 +97,15 @@ async function work({ addr, token }: WorkersOrder): Promise<void> {
   heedManagers(bus, nodeId);
   const engine = new SimulatedEngine({ clock: systemClock, random: Math.random });
   let obeyed: LeaderTerm = { generation: 0, epoch: 0 };
+  const epochStore = { load: () => obeyed, save: (term: LeaderTerm) => (obeyed = term) };
+  const ports = {
+    storage: undefined,
+    clock: systemClock,
+    terms: epochStore,
+    scope: new AbortController().signal,
+  };
+  const storage = new StorageHandler(ports);
+  bus.subscribe(subjects.node(nodeId, 'storage'), (message) => void storage.answer(message));
   const agent = new Agent({
     nodeId,
     bus,
@@ -104,7 +114,7 @@ async function work({ addr, token }: WorkersOrder): Promise<void> {
     wallNow: Date.now,
     random: Math.random,
     newId: () => idFromBytes(randomBytes(16)),
-    epochStore: { load: () => obeyed, save: (epoch) => (obeyed = epoch) },
+    epochStore,
     engineGraceMs: 60_000,
     onLeaderTerm: obeys,
     log: report,

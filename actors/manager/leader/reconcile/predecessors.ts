@@ -51,11 +51,10 @@ export function predecessorsOf({
       for (const id of due.keys()) if (!isNodeUp(view, id)) due.delete(id);
       const nodes = [...due].flatMap(([id, { at }]) => (at <= now() ? id : []));
       await Promise.all(nodes.map((id) => turns.run(() => attempt(id))));
-      return {
-        gone: false,
-        idle: true,
-        ...(due.size > 0 && { wakeAt: Math.min(...Array.from(due.values(), ({ at }) => at)) }),
-      };
+      if (due.size === 0) return { gone: false, idle: true };
+      const nextAt = Math.min(...Array.from(due.values(), ({ at }) => at));
+      // Each pass visits all waiting nodes, so retries that are due within a second share one.
+      return { gone: false, idle: true, wakeAt: Math.max(nextAt, now() + retry.firstMs) };
     },
   };
 }

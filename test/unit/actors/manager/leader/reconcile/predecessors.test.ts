@@ -54,3 +54,10 @@ test('a response with too many services stops nothing, and the request is repeat
   expect(await plan()).toMatchObject({ wakeAt: world.now + 2_000 });
   expect(requests).toEqual([{ ask: 'predecessors' }, { ask: 'predecessors' }]);
 });
+
+test('passes are at least a second apart, whenever the next retry is due', async () => {
+  const { world, plan } = swarmWith(() => ({ services: 'invalid' }));
+  await plan();
+  world.run(990);
+  expect(await plan()).toMatchObject({ wakeAt: world.now + 1_000 });
+});
