@@ -68,7 +68,7 @@ async function seconds(work: Promise<unknown>): Promise<number> {
   return (performance.now() - began) / 1_000;
 }
 
-/** Returns the client's command. */
+/** Returns the client's command. Sessions have a home of their own, so that the user's `.bashrc` does not count towards rsync's time. */
 async function startSsh({ dir, all }: Hosts): Promise<string> {
   await shellIn(dir, 'ssh-keygen -q -t ed25519 -N "" -f key; echo "* $(cat key.pub)" >known');
   for (const host of all) {
@@ -77,7 +77,7 @@ async function startSsh({ dir, all }: Hosts): Promise<string> {
       ...host.engine.enter,
       'sh',
       '-ec',
-      `mkdir -p /run/sshd; /usr/sbin/sshd -f /dev/null -h ${dir}/key -o StrictModes=no -o AuthorizedKeysFile=${dir}/key.pub`,
+      `mkdir -p /run/sshd; /usr/sbin/sshd -f /dev/null -h ${dir}/key -o StrictModes=no -o AuthorizedKeysFile=${dir}/key.pub -o SetEnv=HOME=${dir}`,
     ]);
   }
   return `ssh -F none -i ${dir}/key -o BatchMode=yes -o UserKnownHostsFile=${dir}/known`;
