@@ -19,9 +19,8 @@ function oldNamesIn(text: string): readonly string[] {
   return [...versions, ...levels.map((level) => `level ${level}`)];
 }
 
-/** Removes the tables of results, whose numbers have no units, and the versions that were measured. */
-const withoutMeasurements = (text: string): string =>
-  text.replaceAll(/^\|.*|\bfor \d+\.\d+\.\d+/gm, '');
+/** Removes the tables of results, whose numbers have no units. */
+const withoutMeasurements = (text: string): string => text.replaceAll(/^\|.*/gm, '');
 
 test.each([
   ['Before 0.4, it did not wait.', ['0.4']],
