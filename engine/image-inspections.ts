@@ -29,6 +29,8 @@ export class ImageInspections {
   readonly #clock: Pick<Clock, 'now'>;
   /** The newest inspection of each name, which may still run. */
   readonly #newest = new Map<string, Inspection>();
+  /** The lookups that have not begun yet, by name. */
+  readonly #pending = new Map<string, Promise<InspectedImage | undefined>>();
 
   constructor(engine: Pick<EngineClient, 'send'>, clock: Pick<Clock, 'now'>) {
     this.#engine = engine;
@@ -36,7 +38,15 @@ export class ImageInspections {
   }
 
   /** Resolves with undefined if the engine does not have the image. The result reflects every change that ended before this call. */
-  async inspect(name: string): Promise<InspectedImage | undefined> {
+  inspect(name: string): Promise<InspectedImage | undefined> {
+    // The lookup begins after this turn, so that tasks that start together also share the list of events.
+    const lookup = this.#pending.get(name) ?? Promise.resolve().then(() => this.#lookUp(name));
+    this.#pending.set(name, lookup);
+    return lookup;
+  }
+
+  async #lookUp(name: string): Promise<InspectedImage | undefined> {
+    this.#pending.delete(name);
     const earlier = this.#newest.get(name);
     if (earlier !== undefined && (await this.#isCurrent(earlier))) return earlier.image;
     // An inspection that began after this call needs no check.

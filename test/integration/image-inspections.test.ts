@@ -12,6 +12,7 @@ import {
   SLEEP,
   startEngine,
   stores,
+  until,
   WEB_1,
   WEB_2,
 } from '../support/engine.ts';
@@ -73,6 +74,7 @@ describe.each(Object.entries(stores))('with the %s store', (_, flag) => {
   test('an inspection that hangs does not block later calls', async () => {
     const { state, idOf } = subject(() => new Promise(() => undefined));
     void idOf(SLEEP);
+    await until(() => state.inspections === 1, 5_000, 'the first inspection');
     state.now = reusedMs;
     expect(await idOf(SLEEP)).toBe(await realId(SLEEP));
   });
