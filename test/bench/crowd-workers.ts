@@ -98,12 +98,7 @@ async function work({ addr, token }: WorkersOrder): Promise<void> {
   const engine = new SimulatedEngine({ clock: systemClock, random: Math.random });
   let obeyed: LeaderTerm = { generation: 0, epoch: 0 };
   const epochStore = { load: () => obeyed, save: (term: LeaderTerm) => (obeyed = term) };
-  const ports = {
-    storage: undefined,
-    clock: systemClock,
-    terms: epochStore,
-    scope: new AbortController().signal,
-  };
+  const ports = { storage: undefined, clock: systemClock, terms: epochStore, scope: forever };
   const storage = new StorageHandler(ports);
   bus.subscribe(subjects.node(nodeId, 'storage'), (message) => void storage.answer(message));
   const agent = new Agent({
