@@ -8,31 +8,40 @@ export const searchedEntriesMax = 2_000;
 /** Whether the file or directory at this path is left out of a search. */
 export type IsIgnored = (path: string) => boolean | Promise<boolean>;
 
+/** `empty`: the directory has no entry at all. `unknown`: the search has reached its limit, or could not read a subdirectory. */
+export type SearchResult = 'found' | 'none' | 'empty' | 'unknown';
+
 /**
- * Searches a directory for a file other than those that only keep a directory in Git. The result is `unknown` if the search
- * reaches its limit first. It goes depth first, so that it ends early in a wide tree of directories with files.
+ * Searches a directory for a file other than those that only keep a directory in Git. It goes depth first, so that it ends early in
+ * a wide tree of directories with files.
  */
 export async function searchForData(
-  path: string,
+  directory: string,
   isIgnored: IsIgnored = () => false,
-): Promise<'found' | 'none' | 'unknown'> {
+): Promise<SearchResult> {
   let examined = 0;
-  const search = async (dir: string): ReturnType<typeof searchForData> => {
-    for await (const { name } of await opendir(dir)) {
-      const entry = join(dir, name);
+  const search = async (dir: string): Promise<SearchResult> => {
+    for await (const entry of await opendir(dir)) {
+      const path = join(dir, entry.name);
       examined += 1;
       if (examined > searchedEntriesMax) return 'unknown';
-      if (keepers.has(name) || (await isIgnored(entry))) continue;
-      // An entry that cannot be examined may be data.
-      const stats = await lstat(entry).catch(() => undefined);
-      const result = stats?.isDirectory() ? await search(entry) : 'found';
+      if (keepers.has(entry.name) || (await isIgnored(path))) continue;
+      // A directory that cannot be examined, such as one whose name is not UTF-8, may hold data.
+      const stats = entry.isDirectory() ? await lstat(path).catch(() => undefined) : undefined;
+      if (!stats?.isDirectory()) return 'found';
+      // The application may delete a directory during the search.
+      const result = await search(path).catch(() => 'unknown' as const);
       if (result !== 'none') return result;
     }
     return 'none';
   };
-  return (await stat(path)).isDirectory() ? search(path) : 'found';
+  const result = await search(directory);
+  return examined === 0 ? 'empty' : result;
 }
 
 /** Whether a directory is empty, or is like one of a fresh clone or a new disk: with only empty directories, and files that keep them. */
-export const holdsNothing = async (path: string, isIgnored?: IsIgnored): Promise<boolean> =>
-  (await searchForData(path, isIgnored)) === 'none';
+export async function holdsNothing(path: string, isIgnored?: IsIgnored): Promise<boolean> {
+  if (!(await stat(path)).isDirectory()) return false;
+  const result = await searchForData(path, isIgnored);
+  return result === 'none' || result === 'empty';
+}

@@ -1,5 +1,4 @@
 import { randomBytes } from 'node:crypto';
-import type { Stats } from 'node:fs';
 import { opendir, readlink, rename, rm, stat, symlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isDataId } from '../domain/spec/volume-labels.ts';
@@ -46,9 +45,9 @@ export async function dataIdOf(volume: Mounted): Promise<string | undefined> {
   return readNote(volume, 'id');
 }
 
-/** False for a file. */
-export async function isEmptyDir(path: string, stats?: Stats): Promise<boolean> {
-  if ((stats ?? (await stat(path))).isFile()) return false;
+/** Reports whether a directory has no entries. The result for a file is false. */
+export async function isEmptyDir(path: string): Promise<boolean> {
+  if ((await stat(path)).isFile()) return false;
   // leaving the loop closes the directory
   for await (const _ of await opendir(path)) return false;
   return true;

@@ -11,7 +11,9 @@ afterAll(() => rmSync(root, { recursive: true }));
 const tooMany = `$(seq ${searchedEntriesMax + 1})`;
 
 test.each([
-  ['true', 'none'],
+  ['true', 'empty'],
+  ['touch .gitkeep', 'none'],
+  [String.raw`mkdir "$(printf '\377')"`, 'found'],
   ['mkdir -p a/b; touch a/.gitkeep', 'none'],
   [`mkdir $(seq ${searchedEntriesMax})`, 'none'],
   [`mkdir ${tooMany}`, 'unknown'],
