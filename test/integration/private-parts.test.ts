@@ -1,4 +1,4 @@
-// Parts of packages and of Node.js that no interface promises (docs/packages.md): each test fails when the other side changes them.
+// Parts of packages and of Node.js that no interface promises (docs/internals/packages.md): each test fails when the other side changes them.
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { createServer, type IncomingMessage } from 'node:http';

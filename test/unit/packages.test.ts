@@ -1,4 +1,4 @@
-// What runs besides our own code: docs/packages.md against package.json, package-lock.json and the imports.
+// What runs besides our own code: docs/internals/packages.md against package.json, package-lock.json and the imports.
 
 import { expect, test } from '@jest/globals';
 import { isProduct, projectFiles, readProjectFile } from '../support/project-files.ts';
@@ -19,9 +19,9 @@ const manifest = JSON.parse(readProjectFile('package.json')) as {
 const { packages } = JSON.parse(readProjectFile('package-lock.json')) as {
   readonly packages: Readonly<Record<string, Locked>>;
 };
-const [runtime = '', parts = '', scripts = ''] = readProjectFile('docs/packages.md').split(
-  /^## (?:Undocumented interfaces|Install scripts)$/m,
-);
+const [runtime = '', parts = '', scripts = ''] = readProjectFile(
+  'docs/internals/packages.md',
+).split(/^## (?:Undocumented interfaces|Install scripts)$/m);
 
 /** Names and the rest of their rows, from a table whose first column has names. */
 const rowsOf = (text: string): Readonly<Record<string, readonly string[]>> =>
