@@ -98,10 +98,10 @@ describe('routes', () => {
     expect(own.length).toBeGreaterThan(3);
     expect(joinPaths.length).toBeGreaterThan(5);
   });
-  test('of natswarm: each is named with its method, in docs/bus.md if it is an operation, else in docs/api.md', () => {
+  test('of natswarm: each is named with its method, in docs/bus-operations.md if it is an operation, else in docs/api.md', () => {
     const routesOf = (routes: typeof own): readonly string[] =>
       routes.filter((route) => own.includes(route)).map(({ method, path }) => `${method} ${path}`);
-    expect(unnamed('docs/bus.md', routesOf(ofOperations))).toEqual([]);
+    expect(unnamed('docs/bus-operations.md', routesOf(ofOperations))).toEqual([]);
     expect(unnamed('docs/api.md', routesOf(served))).toEqual([]);
   });
   test('of the join listener: each is named in docs/internals/api.md', () => {

@@ -1,4 +1,4 @@
-// Generates the table of operations in docs/bus.md. Run with UPDATE_DOCS=1 to rewrite it.
+// Generates the table of operations in docs/bus-operations.md. Run with UPDATE_DOCS=1 to rewrite it.
 
 import { expect, test } from '@jest/globals';
 import type { Definition } from '../../domain/operations/definition.ts';
@@ -51,8 +51,8 @@ const rows = [
 const marker =
   '<!-- Generated from domain/operations/ by: UPDATE_DOCS=1 npx jest test/unit/docs-operations -->';
 
-test('docs/bus.md has the table of operations', () => {
-  const page = 'docs/bus.md';
+test('docs/bus-operations.md has the table of operations', () => {
+  const page = 'docs/bus-operations.md';
   const [before, after = ''] = readProjectFile(page).split(`${marker}\n\n`);
   const wanted = `${before}${marker}\n\n${rows.join('\n')}\n${after.replace(/^(?:\|.*\n)+/, '')}`;
   expect(generatedPage(page, wanted)).toBe(wanted);

@@ -53,7 +53,7 @@ class Swarm:
                 return line[1], whole[int(line[-2]):] if line[0] == 'HMSG' else whole
 
     def request(self, operation, **body):
-        """Any operation of docs/bus.md."""
+        """Any operation of docs/bus-operations.md."""
         inbox = f'_INBOX_{self.id}.{uuid.uuid4().hex}'
         data = json.dumps(body).encode()
         self.send(f'PUB natswarm.v1.client.{self.id}.{operation} {inbox} {len(data)}', data)
