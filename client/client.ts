@@ -14,19 +14,22 @@ export type Ask = <T>(method: string, path: string, body?: object) => Promise<T>
 export const callsOver = (ask: Ask): Call<HttpOperation> =>
   callOver(({ method, path, body }) => ask(method, path, body));
 
-/** The client of one daemon. A refusal rejects with an `HttpError`. Code that needs only `ask` or `call` takes that function. */
+/**
+ * The API client of one daemon. An error status rejects with an `HttpError`. Code that needs only `sendRequest` or `call` takes that
+ * function instead of the client.
+ */
 export class Client {
-  /** It changes when that manager is rebooted or retired. */
+  /** The daemon that receives the requests. It is replaced when that manager is rebooted or retired. */
   host: DaemonHost;
   readonly #limit: { readonly signal?: AbortSignal };
 
-  /** @param signal ends all requests, in place of their own deadline */
+  /** Creates a client. A `signal` aborts its requests and replaces their default deadline. */
   constructor(host: DaemonHost, signal?: AbortSignal) {
     this.host = host;
     this.#limit = signal ? { signal } : {};
   }
 
-  /** For the daemon that `--host` selects. */
+  /** Returns a client for the daemon that `--host` selects. */
   static async at(flag: string | undefined): Promise<Client> {
     return new Client(await findHost(flag));
   }
@@ -37,7 +40,7 @@ export class Client {
   /** Sends one of natswarm's own operations. */
   readonly call: Call<HttpOperation> = (name, request) => {
     const send = callsOver(this.ask);
-    // the path of a directory cannot be a part of a route
+    // A volume may be identified by a directory path, which cannot be part of a route, so it is converted to an ID.
     return name.startsWith('volume.') && 'id' in request
       ? send(name, { ...request, id: volumeMeant(String(request.id)) })
       : send(name, request);
@@ -54,7 +57,7 @@ export class Client {
   }
 }
 
-/** Shorthands for commands that send a single request. */
+/** Returns a function that sends natswarm's operations to the daemon that `--host` selects. It is a shorthand for simple commands. */
 export const operationsAt =
   (flag: string | undefined): Call<HttpOperation> =>
   async (name, request) =>
@@ -63,6 +66,6 @@ export const operationsAt =
 export const getJson = async <T>(flag: string | undefined, path: string): Promise<T> =>
   (await Client.at(flag)).get(path);
 
-/** Like `getJson`, for commands that diagnose a daemon of any version. */
+/** Reads JSON from a daemon without checking its version, for diagnostic commands. */
 export const getJsonOfAnyVersion = async <T>(flag: string | undefined, path: string): Promise<T> =>
   new Client(await findHostOfAnyVersion(flag)).get(path);

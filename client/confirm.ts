@@ -1,6 +1,6 @@
 import { createInterface } from 'node:readline/promises';
 
-/** Prompts on the terminal. Resolves with the trimmed answer, which is empty after Ctrl-C or Ctrl-D. */
+/** Prompts on the terminal. Resolves with the trimmed input, which is empty after Ctrl-C or Ctrl-D. */
 export function answerTo(prompt: string): Promise<string> {
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
   return new Promise<string>((resolve) => {
@@ -11,8 +11,8 @@ export function answerTo(prompt: string): Promise<string> {
 }
 
 /**
- * Asks on the terminal. Throws without one.
- * @param action completes "add --force to …"
+ * Prompts for confirmation and reports whether the user agreed. Throws if there is no terminal.
+ * @param action Completes the error message "add --force to …".
  */
 export async function isConfirmed(consequence: string, action: string): Promise<boolean> {
   if (!process.stdin.isTTY) throw new Error(`add --force to ${action}`);

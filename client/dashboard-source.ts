@@ -10,7 +10,7 @@ import { Client } from './client.ts';
 import type { DaemonHost } from './host.ts';
 import type { Status } from '../dashboard/model/protocol.ts';
 
-/** Limit for silence of the manager, which sends a line every 3 s. */
+/** Idle timeout of the watch stream, ms. The manager sends a line every 3 s. */
 const silenceMs = 15_000;
 
 function refuse(error: unknown): never {
@@ -22,7 +22,7 @@ const isUnresponsive = (error: unknown): boolean =>
   error instanceof Unresponsive ||
   (error instanceof HttpError && error.cause instanceof Unresponsive);
 
-/** The dashboard's port to the daemon. Its server passes each error on as an HTTP status. */
+/** The dashboard's adapter to the daemon API. Requests reject with an `HttpError`, whose status the dashboard's server passes on. */
 export class DashboardSource implements DaemonApi {
   readonly #client: Client;
 
@@ -51,9 +51,10 @@ export class DashboardSource implements DaemonApi {
     yield* linesOf(answer);
   }
 
+  /** Diagnoses a failed request: the daemon is unreachable, outside a swarm, locked, a worker, or without a leader. */
   async explain(error: unknown): Promise<Pick<Status, 'state' | 'message'>> {
     const message = errorText(error);
-    // another request would only wait as long
+    // A request for `/info` would time out too.
     if (isUnresponsive(error)) return { state: 'away', message };
     const info = await this.get<ApiInfo>('/info').catch(() => undefined);
     if (info === undefined) return { state: 'away', message };

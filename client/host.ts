@@ -17,16 +17,16 @@ export interface DaemonHost {
   readonly url: string;
   /** Where the address comes from, for messages. */
   readonly from: string;
-  /** Set for docker's context. If true, it may be this machine's plain engine, and natswarm's default socket is used instead. */
+  /** Set only for a Docker context. If true, the address may be a plain local engine, in which case the default socket is used. */
   readonly isGuess?: boolean;
-  /** It may be a Docker Engine of any version, which answers a request without a version in its newest format. */
+  /** Set for a Docker Engine. Requests then carry an API version, because an engine otherwise responds in its newest format. */
   readonly isEngine?: true;
   readonly tls?: Tls;
   /** The local socket that leads to the daemon over SSH. */
   readonly tunnel?: string;
   /** Keeps connections to the tunnel open for further requests. */
   readonly pool?: Agent | undefined;
-  /** Without it, requests go to a daemon of any version. */
+  /** Rejects requests to an outdated swarm. If it is absent, any version is accepted. */
   readonly versionCheck?: VersionCheck;
 }
 interface Tls {
@@ -41,24 +41,24 @@ export const defaultHost = `unix://${defaultSocket}`;
 /** The daemon that is used if nothing selects another. */
 export const localHost: DaemonHost = { url: defaultHost, from: 'the default' };
 
-/** For every command that sends requests to a daemon. */
+/** The `--host` flag of every command that sends requests to a daemon. */
 export const hostFlag = [
   '-H, --host <URL>',
   'daemon to connect to: unix:///PATH, tcp://ADDRESS:PORT or ssh://[USER@]HOST',
 ] as const;
 
-/** Adds a subcommand with that flag. */
+/** Adds a subcommand that has the `--host` flag. */
 export const daemonCommand = (parent: Command, name: string, description: string): Command =>
   parent
     .command(name)
     .description(description)
     .option(...hostFlag);
 
-/** The daemon's address: from the flag, `NATSWARM_HOST`, `DOCKER_HOST`, docker's current context, or this machine's default. */
+/** Returns the daemon's address from the first that is set: the flag, `NATSWARM_HOST`, `DOCKER_HOST`, the Docker context, the default. */
 export function hostFrom(flag: string | undefined, env: Env = process.env): DaemonHost {
   const given = flag?.trim() ?? '';
   if (given !== '') return withTls({ url: urlOf(given), from: '--host' }, env);
-  // the daemon's own setting, which may contain several
+  // NATSWARM_HOST is also the daemon's own setting, so it may list several addresses.
   const ours = (env['NATSWARM_HOST'] ?? '').split(',').map((url) => url.trim());
   const own = ours.find((url) => !url.startsWith('tcp:') && url !== '') ?? ours.find(Boolean);
   if (own !== undefined) return withTls({ url: urlOf(own), from: 'NATSWARM_HOST' }, env);
@@ -71,7 +71,7 @@ const urlOf = (text: string): string => (text.startsWith('/') ? `unix://${text}`
 
 const dockerDir = (env: Env): string => env['DOCKER_CONFIG'] || join(homedir(), '.docker');
 
-/** Interprets these variables like the docker CLI. */
+/** Adds TLS settings to a `tcp:` host. Interprets `DOCKER_TLS`, `DOCKER_TLS_VERIFY` and `DOCKER_CERT_PATH` as the docker CLI does. */
 function withTls(host: DaemonHost, env: Env): DaemonHost {
   const isChecked = (env['DOCKER_TLS_VERIFY'] ?? '') !== '';
   if (!host.url.startsWith('tcp:') || (!isChecked && (env['DOCKER_TLS'] ?? '') === '')) return host;
@@ -96,10 +96,13 @@ const contextsDir = (env: Env): string => join(dockerDir(env), 'contexts', 'meta
 const readContext = (env: Env, id: string): Context | undefined =>
   readJson(join(contextsDir(env), id, 'meta.json')) as Context | undefined;
 
-/** Whether the address is natswarm's own socket on a server. */
+/** Reports whether the address is natswarm's default socket on a server, reached over SSH. */
 export const isRemoteDaemon = (url: string): boolean => isSsh(url) && url.endsWith(defaultSocket);
 
-/** Advises the Docker contexts that lead to natswarm over SSH, if there are any. Docker Desktop selects another one when it starts or quits. */
+/**
+ * Returns a hint that lists the Docker contexts that reach natswarm over SSH, or undefined if there are none. Users need it because
+ * Docker Desktop switches the current context when it starts or quits.
+ */
 export function contextAdvice(env: Env = process.env): string | undefined {
   try {
     const commands = readdirSync(contextsDir(env)).flatMap((id) => {
@@ -115,7 +118,7 @@ export function contextAdvice(env: Env = process.env): string | undefined {
   }
 }
 
-/** The address in docker's current context; undefined for the default context. */
+/** Returns the address in the current Docker context, or undefined for the default context. */
 function contextHost(env: Env): DaemonHost | undefined {
   const dir = dockerDir(env);
   const config = readJson(join(dir, 'config.json')) as

@@ -2,7 +2,7 @@ import { errorText } from '../domain/errors.ts';
 
 const signals = { SIGHUP: 1, SIGINT: 2, SIGTERM: 15 } as const;
 
-/** Ends the command on Ctrl+C and similar signals, with a line about the state that it leaves. */
+/** Exits on Ctrl+C and similar signals, and prints a line that describes the state in which the command leaves things. */
 export class Interruption {
   #line = '';
   #isHeld = false;
@@ -15,25 +15,25 @@ export class Interruption {
     for (const signal of Object.keys(signals)) process.on(signal, this.#onSignal);
   }
 
-  /** Leaves the signals to others. */
+  /** Removes the signal handlers. */
   close(): void {
     for (const signal of Object.keys(signals)) process.off(signal, this.#onSignal);
   }
 
-  /** The line that is true from now on. */
+  /** Begins an interruptible step and sets the line to print on a signal. Exits at once if a signal was deferred. */
   enter(line: string): void {
     this.#line = line;
     this.#isHeld = false;
     if (this.#code > 0) this.#end();
   }
 
-  /** As `enter`, for a step that is finished first. A second signal interrupts it, too. */
+  /** Begins a step during which the first signal is deferred until the next step. A second signal exits at once. */
   hold(line: string): void {
     this.enter(line);
     this.#isHeld = true;
   }
 
-  /** Runs a step that undoes its work when it is cancelled. The command then ends with the step's error, or at a second signal. */
+  /** Runs a step that undoes its work when a signal cancels it. The command then exits with the step's error, or at a second signal. */
   readonly cancellable = async (step: (signal: AbortSignal) => Promise<void>): Promise<void> => {
     this.#cancel = new AbortController();
     try {

@@ -11,7 +11,7 @@ export interface KnownServer {
   readonly destination: string;
   readonly swarmId: string;
   readonly nodeId: string;
-  /** As last reported by a manager. A server's claim about itself does not count. */
+  /** The role as last reported by a manager. A server's claim about itself does not count. */
   readonly isManager: boolean;
 }
 
@@ -24,7 +24,7 @@ const isServer = (entry: Partial<KnownServer> | null): boolean =>
   [entry?.destination, entry?.swarmId, entry?.nodeId].every((field) => typeof field === 'string') &&
   typeof entry?.isManager === 'boolean';
 
-/** The workstation's record of servers. Commands work without it, so its errors are warnings. */
+/** The workstation's list of servers in `servers.json`, used for manager failover. Commands work without it, so errors only warn. */
 export class KnownServers {
   readonly #file: string;
   readonly #warn: (line: string) => void;
@@ -39,12 +39,12 @@ export class KnownServers {
     return this.#attempt(() => this.#read()) ?? [];
   }
 
-  /** Replaces the entry of the same destination. */
+  /** Records a server, replacing any entry with the same destination. */
   add(server: KnownServer): void {
     this.update((all) => [...all.filter((one) => one.destination !== server.destination), server]);
   }
 
-  /** Leaves an unreadable file as it is. */
+  /** Applies a change to the list and saves it. An unreadable file is left unchanged. */
   update(change: (all: readonly KnownServer[]) => readonly KnownServer[]): void {
     this.#attempt(() => {
       const before = this.#read();
@@ -84,7 +84,7 @@ let own: KnownServers | undefined;
 export const knownServers = (): KnownServers =>
   (own ??= new KnownServers(defaultFile(), (line) => process.stderr.write(`${line}\n`)));
 
-/** The managers that may stand in for a server. */
+/** Returns the other recorded managers of a server's swarm, which are the candidates for failover. */
 export const otherManagers = (
   all: readonly KnownServer[],
   { swarmId, nodeId }: KnownServer,
@@ -100,7 +100,7 @@ export interface SwarmReport {
   readonly RemoteManagers: readonly { readonly NodeID: string }[] | null;
 }
 
-/** Applies a server's report: it is forgotten if it has become another node, and a manager updates the roles of its swarm. */
+/** Returns the list after a server's report. A server with a new node ID is dropped; a manager's report updates its swarm's roles. */
 export function afterReport(
   all: readonly KnownServer[],
   reporter: KnownServer,

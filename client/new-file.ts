@@ -7,7 +7,7 @@ const onlyNew = { mode: 0o600, flag: 'wx', flush: true } as const;
 
 export const replaceFlag = ['--replace', 'overwrite existing files'] as const;
 
-/** Throws if something has this name already, even a broken link. */
+/** Throws if the path exists, even as a broken link. */
 export function requireFree(file: string): void {
   if (lstatSync(file, { throwIfNoEntry: false }) !== undefined)
     throw new Error(
@@ -17,7 +17,7 @@ export function requireFree(file: string): void {
 
 /**
  * Writes a private file for a user. Never follows a link, which another user may have put there.
- * @param isReplacing replaces an existing file atomically
+ * @param isReplacing If true, an existing file is replaced atomically.
  */
 export function writeOwnFile(file: string, data: string | Uint8Array, isReplacing = false): void {
   if (!isReplacing) requireFree(file);
@@ -26,20 +26,20 @@ export function writeOwnFile(file: string, data: string | Uint8Array, isReplacin
   if (isReplacing) renameSync(written, file);
 }
 
-/** Whether this is a regular file of this user. */
+/** Reports whether the path is a regular file that the current user owns. */
 export function isOwnFile(file: string): boolean {
   const found = lstatSync(file, { throwIfNoEntry: false });
   return found?.isFile() === true && found.uid === process.getuid?.();
 }
 
-/** Throws for a file of another user, who may know its content. */
+/** Throws unless the current user or root owns the file, because another owner may know its content. */
 export function requireOwn(file: string): void {
   const owners = [process.getuid?.(), 0];
   if (!owners.includes(lstatSync(file).uid))
     throw new Error(`${file} belongs to another user; choose a file that you own`);
 }
 
-/** Creates the folder if needed, and returns the path of a file in it. Throws if another user controls the path. */
+/** Creates the folder if needed, and returns a function that builds paths in it. Throws if the folder is another user's symbolic link. */
 export function ownFolder(dir: string): (name: string) => string {
   mkdirSync(dir, { recursive: true, mode: 0o700 });
   const found = lstatSync(dir);

@@ -4,7 +4,7 @@ export const progress = (text: string): boolean => process.stderr.write(`${text}
 /** Time until a wait is first reported, ms; doubles each time. */
 const silenceMs = 2_000;
 
-/** Reports work that takes long while it lasts. */
+/** Awaits the work, and prints `what` with the elapsed time at growing intervals until it finishes. */
 export async function during<T>(what: string, work: Promise<T>): Promise<T> {
   const began = performance.now();
   let timer: NodeJS.Timeout | undefined;

@@ -4,7 +4,7 @@ import type { DaemonHost } from './host.ts';
 import { isForwarded } from './tunnel.ts';
 
 const sparesMax = 2;
-/** Shorter than the time for which the daemon waits for a first request, ms. */
+/** How long an unused connection stays open, ms. It is shorter than the time that the daemon waits for a first request. */
 const spareMs = 20_000;
 
 /**

@@ -9,7 +9,7 @@ export interface SshAddress {
   readonly socket: string | undefined;
 }
 
-/** No part can be taken for an option, or for shell syntax in a `ProxyCommand`. */
+/** The syntax of an SSH address. It is strict, so that no part can be mistaken for an option, or for shell syntax in a `ProxyCommand`. */
 const form =
   /^(?:ssh:\/\/)?(?:(\w[\w.@-]*)@)?(?:(\w[\w.-]*)|\[([\da-fA-F:.]+)\])(?::([1-9]\d*))?(?:\/|(\/[\w./-]+))?$/;
 
@@ -27,7 +27,7 @@ export function sshAddress(text: string): SshAddress {
   );
 }
 
-/** `[USER@]HOST[:PORT]` */
+/** Formats an address as `[USER@]HOST[:PORT]`. */
 export const destinationOf = ({ user, host, port }: SshAddress): string =>
   `${user ? `${user}@` : ''}${isIPv6(host) ? `[${host}]` : host}${port ? `:${port}` : ''}`;
 
@@ -36,13 +36,13 @@ export const sshArguments = ({ user, host, port }: SshAddress): readonly string[
   user ? `${user}@${host}` : host,
 ];
 
-/** A command for the remote login shell. */
+/** Quotes the arguments as one command for the remote login shell. */
 export const shellCommand = (argv: readonly string[]): string => argv.map(shellQuoted).join(' ');
 
-/** Remote output without terminal control characters. */
+/** Removes terminal control characters from remote output. */
 export const printable = (text: string): string => text.replaceAll(/[^\P{Cc}\n\t]/gu, '');
 
-/** The cause and remedy of a failed login, from the output of ssh. */
+/** Returns the cause and remedy of a failed login, based on the output of ssh. */
 export function loginFailure(address: SshAddress, output: string): string {
   const login = `"ssh ${shellWords(sshArguments(address))}"`;
   if (/IDENTIFICATION HAS CHANGED|REVOKED HOST KEY/.test(output))

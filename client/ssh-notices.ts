@@ -3,7 +3,7 @@ import type { Child } from '../lib/process.ts';
 import { progress } from './progress.ts';
 import { printable } from './ssh-address.ts';
 
-/** A login that takes longer after it has printed a line may be waiting for the user, ms. */
+/** Delay before a line is shown, ms. A login that is still unfinished by then may be waiting for the user. */
 const noticeMs = 2_000;
 const noticeLinesMax = 100;
 

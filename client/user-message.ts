@@ -1,6 +1,6 @@
 import { errorText } from '../domain/errors.ts';
 
-/** An error's message without gRPC prefixes and errno names, which may be nested in it. */
+/** Returns an error's message without the gRPC prefixes and errno names that may be nested in it. */
 export const userMessage = (error: unknown): string =>
   errorText(error)
     .replaceAll(/rpc error: code = \w+ desc = /g, '')

@@ -10,7 +10,7 @@ import { HttpError, isNotFound } from '../lib/http-error.ts';
 /** How long a completed read waits for the check, which itself may wait for a leader, ms. */
 const readDelayMsMax = 1_000;
 
-/** It counts as a refusal, so that no command retries it. */
+/** The daemon is too old for this CLI, or is not natswarm. The status is 412, so that no command retries the request. */
 export class UnsupportedDaemon extends HttpError {
   constructor(message: string) {
     super(412, message);
@@ -19,14 +19,14 @@ export class UnsupportedDaemon extends HttpError {
 
 export class VersionCheck {
   readonly #readLevel: () => Promise<number>;
-  /** Only a success is kept, so that a dashboard recovers after an upgrade. */
+  /** The pending or successful check. A failure is not cached, so that a dashboard recovers after an upgrade. */
   #outcome: Promise<void> | undefined;
 
   constructor(readLevel: () => Promise<number>) {
     this.#readLevel = readLevel;
   }
 
-  /** Sends a read together with the check, so that it costs no round trip. If the version stays unknown, the read's outcome counts. */
+  /** Sends a read in parallel with the check, to save a round trip. If the check is slow or inconclusive, the read's result is used. */
   async read<T>(send: () => Promise<T>): Promise<T> {
     const check = this.#check();
     const response = send();
@@ -40,7 +40,7 @@ export class VersionCheck {
   /** Sends a change only after the check. */
   async change<T>(send: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
     await (signal ? within(signal, this.#check()) : this.#check()).catch((error: unknown) => {
-      // such a node has no level, and refuses changes to a swarm by itself
+      // A node that is not a manager has no feature level, and rejects changes to a swarm by itself.
       const isNoManager =
         error instanceof HttpError && error.status === 503 && !isLeaderless(error);
       if (!isNoManager) throw error;

@@ -1,11 +1,11 @@
-/** How commands wait: `poll` for a result, and `retry` for a swarm that is briefly away. */
+// How commands wait: `poll` for a result, and `retry` while a swarm is briefly unavailable.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isLeaderless } from '../domain/fault-reasons.ts';
 import { HttpError } from '../lib/http-error.ts';
 import { Unresponsive } from './ask-daemon.ts';
 import { during } from './progress.ts';
 
-/** Repeats `look` until it has a result, or rejects. */
+/** Calls `check` repeatedly until it returns a value other than undefined, or rejects. */
 export async function poll<T>(look: () => Promise<T | undefined>, everyMs = 500): Promise<T> {
   for (; ; await sleep(everyMs)) {
     const found = await look();
@@ -15,21 +15,21 @@ export async function poll<T>(look: () => Promise<T | undefined>, everyMs = 500)
 
 export interface Patience {
   readonly limitMs: number;
-  /** The other errors that may pass by themselves. */
+  /** Selects further errors to retry. Elections and unresponsive daemons are always retried. */
   readonly mayPass?: (error: unknown) => boolean;
   readonly onRetry?: (error: unknown) => unknown;
 }
 
-/** An election, or a daemon that is too busy to respond, as it is right after its server has booted. No wait ends for that. */
+/** Reports whether the error is always retried: there is an election, or the daemon is too busy to respond, as it is right after boot. */
 const isBrief = (error: unknown): boolean => error instanceof Unresponsive || isLeaderless(error);
 
-/** The daemon is not there, or not ready. Docker's API sends some final refusals with other statuses from 500 on. */
+/** Reports whether the daemon is unreachable or not ready. Of the 5xx statuses only 503 counts: Docker uses others for final errors. */
 export const isUnavailable = (error: unknown): boolean =>
   !(error instanceof HttpError) || error.status === 503;
 
 export const anyError = (): boolean => true;
 
-/** Repeats a request that fails for a reason that may pass. At the limit, it rejects with the last error. */
+/** Retries a request while it fails with a transient error. After `limitMs`, it rejects with the last error. */
 export async function retry<T>(
   request: () => Promise<T>,
   { limitMs, mayPass, onRetry }: Patience,

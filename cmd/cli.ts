@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// The daemon starts without the definitions of the other commands, and they without the daemon.
+// The imports are dynamic, so that the daemon does not load the other commands, and those do not load the daemon.
 if (process.argv[2] === 'daemon') {
   const { daemonProgram } = await import('./daemon/program.ts');
   await daemonProgram.parseAsync();

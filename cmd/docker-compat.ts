@@ -46,7 +46,7 @@ const dockerCommands = [
   /^image (?:build|inspect|load|pull|rm|save|tag) /,
 ];
 
-/** The error message for a command that belongs to the docker CLI. */
+/** Returns an error message if the arguments are a docker CLI command, or undefined if they are not. */
 export function dockerHint(args: readonly string[]): string | undefined {
   const line = `${args.join(' ')} `;
   const verb = dockerCommands.map((pattern) => pattern.exec(line)?.[0].trim()).find(Boolean);

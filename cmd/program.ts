@@ -39,7 +39,7 @@ export const program = programWithDaemon(async () => {
   await daemonProgram.parseAsync();
 });
 
-/** What a command needs is loaded when it runs: its definition is enough for `--help` and the shell's completion. */
+/** Adds all commands but the daemon. Implementations load when a command runs; `--help` and shell completion need only definitions. */
 export function addCommands(): void {
   addApiCertificatesCommand(program);
   addBackupCommands(program);

@@ -1,7 +1,7 @@
 import { userMessage } from '../client/user-message.ts';
 import type { Summary } from '../workflows/summary.ts';
 
-/** Prints the command's result, or its error, and ends the program with everything that is still open. */
+/** Runs a command, prints its result or error, and exits the process even if connections are still open. */
 export async function reporting(run: () => Promise<string | Summary | undefined>): Promise<void> {
   try {
     const result = await run();
@@ -16,7 +16,7 @@ export async function reporting(run: () => Promise<string | Summary | undefined>
   process.stdout.write('', () => process.exit());
 }
 
-/** Ends quietly when the reader of the output closes it: `natswarm events DIR | head -1`. */
+/** Makes the process exit quietly when the reader closes its output, as in `natswarm events DIR | head -1`. */
 export function endWithReader(): void {
   for (const stream of [process.stdout, process.stderr])
     stream.on('error', ({ code }: NodeJS.ErrnoException) =>

@@ -26,7 +26,7 @@ export interface RestoreOptions {
   readonly keyFile?: string;
 }
 
-/** `natswarm backup`. */
+/** Runs `natswarm backup`: writes the encrypted swarm state to a file. An earlier backup in that file is saved as `FILE.previous`. */
 export async function backup(
   file: string,
   { host, keyFile, replace = false }: BackupOptions,
@@ -49,10 +49,10 @@ export async function backup(
   return `${written}\nYou need this key to restore the backup. Store it separately:\n\n    ${formatUnlockKey(key)}\n`;
 }
 
-/** An earlier backup may have another key, so its form has to do. */
+/** Reports whether the file is a backup that this user owns. Only the format is checked, because it may have another key. */
 const isBackup = (file: string): boolean => isOwnFile(file) && isWrapped(readFileSync(file));
 
-/** `natswarm restore`. */
+/** Runs `natswarm restore`: restores a backup into the stopped daemon's state directory, with this host as the only manager. */
 export async function restore(
   file: string,
   options: RestoreOptions,
@@ -87,7 +87,7 @@ function explained<T>(what: string, run: () => T): T {
 
 const keyIn = (file: string): Buffer => keyFrom(readText(file), `in ${file}`);
 
-/** Rejects if the input ends without a line. */
+/** Prompts for the backup key. Rejects if the input closes before a line is entered. */
 async function askKey(): Promise<Buffer> {
   // without an output, the key is not echoed
   const lines = createInterface({ input: process.stdin, terminal: process.stdin.isTTY });

@@ -31,7 +31,7 @@ const described = (properties: NonNullable<JsonSchema['properties']>): string =>
 
 function valueFrom(name: string, value: string, { type }: JsonSchema): unknown {
   const file = value.startsWith('@') ? value.slice(1) : undefined;
-  // texts stay unchanged, because they may be secrets
+  // Strings are passed unchanged, because they may be secrets.
   if (type === 'string') return file === undefined ? value : readFileSync(file, 'utf8');
   const text = file === undefined ? value : readText(file);
   const truth = type === 'boolean' ? truthIn(text) : undefined;

@@ -13,7 +13,7 @@ interface HostOption {
   readonly host?: string;
 }
 
-/** `natswarm client …`: access to the bus. */
+/** Adds `natswarm client …`, which manages bus clients: external programs with their own certificate and permissions. */
 export function addClientCommands(program: Command): void {
   const client = program.command('client').description('manage bus clients and their permissions');
   client

@@ -24,7 +24,7 @@ export interface CreateOptions {
   readonly replace?: boolean;
 }
 
-/** `natswarm client create`. */
+/** Runs `natswarm client create`: registers a bus client and writes its credentials to `dir`. */
 export async function create(
   name: string,
   dir: string,
@@ -39,7 +39,7 @@ export async function create(
   try {
     writeGrant(dir, grant, privateKeyToPem(privateKey), replace);
   } catch (error) {
-    // the key of this client is lost
+    // The private key could not be saved, so the new client is unusable.
     await operationsAt(host)('client.remove', { id: grant.ID });
     throw error;
   }
@@ -51,7 +51,7 @@ export async function create(
   return `${name} created. Its credentials are in ${dir}. To try them: natswarm events ${shellWord(dir)}`;
 }
 
-/** Whether the directory holds the credentials of a client that was removed from this swarm. */
+/** Reports whether the directory holds the credentials of a client that was removed from this swarm. */
 async function isOfRemovedClient(
   file: (name: string) => string,
   host: string | undefined,
@@ -70,7 +70,7 @@ async function isOfRemovedClient(
     const { id } = parseJson(readFileSync(file('client.json'), 'utf8')) as typeof owner;
     owner = { id, clusterId: readCertificate(cert).clusterId };
   } catch {
-    // not natswarm's files
+    // The files are missing, or natswarm did not write them.
     return false;
   }
   const swarm = await getJson<Pick<Grant, 'ID'>>(host, '/swarm');
@@ -78,7 +78,7 @@ async function isOfRemovedClient(
   return owner.clusterId === swarm.ID && !clients.some(({ ID }) => ID === owner.id);
 }
 
-/** `natswarm client renew`. */
+/** Runs `natswarm client renew`: replaces the certificate in `dir` with a new one for the same key. */
 export async function renew(dir: string, host: string | undefined): Promise<string> {
   const file = (name: string): string => readFileSync(join(dir, name), 'utf8');
   const { id } = parseJson(file('client.json')) as { readonly id: string };
@@ -89,14 +89,14 @@ export async function renew(dir: string, host: string | undefined): Promise<stri
   return `Renewed the certificate in ${dir}. The client will use it when it reconnects.`;
 }
 
-/** `natswarm client check`. */
+/** Runs `natswarm client check`: tests the credentials in `dir`, and sets exit code 1 on failure. */
 export async function check(dir: string): Promise<string> {
   const findings = await clientFindings(dir);
   if (findings.some(({ verdict }) => verdict === 'bad')) process.exitCode = 1;
   return renderFindings(findings, 'this client');
 }
 
-/** A context for the `nats` tool, as specified in ADR-21 of github.com/nats-io/nats-architecture-and-design. */
+/** Returns a context for the `nats` CLI, as specified in ADR-21 of github.com/nats-io/nats-architecture-and-design. */
 const natsContext = (dir: string, { ID, Servers }: Grant) => ({
   description: `natswarm client ${ID}`,
   // the tool compares the address with the name in the managers' certificates

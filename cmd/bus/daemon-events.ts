@@ -13,8 +13,8 @@ const pollEveryMs = 500;
 const beyondEnd: RecordPlace = { after: 999_999_999_999_999 };
 
 /**
- * Reads events from a manager's API, with the same options and results as the SDK's stream. Once it follows, it waits for a manager
- * that is away, and calls `warn` once for each outage.
+ * Reads events from a manager's API, with the same options and results as the SDK's stream. While following new events, it waits for an
+ * unavailable manager, and calls `warn` once for each outage.
  */
 export async function* daemonEvents(
   client: Pick<Client, 'get'>,

@@ -6,8 +6,8 @@ import type { ChangeEvent } from '../../sdk/mod.ts';
 export const eventKind = (type: string): string => type.split('.')[1] ?? '';
 
 /**
- * An event for people: `2026-12-24T18:00:00.000Z  task web.3 failed on node h2, exit code 1: …`.
- * @param hostnames of nodes, by their ID
+ * Formats an event as a readable line: `2026-12-24T18:00:00.000Z  task web.3 failed on node h2, exit code 1: …`.
+ * @param hostnames The hostnames by node ID.
  */
 export function printedEvent(
   { type, time, data: given }: ChangeEvent,

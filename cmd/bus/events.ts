@@ -25,7 +25,7 @@ interface Flags {
   readonly json?: boolean;
 }
 
-/** `natswarm events`. With DIR, which `natswarm client create` made, it uses the bus instead of the daemon's API. */
+/** Adds `natswarm events`. Given a DIR from `natswarm client create`, the command uses the bus instead of the daemon's API. */
 export function addEventsCommand(program: Command): void {
   daemonCommand(
     program,

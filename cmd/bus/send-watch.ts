@@ -8,7 +8,7 @@ import { columns } from '../../lib/columns.ts';
 import { reporting } from '../reporting.ts';
 import { bodyFrom } from './body-words.ts';
 
-/** `natswarm send` and `watch`: what programs do over the bus, by hand. `natswarm client create` makes DIR. */
+/** Adds `natswarm send` and `natswarm watch`, which act as a bus client, with the credentials that `natswarm client create` wrote. */
 export function addBusCommands(program: Command): void {
   program
     .command('send <DIR> [OPERATION] [FIELD=VALUE...]')
@@ -33,10 +33,10 @@ export function addBusCommands(program: Command): void {
     );
 }
 
-/** Limit for the managers' first answer, ms: a new leader takes less. */
+/** Timeout for the managers' first response, ms. It is longer than a leader election. */
 const silenceMs = 30_000;
 
-/** Rejects if no manager answers; open connections end with the program. */
+/** Connects as a bus client, runs `act` and disconnects. Rejects if no manager responds; the pending connection then closes on exit. */
 export async function withSwarm<T>(dir: string, act: (swarm: Swarm) => Promise<T>): Promise<T> {
   const late = setTimeout(silenceMs).then(() => {
     throw new Error(
@@ -64,7 +64,7 @@ interface Wanted {
 }
 type AllWanted = ReadonlyMap<string, Wanted>;
 
-/** The operations as the managers describe them; newer managers may have more than this program knows. */
+/** Fetches the operations' descriptions from the managers, because newer managers may have operations that this CLI does not know. */
 async function describedBy(swarm: Swarm): Promise<AllWanted> {
   const { channels } = (await swarm.request('api.describe')) as {
     readonly channels: Readonly<
@@ -106,7 +106,7 @@ async function send(
   return JSON.stringify(await swarm.request(operation, body), undefined, 2);
 }
 
-/** Resolves with the final message; rejects if the service will not converge by itself. */
+/** Prints a service's progress until it converges, and resolves with the final line. Rejects if it will not converge by itself. */
 async function watch(swarm: Swarm, name: string): Promise<string> {
   const { isSettled, isStopped } = await import('../../sdk/mod.ts');
   let shown = '';

@@ -25,7 +25,10 @@ export function addApiCertificatesCommand(program: Command): void {
     );
 }
 
-/** The root signs these two certificates only, and its key is discarded: no other certificate that the daemons accept can be issued. */
+/**
+ * Writes a server and a client certificate, and returns usage instructions. The root CA signs only these two and its key is discarded,
+ * so nobody can issue another certificate that the daemons accept.
+ */
 async function makeCertificates(
   dir: string,
   addresses: readonly string[],

@@ -19,7 +19,7 @@ export interface AuditEntry {
   readonly change: string;
 }
 
-/** Of all task events, the log has only the ends of scheduled jobs' tasks, which show what a run did. */
+/** Reports whether an event belongs in the audit log. Task events do only for scheduled jobs, where they show how a run ended. */
 export const isAudited = ({ data }: ToldEvent): boolean => {
   const { service, isScheduled }: EventData = data;
   return service === undefined || isScheduled === true;
@@ -50,7 +50,7 @@ export interface AuditFilter {
   readonly by?: string;
 }
 
-/** Whether an entry is one of those that the flags ask for. */
+/** Reports whether an entry matches the `--service`, `--node` and `--by` flags. */
 export function passesFilter(
   entry: AuditEntry,
   { service, node, by }: AuditFilter,
@@ -67,7 +67,7 @@ export function passesFilter(
   return isChosen && (by === undefined || namesOf(entry, hostnames).includes(by));
 }
 
-/** Everything by which `--by` finds the sender of a command. */
+/** Returns all names by which `--by` can select the sender of a command. */
 function namesOf(
   { by, via = '' }: AuditEntry,
   hostnames: ReadonlyMap<string, string>,
@@ -82,7 +82,7 @@ function namesOf(
   );
 }
 
-/** The cells of an entry: time, sender, command, object, change. Texts of clients are cleaned for the terminal. */
+/** Returns an entry's table cells: time, sender, command, object and change. Client-supplied text is sanitized for the terminal. */
 export function auditRow(
   entry: AuditEntry,
   hostnames: ReadonlyMap<string, string>,

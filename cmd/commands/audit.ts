@@ -49,7 +49,7 @@ and --events-kept-days. In JSON output, a "missingBefore" object marks a gap.`,
     .action((flags: Flags) => reporting(() => audit(flags)));
 }
 
-/** Commands change services, and natswarm changes their tasks, so only the ends of tasks are read. */
+/** The event types to request. Tasks are changed by natswarm, not by commands, so only their final states are included. */
 const only = [
   ...kinds.filter((kind) => !['task', 'actor', 'request'].includes(kind)),
   'task.complete',
@@ -84,7 +84,7 @@ async function audit(flags: Flags): Promise<string | undefined> {
   return count === 0 && !isJson ? `no matching changes since ${since.toISOString()}` : undefined;
 }
 
-/** So many rows are printed together, in columns of the same width. */
+/** The number of rows that are buffered and then printed with aligned columns. */
 const alignedRows = 100;
 
 interface Page {
@@ -97,7 +97,7 @@ const gapText = (missingBefore: string): string =>
   `natswarm: changes before ${missingBefore} are missing: this manager joined later, or they were deleted ` +
   '(--events-kept-mb, --events-kept-days). Other managers may have them.\n';
 
-/** The changes of that time in pages, the oldest first. */
+/** Yields the changes between `since` and `until` in pages, oldest first. */
 async function* pages(host: string | undefined, since: Date, until: Date): AsyncGenerator<Page> {
   const { CreatedAt } = await getJson<{ readonly CreatedAt: string }>(host, '/swarm');
   // a swarm that is younger than `since` has no earlier changes
@@ -120,7 +120,7 @@ async function* pages(host: string | undefined, since: Date, until: Date): Async
   }
 }
 
-/** The first node of a new swarm is ready within this time, which is a change, ms. */
+/** A new swarm records a change, its first node becoming ready, within this time, ms. A history that starts that early is complete. */
 const beginMs = 60_000;
 
 async function hostnamesOf(host: string | undefined): Promise<ReadonlyMap<string, string>> {
@@ -132,7 +132,7 @@ function printJson(entries: readonly object[]): void {
   for (const entry of entries) process.stdout.write(`${printableJson(JSON.stringify(entry))}\n`);
 }
 
-/** Columns grow with their cells. */
+/** Returns a function that prints batches of entries as one table. Columns widen to fit their cells. */
 function tablePrinter(
   hostnames: ReadonlyMap<string, string>,
 ): (entries: readonly AuditEntry[]) => void {
@@ -146,7 +146,7 @@ function tablePrinter(
   };
 }
 
-/** Shows on a terminal how far a long search is. */
+/** Shows the progress of a long search on a terminal. */
 class Progress {
   #isShown = false;
 

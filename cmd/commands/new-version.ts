@@ -10,6 +10,7 @@ interface Options {
   readonly roll: boolean;
 }
 
+/** Adds `natswarm secret update` and `natswarm config update`. */
 export function addNewVersionCommands(program: Command): void {
   for (const kind of dependencyKinds)
     program

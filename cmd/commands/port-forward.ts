@@ -35,7 +35,7 @@ interface Way {
   readonly taskPort: number;
 }
 
-/** Throws for invalid arguments. */
+/** Parses `[ADDRESS:]PORT[:TASKPORT]`. Throws if the argument is invalid. */
 export function wayFrom(word: string): Way {
   const [, address = '127.0.0.1', port = '', taskPort = port] =
     /^(?:(\d+\.\d+\.\d+\.\d+|\[[\da-f:]+\]):)?(\d+)(?::(\d+))?$/i.exec(word) ?? [];
@@ -54,7 +54,7 @@ async function requireTask(daemon: DaemonHost, task: string): Promise<void> {
   if (status !== 400) throw new Error(messageIn(body));
 }
 
-/** Resolves when it listens; connections are forwarded until the program ends. */
+/** Listens on the local port and resolves once it is bound. Connections are forwarded to the task until the process exits. */
 async function listen(
   daemon: DaemonHost,
   task: string,
@@ -77,7 +77,7 @@ async function listen(
   process.stdout.write(`forwarding ${address}:${port} to port ${taskPort} of ${task}\n`);
 }
 
-/** Rejects with the daemon's error. */
+/** Opens a connection to a task's port through the daemon. Rejects with the daemon's error. */
 async function connectTask(daemon: DaemonHost, task: string, port: number): Promise<Socket> {
   const path = `${pathOf(task)}?port=${port}`;
   const headers = { connection: 'Upgrade', upgrade: 'tcp' };

@@ -15,7 +15,7 @@ interface LabelOptions {
   readonly rm?: readonly string[];
 }
 
-/** How often a change is sent again if the swarm was changed at the same time. */
+/** The maximum number of attempts when the update conflicts with a concurrent change to the swarm. */
 const triesMax = 10;
 
 export function addSwarmLabelCommand(swarm: Command): void {
@@ -55,7 +55,7 @@ const listed = (labels: Labels): string =>
     .map((key) => `${key}=${labels[key]}`)
     .join('\n') || 'The swarm has no labels.';
 
-/** The labels with those of `set` (`KEY=VALUE`, or `KEY` for an empty value) and without `removed`. Throws for an unknown key. */
+/** Returns the labels without `removed` and with `set` (`KEY=VALUE`, or `KEY` for an empty value). Throws if a removed key is unknown. */
 export function changedLabels(
   labels: Labels,
   set: readonly string[],

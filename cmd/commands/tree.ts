@@ -40,7 +40,7 @@ async function tree({ host, cluster, node, json }: TreeOptions): Promise<string>
   return json === true ? JSON.stringify(nodes) : nodes.map(renderTree).join('\n\n');
 }
 
-/** One node's actors as a table, with the addresses as a tree. */
+/** Renders one node's actors as a table, with their addresses indented as a tree. */
 export function renderTree({ NodeID, Hostname, Client, Actors, More, Error }: TreeOfNode): string {
   const names = [NodeID, Hostname].filter((name) => name !== '').join(' ');
   const ofNode = names === '' ? 'this node is not part of a swarm' : `node ${names}`;
@@ -52,7 +52,7 @@ export function renderTree({ NodeID, Hostname, Client, Actors, More, Error }: Tr
   return [title, ...lines].join('\n');
 }
 
-/** A row for each actor below its parent; a part of an address without an actor has a row with its name only. */
+/** Returns a row for each actor, below its parent. An address segment that has no actor gets a row with only its name. */
 function rowsOf(actors: readonly ActorRow[]): readonly (readonly string[])[] {
   const rows: (readonly string[])[] = [];
   const seen = new Set<string>();

@@ -16,7 +16,7 @@ function stackIn(text: string): string {
   );
 }
 
-/** `natswarm deploy`: compose files as services of the swarm. */
+/** Adds `natswarm deploy`, which deploys a Compose project as a stack. */
 export function addDeployCommand(program: Command): void {
   program
     .command('deploy')

@@ -4,7 +4,7 @@ import type { DaemonHost } from '../../client/host.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { readVolumeLabels } from '../../domain/recovery/volume-labels.ts';
 
-/** Refuses the labels that the daemon would refuse, before a part of the stack is deployed. Resolves with the other mistakes. */
+/** Throws for volume labels that the daemon would reject, before any part of the stack is deployed. Returns other problems as warnings. */
 export async function checkVolumeLabels(
   host: DaemonHost,
   volumes: Readonly<Record<string, { readonly labels?: Labels } | null>>,

@@ -28,12 +28,12 @@ export interface PagePlace {
   readonly port: number;
 }
 
-/** The built page, beside the built program. */
+/** The directory of the built dashboard UI, next to the built program. */
 const pageDir = fileURLToPath(new URL('../page', import.meta.url));
 
 /**
- * `natswarm dashboard`.
- * @param usual the place without options; another port is used if it is taken
+ * Runs `natswarm dashboard`: starts the web server and prints its URL.
+ * @param defaultAddress Where to listen without `--port` or `--listen`. Another port is used if this one is taken.
  */
 export async function runDashboard(options: DashboardFlags, usual: PagePlace): Promise<void> {
   const { host, write, logs, name, tlsDir, tokenFile, listen } = options;
@@ -61,7 +61,7 @@ export async function runDashboard(options: DashboardFlags, usual: PagePlace): P
   const at = server.address() as AddressInfo;
   const address = `${tls ? 'https' : 'http'}://${hostIn(at.address)}:${at.port}/#token=${token}`;
   process.stdout.write(`${address}\nThe dashboard is running. Press Ctrl+C to stop it.\n`);
-  // if a daemon has started this process, it ends with the daemon
+  // If a daemon started this process, it exits with the daemon.
   if (process.connected) process.once('disconnect', () => process.exit());
   else openBrowser(address);
 }
@@ -92,7 +92,7 @@ const namesIn = (cert: string): readonly string[] =>
     .split(', ')
     .map((name) => hostIn(name.replace(/^(?:DNS|IP Address):/, '')));
 
-/** Rejects if the requested port is taken. */
+/** Starts listening. Rejects if an explicitly requested port is taken; if the default port is, a free one is used. */
 async function start(
   server: Server,
   { listen, port: asked }: DashboardFlags,
@@ -113,7 +113,7 @@ async function start(
   }
 }
 
-/** Without a browser, users open the printed address elsewhere. */
+/** Opens the URL in a browser if there is a desktop. Otherwise users open the printed URL elsewhere. */
 function openBrowser(address: string): void {
   const isMac = process.platform === 'darwin';
   if (!isMac && !process.env['DISPLAY'] && !process.env['WAYLAND_DISPLAY']) return;

@@ -18,7 +18,7 @@ interface Files extends BusTls {
   readonly servers: readonly string[];
 }
 
-/** Checks what the client in `dir` needs to reach the managers: its files, its certificate, the connections, and its rights. */
+/** Checks what the bus client in `dir` needs to reach the managers: its files, certificate, connections and permissions. */
 export async function clientFindings(dir: string): Promise<readonly Finding[]> {
   let files: Files;
   try {
@@ -33,14 +33,14 @@ export async function clientFindings(dir: string): Promise<readonly Finding[]> {
   const certificate = certificateFinding(files, Date.now());
   const isIn = ways.some((way) => way.every(({ verdict }) => verdict === 'ok'));
   if (!isIn) return [certificate, ...ways.flat()];
-  // one manager is enough
+  // One reachable manager is enough, so failures at the others are only warnings.
   const others = ways
     .flat()
     .map((one): Finding => (one.verdict === 'bad' ? { ...one, verdict: 'warning' } : one));
   return [certificate, ...others, await rightsFinding(dir)];
 }
 
-/** The managers only return "Authorization Violation", so the cause is looked for here. */
+/** Checks the client's certificate locally, because managers report every problem with it only as "Authorization Violation". */
 function certificateFinding({ cert, key, ca }: Files, now: number): Finding {
   const check = { id: 'client-certificate', of: 'certificate' };
   const bad = (said: string, todo = renew): Finding => ({ ...check, verdict: 'bad', said, todo });

@@ -2,10 +2,10 @@ import type { TreeOfNode } from '../../api/routes/tree.ts';
 import type { Finding } from '../../domain/model/finding.ts';
 import type { PeerChecks } from './peers.ts';
 
-/** Certificates are backdated, so a few seconds do not matter. */
+/** Clock skew thresholds, ms. Certificates are backdated, so a few seconds do not matter. */
 const skewMs = { warning: 5_000, bad: 60_000 } as const;
 
-/** @param aheadMs undefined if it could not be measured */
+/** Rates how far another node's clock is ahead of this one's. `aheadMs` is undefined if it could not be measured. */
 export function clockFinding(name: string, aheadMs: number | undefined): Finding {
   const check = { id: 'clock', of: `clock of ${name}` };
   if (aheadMs === undefined) return { ...check, verdict: 'unknown', said: 'could not be checked' };

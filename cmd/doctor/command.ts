@@ -9,7 +9,7 @@ function hostOf({ host }: DoctorOptions): DaemonHost | undefined {
   try {
     return hostFrom(host);
   } catch {
-    // reported as a finding
+    // The local examination hits the same error, and reports it as a finding.
     return undefined;
   }
 }

@@ -29,7 +29,7 @@ export async function diskFinding(stateDir: string, isWorker: boolean): Promise<
     : { ...check, ...write, said };
 }
 
-/** Takes the median of three writes, because any disk is slow now and then. */
+/** Rates the latency of a write with fsync. It uses the median of three writes, because any disk is occasionally slow. */
 async function timedWrite(dir: string, isWorker: boolean): Promise<Result> {
   const times: number[] = [];
   while (times.length < 3) {

@@ -22,7 +22,7 @@ export const defaultAddress = ({ ip, bridgeDefaults }: EngineProtections): strin
 
 /**
  * Returns a warning for each protection that is configured but not in force.
- * @param exposed the services that have a port on all addresses of this node
+ * @param exposed The services that publish a port on all addresses of this node.
  */
 export const protectionFindings = (
   protections: EngineProtections,

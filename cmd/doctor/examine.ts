@@ -26,9 +26,9 @@ export interface DoctorOptions {
   readonly json?: boolean;
 }
 
-/** `natswarm doctor`. */
+/** Runs `natswarm doctor` on this machine and returns the report. Sets exit code 1 if a check fails. */
 export async function examine({ host, stateDir, runDir, json }: DoctorOptions): Promise<string> {
-  // the PATH of other users than root lacks the network tools
+  // The PATH of non-root users lacks the network tools.
   process.env['PATH'] += ':/usr/local/sbin:/usr/sbin:/sbin';
   const findings: Finding[] = [];
   const info = await getJsonOfAnyVersion<ApiInfo>(host, '/info').catch((error: unknown) => {
@@ -80,7 +80,7 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
   return json === true ? JSON.stringify(findings) : renderFindings(findings);
 }
 
-/** As a daemon on this machine has them. */
+/** Returns the settings that a daemon on this machine gets from the environment and the configuration file. */
 const daemonSettings = (): Config =>
   readConfig(addDaemonOptions(new Command()).parse([], { from: 'user' }));
 

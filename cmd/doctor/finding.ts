@@ -2,7 +2,7 @@ import { errorText } from '../../domain/errors.ts';
 import type { FindingLevel, Finding } from '../../domain/model/finding.ts';
 import { counted } from '../../domain/words.ts';
 
-/** A rejection handler for a check that could not run. */
+/** Returns a rejection handler that turns an error into a finding which says that the check could not run. */
 export const unchecked =
   (id: string, of: string) =>
   (error: unknown): Finding => {
@@ -23,7 +23,7 @@ const marks: Readonly<Record<FindingLevel, string>> = {
   unknown: 'unknown',
 };
 
-/** A line for each finding, with what to do below it. `whose` ends "No problem found for …". */
+/** Renders a line for each finding, with its remedy below it, and a summary. `subject` completes "No problem found for …". */
 export function renderFindings(findings: readonly Finding[], whose = 'this node'): string {
   const width = Math.max(0, ...findings.map(({ of }) => of.length));
   const lines = findings.flatMap(({ of, verdict, said, todo }) => [

@@ -1,4 +1,5 @@
-/** Finds the chains of the host's firewalls that drop the swarm's packets by default, and names the rules that they lack. */
+// Finds the chains of the host's firewalls that drop the swarm's packets by default, and names the rules that they lack.
+// A `Gate` is one such chain of another firewall.
 import type { Finding } from '../../domain/model/finding.ts';
 import { sealedPort } from '../../domain/network/swarm-ports.ts';
 import { shellQuoted, shellWords } from '../../domain/shell.ts';
@@ -10,7 +11,7 @@ import { ifNoRules, type RunProgram } from '../../netplane/run.ts';
 const names = new DeviceNames('ns');
 const check = { id: 'other-firewalls', of: 'other firewalls' };
 
-/** @param devices the names of this machine's network interfaces */
+/** Checks the host's firewalls for blocked tunnel, outbound and published-port traffic. `devices` lists the network interfaces. */
 export async function firewallFindings(
   run: RunProgram,
   devices: readonly string[],
@@ -27,7 +28,7 @@ export async function firewallFindings(
 
 const nameOf = ({ program, chain }: Gate): string => `${program} ${chain}`;
 
-/** Whether natswarm could not add its rules for the tunnel, and the administrator has added none either. */
+/** Reports whether a chain blocks the encrypted tunnel: natswarm could not add its rules, and the administrator added none either. */
 function blocksTunnel({ kind, own, wanted, others }: Gate): boolean {
   if (kind !== 'input' && kind !== 'output') return false;
   const words = others.flatMap((rule) => rule.split(/\W/));
@@ -49,7 +50,7 @@ function tunnelFinding(gate: Gate): Finding {
   };
 }
 
-/** natswarm does not open a firewall for what containers send elsewhere: that is up to the author of the rules. */
+/** Warns about chains that drop containers' outbound traffic. natswarm does not open them; that is the administrator's decision. */
 function outboundFinding(gates: readonly Gate[]): Finding {
   const acceptsAll = /^(?:iifname "ns-\S*" (?:counter .*)?accept|-i ns-\S* -j ACCEPT$)/;
   const closed = gates.filter(
@@ -76,20 +77,23 @@ function acceptedBy(rule: string): string | undefined {
   return bare.endsWith('accept') && !isForReplies && !isForContainers ? bare : undefined;
 }
 
-/** A rule that names natswarm's bridges counts even if it admits only some clients or ports, because its author has decided who may connect. */
+/**
+ * Reports whether a rule admits outside clients to published ports. A rule that names natswarm's bridges counts even if it admits only
+ * some clients or ports, because its author has decided who may connect.
+ */
 function admitsClients(rule: string): boolean {
   const namesBridges = /oifname (?:\{[^}]*)?"ns-/;
   const acceptsAllTranslated = /^(?:iif(?:name)? \S+ )?(?:ct state \S+ )?ct status dnat accept$/;
   return [namesBridges, acceptsAllTranslated].some((one) => one.test(acceptedBy(rule) ?? ''));
 }
 
-/** Whether a rule admits every client to certain destinations, which may be the published ports. */
+/** Reports whether a rule admits every client to certain destinations, which may be the published ports. */
 const mayAdmitClients = (rule: string): boolean =>
   /^(?!.*\b(?:saddr|oif|oifname)\b).*\b(?:dport|proto-dst|daddr|dnat)\b/.test(
     acceptedBy(rule) ?? '',
   );
 
-/** Whether this node forwards a port to a container on an overlay network, other than at a loopback address. */
+/** Reports whether this node forwards a port to a container on an overlay network, other than at a loopback address. */
 async function publishesPorts(run: RunProgram): Promise<boolean> {
   const table = await run(['nft', 'list', 'table', 'ip', 'natswarm']).catch(ifNoRules);
   const ofPorts = /^(?:set published_by_engine|map (?:tcp|udp|sctp)_(?:services|at_\w+)) /;

@@ -22,7 +22,7 @@ export const machineFindings = async (
     )),
 ];
 
-/** Empty outside of a swarm. */
+/** Checks that the node's certificate is being renewed in time. Returns no finding outside a swarm. */
 export function certificate(stateDir: string, now: number): readonly Finding[] {
   const times = certificateTimes(new NodeFiles(stateDir));
   if (times === undefined) return [];

@@ -16,12 +16,12 @@ import { isLocal } from '../../daemon/node/addresses.ts';
 import { unchecked } from './finding.ts';
 import { firewallFindings } from './firewalls.ts';
 
-/** The checks leave nothing behind: the namespace ends with the program. */
+/** A command prefix that runs a probe in a temporary network namespace, so that it leaves nothing behind. */
 const apart = ['unshare', '--net'] as const;
 const names = new DeviceNames('ns');
 const vxlan = 'link add probe type vxlan id 1 dstport 4789 nolearning proxy\n';
 
-/** Checks by experiment what the cluster's networks need of this machine. */
+/** Probes this machine for the kernel features and programs that the swarm's networks need. */
 export const networksFindings = (stateDir: string): Promise<readonly Finding[]> =>
   Promise.all([
     tried({ id: 'overlay-networks', of: 'overlay networks' }, async () => {
@@ -80,7 +80,7 @@ async function versionOf(program: string, flag: string): Promise<string> {
   return `${program} ${version}`;
 }
 
-/** Every mode that a service may have on a node. */
+/** Returns an nftables ruleset that uses every mode that a service may have on a node. */
 function exampleRules(hasIpv6: boolean): string {
   const { bridges, vxlans, tunnel } = names;
   const mesh = {
@@ -128,7 +128,7 @@ async function forwarding(): Promise<Finding> {
   return { ...check, verdict: 'bad', said, todo };
 }
 
-/** An engine with iptables creates them at its start, and does not notice when they are removed. */
+/** Checks that Docker's firewall rules exist. An engine with iptables creates them at startup, and does not notice their removal. */
 async function engineRules(): Promise<Finding> {
   const check = { id: 'docker-firewall', of: 'Docker firewall rules' };
   const lists = [
@@ -151,7 +151,7 @@ async function engineRules(): Promise<Finding> {
   return { ...check, verdict: 'bad', said, todo };
 }
 
-/** An open tunnel stays with wireguard-go even if the kernel has got its module since. */
+/** Reports whether this node uses the kernel's WireGuard. An existing tunnel keeps using wireguard-go even if the module appears later. */
 function usesKernelWireguard(): Promise<boolean> {
   const found =
     names.tunnel in networkInterfaces()

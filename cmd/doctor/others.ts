@@ -16,8 +16,10 @@ import { clockFinding } from './clocks.ts';
 import type { PeerChecks } from './peers.ts';
 import { rangeFindings } from './ranges.ts';
 
+// The checks of `natswarm doctor` that probe other nodes: their ports, clocks and path MTU.
+
 const patienceMs = 3_000;
-/** A datagram that fills the largest packet of a network without tunnels: 1,500 bytes with its headers. */
+/** Returns the UDP payload size that fills a 1,500-byte packet, the largest on a network without tunnels. */
 const fullBytesTo = (addr: string): number => (isIPv6(addr) ? 1_452 : 1_472);
 
 type Outcome = 'open' | 'refused' | 'no response';
@@ -49,7 +51,7 @@ export async function managerChecks(
 
 const portIn = (addr: string): number => Number(addr.slice(addr.lastIndexOf(':') + 1));
 
-/** Whether a port answers; `purpose` is what it is needed for. */
+/** Checks whether a TCP port accepts connections. `purpose` tells the user what the port is needed for. */
 export async function portFinding(
   id: string,
   host: string,
@@ -70,8 +72,8 @@ function outcomeFinding(id: string, addr: string, outcome: Outcome, purpose: str
 }
 
 /**
- * How another machine reacts to a connection. `refused` shows that packets arrive, and return.
- * @param named its address, possibly an IPv6 address in brackets
+ * Tries a TCP connection to another machine and returns the outcome. `refused` proves that packets pass in both directions.
+ * @param address The machine's address. An IPv6 address may be in brackets.
  */
 function knock(named: string, number: number, localAddress?: string): Promise<Outcome> {
   return new Promise((resolve) => {
@@ -95,7 +97,7 @@ async function clock(addr: string): Promise<Finding> {
   return clockFinding(addr, theirs && theirs - Date.now());
 }
 
-/** The `Date` of any answer. Nothing else is used, so the other side need not be authenticated. */
+/** Returns the time in the `Date` header of an HTTPS response. Nothing else is used, so the server need not be authenticated. */
 function dateOf(addr: string): Promise<number | undefined> {
   return new Promise((resolve) => {
     const asked = request(
@@ -172,14 +174,14 @@ export async function networkChecks(
   return { findings, peers: withoutFormerNodes(await Promise.all(all), ownAddr) };
 }
 
-/** A server that has joined again leaves a node with its address, which responds to no probe. */
+/** Drops failing nodes whose address a working node has. A server that rejoins leaves such a stale node, which responds to no probe. */
 function withoutFormerNodes(peers: readonly PeerChecks[], ownAddr = ''): readonly PeerChecks[] {
   const sound = peers.filter(({ findings }) => findings.every(({ verdict }) => verdict !== 'bad'));
   const inUse = new Set([ownAddr, ...sound.map(({ name }) => name)]);
   return peers.filter((one) => sound.includes(one) || !inUse.has(one.name));
 }
 
-/** A node need not serve images to others. */
+/** Rates the probe of a node's image port. A refused connection is not a failure, because serving images is optional. */
 function images(addr: string, port: number, outcome: Outcome): Finding {
   const check = { id: 'image-port', of: `${addr}:${port}/tcp` };
   if (outcome === 'open') return { ...check, verdict: 'ok', said: 'answers' };
@@ -241,7 +243,7 @@ async function size(addr: string): Promise<Finding> {
   return { ...check, verdict: 'warning', said: '1500-byte packets are dropped', todo };
 }
 
-/** Whether the other machine refuses the datagram. */
+/** Sends a UDP datagram to a closed port, and reports whether the other machine's refusal comes back, which proves that it arrived. */
 function comesBack(addr: string, bytes: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = createSocket(isIPv6(addr) ? 'udp6' : 'udp4');
@@ -251,7 +253,7 @@ function comesBack(addr: string, bytes: number): Promise<boolean> {
       resolve(isBack);
     };
     const timer = setTimeout(() => end(false), patienceMs);
-    // refused by the other machine, or there is no route
+    // An error from `connect` means that there is no route. Any other error is the other machine's refusal.
     socket.on('error', ({ syscall }: NodeJS.ErrnoException) => end(syscall !== 'connect'));
     socket.on('connect', () => socket.send(Buffer.alloc(bytes)));
     socket.connect(probePort, addr);

@@ -13,9 +13,9 @@ export const restic: Requirement = {
 
 /**
  * Checks the versions of the programs that natswarm needs.
- * @param engine its version; undefined if the daemon does not answer
- * @param natsServer the daemon's program
- * @param isWorker needs no nats-server unless it is promoted
+ * @param engine The engine's version, or undefined if the daemon does not respond.
+ * @param natsServer The nats-server executable that the daemon runs.
+ * @param isWorker If true, a missing or old nats-server is only a warning, because a worker needs none until it is promoted.
  */
 export async function programFindings(
   engine: string | undefined,
@@ -44,7 +44,7 @@ const updateToDo = `run "natswarm node upgrade --reinstall", or install nats-ser
 const keepToDo =
   'keep it, because an older version may not read its store; upgrade natswarm when a release has tested it';
 
-/** An untested version works, so it is only a warning. It never advises a downgrade. */
+/** Rates the nats-server version. An untested version works, so it is only a warning, and the advice is never to downgrade. */
 export function natsServerFinding(output: string | undefined): Finding {
   const finding = programFinding(requirements.natsServer, output);
   const version = versionIn(output ?? '') ?? '';
@@ -62,7 +62,7 @@ export function natsServerFinding(output: string | undefined): Finding {
   };
 }
 
-/** At most a warning: a node without volume backups does not need restic, and older versions work. */
+/** Rates the restic version, at worst with a warning: only volume backups need restic, and older versions work. */
 export function resticFinding(output: string | undefined): Finding {
   const finding = programFinding(restic, output);
   if (finding.verdict !== 'bad') return finding;
@@ -73,7 +73,7 @@ export function resticFinding(output: string | undefined): Finding {
   return { ...finding, verdict: 'warning', said };
 }
 
-/** At most a warning: only volume moves need rsync. */
+/** Checks that rsync is installed. Its absence is only a warning, because only volume moves need it. */
 export function rsyncFinding(output: string | undefined): Finding {
   const check = { id: 'program-rsync', of: 'rsync' };
   if (output !== undefined)
@@ -82,7 +82,7 @@ export function rsyncFinding(output: string | undefined): Finding {
   return { ...check, verdict: 'warning', said, todo: 'install rsync' };
 }
 
-/** @param said the program's output; undefined if it does not run */
+/** Compares a program's version with the oldest supported one. `output` is what the program printed, or undefined if it did not run. */
 export function programFinding(
   { id, name, oldest, todo }: Requirement,
   said: string | undefined,

@@ -4,7 +4,7 @@ import { ipv4Block, overlap } from '../../domain/ipv4.ts';
 import type { NetworkRow } from '../../domain/model/network-rows.ts';
 import type { Way } from '../../netplane/ports.ts';
 
-/** Networks whose addresses this machine also reaches elsewhere: their containers cannot. */
+/** Warns about networks whose subnet overlaps a route of this machine, because their containers cannot reach that route's network. */
 export const rangeFindings = (
   networks: readonly Pick<NetworkRow, 'name' | 'overlay'>[],
   routes: readonly Way[],

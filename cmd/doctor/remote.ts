@@ -12,7 +12,7 @@ export async function examineRemote(
   host: DaemonHost,
   { stateDir, runDir, json }: DoctorOptions,
 ): Promise<string> {
-  // a server whose daemon is down is the one to examine
+  // Do not fail over just because the daemon is down: that server is the one to examine.
   const { url } = await withFailover(host, { needsDaemon: false });
   const address = sshAddress(url);
   const ssh = await SshConnection.to(address);

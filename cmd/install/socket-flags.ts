@@ -1,4 +1,4 @@
-/** Without either flag, `takeSocket` is undefined. */
+/** Returns the `--take-socket` flag. If neither it nor `--no-take-socket` is given, the option `takeSocket` is undefined. */
 export const takeSocketFlag = (byDefault: string): readonly [string, string] => [
   '--take-socket',
   `serve the Docker socket (default: ${byDefault})`,

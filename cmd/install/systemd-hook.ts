@@ -1,11 +1,11 @@
-/** `natswarm systemd-hook NAME`, which the units in deploy/systemd run. It is not a command for users. */
+// Implements `natswarm systemd-hook NAME`, which the units in deploy/systemd run. It is not a command for users.
 import { isShuttingDown } from '../../daemon/systemd.ts';
 import { beforeEngineStops } from '../../workflows/shutdown/engine-stop.ts';
 import { stopSurvivors } from '../../workflows/shutdown/survivors.ts';
 import { thisMachine } from '../../workflows/socket/service-manager.ts';
 import { reporting } from '../reporting.ts';
 
-/** systemd is busy during a shutdown, and a timeout would be taken for a restart of the engine. */
+/** Reports whether the host is shutting down. The timeout is long: systemd is busy then, and a timeout would look like an engine restart. */
 const isShutdown = (): Promise<boolean> => isShuttingDown({ timeoutMs: 30_000 });
 
 export async function runSystemdHook(name: string | undefined): Promise<void> {

@@ -51,7 +51,7 @@ export function addUninstallCommand(program: Command): void {
 async function uninstall({ containers, state, engine }: Options): Promise<string> {
   if (process.getuid?.() !== 0) throw new Error('run this as root');
   const machine = thisMachine(false);
-  // the Debian package's daemon stays, and its removal returns the socket
+  // If the Debian package is installed, its daemon keeps the socket. Removing the package returns it.
   if (isTaken(machine) && !existsSync(packageDir))
     await holdingSignals(() => keepingContainers(machine, () => returnSocket(machine)));
   const socket = engine.replace(/^unix:\/\//, '');
@@ -76,7 +76,7 @@ function remove(path: string): void {
   say(`removed ${path}`);
 }
 
-/** A separate disk stays mounted. */
+/** Deletes a directory's contents but not the directory, which may be the mount point of a separate disk. */
 function empty(dir: string): void {
   if (!existsSync(dir)) return;
   for (const name of readdirSync(dir)) rmSync(join(dir, name), { recursive: true });
@@ -102,7 +102,10 @@ async function removeService(): Promise<void> {
 const get = <T>(socketPath: string, path: string): Promise<T> =>
   askJson(engineHost(socketPath), { method: 'GET', path });
 
-/** Undefined if no engine answers. Tasks of the engine's own swarm mode have the same labels, but are not natswarm's. */
+/**
+ * Returns the IDs of natswarm's task containers, or undefined if the engine does not respond. Returns none if the engine's own swarm mode
+ * is active, because its tasks have the same labels.
+ */
 async function tasks(engine: string): Promise<readonly string[] | undefined> {
   if (!(await answers(engine))) return undefined;
   const { Swarm } = await get<ApiInfo>(engine, '/info');
@@ -137,6 +140,7 @@ const liveRestoreWarning = `the engine’s live-restore setting, which Docker’
     Warning: without natswarm, a shutdown then ignores containers’ stop signals and grace periods, which can crash databases.
     Set "live-restore": false in /etc/docker/daemon.json, and run: systemctl reload docker`;
 
+/** Lists what the uninstall leaves in place, with the commands that remove it. */
 async function left(engine: string): Promise<readonly string[]> {
   const ids = await tasks(engine);
   const lines = places.filter(([path]) => existsSync(path)).map((place) => place.join(': '));

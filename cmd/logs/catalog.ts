@@ -33,22 +33,22 @@ export const hasEnded = ({ Status }: ApiTask): boolean => isTerminal(Status.Stat
 export const endOf = ({ Status: { State, Timestamp = '' } }: ApiTask): number =>
   stoppedAt({ state: State as TaskState, at: Date.parse(Timestamp), message: '' });
 
-/** Whether there is, or was, a container that may have written something. */
+/** Reports whether the task has or had a container, and so may have a log. */
 export const hasLog = ({ Status }: ApiTask): boolean =>
   Status.State === 'running' || (Status.ContainerStatus?.ContainerID ?? '') !== '';
 
-/** Services in one request for tasks, whose URL has a limit. */
+/** The maximum number of services in one request for tasks, because the URL's length is limited. */
 const servicesPerRequest = 100;
-/** An election, or a service that is removed between two requests, takes less, ms. */
+/** How long a refresh is retried, ms. That covers an election, or a service that is removed between two requests. */
 const retryMs = 10_000;
 
 /** The services and tasks that the command's arguments select. */
 export class Catalog {
   readonly targets: readonly LogTarget[];
   services: readonly ApiService[] = [];
-  /** By ID, the oldest first. */
+  /** The selected tasks by ID, oldest first. */
   tasks: ReadonlyMap<string, LogTask> = new Map();
-  /** The IDs of those services' tasks that are not selected. */
+  /** The IDs of the selected services' tasks that are not selected themselves. */
   otherTasks: ReadonlySet<string> = new Set();
   /** The names of the swarm's other services. */
   otherServices: ReadonlySet<string> = new Set();
@@ -59,7 +59,7 @@ export class Catalog {
     this.targets = targets;
   }
 
-  /** Rejects if a word names nothing. The catalog is empty until its first refresh. */
+  /** Creates a catalog, which is empty until its first refresh. Rejects if an argument names no stack, service or task. */
   static async of(client: Client, words: readonly string[]): Promise<Catalog> {
     const services = await client.get<readonly ApiService[]>('/services');
     const targets: LogTarget[] = [];
@@ -147,7 +147,7 @@ async function withId(
   return owner && { service: owner.Spec.Name, task: task?.ID ?? '' };
 }
 
-/** Finds `SERVICE.SLOT`, or `SERVICE.SLOT.ID` with the start of an ID, as the output and `docker service logs` have it. */
+/** Finds `SERVICE.SLOT`, or `SERVICE.SLOT.ID` with an ID prefix, which is how this command and `docker service logs` label lines. */
 async function taskNamed(
   client: Client,
   word: string,

@@ -13,7 +13,7 @@ import { listed } from '../../domain/words.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import type { Catalog } from './catalog.ts';
 
-/** A long event history is not searched to its end, ms. */
+/** The time limit for searching the event history, ms. A long history is searched only in part. */
 const searchMs = 3_000;
 const namesShown = 5;
 const only = lifeActions.map((action) => `task.${action}`).join(',');
@@ -51,7 +51,7 @@ export async function warnOfDeleted(
     );
 }
 
-/** Passes on the events of tasks since that time. Resolves with the time from which this manager has all events, ms. */
+/** Calls `add` for each task event since `since`. Resolves with the time from which this manager's history is complete, ms. */
 async function search(
   client: Client,
   since: number,

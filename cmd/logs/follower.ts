@@ -14,11 +14,11 @@ import { type Catalog, hasEnded, hasLog, type LogTask } from './catalog.ts';
 import { type Format, labelOf, print } from './output.ts';
 import { chunksOf, type LogSource } from './source.ts';
 
-/** Pieces of earlier lines with which the first streams begin. They bridge the moment until a node has opened its log. */
+/** The `tail` of the first streams, in pieces (the engine splits long lines). The overlap covers the time until a node opens its log. */
 const overlapPieces = 200;
 /** The shortest and the longest time between refreshes, ms. A running task becomes unhealthy without an event. */
 const refreshMs = { least: 250, most: 10_000 } as const;
-/** Deleted tasks whose names are kept for lines that are still in transit. */
+/** How many deleted tasks are remembered, to label their lines that are still in transit. */
 const deletedTasksMax = 1_000;
 
 interface Stream {
@@ -31,7 +31,7 @@ interface Stream {
  * A service without unfinished tasks, such as a completed job, has none.
  */
 export class Follower {
-  /** Every stream overlaps what was read before. */
+  /** The lines that were already read. It removes duplicates, because every stream overlaps what was read before. */
   readonly seen = new SeenLines();
   readonly #source: LogSource;
   readonly #catalog: Catalog;
@@ -39,7 +39,7 @@ export class Follower {
   readonly #stopping = new AbortController();
   readonly #refreshes: Rounds<void>;
   readonly #reads = new Queue(poolSize);
-  /** By the ID of their service. */
+  /** The open streams by service ID. */
   readonly #streams = new Map<string, Stream>();
   /** The IDs of the services that `#followService` runs for. */
   readonly #followed = new Set<string>();
@@ -48,7 +48,7 @@ export class Follower {
   /** The IDs of the tasks whose failed health check was shown. */
   #checked = new Set<string>();
   readonly #deleted = new Map<string, LogTask>();
-  /** The IDs of the nodes that were named as away, and have sent nothing since. */
+  /** The IDs of the nodes that were reported as unreachable, and have sent nothing since. */
   readonly #away = new Set<string>();
   #format: Format = () => '';
 
@@ -61,7 +61,7 @@ export class Follower {
     );
   }
 
-  /** Opens the streams. That precedes the reading of the past lines, so that no line falls between the two. */
+  /** Opens the streams. Call it before reading the past lines, so that no line falls between the two. */
   async open(): Promise<void> {
     const live = this.#catalog.services.filter(({ ID }) => this.#isLive(ID));
     await Promise.all(live.map(({ ID }) => this.#reads.run(() => this.#open(ID, overlapPieces))));
@@ -69,7 +69,7 @@ export class Follower {
     await this.#catalog.refresh();
   }
 
-  /** Resolves when the period is over, or when no selected service or task can write any more. A stack can always get new services. */
+  /** Prints new lines until the period is over or no selected service or task can write more. A stack can always get new services. */
   async run(format: Format): Promise<void> {
     const { client, period, unavailable } = this.#source;
     const { signal } = this.#stopping;
@@ -102,7 +102,7 @@ export class Follower {
 
   async #keepTime(until: number): Promise<void> {
     const { signal } = this.#stopping;
-    // the period's last lines may still wait for their rest
+    // Wait an extra second, because the period's last lines may not be complete yet.
     const leftMs = (): number => until + 1_000 - Date.now();
     while (!signal.aborted && leftMs() > 0) {
       await pause(systemClock, Math.min(leftMs(), refreshMs.most), signal);
@@ -134,7 +134,7 @@ export class Follower {
     this.#followServices();
   }
 
-  /** Whether only single tasks are selected. */
+  /** Reports whether only individual tasks are selected. */
   get #isForTasks(): boolean {
     return this.#catalog.targets.every(({ task }) => task !== undefined);
   }
@@ -173,7 +173,7 @@ export class Follower {
       this.#streams.delete(id);
       if (!closing.signal.aborted) await this.#refreshes.next();
     }
-    // the closed stream may have lacked the last lines, and a short task may never have had one
+    // Read each finished task's log once more: the closed stream may have missed its last lines, or a short task entirely.
     for (const task of this.#unfinished(id).filter(hasEnded)) {
       if (hasLog(task)) await this.#reads.run(() => this.#finish(task));
       this.#finished.add(task.ID);
@@ -227,7 +227,7 @@ export class Follower {
     return this.#catalog.tasks.get(id) ?? this.#deleted.get(id);
   }
 
-  /** Whether a selected task wrote the line. The daemon's notices of missing lines are printed as warnings instead. */
+  /** Reports whether a selected task wrote the line. The daemon's notices about missing lines are printed as warnings instead. */
   #isOfContainer({ task: id, text }: TaskLine): boolean {
     const task = this.#taskOf(id);
     if (task === undefined) return false;

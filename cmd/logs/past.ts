@@ -11,9 +11,9 @@ import { Spool, type StoredLog } from './spool.ts';
 
 /** A task's stdout and stderr are written concurrently, so its lines can be out of order by this much, ms. */
 const disorderMs = 1_000;
-/** A silent node is named after this time, ms. */
+/** After a node has sent nothing for this long, a status line names it, ms. */
 const silenceMs = 5_000;
-/** The pieces of the longest whole line, and one more. */
+/** Extra pieces to request beyond `tail`. The engine splits long lines into pieces; this covers the longest line, plus one. */
 const tailMargin = 66;
 
 export interface PastOptions {
@@ -21,9 +21,9 @@ export interface PastOptions {
   readonly tasks: readonly LogTask[];
   /** Infinite for all lines. */
   readonly tail: number;
-  /** Streams that may be open at the same time. */
+  /** The maximum number of streams that are open at once. */
   readonly streamsMax: number;
-  /** If the logs are followed afterwards, this learns how far they were read. */
+  /** Records how far the logs were read, if they are followed afterwards. */
   readonly seen: SeenLines | undefined;
 }
 
@@ -62,7 +62,7 @@ export class PastLines implements AsyncIterable<readonly TaskLine[]> {
     yield* skipping(surplus, merged(logs));
   }
 
-  /** Stores the task's log, or an end of it with more than `tail` lines. Its first line may lack its start, and is never printed. */
+  /** Spools a task's whole log, or a suffix with more than `tail` lines. A suffix's first line may be truncated, and is never printed. */
   async #store(task: LogTask, spool: Spool): Promise<StoredLog> {
     const { source, tail } = this.#options;
     const hasEnd = Number.isFinite(source.period.until);

@@ -29,7 +29,7 @@ export async function showLogs(words: readonly string[], flags: LogFlags): Promi
   if (isFollowing) exitWithClosedPipe();
   await follower?.open();
   const format = flags.json ? jsonFormat : textFormat(catalog.tasks.values());
-  // each stream of a tunnel that sshd does not forward takes one of its few sessions
+  // If sshd does not forward the tunnel, each stream takes one of its few sessions.
   const isRelayed = client.host.tunnel !== undefined && !isForwarded(client.host);
   const past = new PastLines({
     source,
@@ -49,7 +49,7 @@ export async function showLogs(words: readonly string[], flags: LogFlags): Promi
   return undefined;
 }
 
-/** Resolves with the time of the first line, ms. */
+/** Prints the past lines, and resolves with the time of the first one, ms. */
 async function printPast(
   past: PastLines,
   { tasks }: Catalog,

@@ -21,7 +21,7 @@ const isBusy = (error: unknown): boolean => error instanceof HttpError && error.
 export interface LogRequest {
   /** A task, or a service's ID. */
   readonly of: LogTask | string;
-  /** Pieces of lines, for each task. */
+  /** How many pieces to read from the end of each task's log. The engine splits long lines into several pieces. */
   readonly tail: number;
   readonly follow?: boolean;
   readonly dropsUnfinished?: boolean;
@@ -31,7 +31,7 @@ export interface LogRequest {
 /** Reads the logs of one period from a daemon, and reports those that are incomplete. */
 export class LogSource {
   readonly client: Client;
-  /** ms; infinite if the period has no end. */
+  /** The requested period in epoch ms. `until` is infinite if the period has no end. */
   readonly period: { readonly since: number; readonly until: number };
   /** The IDs of the nodes that have not responded. */
   readonly unavailable = new Set<string>();
@@ -40,7 +40,7 @@ export class LogSource {
   readonly #reported = new Set<string>();
 
   constructor(client: Client, since: Date | undefined, until: Date | undefined) {
-    // the engine's format has no times outside of these
+    // The engine's timestamp format cannot express times outside this range.
     const clamped = (ms: number): number => Math.min(Math.max(0, ms), Date.UTC(2200));
     this.client = client;
     this.period = {
@@ -58,12 +58,12 @@ export class LogSource {
   readonly isInPeriod = ({ time }: TaskLine): boolean =>
     time >= this.#since && (this.#until === undefined || time < this.#until);
 
-  /** Whether the task stopped so long before the period that its log need not be opened. */
+  /** Reports whether the task stopped so long before the period that its log need not be opened. */
   isLongOver(task: LogTask): boolean {
     return endOf(task) < this.period.since - skewMs;
   }
 
-  /** Resolves with undefined if the task or service has been removed. The caller must abort the signal if it stops reading. */
+  /** Opens a log. Resolves with undefined if the task or service was removed. The caller must abort the signal if it stops reading. */
   async open(request: LogRequest): Promise<WholeLines | undefined> {
     const { of, tail, follow = false, dropsUnfinished, signal } = request;
     const task = typeof of === 'string' ? undefined : of;
@@ -123,7 +123,7 @@ export class LogSource {
 const hasTerminal = ({ Spec }: LogTask): boolean =>
   (Spec as { ContainerSpec?: { TTY?: boolean } } | undefined)?.ContainerSpec?.TTY === true;
 
-/** The bytes of a streamed response, with a clear error if it is cut off. */
+/** Yields the chunks of a streamed response, and throws a clear error if it is cut off. */
 export async function* chunksOf(answer: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   try {
     yield* answer;

@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { userMessage } from '../../client/user-message.ts';
 import type { Lines, TaskLine } from '../../domain/logs/merge.ts';
 
-/** Most requests need no file. */
+/** How much is buffered in memory before a file is used. It is enough for most requests. */
 const memoryBytes = 8 * 1024 * 1024;
-/** The merge holds one batch of every log. */
+/** Lines per batch. The merge holds one batch of every log in memory. */
 const batchLines = 256;
 
 type Batch = Buffer | { readonly position: number; readonly length: number };
@@ -28,7 +28,7 @@ export class Spool implements AsyncDisposable {
     this.#memoryLeft = memoryBytesMax;
   }
 
-  /** Reads the log to its end. */
+  /** Reads a log to its end and stores it for replay. */
   async store(log: Lines): Promise<StoredLog> {
     const batches: Batch[] = [];
     let count = 0;
@@ -72,7 +72,7 @@ export class Spool implements AsyncDisposable {
   }
 }
 
-/** Logs may contain secrets, so nobody else can open the file, and it is gone however the process ends. */
+/** Opens a temporary file and unlinks it. Logs may contain secrets, so nobody else may open it, and it must vanish on any exit. */
 async function namelessFile(): Promise<FileHandle> {
   const path = join(tmpdir(), `natswarm-spool-${randomUUID()}`);
   const file = await open(path, 'wx+', 0o600);

@@ -7,7 +7,7 @@ import { reporting } from '../reporting.ts';
 import { fromFlag, newHostFlag } from './flags.ts';
 import type { ExportOptions, FromOptions, SwitchOptions } from '../../workflows/migrate/run.ts';
 
-/** What the commands do, loaded by the one that runs. */
+/** Loads the commands' implementation on demand. */
 const load = () => import('../../workflows/migrate/run.ts');
 
 const onceFlag = [
@@ -16,7 +16,7 @@ const onceFlag = [
   repeatable,
 ] as const;
 
-/** `natswarm migrate`: from a Docker Swarm to natswarm, node by node. */
+/** Adds `natswarm migrate`, which moves a Docker Swarm to natswarm node by node. */
 export function addMigrateCommand(program: Command): void {
   const migrate = program
     .command('migrate')

@@ -16,7 +16,7 @@ function cellsOf(disk: ResponseOf<'node.disks'>[number]['Disk']): readonly strin
   return [bytes(Size), bytes(Free), inodes, Low ? 'low' : 'ok'];
 }
 
-/** `natswarm node df`. */
+/** Runs `natswarm node df`: lists each node's disk size, free space and free inodes. */
 export async function listDisks({ host, format }: DfOptions): Promise<string> {
   const nodes = await operationsAt(host)('node.disks', {});
   if (format === 'json') return JSON.stringify(nodes);

@@ -5,7 +5,7 @@ import { reporting } from '../reporting.ts';
 import { pruneOption, resolveImageOption } from '../compose/options.ts';
 import type { PlanOptions } from './run.ts';
 
-/** `natswarm plan`: what `docker stack deploy` would change. */
+/** Adds `natswarm plan`, which previews what `docker stack deploy` would change. */
 export function addPlanCommand(program: Command): void {
   program
     .command('plan <STACK>')

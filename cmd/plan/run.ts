@@ -19,7 +19,7 @@ export interface PlanOptions extends StackDeployOptions {
   readonly renewsContents?: boolean;
   /** Unlike Docker's, this deploy's `--prune` does not remove one-off jobs. */
   readonly keepsJobs?: boolean;
-  /** It previews `natswarm deploy`, which has its own rules for failed registry lookups. */
+  /** Set for a preview of `natswarm deploy`, which has its own rules for failed registry lookups. */
   readonly isRelease?: boolean;
 }
 
@@ -37,7 +37,7 @@ export async function plan(stack: string, options: PlanOptions): Promise<string>
   const keptWarnings = kept.map(([name]) => keptSecretWarning(name));
   // The docker CLI's warning about an unresolved image would contradict the refusal.
   showWarnings(refusal && options.isRelease ? '' : said, [...warnings, ...keptWarnings]);
-  // the leader reports only its first refusal, which such a row has already
+  // The leader reports only its first refusal, which an existing `!` row already shows.
   if (refusal && rows.every(({ mark }) => mark !== '!')) rows.push(refusal);
   const isRefused = rows.some(({ mark }) => mark === '!');
   const placement = options.isRelease && !isRefused ? await placementLines(daemon, steps) : [];

@@ -7,12 +7,15 @@ import type { ApiService } from '../../domain/model/docker-api.ts';
 import { httpRoutesOf } from '../../domain/spec/http-labels.ts';
 import { listed } from '../../domain/words.ts';
 
-/** A route's error counts once it has lasted, because a check may be about to be repeated, ms. */
+/**
+ * Wait times, ms. `limit` bounds the wait for pending domains. A route's error counts only after it has lasted for `error`, because its
+ * check may be about to be repeated. An unchanged status line is printed again after `silence`.
+ */
 const waitMs = { limit: 90_000, error: 5_000, silence: 30_000 } as const;
 
 /**
  * Waits until no domain is pending, and shows what they wait for.
- * @param tasksLimitMs the time limit for routes that wait for a task
+ * @param tasksLimitMs The time limit for routes that wait for a task.
  */
 export function settledDomains(
   list: () => Promise<readonly ApiDomain[]>,
@@ -62,12 +65,12 @@ async function domainsOfStack(api: StackApi): Promise<readonly ApiDomain[]> {
   });
 }
 
-/** The URLs of a stack's services, or why they do not work yet. */
+/** Returns lines with the URLs of a stack's services, or with the reasons why they do not work yet. */
 export const siteLines = async (api: StackApi): Promise<readonly string[]> => [
   ...new Set((await domainsOfStack(api)).flatMap(linesOf)),
 ];
 
-/** The same after a wait for the sites. Rejects if the requests of a route reach no task. */
+/** Waits for a stack's domains to settle, and returns lines with their URLs or problems. Rejects if a route reaches no task. */
 export async function siteReport(api: StackApi, limitMs: number): Promise<readonly string[]> {
   const domains = await settledDomains(() => domainsOfStack(api), limitMs);
   const dead = new Map(
@@ -88,7 +91,7 @@ function linesOf(domain: ApiDomain): readonly string[] {
       ? `${Service}: https://${ID}${encodeURI(Path)}${RedirectTo ? ` redirects to ${RedirectTo}` : ''}`
       : `Warning: ${ID}: ${reasonOf(domain)}`,
   );
-  // its URL alone would claim that it responds
+  // An unchecked domain gets a warning, because its URL alone would suggest that it responds.
   const isDoubtful = domain.Status === 'unchecked' && Reason !== undefined;
   return isDoubtful ? [...lines, `Warning: ${ID} is unchecked: ${Reason}`] : lines;
 }

@@ -24,7 +24,7 @@ export interface RecoveryOptions {
   readonly format?: string;
 }
 
-/** The file of another swarm may be the only key to its backups. */
+/** Reports whether the file is this repository's recovery file, and so safe to replace. Another swarm's may be its backups' only key. */
 function isFileOf(file: string, repositoryId: string | undefined): boolean {
   try {
     return isOwnFile(file) && recoveryFileIn(readFileSync(file)).repositoryId === repositoryId;

@@ -11,14 +11,14 @@ function userName(): string {
   }
 }
 
-/** The fields of a request that say who sends it. */
+/** Returns the fields that identify a release request: its author and a unique key. */
 export function submitter(): { readonly author: string; readonly key: string } {
   const { NATSWARM_AUTHOR, GITHUB_ACTOR, GITLAB_USER_LOGIN } = process.env;
   const author = NATSWARM_AUTHOR || GITHUB_ACTOR || GITLAB_USER_LOGIN;
   return { author: author || `${userName()}@${hostname()}`, key: randomUUID() };
 }
 
-/** It ends with `-dirty` if tracked files have changed. */
+/** Returns the Git commit of a directory, with `-dirty` if tracked files have changed. Falls back to the commit in CI variables. */
 export async function commitIn(dir: string): Promise<string | undefined> {
   const describe = ['describe', '--always', '--dirty', '--abbrev=12', '--exclude=*'];
   const git = await runProcess(['git', '-C', dir || '.', ...describe]).catch(() => undefined);

@@ -16,7 +16,7 @@ import { aftermathOf } from './aftermath.ts';
 export const say = (line: string): boolean => process.stdout.write(`${printableLine(line)}\n`);
 export const warn = (line: string): boolean => process.stderr.write(`${line}\n`);
 
-/** Prints the warnings of the docker CLI and of the daemon. Those about Traefik's labels are left out: a deploy prints its own, for all services. */
+/** Prints the docker CLI's and the daemon's warnings, except those about Traefik labels, which a deploy prints itself for all services. */
 export function showWarnings(said: string, warnings: readonly string[] = []): void {
   const all = said + warnings.map((line) => `${line}\n`).join('');
   process.stderr.write(withoutWrapping(all).replaceAll(/^.*the proxy ignores traefik.*\n/gm, ''));
@@ -28,7 +28,7 @@ export const exceedsRelease = (request: object): boolean =>
 export const isTooLarge = (error: unknown): boolean =>
   (error instanceof HttpError && error.status === 413) || hasReason(error, 'too-large');
 
-/** Repeats a request for up to `limitMs` while no manager responds: that is not a failure of the release. */
+/** Returns a `call` that retries for up to `limitMs` while no manager responds, because an outage is not a failure of the release. */
 export function patiently({ call, stack }: StackApi, limitMs: number): ReleaseCall {
   return (name, request) => {
     const narrator = new Narrator(say);

@@ -16,6 +16,7 @@ import {
 import { clean, clip, inColumn, widthOf } from './text.ts';
 import type { SeenUsage } from './usage.ts';
 
+/** The data that one frame of `natswarm top` shows. */
 export interface Seen {
   readonly state: State;
   readonly connection: Connection;
@@ -23,7 +24,7 @@ export interface Seen {
   readonly usage?: SeenUsage | undefined;
 }
 
-/** In characters; `Infinity` without a terminal. */
+/** The screen size in characters. Both values are `Infinity` without a terminal. */
 export interface Size {
   readonly columns: number;
   readonly rows: number;
@@ -43,7 +44,7 @@ const nameWidthMin = 12;
 const lastWidthMax = 20;
 const empty: Line = { text: '' };
 
-/** The lines of the screen: troubles, nodes, services or tasks, and the keys. Without `look`, tasks follow the services. */
+/** Renders the screen: problems, nodes, services or tasks, and key help. Without `selection`, it lists both services and tasks. */
 export function draw(
   seen: Seen,
   size: Size,
@@ -95,7 +96,7 @@ function usageNote({ usage, connection }: Seen): readonly Line[] {
   return text === '' ? [] : [{ text: clean(text), colour: 'dim' }];
 }
 
-/** Two lines for each trouble, as many as fit into `room`. */
+/** Renders two lines for each problem, as many as fit into `maxLines`. */
 function troubleLines({ troubles, at }: State, room: number): readonly Line[] {
   const fitting = Math.floor(room / 2);
   const shown =
@@ -121,7 +122,7 @@ function chosen(rows: readonly Row[], { search = '', sort = 'name' }: Partial<Lo
     );
 }
 
-/** @param room lines for rows, besides the titles */
+/** Renders a table with at most `maxLines` lines below its header. If the rows do not fit, the last line counts the omitted ones. */
 function table(
   titles: readonly string[],
   rows: readonly Row[],

@@ -5,7 +5,7 @@ import { clean } from './text.ts';
 export const sorts = ['name', 'cpu', 'memory', 'disk', 'tasks'] as const;
 export type Sort = (typeof sorts)[number];
 
-/** The user's selection. */
+/** The view options that the user selects with keys in `natswarm top`. */
 export interface Look {
   readonly sort: Sort;
   /** Only rows with this in their names are listed. */
@@ -19,7 +19,7 @@ export const firstLook: Look = { sort: 'name', search: '', isTyping: false, show
 
 const searchLengthMax = 60;
 
-/** The selection after a key; undefined ends the program. */
+/** Returns the selection after a key press, or undefined if the key quits the program. */
 export function press(look: Look, { name, sequence = '', ctrl, meta }: Key): Look | undefined {
   if (ctrl === true && name === 'c') return undefined;
   if (name === 'escape') return { ...look, search: '', isTyping: false };

@@ -81,7 +81,7 @@ export const serviceTitles = [
   'STATE',
 ] as const;
 
-/** Each service with its running and desired tasks, and their used and reserved resources. */
+/** Returns a row for each service, with its running and desired tasks and their used and reserved resources. */
 export function serviceRows({ services, cells }: State, usage?: UsageOverview): readonly Row[] {
   const sums = new Map(usage?.services.map((sum) => [sum.name, sum]));
   const running = countRunning(cells);

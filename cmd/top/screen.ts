@@ -16,7 +16,7 @@ export class Screen {
     return this.#isOpen;
   }
 
-  /** @param onKey receives every key, including Ctrl+C */
+  /** Switches to the alternate screen and raw input. `onKey` receives every key, including Ctrl+C. */
   open(onKey: (key: Key) => void, onResize: () => void): void {
     this.#isOpen = true;
     process.once('exit', () => this.close());
@@ -34,7 +34,7 @@ export class Screen {
   }
 
   draw(lines: readonly string[]): void {
-    // clear first: after a full line this would remove its last character
+    // Each line is cleared before it is written. Clearing after a full-width line would erase its last character.
     this.#output.write(`\x1b[H${lines.map((line) => `\x1b[K${line}`).join('\r\n')}`);
   }
 

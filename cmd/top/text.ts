@@ -8,7 +8,7 @@ const zeroWidth = /(?!\p{Emoji_Modifier})[\p{M}\p{Default_Ignorable_Code_Point}]
 /** Texts whose width is their length. */
 const isSimple = /^[\x20-\x7e]*$/;
 
-/** One line without control sequences for the terminal. */
+/** Returns the text as one line without terminal control sequences. */
 export const clean = (text: string): string =>
   isSimple.test(text) ? text : plain(withoutEscapes(text).replaceAll(/[\t\n]/g, ' '));
 

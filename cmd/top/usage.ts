@@ -9,7 +9,7 @@ export type SeenUsage =
   | { readonly overview: UsageOverview; readonly error?: undefined }
   | { readonly overview?: undefined; readonly error: string };
 
-/** Never rejects. */
+/** Fetches the resource usage from the manager. A failure is returned as `error`, so it never rejects. */
 export const readUsage = (daemon: Pick<DaemonApi, 'get'>): Promise<SeenUsage> =>
   daemon.get<UsageOverview>('/natswarm/usage').then(
     (overview) => ({ overview }),
