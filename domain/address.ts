@@ -3,7 +3,7 @@ export type Address = readonly number[];
 
 const mapped = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
 
-/** Returns undefined for an invalid address. Zones (`%eth0`) are not supported. */
+/** Parses an IPv4 or IPv6 address, or returns undefined if it is invalid. Zones (`%eth0`) are not supported. */
 export function parseAddress(text: string): Address | undefined {
   if (!text.includes(':')) {
     const v4 = parseV4(text);
@@ -52,7 +52,7 @@ function parseV4(text: string): number[] | undefined {
   return bytes.every((b) => b <= 255) ? bytes : undefined;
 }
 
-/** Groups of IPv6, the last one perhaps in dotted form. */
+/** Parses colon-separated IPv6 groups into bytes. The last group may be a dotted IPv4 address. */
 function parseGroups(text: string): number[] | undefined {
   if (text === '') return [];
   const bytes: number[] = [];

@@ -7,13 +7,13 @@ import { listed } from '../words.ts';
 export interface Refusal {
   /** The recipient's `recipientId`. */
   readonly id: number;
-  /** Its place in `TO`. The first is 1. */
+  /** The recipient's position in `TO`, starting at 1. */
   readonly position: number;
   /** The SMTP reply code. */
   readonly code: number;
 }
 
-/** Unlike a position, it stays the same when `TO` is edited between two attempts. */
+/** Returns a digest that identifies a recipient. Unlike a position, it stays the same when `TO` is edited between two attempts. */
 export const recipientId = (address: string): number => textDigest(address);
 
 export const isTemporary = ({ code }: Refusal): boolean => code < 500;
@@ -24,6 +24,6 @@ export function refusalText(refused: readonly Refusal[]): string {
   return `the server has ${verb} ${listed(each, 5)} of TO`;
 }
 
-/** Why some recipients lack a message that others have received. */
+/** Returns why some recipients lack a message that others have received, or undefined if none does. */
 export const recipientError = ({ deferred, undelivered }: AlertTarget): string | undefined =>
   [deferred?.at(-1)?.error, undelivered].filter(Boolean).join('; ') || undefined;

@@ -6,12 +6,15 @@ import { type EnvLine, envLines, envValue, unquoted } from '../spec/env-file.ts'
 import { invalid } from '../spec/faults.ts';
 import type { View } from '../store/view.ts';
 
-/** Reads the secret of a target: a URL, or `NAME=VALUE` lines. Errors never quote its text. */
+/**
+ * Parses the secret that configures an alert target (a webhook, chat or mail recipient): a URL, or `NAME=VALUE` lines.
+ * Errors never quote the secret's text.
+ */
 
 export interface Destination {
   readonly type: TargetType;
   readonly url: string;
-  /** '' where absent. */
+  /** An absent variable is '', here and in `token` and `from`. */
   readonly signingKey: string;
   readonly token: string;
   readonly from: string;
@@ -21,10 +24,10 @@ export interface Destination {
 const isAddress = (text: string): boolean => /^[^\s@<>,;"]+@[^\s@<>,;"]+$/.test(text);
 
 type Variables = ReadonlyMap<string, string>;
-/** What decides how a target reads its secret. */
+/** The fields of a target that decide how its secret is parsed. */
 type Reader = Pick<AlertTarget, 'type' | 'syntax'>;
 
-/** As 0.1 read a value. */
+/** Parses a value as natswarm 0.1 did: comments and extra spaces are part of it. */
 const literalValue = (raw: string): string => unquoted(raw.replace(/^ /, ''));
 
 function variablesIn(lines: readonly EnvLine[], read: (raw: string) => string): Variables {
@@ -39,7 +42,10 @@ function variablesIn(lines: readonly EnvLine[], read: (raw: string) => string): 
   return variables;
 }
 
-/** `#`, `/` and `?` end the host, so a part of the login before them becomes the host. An HTTP path or query may contain `@`. */
+/**
+ * Reports whether an unencoded `#`, `/` or `?` cuts the URL's login short. These characters end the host, so the part of the login
+ * before them would become the host. An HTTP path or query may legitimately contain `@`.
+ */
 const hasCutLogin = (url: string): boolean =>
   /^smtps?:\/\/[^#/?]*[#/?].*@/i.test(url) || /^https?:\/\/[^#/?]*#.*@/i.test(url);
 const encodeLogin =
@@ -86,7 +92,10 @@ function destinationFrom(variables: Variables, given?: TargetType): Destination 
   return { type, url: url.href, signingKey: get('SIGNING_KEY'), token: get('TOKEN'), from, to };
 }
 
-/** @param given by default, the URL decides */
+/**
+ * Parses and validates the text of a secret, in the env-file syntax.
+ * @param given The target's type. By default, it is inferred from the URL.
+ */
 export function destinationIn(text: string, given?: TargetType): Destination {
   const variables = variablesIn(envLines(checkedText(text, 'the secret')), envValue);
   const url = variables.get('URL') ?? '';
@@ -95,14 +104,17 @@ export function destinationIn(text: string, given?: TargetType): Destination {
   return destinationFrom(variables, given);
 }
 
-/** The variables as 0.1 read them, if it added the target and could use this text. Its receiver may depend on that reading. */
+/**
+ * Returns the variables as natswarm 0.1 parsed them, because the receiver may depend on those values.
+ * Returns undefined if a later version added the target, or if 0.1 could not use this text.
+ */
 function earlierReading(text: string, { type, syntax }: Reader): Variables | undefined {
   if (syntax !== undefined) return undefined;
   try {
     // for 0.1, a lone CR did not end a comment
     const variables = variablesIn(envLines(text, /\n/), literalValue);
     destinationFrom(variables, type);
-    // nor could it read an assignment that contains one
+    // Version 0.1 could not parse an assignment that contains a CR.
     if ([...variables.values()].some((value) => value.includes('\r'))) return undefined;
     return variables;
   } catch {
@@ -110,6 +122,7 @@ function earlierReading(text: string, { type, syntax }: Reader): Variables | und
   }
 }
 
+/** Parses the secret of an existing target, in the syntax of the version that added the target. */
 export function destinationFor(text: string, target: Reader): Destination {
   const earlier = earlierReading(text, target);
   return earlier ? destinationFrom(earlier, target.type) : destinationIn(text, target.type);
@@ -121,7 +134,7 @@ export function secretText(view: View, secret: string): string {
   return dataText(found.spec.Data);
 }
 
-/** Names the variables that a target of 0.1 reads differently. */
+/** Returns a warning for each variable whose value differs between the syntax of 0.1 and the env-file syntax. */
 const commentWarnings = (text: string): readonly string[] =>
   envLines(text)
     .filter(({ raw }) => envValue(raw) !== literalValue(raw))
@@ -132,7 +145,7 @@ const commentWarnings = (text: string): readonly string[] =>
 
 const loginWarnings = (url = ''): readonly string[] => (hasCutLogin(url) ? [encodeLogin] : []);
 
-/** Where a target of 0.1 probably misreads its secret. */
+/** Returns warnings about values that a target added by natswarm 0.1 probably misreads. */
 export function targetWarnings(view: View, target: AlertTarget): readonly string[] {
   const [found] = view.where('secret', 'name', target.secret.toLowerCase());
   const text = dataText(found?.spec.Data ?? '');
@@ -161,7 +174,7 @@ export function checkSecret(text: string, target: Reader): readonly string[] {
   return warnings;
 }
 
-/** The targets that read this secret. */
+/** Returns the alert targets that read this secret. */
 export const targetsUsing = (view: View, secret: string): readonly AlertTarget[] =>
   alertingOf(view)?.targets.filter((one) => one.secret.toLowerCase() === secret.toLowerCase()) ??
   [];

@@ -7,15 +7,15 @@ import { isTemporary, type Refusal, refusalText } from '../alert-targets/recipie
 /*
  * Decides what a target is sent next, and records the result. The rules:
  *
- * 1. A message is the difference between the open alerts and those that the target was `told`. So nothing queues up during an
- *    outage of the target, and it hears of a resolution only if it has heard of the alert.
- * 2. An alert counts as told only after the target has accepted it. A change of leader may repeat a message, but loses none.
- * 3. A failing target is retried with growing pauses, and a limited number of times for the same news.
+ * 1. A message is the difference between the open alerts and those that the target has received (`told`). So nothing queues up
+ *    during an outage of the target, and it is notified of a resolution only if it was notified of the alert.
+ * 2. An alert counts as received only after the target has accepted it. A change of leader may repeat a message, but loses none.
+ * 3. A failing target is retried with a growing back-off, and a limited number of times for the same message.
  * 4. A mail that some recipients have deferred is repeated for those alone.
  */
 
 export interface Message {
-  /** The same in each attempt. */
+  /** The message's ID, which is the same in each attempt. */
   readonly id: string;
   readonly status: 'firing' | 'resolved' | 'test' | 'heartbeat';
   readonly alerts: readonly Alert[];
@@ -24,11 +24,11 @@ export interface Message {
 }
 
 export interface Delivery {
-  /** Never contains the target's URL. */
+  /** Why the delivery failed. The text never contains the target's URL. */
   readonly error?: string;
-  /** As the target has requested. */
+  /** The delay before a retry that the target has requested. */
   readonly retryAfterMs?: number;
-  /** Recipients of a mail. Without `error`, all others have received it. */
+  /** The recipients for whom the mail server refused the mail. Without `error`, all others have received it. */
   readonly refused?: readonly Refusal[];
 }
 
@@ -36,21 +36,22 @@ export interface Delivery {
 const retryMs = [5_000, 15_000, 60_000, 300_000, 900_000, 1_800_000, 3_600_000] as const;
 export const attemptsMax = retryMs.length + 1;
 export const heartbeatMs = 60_000;
-/** So that each is shown whole, or nearly so, within the smallest size limit of all services. */
+/** Few enough that each alert is shown whole, or nearly so, within the smallest size limit of all receivers. */
 const alertsPerMessage = 5;
-/** Enough for all open alerts. The oldest deferred message is dropped first. */
+/** The most deferred messages per target, which is enough for all open alerts. The oldest one is dropped first. */
 export const deferredMax = limits.alertsOpenMax / alertsPerMessage;
 
 const beside = (some: readonly Alert[], others: readonly Alert[]): readonly Alert[] =>
   some.filter(({ id }) => !others.some((other) => other.id === id));
 
-/** It reports an event, not a state, so no message follows. */
+/** Reports whether the alert describes an event rather than a state. No resolution is sent for an event. */
 const isEvent = ({ kind }: Alert): boolean => kind === 'release-failed';
 
+/** Returns a message with alerts that have fired or resolved since the target's last message, or undefined if there are none. */
 function newsFor({ told }: AlertTarget, open: readonly Alert[]): Message | undefined {
   const resolved = beside(told, open).filter((alert) => !isEvent(alert));
   const firing = beside(open, told);
-  // bad news comes first, so that an outage that passes to another alert is named at all times; but `told` stays bounded
+  // Firing alerts go first, so that an outage that passes to another alert never looks resolved, unless `told` is at its limit.
   const isFiring =
     firing.length > 0 && (resolved.length === 0 || told.length < limits.alertsOpenMax);
   const status = isFiring ? 'firing' : 'resolved';
@@ -59,11 +60,11 @@ function newsFor({ told }: AlertTarget, open: readonly Alert[]): Message | undef
   return alerts.length > 0 ? { id, status, alerts } : undefined;
 }
 
-/** Changes with the open alerts, so that each change gives a failing target new attempts. */
+/** Returns the key by which attempts are counted. It changes with the open alerts, so each change gives a failing target new attempts. */
 const occasionOf = (message: Message, open: readonly Alert[]): string =>
   `${message.id} ${open.at(-1)?.id}`;
 
-/** Leaves out the alerts whose resolution was sent meanwhile, because they would arrive after it. */
+/** Returns the deferred mails, without the alerts whose resolution was sent meanwhile, because they would arrive after it. */
 const deferredOf = ({ deferred = [], told }: AlertTarget): readonly DeferredMessage[] =>
   deferred.flatMap((one) => {
     const ended = beside(one.alerts, told).filter((alert) => !isEvent(alert));
@@ -71,7 +72,10 @@ const deferredOf = ({ deferred = [], told }: AlertTarget): readonly DeferredMess
     return alerts.length > 0 ? { ...one, alerts } : [];
   });
 
-/** @param isBeatDue a heartbeat's time has come */
+/**
+ * Returns the message to send to the target next, or undefined if none is due.
+ * @param isBeatDue Whether it is time for a heartbeat.
+ */
 export function messageFor(
   target: AlertTarget,
   open: readonly Alert[],
@@ -79,12 +83,12 @@ export function messageFor(
   isBeatDue: boolean,
 ): Message | undefined {
   const { type, test, failure } = target;
-  // a user waits for it, and may just have mended the target, so it skips the pauses
+  // A test skips the back-off, because a user waits for it and may just have fixed the target.
   if (test?.isDone === false) return { id: `test-${test.id}`, status: 'test', alerts: [] };
   if (type === 'heartbeat')
     return isBeatDue ? { id: 'heartbeat', status: 'heartbeat', alerts: [] } : undefined;
   const news = newsFor(target, open);
-  // news comes first, so that one recipient's full mailbox does not delay the others
+  // New messages go before deferred ones, so that one recipient's full mailbox does not delay the others.
   if (news === undefined) return deferredOf(target).find(({ retryAt }) => now >= retryAt);
   if (failure === undefined) return news;
   const isExhausted =
@@ -124,6 +128,7 @@ function withRecipients(
   });
 }
 
+/** Returns the target with the result of one delivery attempt recorded. */
 function delivered(
   target: AlertTarget,
   open: readonly Alert[],
@@ -131,7 +136,7 @@ function delivered(
   result: Delivery,
   now: number,
 ): AlertTarget {
-  // the others have this mail already, so it says nothing about the target as a whole
+  // The result of retrying a deferred mail concerns only its recipients, not the target as a whole.
   if (message.recipients) return withRecipients(target, message, result, now);
   const { status, alerts } = message;
   const { told, failure } = target;
@@ -171,7 +176,7 @@ export interface Sent {
   readonly result: Delivery;
 }
 
-/** Records results in the present targets, which users may have changed meanwhile. */
+/** Records delivery results in the current targets, which users may have changed since the messages were sent. */
 export const withResults = (
   { targets, open }: AlertState,
   results: readonly Sent[],

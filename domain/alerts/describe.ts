@@ -10,7 +10,7 @@ const lengthMax = { title: 200, text: 700, effects: 400 } as const;
 
 const titleOf = ({ name, what }: Problem): string => `${name} ${what}`;
 
-/** The error of a dump quotes the output of its command. */
+/** Replaces the errors of failed database dumps in the text, because they quote the output of the dump command. */
 function withoutOutput(view: View, text: string): string {
   const errors = [...view.list('task')].flatMap(({ spec, status }) => {
     const plan = backupPlanOf(spec);
@@ -21,7 +21,7 @@ function withoutOutput(view: View, text: string): string {
     .reduce((rest, error) => rest.replaceAll(error, 'its dump has failed'), text);
 }
 
-/** The effects that fit into one alert, each with its own name. The others need alerts of their own. */
+/** Returns the effects (problems caused by another) whose titles fit into their cause's alert. The others need alerts of their own. */
 export function nameable(effects: readonly Problem[]): readonly Problem[] {
   let length = 0;
   return effects.filter(
@@ -29,6 +29,7 @@ export function nameable(effects: readonly Problem[]): readonly Problem[] {
   );
 }
 
+/** Builds the alert for a problem. Its text also lists `effects`, the problems that result from it. */
 export function alertOf(
   view: View,
   problem: Problem & { readonly since: number },

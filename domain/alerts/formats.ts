@@ -1,10 +1,10 @@
 import type { Alert } from '../model/alerting.ts';
 import type { Message } from './delivery.ts';
 
-/** The text of a message, and its form for each service. Nothing in it is markup or a mention. */
+/** Formats an alert message as text, and as the request body for each kind of receiver. No text is treated as markup or a mention. */
 
 export interface Envelope extends Message {
-  /** Tells the swarms of one team apart. */
+  /** Identifies the sender, for teams that run several swarms. */
   readonly swarm: { readonly id: string; readonly name: string };
   readonly at: number;
 }
@@ -23,7 +23,7 @@ export function subjectOf({ status, alerts, swarm }: Envelope): string {
   return `[${swarm.name}] ${what}`;
 }
 
-/** Shortens the causes until the text has at most `lengthMax` by the service's measure, so that every alert keeps its command. */
+/** Returns the message's text, at most `lengthMax` long by `measure`. It shortens the causes, so that every alert keeps its remedy. */
 export function bodyOf(
   { status, alerts, at }: Envelope,
   lengthMax: number,
@@ -62,7 +62,10 @@ export const webhookBody = ({ id, status, swarm, at, alerts }: Envelope): object
   })),
 });
 
-/** A block's text has at most 3,000 characters. `text` is for notifications, where `<…>` would be a mention or a link. */
+/**
+ * Returns the request body for Slack, which limits a block's text to 3,000 characters.
+ * `text` is shown in notifications, and is escaped because `<…>` would be a mention or a link there.
+ */
 export function slackBody(message: Envelope): object {
   const plain = (text: string) => ({
     type: 'section',
@@ -79,13 +82,16 @@ export function slackBody(message: Envelope): object {
   };
 }
 
-/** `content` has at most 2,000 characters. A code block shows its text as it is; flag 4 suppresses previews of links. */
+/**
+ * Returns the request body for Discord, which limits `content` to 2,000 characters.
+ * A code block shows its text verbatim, and flag 4 suppresses link previews.
+ */
 export function discordBody(message: Envelope): object {
   const text = `[${message.swarm.name}] ${bodyOf(message, 1_900)}`.replaceAll('`', "'");
   return { content: `\`\`\`\n${text}\n\`\`\``, allowed_mentions: { parse: [] }, flags: 4 };
 }
 
-/** A message of more than 4,096 bytes would become an attachment. */
+/** Returns the request body for ntfy, which would turn a message of more than 4,096 bytes into an attachment. */
 export function ntfyBody(message: Envelope, topic: string): object {
   const bytesOf = (text: string): number => new TextEncoder().encode(JSON.stringify(text)).length;
   const priority = message.status === 'firing' ? 4 : 3;

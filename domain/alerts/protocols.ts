@@ -1,9 +1,12 @@
-/** What mail servers and HTTP receivers expect, and what their errors mean. No text quotes a URL or a response. */
+/** SMTP and HTTP details of alert delivery, and explanations of their errors. No text quotes a URL or a response. */
 
 const isDomainName = (name: string): boolean =>
   /^(?:[a-z0-9][a-z0-9-]*\.)+[a-z][a-z0-9-]*$/i.test(name) && !/^localhost\./i.test(name);
 
-/** The name for EHLO. Large relays refuse `[127.0.0.1]`, `localhost` and names without a dot, and recommend the sender's domain. */
+/**
+ * Returns the name to send with SMTP's EHLO.
+ * Large relays refuse `[127.0.0.1]`, `localhost` and names without a dot, and recommend the sender's domain.
+ */
 export function ehloName(hostname: string, from: string): string {
   const site = `http://${from.slice(from.indexOf('@') + 1)}`;
   // URL converts an international domain to ASCII
@@ -27,9 +30,10 @@ const certificateProblems: Readonly<Record<string, string>> = {
 };
 
 /**
- * @param code of Node.js or nodemailer
- * @param reply the SMTP reply code
- * @param server a `relay` is a mail server that gets no password
+ * Explains a failed connection to an alert target, with the remedy.
+ * @param code The error code of Node.js or nodemailer.
+ * @param reply The SMTP reply code.
+ * @param server The kind of server. A `relay` is a mail server that is sent no password.
  */
 export function connectionError(
   code: string | undefined,
@@ -51,7 +55,7 @@ export function connectionError(
   return `${failure}. Check the port and the firewall${tls}`;
 }
 
-/** Healthchecks.io reports these with the status 200, so only the body tells them from a success. */
+/** Failures that Healthchecks.io reports with the status 200, by response body. Only the body distinguishes them from a success. */
 const ignoredPings: ReadonlyMap<string, string> = new Map([
   ['OK (not found)', 'the check was not found. Compare the URL with the ping URL of the check'],
   ['OK (rate limited)', 'the ping was rate limited and ignored. Give this target its own check'],

@@ -23,9 +23,15 @@ import { activeBackupOf } from '../backups/backup.ts';
 import { volumeWord } from '../volumes/directories.ts';
 import { mountsOf } from '../volumes/mounts.ts';
 
-/** What the state says about a problem: whether routine work explains it, and whether it is really over. */
+/**
+ * Checks a problem against the cluster state: whether routine work explains it, and whether it is really over.
+ * A subject is what a problem concerns, written as `noun/id`, for example `node/<id>`.
+ */
 
-/** `interrupted` ends early enough for a message within five minutes. `unstarted` is for what has never run, and so is not down, ms. */
+/**
+ * Grace periods for routine work, ms. `interrupted` expires early enough for an alert within five minutes.
+ * `unstarted` applies to what has never run, and so is not down.
+ */
 export const plannedMs = { interrupted: 270_000, unstarted: 900_000 } as const;
 
 /** How long a task has to run before its service counts as recovered, ms. */
@@ -36,7 +42,7 @@ function parts(subject: string): readonly [noun: string, id: string] {
   return [subject.slice(0, at), subject.slice(at + 1)];
 }
 
-/** Its idle slots wait for their first image, health check or dependency. */
+/** Reports whether every slot that does not work yet is only waiting for its first image, health check or dependency. */
 const isFirstStart = (view: View, service: Service, now: number): boolean =>
   slotsInUse(view, service).every((slot) => {
     const task = currentIn(slot);
@@ -46,10 +52,10 @@ const isFirstStart = (view: View, service: Service, now: number): boolean =>
     return isNew && isOnItsWay && isWanted(task.desired);
   });
 
-/** It was just deployed or scaled, or waits for the backup or the move of a volume. */
+/** Reports whether the service was just deployed or scaled, or waits for the backup or the move of a volume. */
 function isBusy(view: View, service: Service, since: number): boolean {
   const tasks = [...view.tasksOfService(service.id)];
-  // its restart policy has given up
+  // The service's restart policy has given up.
   if (tasks.length > 0 && !tasks.some(({ desired }) => isWanted(desired))) return false;
   if (isActive(service) || since - service.meta.updatedAt < 60_000) return true;
   return mountsOf(service).some(
@@ -57,7 +63,7 @@ function isBusy(view: View, service: Service, since: number): boolean {
   );
 }
 
-/** How long routine work may cause the problem without an alert, ms; undefined if there is no such work. */
+/** Returns how long routine work may cause the problem without an alert, in ms, or undefined if there is no such work. */
 export function graceOf(view: View, problem: Problem, now: number): number | undefined {
   const { kind, ids, missing, subjects, causes = [], since = 0 } = problem;
   const nodes = [...subjects, ...causes].map(parts).filter(([noun]) => noun === 'node');
@@ -72,7 +78,7 @@ export function graceOf(view: View, problem: Problem, now: number): number | und
       ? [...view.list('node')].some(isRebooting)
       : nodes.some(([, id]) => isRebooting(view.node(id)));
   if (isOfReboot) return plannedMs.interrupted;
-  // it waits for its turn
+  // The backup is only waiting for its turn.
   if (kind === 'backup-failed' && ids.length > 0 && missing === 0) return plannedMs.unstarted;
   if (kind !== 'service-short') return undefined;
   const services = ids.flatMap((id) => view.service(id) ?? []);
@@ -82,7 +88,7 @@ export function graceOf(view: View, problem: Problem, now: number): number | und
     : plannedMs.interrupted;
 }
 
-/** A job's next run hides its failure, but does not resolve it. */
+/** Reports whether a run of the job is in progress. The next run hides the last one's failure, but does not resolve it. */
 function isAtWork(view: View, job: Service): boolean {
   if (!isJob(job) || jobRunOf(job) === 0) return false;
   const run = presentSlots(view, job).flatMap(({ tasks }) => tasks);
@@ -92,7 +98,7 @@ function isAtWork(view: View, job: Service): boolean {
   );
 }
 
-/** Whether the slot has yet to show that it keeps running. An update also ends a problem, until its tasks have failed in turn. */
+/** Reports whether the slot has yet to prove that it keeps running. An update also hides a problem, until the new tasks fail too. */
 function isOnProbation(view: View, slot: Slot, wasLooping: boolean, now: number): boolean {
   if (isDone(view, slot, now)) return false;
   const { state, forMs } = healthIn(view, slot, now);
@@ -104,8 +110,8 @@ function isOnProbation(view: View, slot: Slot, wasLooping: boolean, now: number)
 }
 
 /**
- * Whether the absence of its problem proves nothing yet.
- * @param kind that of its last problem
+ * Reports whether it is too early to call the subject recovered, although it has no problem at the moment.
+ * @param kind The kind of the subject's last problem.
  */
 export function isUndecided(view: View, subject: string, kind: string, now: number): boolean {
   const [noun, id] = parts(subject);
@@ -162,6 +168,6 @@ function endingOfSubject(view: View, subject: string, now: number): string | und
   return isBack ? undefined : 'The volume has not returned, but no service waits for it now.';
 }
 
-/** Why an alert has ended, unless everything in it works again. */
+/** Returns why an alert was closed without a recovery, such as a removed service, or undefined if everything in it works again. */
 export const endingOf = (view: View, { subjects }: Alert, now: number): string | undefined =>
   subjects.map((one) => endingOfSubject(view, one, now)).find(Boolean);

@@ -7,17 +7,18 @@ import { alertOf, nameable } from './describe.ts';
 import { graceOf, isUndecided, plannedMs } from './relations.ts';
 
 /**
- * ms. A problem is sent when it has lasted for `lasted`, of which this manager has seen `seen`. It is over after `gone` without it, and
- * its effects then get until `lasted` to recover.
+ * Delays, in ms. A problem raises an alert when it has existed for `lasted`, and this manager has observed it for `seen`.
+ * It is over when it has been absent for `gone`. The problems that it caused (its effects) then have until `lasted` to recover.
  */
 export const waitMs = {
   lasted: shortenedInTests(60_000),
   seen: shortenedInTests(30_000),
   gone: shortenedInTests(20_000),
 } as const;
-/** Of the open alerts, so many are kept free for outages. */
+/** How much of the limit of open alerts is reserved for critical ones. */
 const reserved = 10;
 
+/** When this manager has observed a problem of one subject. A subject is what a problem concerns, such as `service/<id>`. */
 interface Sighting {
   readonly firstAt: number;
   /** When its first problem began. One outage may pass through several problems and alerts. */
@@ -28,7 +29,7 @@ interface Sighting {
 }
 type Dated = Problem & { readonly since: number };
 
-/** 0.1 gave a stopped update the subject of its service, where it hid every later outage. */
+/** Migrates a stored alert. Version 0.1 gave a stopped update the subject of its service, which hid every later outage. */
 const upgraded = (alert: Alert): Alert =>
   alert.kind === 'update-stopped'
     ? { ...alert, subjects: alert.subjects.map((one) => one.replace(/^service\//, 'update/')) }
@@ -37,7 +38,7 @@ const upgraded = (alert: Alert): Alert =>
 const namedIn = (alerts: readonly Alert[]): ReadonlySet<string> =>
   new Set(alerts.flatMap(({ subjects, effects }) => [...subjects, ...effects]));
 
-/** The subjects that need no new alert. The alert for a flapping node covers its brief outages, but not one that lasts. */
+/** Returns the subjects that need no new alert. The alert for a flapping node covers its brief outages, but not one that lasts. */
 function coveredBy(
   open: readonly Alert[],
   problems: readonly Problem[],
@@ -64,7 +65,7 @@ export class AlertTracker {
   readonly #sightings = new Map<string, Sighting>();
   #lookedAt = 0;
 
-  /** Continues the waits of an earlier leader, before the first look. An entry older than any wait was not kept up to date. */
+  /** Takes over an earlier leader's pending subjects, before the first check. An entry older than the longest delay is stale. */
   resume(pending: readonly PendingSubject[], now: number): void {
     if (this.#lookedAt > 0) return;
     for (const { subject, kind, since } of pending)
@@ -72,7 +73,7 @@ export class AlertTracker {
         this.#sightings.set(subject, { firstAt: now, since, lastAt: now, kind });
   }
 
-  /** The oldest subjects that still wait for an alert. Recent ones are left out, to save writes. */
+  /** Returns the oldest subjects that still wait for an alert. Recent ones are left out, to save writes. */
   pending(open: readonly Alert[], now: number): readonly PendingSubject[] {
     const named = namedIn(open);
     return [...this.#sightings]
@@ -83,7 +84,7 @@ export class AlertTracker {
       .slice(0, limits.alertsOpenMax);
   }
 
-  /** The alerts that are open from now on. */
+  /** Returns the new list of open alerts: the `stored` ones that are unresolved, and those that are due for the `found` problems. */
   next(
     view: View,
     found: readonly Problem[],
@@ -133,13 +134,13 @@ export class AlertTracker {
     this.#lookedAt = now;
   }
 
-  /** It takes a look without the problem, too: a long pause between two looks proves nothing. */
+  /** Reports whether the subject has had no problem for `ms`. A check must have found none: a long gap between checks proves nothing. */
   #isOver(subject: string, now: number, ms: number): boolean {
     const { lastAt = Number.NEGATIVE_INFINITY } = this.#sightings.get(subject) ?? {};
     return lastAt < this.#lookedAt && now - lastAt >= ms;
   }
 
-  /** The alert without what has recovered; nothing if it is resolved. */
+  /** Returns the alert without its recovered subjects and effects, or an empty list if it is resolved. */
   #remainder(alert: Alert, now: number): Alert[] {
     const lasting = (some: readonly string[], ms: number): readonly string[] =>
       some.filter((one) => !this.#isOver(one, now, ms));
@@ -153,7 +154,7 @@ export class AlertTracker {
     return isRecovering ? [{ ...alert, effects }] : [];
   }
 
-  /** Problems that follow from another new one are named in its alert. */
+  /** Returns the alerts that are due. A problem that results from another new one is listed in that one's alert. */
   #due(view: View, fresh: readonly Dated[], now: number): readonly Alert[] {
     const effectsOf = (cause: Problem): readonly Problem[] =>
       nameable(fresh.filter(({ causes }) => causes?.some((one) => cause.subjects.includes(one))));

@@ -14,7 +14,7 @@ export interface ManagerAddress {
   readonly bus: string;
 }
 
-/** Returns undefined before the cluster is initialized. */
+/** Returns the cluster's trusted roots and managers, or undefined before the cluster is initialized. */
 export function membershipOf(view: View): Membership | undefined {
   const cluster = view.cluster();
   if (cluster === undefined) return undefined;

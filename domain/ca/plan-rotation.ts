@@ -20,14 +20,14 @@ export interface RotationPlan extends Plan {
   readonly renew: readonly string[];
 }
 
-/** Whether the node's reported certificate was issued by this root. */
+/** Reports whether the node's reported certificate was issued by this root. */
 export function hasIssuer(node: Node, { subject, publicKey }: IssuerId): boolean {
   const tls = node.description?.tls;
   return tls !== undefined && tls.issuerSubject === subject && tls.issuerPublicKey === publicKey;
 }
 
 /**
- * Plans the nodes' way to the wanted root, and the end of the rotation. As in Swarm, it ends when every node has a certificate of
+ * Plans the certificate renewals of a root rotation, and its end. As in Swarm, it ends when every node has a certificate of
  * the new root, even nodes that are down: otherwise they could not connect again. Then the new root is the only one, and
  * the join tokens, which contain its digest, are replaced. Client programs renew their certificates by themselves within
  * `clientRenewalMs`. Called when the cluster or a node's certificate changed, after a change of leader, and at `wakeAt`.
@@ -54,12 +54,15 @@ export function planRotation(view: View, ctx: RotationContext): RotationPlan {
   };
 }
 
-/** After a cancelled rotation, nodes that have never reported a certificate do not delay the end. */
+/**
+ * Reports whether the node still needs a certificate of the wanted root.
+ * After a cancelled rotation, nodes that have never reported a certificate do not count.
+ */
 const isBehind = (cluster: Cluster, node: Node, wanted: IssuerId): boolean =>
   !hasIssuer(node, wanted) &&
   (cluster.rootRotation !== undefined || node.description?.tls !== undefined);
 
-/** Each round continues after the last one, so nodes that fail to renew do not block the others. */
+/** Selects the nodes that renew in this round. Each round takes the next batch, so nodes that fail to renew do not block the others. */
 function nextBatch(behind: readonly Node[], now: number): RotationPlan {
   const { rotationBatchNodesMax: size, rotationRoundMs } = limits;
   const ids = behind

@@ -27,18 +27,18 @@ export type RootReading =
  * (`questions.ts`). A decision that runs twice gets two new roots, of which only the committed one counts.
  */
 export interface CaTools {
-  /** In canonical form, or '' for none. A text with other PEM blocks is returned unchanged, and refused by `readRoot`. */
+  /** Returns the PEM in canonical form, or '' for none. A text with other PEM blocks is returned unchanged, and refused by `readRoot`. */
   readonly normalize: (pem: string) => string;
   newRoot(): RootMaterial;
   /** Reads and validates a user's root, with its key unless that is ''. */
   readRoot(certPem: string, keyPem: string): RootReading;
-  /** The issuer in certificates of this root. Throws if the root, which is our own, cannot be read. */
+  /** Returns the issuer that appears in certificates of this root. Throws if the root, which is our own, cannot be read. */
   issuerOf(rootPem: string): IssuerId;
   /** Signs `certPem` as an intermediate of `signer`; returns undefined if that fails. */
   crossSign(signer: RootMaterial, certPem: string): string | undefined;
-  /** Whether one of the external CAs at these addresses responds, with a certificate of this root. */
+  /** Reports whether one of the external CAs at these URLs responds with a certificate of this root. */
   externalAnswers(rootPem: string, urls: readonly string[]): boolean;
-  /** As `crossSign`, where external CAs have the key of `rootPem`. */
+  /** Has an external CA with the key of `rootPem` sign the new root as an intermediate. Returns undefined if that fails. */
   externalCrossSign(
     rootPem: string,
     urls: readonly string[],
@@ -49,11 +49,11 @@ export interface CaTools {
 /** The tools that need no external CA. */
 export type LocalCaTools = Omit<CaTools, 'externalAnswers' | 'externalCrossSign'>;
 
-/** Signed by a node that comes back: nothing of it can be used for another node, cluster, key or attempt. */
+/** The claim that a rejoining node signs. It cannot be reused for another node, cluster, key or attempt. */
 export interface RejoinClaim {
   readonly clusterId: string;
   readonly nodeId: string;
-  /** Of the connection, known to its two ends; see `rejoinChannel`. */
+  /** A value that identifies the connection, and is known to its two ends; see `rejoinChannel`. */
   readonly channel: string;
   /** The request for the new certificate, with its own signature by the new key. */
   readonly requestPem: string;

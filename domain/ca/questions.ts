@@ -16,7 +16,7 @@ export type CaQuestion =
 /** Whether an external CA responds, or the certificate that it issued. */
 export type CaAnswer = boolean | string | undefined;
 
-/** Both runs must use the same new root, because an external CA signs the one of the first run. */
+/** Returns tools whose `newRoot` always returns the same root. Both runs must use it, because an external CA signs the first run's. */
 function withOneRoot(tools: LocalCaTools): LocalCaTools {
   let made: RootMaterial | undefined;
   return {
@@ -30,7 +30,7 @@ function withOneRoot(tools: LocalCaTools): LocalCaTools {
 
 const keyOf = (question: CaQuestion): string => JSON.stringify(question);
 
-/** The tools of one command in its two runs. */
+/** Records one command's requests to external CAs and their responses, and provides the `CaTools` for its two runs. */
 export class CaInquiry {
   readonly #tools: LocalCaTools;
   readonly #questions = new Map<string, CaQuestion>();
@@ -40,7 +40,7 @@ export class CaInquiry {
     this.#tools = withOneRoot(tools);
   }
 
-  /** Tools for the first run, whose result is discarded. */
+  /** Returns the tools for the first run, whose result is discarded. They record each request and assume that it succeeds. */
   asking(): CaTools {
     const note = (question: CaQuestion): void => {
       this.#questions.set(keyOf(question), question);
@@ -66,7 +66,10 @@ export class CaInquiry {
     this.#answers.set(keyOf(question), answer);
   }
 
-  /** Tools for the second run and its repetitions. Requests that were not made before, because the state has changed, have no result. */
+  /**
+   * Returns the tools for the second run and its repetitions, which replay the responses.
+   * A request that the first run did not make, because the state has changed since, counts as failed.
+   */
   knowing(): CaTools {
     return {
       ...this.#tools,

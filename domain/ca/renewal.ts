@@ -1,4 +1,4 @@
-/** When a node renews its certificate. */
+/** Decides when a node renews its certificate. */
 import { backoffMs } from '../../lib/async.ts';
 import type { NodeRole } from '../model/spec.ts';
 import type { IssuerId } from './ports.ts';
@@ -43,15 +43,16 @@ export function renewalOf(
   return { at: renewAt(held, random), reason: 'age' };
 }
 
-/** When a certificate is renewed for its age. */
+/** Returns the time at which a certificate is renewed because of its age. */
 export const renewAt = (held: Validity, random: number): number =>
   atShare(held, lifeShare.least + random * (lifeShare.most - lifeShare.least));
 
-/** After this time a certificate that was not renewed needs a person: many attempts have failed. */
+/** Returns the time after which an unrenewed certificate needs an operator's attention, because many attempts have failed. */
 export const renewBy = (held: Validity): number => atShare(held, lifeShare.late);
 
 export type Validity = Pick<HeldCertificate, 'notBefore' | 'notAfter'>;
 
+/** Returns the time at which this fraction of the certificate's lifetime has passed. */
 function atShare({ notBefore, notAfter }: Validity, share: number): number {
   const issuedAt = notBefore + backdateMs;
   // An external CA may backdate less, or not at all.

@@ -1,4 +1,4 @@
-/** Rotations of the cluster's root by an update, with swarmkit's rules and texts (swarm-compat §4.9). */
+/** Decides how a cluster update starts or cancels a root CA rotation, with swarmkit's rules and error texts (swarm-compat §4.9). */
 import { Fault } from '../errors.ts';
 import { limits } from '../limits.ts';
 import type { Cluster, FormerRoot, RootRotation } from '../model/objects.ts';
@@ -17,7 +17,7 @@ export interface CaContext {
   readonly ca: CaTools;
 }
 
-/** One decision: the cluster, the request, and both certificates in canonical form. */
+/** The inputs of one decision: the cluster, the request, and the present and desired root certificates in canonical form. */
 interface Case {
   readonly cluster: Cluster;
   readonly request: CaRequest;
@@ -112,7 +112,7 @@ function begun(it: Case, root: RootMaterial): CaState {
   return compact({ rootCa: cluster.rootCa, rootRotation, formerRoots });
 }
 
-/** Signs with the present root, which all nodes trust, never with that of a running rotation. */
+/** Cross-signs the new root with the present root, which all nodes trust, and never with that of a running rotation. */
 function crossSigned(it: Case, root: RootMaterial): string {
   const { cluster, ctx, present } = it;
   const { rootCa } = cluster;
@@ -126,7 +126,7 @@ function crossSigned(it: Case, root: RootMaterial): string {
   return pem;
 }
 
-/** The roots of cancelled rotations, with that of the present one and without the root that is wanted again. */
+/** Returns the roots of cancelled rotations. It adds the root of the running rotation, and leaves out the root that is `wanted` again. */
 function formerRootsOf(
   cluster: Cluster,
   { now }: CaContext,

@@ -26,18 +26,18 @@ export type Signing =
       readonly intermediatePem: string;
     };
 
-/** The root that issues certificates: during a rotation the new one. */
+/** Returns the root that issues certificates. During a rotation, that is the new one. */
 export const wantedRootPem = (cluster: Cluster): string =>
   cluster.rootRotation?.certPem ?? cluster.rootCa.certPem;
 
-/** The roots that all nodes trust, the present one first. During a rotation they include the new one. */
+/** Returns the roots that all nodes trust, the present one first. During a rotation they include the new one. */
 export function trustedRootsPem(cluster: Cluster): string {
   const { rootCa, rootRotation, formerRoots = [] } = cluster;
   const all = [rootCa.certPem, rootRotation?.certPem ?? '', ...formerRoots.map((r) => r.certPem)];
   return [...new Set(all)].join('');
 }
 
-/** The signer of the cluster's managers; undefined if only external CAs have the key. */
+/** Returns the root and key with which managers sign certificates, or undefined if only external CAs have the key. */
 export function authorityOf(cluster: Cluster): SigningRoot | undefined {
   const { id, rootCa, rootRotation } = cluster;
   const { certPem, keyPem } = rootRotation ?? rootCa;
@@ -52,11 +52,11 @@ export function authorityOf(cluster: Cluster): SigningRoot | undefined {
 
 const defaultLifeMs = 90 * 24 * 3_600_000;
 
-/** The lifetime of new certificates. 0, which an update without the field sets, means the default. */
+/** Returns the lifetime of new certificates. An update without the field sets it to 0, which means the default. */
 export const certificateLifeMs = ({ spec }: Pick<Cluster, 'spec'>): number =>
   spec.CAConfig.NodeCertExpiry / 1e6 || defaultLifeMs;
 
-/** The external CAs that have the key of `rootPem`. Those without a root have the present one's. */
+/** Returns the URLs of the external CAs that have the key of `rootPem`. A CA without `CACert` belongs to the present root. */
 export const externalUrls = (
   cas: readonly ExternalCa[],
   rootPem: string,
@@ -70,7 +70,7 @@ export const externalUrls = (
     .map(({ URL }) => URL);
 };
 
-/** External CAs have priority even if the cluster has the key itself, as in Swarm. */
+/** Returns how certificates are signed. External CAs have priority even if the cluster has the key itself, as in Swarm. */
 export function signingOf(cluster: Cluster, normalize: CaTools['normalize']): Signing {
   const rootCertPem = wantedRootPem(cluster);
   const cas = cluster.spec.CAConfig.ExternalCAs ?? [];

@@ -10,7 +10,7 @@ import { quote } from '../spec/go-text.ts';
 import { stackOf } from '../spec/stack-label.ts';
 
 /**
- * Rights of clients of the bus:
+ * The permissions of bus clients:
  * - `read`: view services, tasks, nodes, volumes and domains, and receive all events;
  * - `service:NAME`, `stack:NAME`: all operations on that service, or on the services of that stack, and their events;
  * - `services`: the same for all services, and `read`;
@@ -39,7 +39,7 @@ const operationsWhere = (
 
 /** Each operation is also a permission, unless every client may call it. */
 const operationRights = operationsWhere(({ permission }) => permission !== 'any');
-/** Those that a name can restrict to one service. */
+/** The operations whose permission can be restricted to one service, as in `service.scale:NAME`. */
 const serviceRights = operationsWhere(
   ({ permission }, name) => name.startsWith('service.') && permission !== 'admin',
 );
@@ -61,7 +61,7 @@ const words: ReadonlySet<string> = new Set([
     .map((kind) => `events:${kind}`),
 ]);
 
-/** Suggests a right for an unknown word. */
+/** Returns a "did you mean" hint for an unknown permission. */
 export const rightMeant = (word: string): string => didYouMean(word, [...words]);
 
 export function isRight(word: string): boolean {
@@ -69,7 +69,10 @@ export function isRight(word: string): boolean {
   return words.has(word) || ['service', 'stack', ...serviceRights].includes(about);
 }
 
-/** @param context precedes the error's text */
+/**
+ * Throws `InvalidArgument` if the list has too many permissions, or an unknown one.
+ * @param context A prefix for the error's text.
+ */
 export function checkRights(allow: readonly string[], context = ''): void {
   if (allow.length > limits.clientRightsMax)
     throw invalid(`${context}a client can have at most ${limits.clientRightsMax} permissions`);
@@ -80,7 +83,7 @@ export function checkRights(allow: readonly string[], context = ''): void {
     );
 }
 
-/** The rights with which a client can run its own programs, or make a node a manager. */
+/** Returns the root-equivalent permissions in the list: those that let a client run its own programs, or make a node a manager. */
 export const rootRightsIn = (allow: readonly string[]): readonly string[] =>
   allow.filter((word) => rootRights.includes(word.split(':')[0] ?? ''));
 
@@ -88,8 +91,8 @@ export const mayReachActors = ({ spec: { Allow } }: Client): boolean =>
   Allow.includes(actors) || Allow.includes('admin');
 
 /**
- * Throws `PermissionDenied` with the missing permission.
- * @param service the one that the operation concerns or creates
+ * Checks that the client may call the operation. Otherwise throws `PermissionDenied`, which names the missing permission.
+ * @param service the service that the operation concerns or creates
  * @param template the name of the template, if the operation concerns one of its jobs
  */
 export function requireRight(
@@ -112,7 +115,7 @@ export function requireRight(
   );
 }
 
-/** The permissions of which each allows the operation. */
+/** Returns the permissions that allow the operation. Any one of them suffices. */
 function rightsFor(
   operation: string,
   { permission, effect, partOf = [] }: Definition,
@@ -137,7 +140,7 @@ function rightsFor(
   return [...least, ...sufficient, 'admin', operation, ...partOf, ...(ofService ?? [])];
 }
 
-/** The wider permissions that include one which is not an operation, beside `admin`. */
+/** For each permission that is not an operation, the wider permissions that include it, besides `admin`. */
 const includedIn: Readonly<Record<string, readonly string[]>> = {
   events: ['read', 'services'],
   read: ['services'],
@@ -146,7 +149,7 @@ const includedIn: Readonly<Record<string, readonly string[]>> = {
   stack: ['services'],
 };
 
-/** Whether the client has this permission, or one that includes it. */
+/** Reports whether the client has this permission, or one that includes it. */
 export function holdsRight({ spec: { Allow } }: Client, word: string): boolean {
   const [right = '', Name] = word.split(':');
   const definition = busOperations.get(right);
@@ -156,7 +159,7 @@ export function holdsRight({ spec: { Allow } }: Client, word: string): boolean {
   return Allow.some((own) => own === word || own === 'admin' || wider.includes(own));
 }
 
-/** Whether the client may take routes from a service: it may change that service, or is not limited to some. */
+/** Reports whether the client may take proxy routes from a service, which requires the permission to change that service. */
 export function mayRouteTo({ spec: { Allow } }: Client, { Name, Labels }: ServiceSpec): boolean {
   const changing = ['service.create', 'service.update', 'service.patch'];
   const granting = [
@@ -169,23 +172,24 @@ export function mayRouteTo({ spec: { Allow } }: Client, { Name, Labels }: Servic
   return Allow.some((word) => granting.includes(word));
 }
 
-/** Whether a client without rights to all services may learn that this one does not exist, because it was its own. */
+/** Reports whether a client that is limited to some services may learn that this one does not exist, because its permissions name it. */
 export const mayMiss = ({ spec: { Allow } }: Client, name: string): boolean =>
   Allow.some(
     (word) => isOfStack(word, name) || (/^service\b/.test(word) && word.endsWith(`:${name}`)),
   );
 
-/** Service names as `docker stack deploy` builds them. */
+/** Reports whether `word` is a `stack:NAME` permission that covers the service, by the prefix that `docker stack deploy` gives it. */
 const isOfStack = (word: string, name: string): boolean =>
   word.startsWith('stack:') && name.startsWith(`${word.slice('stack:'.length)}_`);
 
-/** The kinds of events that a client receives; `*` for all. */
+/** A pattern for the events that a client receives. `*` matches every value. */
 export interface Hearing {
   readonly kind: string;
   readonly stack: string;
   readonly name: string;
 }
 
+/** Returns the patterns of the events that the client's permissions let it receive. */
 export function heardBy({ spec: { Allow } }: Client): readonly Hearing[] {
   const all: Hearing = { kind: '*', stack: '*', name: '*' };
   if (Allow.some((word) => wide.some((one) => one === word))) return [all];

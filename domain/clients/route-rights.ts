@@ -1,4 +1,4 @@
-/** A client that is limited to some services stays off the domains of others. */
+/** Prevents a bus client that is limited to some services from taking over the proxy domains of other services. */
 import { dataText } from '../model/dependency.ts';
 import { Fault } from '../errors.ts';
 import type { Client } from '../model/client.ts';
@@ -9,8 +9,9 @@ import { sendersOf } from '../assign/client-identity.ts';
 import { mayRouteTo } from './rights.ts';
 
 /**
- * Throws `PermissionDenied`. The service keeps the routes and certificates that it had.
- * @param sender of the command; only `client NAME` is limited
+ * Throws `PermissionDenied` if the sender may not add one of a service's new routes or certificates.
+ * The service may keep those that it had: `own` are the claims of its new spec, and `old` those of its previous one.
+ * @param sender The sender of the command. Only bus clients (`client NAME`) are limited.
  */
 export function checkRouteRights(
   view: View,
@@ -30,7 +31,10 @@ export function checkRouteRights(
   }
 }
 
-/** A path belongs to the route that gets its requests now, and a domain to the route with the shortest path. */
+/**
+ * Throws if the claim takes a path or a domain's certificate from a service that the client may not change.
+ * A path belongs to the route that currently gets its requests, and a domain to the route with the shortest path.
+ */
 function checkClaim(
   client: Client,
   { host, path, secretId }: Claim,
@@ -49,7 +53,10 @@ function checkClaim(
   throw denied(client, had ? `change the certificate of ${host}` : `claim ${host}${path}`);
 }
 
-/** Traefik may serve a certificate for every hostname in it. Wildcards yield to a domain's own certificate. */
+/**
+ * Throws if the certificate also names the domain of a service that the client may not change, because Traefik may serve a certificate
+ * for every hostname in it. Wildcards are harmless, because they yield to a domain's own certificate.
+ */
 function checkOverlap(
   view: View,
   client: Client,

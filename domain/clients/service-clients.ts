@@ -17,7 +17,7 @@ import type { View } from '../store/view.ts';
 import { ownerOf, sendersOf } from '../assign/client-identity.ts';
 import { checkRights, holdsRight, rootRightsIn } from './rights.ts';
 
-/** Actors are addressed by their client's name, so it must be unique. */
+/** Validates the label that makes a service a bus client. No other client may have its name, because actors are addressed by that. */
 export function checkClientLabel(view: View, { Name, Labels, TaskTemplate }: ServiceSpec): void {
   const allow = permissionsIn(Labels);
   if (allow === undefined) return;
@@ -31,7 +31,7 @@ export function checkClientLabel(view: View, { Name, Labels, TaskTemplate }: Ser
     );
 }
 
-/** The previous spec counts too, because an automatic rollback cannot be refused. */
+/** Reports whether a service uses this name as a bus client. Its previous spec counts too: an automatic rollback cannot be refused. */
 export function isServiceClientName(view: View, name: string): boolean {
   const service = view.serviceByName(name);
   if (service === undefined) return false;
@@ -65,7 +65,7 @@ export function checkGrants(
   }
 }
 
-/** Labels count, because templates can read them. */
+/** Reports whether both specs run the same tasks with the same placement. Labels are compared too, because Go templates can read them. */
 function runsTheSame(before: ServiceSpec | undefined, spec: ServiceSpec): boolean {
   if (before === undefined) return false;
   const tasks = templateFrom({ id: '', spec: before, specVersion: 0 });
@@ -88,7 +88,10 @@ export function clientWarnings(view: View, spec: ServiceSpec): readonly string[]
   return warnings;
 }
 
-/** A worker that joins later qualifies too, unless a constraint excludes its role or names a manager. */
+/**
+ * Reports whether the service's constraints allow a worker.
+ * A worker that joins later qualifies too, unless a constraint excludes its role or names a manager.
+ */
 function mayRunOnWorker(view: View, { TaskTemplate }: ServiceSpec): boolean {
   const constraints = parseConstraints(TaskTemplate.Placement?.Constraints ?? []);
   const nodes = [...view.list('node')].filter((node) => recordErrorOf(node) === undefined);
@@ -103,6 +106,7 @@ function mayRunOnWorker(view: View, { TaskTemplate }: ServiceSpec): boolean {
 
 const loopback = /^(?:127\.|\[::1\]:|localhost:)/;
 
+/** Returns why the service's tasks cannot reach the bus, or undefined if no reason is known. */
 function obstacleToBus(view: View, spec: ServiceSpec): string | undefined {
   // a sidecar uses its owner's networks
   const { TaskTemplate, EndpointSpec } =

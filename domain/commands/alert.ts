@@ -9,12 +9,14 @@ import { invalid } from '../spec/faults.ts';
 import type { View } from '../store/view.ts';
 import { type Command, command, type Decision } from './command.ts';
 
+/** Returns a decision that stores the alerting object with these fields changed. */
 function stored(view: View, fields: Partial<Alerting>, result: object): Decision {
   const { open = [], targets = [], silencedUntil } = alertingOf(view) ?? {};
   const object = compact({ id: alertingId, open, targets, silencedUntil, ...fields });
   return { changes: [{ op: 'put', kind: 'alerting', object }], result };
 }
 
+/** Returns all alert targets, or throws `NotFound` if none has this name. */
 function targetsWith(view: View, name: string): readonly AlertTarget[] {
   const { targets = [] } = alertingOf(view) ?? {};
   if (targets.some((one) => one.name === name)) return targets;
@@ -57,7 +59,7 @@ export const alertRemove: Command = command(
   },
 );
 
-/** Returns `{id}` of the test. */
+/** Requests a test message to a target, and returns the test's `{id}`. */
 export const alertTest: Command = command(
   'alert.test',
   alertOperations['alert.test'].request,

@@ -15,7 +15,7 @@ const updateFields = {
 } as const;
 type Body = FieldsOf<typeof updateFields>;
 
-/** Join tokens have the digest of the root that new nodes see: the old one until a rotation has ended. */
+/** Rotates the requested join tokens. They contain the digest of the root that new nodes see: the old one until a rotation has ended. */
 function withTokens(cluster: Cluster, body: Body, ctx: CommandContext): Cluster {
   const worker = body.rotateWorkerToken;
   const manager = body.rotateManagerToken;
@@ -31,7 +31,10 @@ function withTokens(cluster: Cluster, body: Body, ctx: CommandContext): Cluster 
   return { ...cluster, rootCa };
 }
 
-/** There is an unlock key while autolock is on, and a new one each time it is switched on (swarmkit's UpdateCluster). */
+/**
+ * Returns the unlock key after an update, or undefined if autolock is off.
+ * A new key is created each time autolock is switched on, as in swarmkit's UpdateCluster.
+ */
 function unlockKeyAfter(
   { unlockKey }: Cluster,
   isLocking: boolean,
@@ -42,7 +45,7 @@ function unlockKeyAfter(
   return unlockKey === undefined || rotate ? ctx.newUnlockKey() : unlockKey;
 }
 
-/** The changed fields of the CA; removed ones are undefined. */
+/** Returns the CA fields that the update changes. Removed ones are undefined. */
 function caFields(
   cluster: Cluster,
   changed: Cluster,
@@ -60,9 +63,8 @@ function caFields(
 }
 
 /**
- * The spec replaces the
- * old one. Its CA settings may begin, replace or cancel a rotation of the root. Without autolock, rotating the unlock key has
- * no effect, as in Swarm.
+ * Replaces the cluster's spec. Its CA settings may begin, replace or cancel a root rotation.
+ * Without autolock, rotating the unlock key has no effect, as in Swarm.
  */
 export const clusterUpdate: Command = command('cluster.update', updateFields, (view, ctx, body) => {
   const cluster = existing('cluster', 'default', view.cluster());

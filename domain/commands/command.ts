@@ -29,11 +29,11 @@ export interface CommandContext extends Context {
   /** Creates a key that locks managers (`SWMKEY-1-…`). */
   readonly newUnlockKey: () => string;
   readonly sha256: Sha256;
-  /** Without it, schedules are refused. */
+  /** Computes a schedule's next run. Without it, schedules are refused. */
   readonly nextRun?: NextRun;
   /** The Docker plugin that a new network needs. */
   readonly networkPlugin?: NetworkPlugin | undefined;
-  /** Without them, requests that need the CA are refused. */
+  /** The CA's cryptography. Without it, requests that need the CA are refused. */
   readonly ca?: CaTools;
 }
 
@@ -78,7 +78,7 @@ export const textFields = <Name extends string>(...names: readonly Name[]) =>
 /** Docker's JSON of an object, for the Go-compatible decoder. */
 export const specFields = { spec: field.raw, apiVersion: field.text } as const;
 
-/** Throws `InvalidArgument`. */
+/** Validates a command's body against the schemas and returns its fields, or throws `InvalidArgument`. */
 export function readBody<Schemas extends FieldSchemas>(
   name: string,
   schemas: Schemas,
@@ -89,6 +89,7 @@ export function readBody<Schemas extends FieldSchemas>(
   return readFields(schemas, body, (one, expected) => invalid(`"${one}" must be ${expected}`));
 }
 
+/** Defines a command whose `decide` gets a body that has been validated against `schemas`. */
 export const command = <Schemas extends FieldSchemas>(
   name: string,
   schemas: Schemas,

@@ -1,4 +1,4 @@
-/** The spec of a job that is dispatched from a template. The values come from an untrusted program. */
+/** Builds the spec of a job that is dispatched from a job template. The parameter values come from an untrusted program. */
 import { limits } from '../limits.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { printableLine } from '../printable.ts';
@@ -11,13 +11,13 @@ import { volumeLabels } from '../spec/volume-labels.ts';
 
 type Values = Readonly<Record<string, unknown>>;
 
-/** Anonymous volumes are not kept, because no later task would use them. */
+/** The template's labels that a job does not inherit. Its anonymous volumes are not preserved, because no later task would use them. */
 const omittedLabels: readonly string[] = [
   ...Object.values(jobTemplateLabels),
   volumeLabels.anonymous,
 ];
 
-/** Throws `InvalidArgument` for values that the template does not accept. */
+/** Returns a job's spec, with `values` as environment variables. Throws `InvalidArgument` for values that the template does not accept. */
 export function dispatchedSpec(
   template: ServiceSpec,
   { name: Name, key }: Record<'name' | 'key', string>,
@@ -75,6 +75,6 @@ function variablesFrom({ Name, Labels }: ServiceSpec, values: Values): readonly 
   });
 }
 
-/** Nodes of every version expand Go templates in variables. A string constant expands to itself. */
+/** Escapes a value as a Go string constant, which expands to itself. Nodes of every version expand Go templates in variables. */
 const asText = (value: string): string =>
   isTemplate(value) ? `{{${JSON.stringify(value)}}}` : value;

@@ -1,7 +1,7 @@
 import { Fault } from '../errors.ts';
 import type { Stored } from '../model/objects.ts';
 
-/** @param kind as in Docker's texts: `service X not found` */
+/** Returns a `NotFound` fault with Docker's text, such as `service X not found`. */
 export const objectNotFound = (kind: string, id: string): Fault =>
   new Fault('NotFound', `${kind} ${id} not found`);
 

@@ -4,7 +4,7 @@ import type { View } from '../store/view.ts';
 
 /**
  * Refuses a feature that an older manager of the cluster does not support.
- * @param what in the plural, as "networks of the cluster"
+ * @param what The feature's name in the plural, such as "networks of the cluster".
  */
 export function requireFeature(view: View, needed: number, what: string): void {
   const level = levelOf(view.cluster());

@@ -42,9 +42,9 @@ interface Conflict {
 }
 
 /**
- * Refuses a service that would make its stack a second writer of another stack's local volume. Rollbacks and restores never come here.
+ * Refuses a service that would make its stack a second writer of another stack's local volume. Rollbacks and restores are not checked.
  * @param view the state before a whole release, so that a mount can pass from one of the stack's services to another
- * @param service with its new spec
+ * @param service the service with its new spec
  */
 export function refuseForeignVolumes(view: View, service: Draft<'service'>): void {
   const conflict = conflictOf(view, service);
@@ -83,11 +83,14 @@ function conflictOf(view: View, service: Draft<'service'>): Conflict | undefined
   return undefined;
 }
 
-/** The docker CLI puts the stack's label on the mount of each volume that the file declares, except an external one. */
+/** Reports whether the volume is `external`. The docker CLI puts the stack's label on the mount of every other declared volume. */
 const isExternal = ({ VolumeOptions }: Mount): boolean =>
   VolumeOptions?.Labels?.[stackLabel] === undefined;
 
-/** Backup jobs, one-off jobs and dispatched jobs only use the volumes of a service or template for a while. */
+/**
+ * Reports whether the service is a regular part of a stack.
+ * Backup jobs, one-off jobs and dispatched jobs are not: they only use the volumes of a service or template for a while.
+ */
 const isStackMember = ({ spec, jobDigest, dispatch }: Omit<Service, 'meta'>): boolean =>
   stackOf(spec.Labels) !== undefined &&
   jobDigest === undefined &&
@@ -117,15 +120,15 @@ function writersIn(view: View, slots: readonly Claimant[]): readonly Writer[] {
   );
 }
 
-/** Whether the stack is among these writers already. Sources are compared, so that a service with per-slot volumes still scales. */
+/** Reports whether the stack is among these writers already. It compares sources, so that a service with per-slot volumes still scales. */
 const continues = (own: Writer, writers: readonly Writer[]): boolean =>
   writers.some(({ stack, source }) => stack === own.stack && source === own.source);
 
-/** Whether the volume's record names the service as an earlier user. */
+/** Reports whether the volume's record names the service as an earlier user. */
 const isReturning = (view: View, { volume, service }: Writer): boolean =>
   homesOf(view.get('home', volume)).flatMap(servicesOfCopy).includes(service);
 
-/** Whether the nodes have reported that the data is not on their own disks, which the mount does not reveal. */
+/** Reports whether, according to the nodes, the volume's data is not on their own disks. The mount does not reveal that. */
 function isOnSharedStorage(view: View, { volume }: Writer): boolean {
   const home = view.get('home', volume);
   const copies = homesOf(home);

@@ -22,9 +22,9 @@ import {
 import { fitObstacle } from '../transfers/fit.ts';
 import { refuse } from './home-checks.ts';
 
-/** Whether the users of a volume could run on the node to which its data is to go. */
+/** Checks whether a local volume's users (the replicas that mount it) could run on the node that is to receive its data. */
 
-/** The volumes on a node that are tied to this one through their users, and those users. */
+/** Returns the volumes on a node that are tied to this one through shared users, including itself, and those users. */
 export function groupOf(
   view: View,
   name: string,
@@ -67,7 +67,7 @@ const pathNeed = (view: View, pin: PinnedPath): string =>
   `${pin.serviceName} also writes to ${pin.path} on node ${hostOfCopy(view, pin)}`;
 
 /**
- * The checks of a move, for a restore or an import that gives the volume a new home. Returns warnings about the users' other
+ * Applies the checks of a move to a restore or an import that puts the volume on another node. Returns warnings about the users' other
  * volumes that have yet to follow.
  */
 export function requireRehoming(
@@ -88,7 +88,7 @@ export function requireRehoming(
   const arriving = users.filter(
     (user) => !present.has(slotNameOf(user)) && !backupPlanOf(user.spec),
   );
-  // a lost node's volumes and directories are restored one after the other, and the directories take the pin along
+  // A lost node's volumes and directories are restored one by one, and a directory takes its replica's node pin along.
   const hasDirectory = (user: Claimant): boolean =>
     claimsOf(view, user).some(({ name }) => isDirectory(name));
   requireFit(view, arriving, to, now, arriving.some(hasDirectory));
@@ -107,6 +107,7 @@ const pathsApart = (view: View, user: Claimant, to: string): readonly string[] =
         `${pathNeed(view, pin)}: it waits until you ${wayToMovePath(pin, hostOfNode(view, to))}, or ${waysToUnpin(pin)}`,
     );
 
+/** Returns warnings about the user's other volumes that are not on the target. Throws if the user could run where such a volume is. */
 function volumesApart(view: View, user: Claimant, name: string, to: string): readonly string[] {
   return localClaimsOf(view, user).flatMap((claim) => {
     const homes = homesOf(view.get('home', claim.name));

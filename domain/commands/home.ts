@@ -27,7 +27,10 @@ import {
 import { requireUnpruned } from './home-transfer.ts';
 import { pathAdoption } from './host-path.ts';
 
-/** Commands that choose among the copies of a local volume. `copy` is the engine's name for one of them. */
+/**
+ * The commands that choose among the copies of a local volume. The home is the copy that tasks use. A spare is a second Docker volume on
+ * a node, with incoming data or replaced files. In a command's body, `copy` is the name of a copy's Docker volume.
+ */
 
 const chosenCopy = { node: field.text, copy: field.text } as const;
 const chosenHome = { node: field.text, reports: pathReports } as const;
@@ -35,7 +38,7 @@ const chosenHome = { node: field.text, reports: pathReports } as const;
 const usersOf = (view: View, { id }: Home, copies: readonly VolumeCopy[]): readonly Task[] =>
   copies.flatMap(({ nodeId }) => tasksUsing(view, id, nodeId));
 
-/** The named copy, or else the node's own volume, or else its only spare; undefined for a volume without a record. */
+/** Returns the named copy, or else the node's own volume, or else its only spare. Returns undefined for a volume without a record. */
 export function copyToAdopt(
   view: View,
   home: Home,
@@ -82,8 +85,8 @@ function adoptionWarnings(
 }
 
 /**
- * Makes a copy on that node the only home. The caller checks that it exists. A spare is
- * exchanged with the node's volume in a transfer, whose ID is the result. A local path stays untracked.
+ * Makes a copy on the given node the only home. The caller checks that the copy exists.
+ * A spare is exchanged with the node's volume in a transfer, whose ID is the result. An untracked host path stays untracked.
  */
 export const homeAdopt = onVolume('home.adopt', chosenCopy, (view, home, body, ctx) => {
   const to = body.node;

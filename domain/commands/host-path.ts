@@ -11,6 +11,7 @@ import { hostOfCopy } from '../volumes/copies.ts';
 import { overlaps, pinnedPathsOfService } from '../volumes/host-paths.ts';
 import { refuse } from './home-checks.ts';
 
+/** Ties a replica to the node on whose disk it has written to a bind-mounted host path. */
 interface Pin extends HostPath {
   readonly serviceName: string;
   /** The slot's tasks that have a node and should run. */

@@ -10,6 +10,7 @@ import { existing } from './faults.ts';
 const pin = /^[0-9a-f]{64}$/;
 const base64 = /^[A-Za-z0-9+/]+={0,2}$/;
 
+/** Validates a pin: the SHA-256 digest of a public key that managers trust on the routes between their nats-servers. */
 export function pinFrom(text: string): string {
   if (!pin.test(text)) throw new Fault('InvalidArgument', '"pin" must be 64 hexadecimal digits');
   return text;
@@ -23,16 +24,19 @@ export function keyFrom(text: string): string | undefined {
   return text;
 }
 
-/** The servers of other managers must know a manager's key before it is used. Workers have no server. */
+/**
+ * Returns the node fields that pin a manager's new key, because the other managers' nats-servers must know it before it is used.
+ * Returns undefined for a worker, which runs no server.
+ */
 export function pinFields(node: Node, body: Readonly<Record<'pin' | 'held', string>>, now: number) {
   if (body.pin === '' || node.role !== 'manager') return undefined;
   return pinsAfter(node, pinFrom(body.pin), body.held === '' ? undefined : pinFrom(body.held), now);
 }
 
 /**
- * Records the key for which the node gets a certificate, and its present one, which it
- * has proved to own. `pin` and `held` are their digests (SHA-256, hex), for the servers of other managers. With `isSeen` the key
- * comes from a connection, and is recorded only if no other key is known.
+ * Records the key for which a node gets a certificate (`key`), and the present key that it has proved to own (`heldKey`).
+ * `pin` and `held` are their digests (SHA-256, hex), for the other managers' servers.
+ * With `isSeen`, the key comes from a connection, and is recorded only if no other key is known.
  */
 export const nodePin: Command = command(
   'node.pin',

@@ -19,8 +19,7 @@ function managerOf(view: View, id: string): Node {
 }
 
 /**
- * A manager reports its addresses and the level that it supports. A new one
- * does not vote until `manager.seated`.
+ * Records a manager's addresses and the feature level that it supports. A new manager does not vote until `manager.seated`.
  */
 export const managerEnroll: Command = command(
   'manager.enroll',
@@ -44,7 +43,7 @@ export const managerEnroll: Command = command(
   },
 );
 
-/** Refuses a manager that does not support the cluster's level, and so could not read the log. */
+/** Returns the feature level that a manager has reported. Throws if it is below the cluster's, because it could not read the log. */
 function levelTold(view: View, given: unknown = levelBefore): number {
   if (!Number.isSafeInteger(given) || Number(given) < levelBefore)
     throw new Fault('InvalidArgument', 'manager.enroll: "featureLevel" must be a whole number');
@@ -55,7 +54,7 @@ function levelTold(view: View, given: unknown = levelBefore): number {
   return level;
 }
 
-/** The manager has the state and follows the log, and votes from now on. */
+/** Makes a joining manager a voter. It sends this command once it has the state and follows the log. */
 export const managerSeated: Command = command(
   'manager.seated',
   { nodeId: field.text },
@@ -73,7 +72,7 @@ export const managerSeated: Command = command(
   },
 );
 
-/** A manager reports the `number`th start of its server, with an optional notice for operators. */
+/** Records the `number`th start of a manager's nats-server, with an optional notice for operators. */
 export const managerStarted: Command = command(
   'manager.started',
   { number: field.raw, ...textFields('nodeId', 'id', 'notice') },

@@ -23,7 +23,7 @@ import * as release from './release.ts';
 import * as service from './service.ts';
 import * as volume from './volume.ts';
 
-/** Each command that one of these exports is served. */
+/** The modules whose exported commands are served. */
 const modules: readonly object[] = [
   actor,
   alert,

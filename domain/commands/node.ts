@@ -20,7 +20,7 @@ import { conditionOf } from '../volumes/notices.ts';
 import { type Command, type CommandContext, command, field } from './command.ts';
 import { checkSpecVersion, existing } from './faults.ts';
 
-/** Swarm's rules: neither the last manager nor one that the majority needs can be demoted. */
+/** Refuses to demote the last manager, or one that the quorum needs, as Swarm does. */
 function checkDemotion(view: View, node: Node): void {
   let staying = 0;
   let voters = 0;
@@ -41,7 +41,7 @@ function checkDemotion(view: View, node: Node): void {
     );
 }
 
-/** A node that is down may have been upgraded meanwhile, so it is judged when it enrolls. */
+/** Refuses to promote a node whose natswarm is too old. A node that is down may have been upgraded, so it is checked when it enrolls. */
 function checkPromotion(view: View, node: Node): void {
   const { id, status, description } = node;
   const [needed, supported] = [levelOf(view.cluster()), levelOf(description)];
@@ -53,13 +53,13 @@ function checkPromotion(view: View, node: Node): void {
   );
 }
 
-/** The role changes at once, except for a manager with a log membership, which the leader ends first. */
+/** Returns the node's role after an update. It changes at once, except that the leader first takes a demoted manager out of the log. */
 function roleAfter(node: Node, spec: NodeSpec): Pick<Node, 'role'> {
   const stays = spec.Role === 'worker' && node.manager !== undefined;
   return { role: stays ? node.role : spec.Role };
 }
 
-/** The spec replaces the old one. */
+/** Replaces a node's spec, which may promote, demote, pause or drain it. */
 export const nodeUpdate: Command = command(
   'node.update',
   { id: field.id, spec: field.raw, version: field.whole },

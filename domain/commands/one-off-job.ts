@@ -1,4 +1,4 @@
-/** The spec of a job that `service.run` creates. */
+/** Builds the spec of a one-off job, which `service.run` creates. */
 import { decode } from '../model/decode.ts';
 import type { DependencyKind } from '../model/dependency.ts';
 import type { FileTarget } from '../model/spec.ts';
@@ -43,7 +43,7 @@ function idOf(view: View, kind: DependencyKind, name: string): string {
   return found.id;
 }
 
-/** The defaults of the docker CLI. */
+/** Completes the file target of a secret or config with the docker CLI's defaults. */
 const fileOf = (name: string, given: FileTarget | null | undefined): FileTarget => ({
   Name: given?.Name || name,
   UID: given?.UID || '0',

@@ -41,7 +41,10 @@ import { Draft } from './stacks/draft.ts';
 import { defaultTargetOf, recordDrift, recordFirst } from './stacks/record.ts';
 import { Restore } from './stacks/restore.ts';
 
-/** Throws if a rollback or a replacement has overtaken this deploy: it would undo that. */
+/**
+ * Returns the deploys that wait ahead of this one in the stack's queue.
+ * Throws if a rollback or a replacement has overtaken this deploy, because the deploy would undo it.
+ */
 function waitersBefore(view: View, stack: string, key: string | undefined, now: number) {
   const queue = queueOf(view, stack, now);
   const own = queue.find((one) => one.key === shortText(key));
@@ -61,7 +64,7 @@ function requireTurn(view: View, { id: stack, key }: Submitter, now: number): vo
   if (first) throw busy('other deploys are waiting');
 }
 
-/** The response to a request that was sent again because its outcome was unknown. */
+/** Returns the response to a request that was sent again because its outcome was unknown, or undefined if the request is new. */
 function repeated(view: View, { id: stack, key, fetched }: Submitter): Decision | undefined {
   // The release may have been applied or replaced since its images were fetched.
   if (fetched)
@@ -70,7 +73,10 @@ function repeated(view: View, { id: stack, key, fetched }: Submitter): Decision 
   return known && { changes: [], result: { id: known.id, number: known.number, steps: [] } };
 }
 
-/** Half of a replaced release is nothing to return to, so its successor returns to what was before it. */
+/**
+ * Returns the content and the release number to which a failed release rolls back.
+ * If the release replaces an unfinished one, that is what ran before the unfinished one, and not its half-applied state.
+ */
 function wayBackOf(view: View, replaced: Release | undefined, current: Release | undefined) {
   if (replaced?.work?.before)
     return { stable: replaced.work.before, returnsTo: replaced.returnsTo };
@@ -78,9 +84,10 @@ function wayBackOf(view: View, replaced: Release | undefined, current: Release |
   return { stable: good?.content, returnsTo: (good ?? current)?.number };
 }
 
-/** The API has added the images of each. */
+/** The services of a submission, to each of which the API has added its images. */
 const preparedServices = v.array(v.looseObject({ spec: v.looseObject({}) }), 'a list of services');
 
+/** Deploys a stack as one release: it validates all objects, writes them in one transaction, and records how to roll back. */
 export const releaseSubmit: Command = command(
   'release.submit',
   {
@@ -156,7 +163,7 @@ export const releaseSubmit: Command = command(
   },
 );
 
-/** Decides a release as if it were its turn, and commits nothing. */
+/** Decides a release as a dry run: it ignores the queue, and commits nothing. */
 export const releaseCheck: Command = command(
   'release.check',
   {
@@ -176,9 +183,10 @@ export const releaseCheck: Command = command(
   },
 );
 
-/** A place lasts for `ms` after each request, and is renewed when a third of that has passed. */
+/** Limits of the deploy queue. A place in it lasts for `ms` after each request, and is renewed when a third of that has passed. */
 const waiting = { ms: 15_000, most: 100 } as const;
 
+/** Takes or renews a place in the stack's deploy queue, and returns how many deploys are ahead. */
 export const releaseWait: Command = command(
   'release.wait',
   releaseOperations['release.wait'].request,
@@ -200,7 +208,7 @@ export const releaseWait: Command = command(
   },
 );
 
-/** Notes that its submitter still waits for the release, which therefore keeps its turn. */
+/** Records that the submitter still waits for the release, so that other deploys of the stack keep waiting for it. */
 export const releaseAttend: Command = command(
   'release.attend',
   releaseOperations['release.attend'].request,
@@ -219,7 +227,10 @@ export function numbered(view: View, stack: string, number: number): Release {
   throw daemonFault('NotFound', `stack ${stack} has no release ${number}; its releases: ${kept}`);
 }
 
-/** Scripts run `deploy || rollback`. If that deploy has changed nothing, a sound release must not be undone in its place. */
+/**
+ * Returns a rollback that changes nothing, with warnings that explain why.
+ * Scripts run `deploy || rollback`. If that deploy has changed nothing, the rollback must not undo the good release before it.
+ */
 function emptyRollback(draft: Draft, current: Release, last: Release) {
   const { stack } = current;
   const subject = last.isRepeat ? 'the last deploy' : `release ${last.number}`;

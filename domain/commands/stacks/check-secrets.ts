@@ -16,7 +16,10 @@ export interface CheckedSecrets {
   readonly changes: Readonly<Record<string, ContentChange>>;
 }
 
-/** A comparison confirms a guess. So it is only for senders that may deploy, which lets them read any secret anyway. */
+/**
+ * Reports whether the sender may compare values with stored secrets. A comparison can confirm a guess, so it is only for senders that
+ * may deploy, which lets them read any secret anyway.
+ */
 function mayCompare(view: View, sender: string | undefined): boolean {
   const clients = sendersOf(view, sender);
   if (clients === undefined) return true;

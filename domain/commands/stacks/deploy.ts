@@ -27,7 +27,7 @@ import { suspended } from '../../stacks/suspended.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Specs are in the format of Docker's API. */
+/** A stack as a client submits it. The specs are in the format of Docker's API. */
 export interface Submission {
   readonly id: string;
   readonly apiVersion?: string | undefined;
@@ -56,7 +56,7 @@ export function labelsIn(spec: object): Record<string, string> {
   return Object.fromEntries(texts) as Record<string, string>;
 }
 
-/** A service may claim a route of its own stack, but not one that the same release gives to another. */
+/** Throws if two services of the release claim the same proxy route. `claimRoutes` allows that within a stack, so a route can move. */
 function checkRoutes(view: View, names: readonly string[]): void {
   const owners = new Map<string, string>();
   for (const name of names)
@@ -67,7 +67,10 @@ function checkRoutes(view: View, names: readonly string[]): void {
     }
 }
 
-/** Several sites can share the ports of HTTP only behind the proxy. Docker's own routes keep Docker's message. */
+/**
+ * Runs `write`, and adds advice to a conflict on port 80 or 443, which several sites can share only behind the proxy.
+ * Only releases get this advice: Docker's own API routes keep Docker's message.
+ */
 function withRouteAdvice(write: () => void): void {
   try {
     write();
@@ -82,7 +85,7 @@ function withRouteAdvice(write: () => void): void {
 
 /** Writes a submitted stack into a draft. Throws the first refusal. */
 export class Deploy {
-  /** In the words of `docker stack deploy`. */
+  /** The progress lines, worded as by `docker stack deploy`. */
   readonly steps: string[] = [];
   readonly created: ReleaseWork['created'][number][] = [];
   readonly pruned: string[] = [];
@@ -91,7 +94,10 @@ export class Deploy {
   readonly #apiVersion: string;
   readonly #interim: Interim;
 
-  /** @param stopped IDs of the services that a replaced release was pruning */
+  /**
+   * Performs the whole deploy on the draft.
+   * @param stopped The IDs of the services that a replaced release was pruning.
+   */
   constructor(draft: Draft, given: Submission, stopped: readonly string[]) {
     const { id, apiVersion = '', networks = [], secrets = [], configs = [], services } = given;
     [this.#draft, this.#stack, this.#apiVersion] = [draft, id, apiVersion];
@@ -158,7 +164,10 @@ export class Deploy {
     draft.run(updateOf(kind), { ...update, id, version: meta.version });
   }
 
-  /** @param mayReturn it is only stopped for now, and keeps its ID */
+  /**
+   * Removes a service that the stack's file omits.
+   * @param mayReturn Whether a rollback may bring the service back. In that case it is only stopped for the time being, and keeps its ID.
+   */
   #prune(service: Service, mayReturn: boolean): void {
     const draft = this.#draft;
     if (this.#interim.keepsService(service.spec.Name)) return;
@@ -193,7 +202,7 @@ export class Deploy {
     this.steps.push(present ? step : `Creating service ${name}`);
   }
 
-  /** Secrets and configs are found by their names, because new versions have no IDs before the release. */
+  /** Returns the task template with secrets and configs resolved by name, because new versions have no IDs before the release. */
   #templateOf(spec: object, present: Service | undefined): Fields {
     const template = fieldsOf(fieldsOf(spec)['TaskTemplate']);
     const container = plainFields(template['ContainerSpec']);

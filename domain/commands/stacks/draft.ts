@@ -30,7 +30,7 @@ export class Draft {
     this.changes.push(...changes);
   }
 
-  /** Returns the ID in the command's result. */
+  /** Decides a command on the draft, applies its changes, and returns the ID in its result. */
   run(command: Command, body: object): string {
     const { changes, result } = command.decide(this.view, this.ctx, body);
     const { id = '', warnings } = result as { id?: string; warnings?: readonly string[] | null };

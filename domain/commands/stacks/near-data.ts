@@ -1,4 +1,4 @@
-/** Keeps a restored service with data that has moved, or has become tracked, since its release. */
+/** Adjusts a spec that a rollback restores, if the service's data has moved or has become tracked since that release. */
 import { limits } from '../../limits.ts';
 import type { Node } from '../../model/objects.ts';
 import type { ServiceSpec } from '../../model/spec.ts';
@@ -20,7 +20,7 @@ import {
 import { mountsOf } from '../../volumes/mounts.ts';
 import type { Draft } from './draft.ts';
 
-/** The homes of the spec's volumes, or else the nodes on which a service that writes to a mount last ran. */
+/** Returns the nodes that hold the spec's volumes. If none is recorded, returns those on which a service with a writable mount last ran. */
 function dataNodesOf(view: View, id: string, spec: ServiceSpec): readonly Node[] {
   const mounts = mountsOf({ spec }).filter(({ Type, ReadOnly }) => Type !== 'tmpfs' && !ReadOnly);
   const homes = claimantsOf({ id, spec, specVersion: 0 })
@@ -39,7 +39,10 @@ function dataNodesOf(view: View, id: string, spec: ServiceSpec): readonly Node[]
 const constraintsOf = ({ TaskTemplate }: ServiceSpec): readonly string[] =>
   TaskTemplate.Placement?.Constraints ?? [];
 
-/** If the spec's constraints exclude its data, it gets the service's present ones, or else loses those that do. */
+/**
+ * Returns the spec with placement constraints that allow the nodes with its data.
+ * If its own constraints exclude them, it gets the service's present constraints, or else loses the offending ones.
+ */
 export function nearData({ view, warnings }: Draft, id: string, spec: ServiceSpec): ServiceSpec {
   const nodes = dataNodesOf(view, id, spec);
   const fits = (constraints: readonly string[]): boolean =>
@@ -58,7 +61,7 @@ export function nearData({ view, warnings }: Draft, id: string, spec: ServiceSpe
   return { ...spec, TaskTemplate: { ...spec.TaskTemplate, Placement } };
 }
 
-/** The tracked directories that the service has ever used. */
+/** Returns the tracked directories that the service has ever used. */
 const recordedDirectories = (view: View, name: string): readonly ListedDirectory[] =>
   [...view.list('home')].flatMap((home) => {
     const path = pathOfDirectory(home.id);
@@ -66,7 +69,10 @@ const recordedDirectories = (view: View, name: string): readonly ListedDirectory
     return hasUsed ? { path, method: home.isExcluded && 'none' } : [];
   });
 
-/** A spec of 0.1 lists no directories. Without the label, a restore of one would not stop the service's tasks. */
+/**
+ * Adds the label that lists tracked directories to a spec of natswarm 0.1, which lacks it.
+ * Without the label, restoring such a directory would not stop the service's tasks.
+ */
 export function stillTracked(view: View, spec: ServiceSpec): ServiceSpec {
   if (Object.hasOwn(spec.Labels, directoriesLabel)) return spec;
   const present = view.serviceByName(spec.Name);

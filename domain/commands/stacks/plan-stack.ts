@@ -24,7 +24,10 @@ import type { Context, View } from '../../store/view.ts';
 import { removeOf } from '../dependency.ts';
 import { networkRemove } from '../network.ts';
 
-/** Carries the stack's unfinished release one step further. Without one, it reviews the last release, or expires the history of a removed stack. */
+/**
+ * Advances the stack's unfinished release by one step.
+ * Without one, it reviews the last release, or expires the history of a removed stack.
+ */
 export function planStack(view: View, stack: string, ctx: Context): Plan {
   const release = unfinishedOf(view, stack);
   if (release === undefined) return planExpiry(view, stack, ctx.now);
@@ -41,7 +44,7 @@ function stepOf(view: View, release: Release, ctx: Context): readonly Change[] {
   if (!content.services.some(({ id }) => view.service(id)))
     return [ended(release, 'cancelled', ctx.now)];
   if (outcome === 'running') return watchRelease(view, release, ctx.now);
-  // it has failed; clients read the logs of its tasks before the rollback replaces them
+  // The release has failed. The rollback waits, so that clients can read the logs of the failed tasks before it replaces them.
   return ctx.now < deadline || release.fetch
     ? []
     : undo(view, release, work?.before ?? noContent, ctx);
@@ -57,9 +60,10 @@ function undo(view: View, release: Release, before: StackContent, ctx: Context):
   ];
 }
 
+/** Waits for the automatic rollback of a failed release to converge. Then it removes what the release created, and ends the release. */
 function watchUndo(view: View, release: Release, ctx: Context): readonly Change[] {
   const { id, undone, work, deadline = 0 } = release;
-  // an excused service has nothing to restore
+  // An excused service is one that the release did not change, so there is nothing to restore.
   const open = inStates(serviceStandings(view, release, ctx.now), 'waiting', 'failed').filter(
     ({ name }) => !isExcused(view, release, name, ctx.now),
   );
@@ -71,7 +75,7 @@ function watchUndo(view: View, release: Release, ctx: Context): readonly Change[
   const isStuck = awaited.length > 0 && inStates(awaited, 'waiting').length === 0;
   const { changes, hasRun, hasFailed } = timed(release, awaited.length === 0, isStuck, ctx.now);
   if (!hasRun && !hasFailed && ctx.now < deadline) return changes;
-  // only now, because the failed tasks have used these networks and files until they were replaced
+  // The created objects are removed last, because the failed tasks used these networks and files until they were replaced.
   const draft = new Draft(view, ctx);
   const removal = removeCreated(draft, work?.created ?? []);
   const steps = [...(undone?.steps ?? []), ...removal.steps];
