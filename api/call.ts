@@ -12,9 +12,11 @@ import type { Readers } from './http/readers.ts';
 import type { Turns } from './turns.ts';
 import type { ReadTlsInfo } from './view/cluster.ts';
 
+/** The types and small helpers that all route handlers of the API share: a request, its reply, and the handlers' dependencies. */
+
 /** The sender of a command, as fields of its body. */
 export interface Caller {
-  /** `client NAME`, or `node ID` for the Docker API of this node: the log has it beside the changes. */
+  /** `client NAME`, or `node ID` for this node's Docker API. The state log records it with the changes. */
   readonly by: string;
   /** Who sent it to this node: `user NAME`; over TCP `certificate FINGERPRINT NAME` or `tcp ADDRESS`. */
   readonly via?: string;
@@ -24,7 +26,7 @@ export interface Caller {
   readonly traceparent?: string;
 }
 
-/** The sender alone, for commands without idempotency keys. */
+/** Returns the caller without its idempotency key, for commands that take none. */
 export function senderIn(caller: Caller): Omit<Caller, 'idempotencyKey'> {
   const { idempotencyKey: _, ...sender } = caller;
   return sender;
@@ -36,7 +38,7 @@ export interface RouteCall {
   /** What stands for `{id}` or `{name}` in the route's path. */
   readonly id: string;
   readonly query: Query;
-  /** The API version asked for, or the newest. */
+  /** The requested API version, or the newest one. */
   readonly version: string;
   /** Path and query as they were sent, for the engine. */
   readonly raw: string;
@@ -47,9 +49,9 @@ export interface RouteReply {
   readonly status: number;
   /** Sent as JSON. */
   readonly body?: unknown;
-  /** Besides those of every reply. */
+  /** Headers to send in addition to the standard ones. */
   readonly headers?: HeaderMap;
-  /** Instead of a body: the elements of a JSON array, made and sent bit by bit where there are many. */
+  /** The elements of a JSON array to send instead of `body`. A long list is produced and sent in chunks. */
   readonly items?: Iterable<unknown>;
 }
 
@@ -77,7 +79,7 @@ export interface Deps {
   readonly signClient: SignClient;
   readonly userOf: UserOf;
   readonly trackImage: TrackImage;
-  /** Without it no request is traced. */
+  /** Starts the span of a request. If it is absent, no request is traced. */
   readonly trace?: TraceRequest;
   readonly wallNow: () => number;
   readonly log: Report;
@@ -90,7 +92,7 @@ export interface Deps {
 export const ok = (body?: unknown): RouteReply =>
   body === undefined ? { status: 200 } : { status: 200, body };
 
-/** A list of any length: `show` is called while the elements are sent. */
+/** Returns a reply that streams a list of any length. `show` is called for each element while the list is sent. */
 export function okList<T>(objects: readonly T[], show: (object: T) => unknown): RouteReply {
   function* items(): Iterable<unknown> {
     for (const object of objects) yield show(object);
@@ -102,9 +104,9 @@ export interface ListRequest {
   readonly filters: Filters;
   /** The maximum number of objects; 0: all. */
   readonly limit: number;
-  /** Only objects with IDs behind this one. */
+  /** For paging: only objects whose IDs sort after this one are listed. */
   readonly after: string;
-  /** With the counts of a service's tasks. */
+  /** Whether to include each service's task counts. */
   readonly withStatus?: boolean;
 }
 
@@ -118,11 +120,11 @@ export interface ObjectUpdate extends ObjectRequest {
   readonly version: number;
   readonly rollback?: string;
   readonly registryAuthFrom?: string;
-  /** Its sender scales a service, possibly to its present count. */
+  /** Whether the request comes from a scale command, which may set the current replica count again. */
   readonly byScaleCommand?: boolean;
 }
 
-/** What clients do with the objects of one kind: by routes of Docker's API, and by operations of the bus. Objects are found by ID or name. */
+/** The actions on objects of one kind, shared by Docker API routes and bus operations. `word` is an object's ID or name. */
 export interface ObjectActions {
   readonly list: (deps: Deps, asked: ListRequest) => Promise<RouteReply>;
   readonly show: (
@@ -131,7 +133,7 @@ export interface ObjectActions {
     options?: { readonly withDefaults?: boolean; readonly withStatus?: boolean },
   ) => Promise<RouteReply>;
   readonly create: (deps: Deps, caller: Caller, given: ObjectRequest) => Promise<RouteReply>;
-  /** `signal` aborts when the caller no longer waits. */
+  /** Updates an object. `signal` aborts when the caller stops waiting. */
   readonly update: (
     deps: Deps,
     caller: Caller,
@@ -147,7 +149,7 @@ export interface ObjectActions {
   ) => Promise<RouteReply>;
 }
 
-/** Throws `HttpError`s with Docker's texts. */
+/** Parses the filters and paging parameters of a list request. Throws `HttpError`s with Docker's messages. */
 export function listRequest(query: Query): ListRequest {
   query.check();
   return {
@@ -157,7 +159,7 @@ export function listRequest(query: Query): ListRequest {
   };
 }
 
-/** Objects of the swarm, sorted by ID. */
+/** Returns a reply with the requested page of the objects, sorted by ID. */
 export function okObjects<T extends { readonly id: string }>(
   objects: Iterable<T>,
   { limit, after }: ListRequest,
@@ -168,6 +170,6 @@ export function okObjects<T extends { readonly id: string }>(
   return okList(limit > 0 ? found.slice(0, limit) : found, show);
 }
 
-/** Whether the docker CLI has sent the request. */
+/** Reports whether the docker CLI sent the request. */
 export const isFromCli = ({ req }: RouteCall): boolean =>
   req.headers['user-agent']?.startsWith('Docker-Client/') === true;

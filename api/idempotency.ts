@@ -2,7 +2,7 @@ import { hasReason, isUndecided } from '../domain/fault-reasons.ts';
 import { type Caller, ok, type RouteReply } from './call.ts';
 import type { LocalSwarm } from './ports.ts';
 
-/** The reply to a request that failed because it was carried out before. Throws the error of any other request. */
+/** Returns a success reply for a request that failed although its idempotency key shows that it has run. Otherwise rethrows the error. */
 export async function replyAgain(
   swarm: LocalSwarm,
   { idempotencyKey: key }: Caller,

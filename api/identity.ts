@@ -3,19 +3,19 @@ import { isBefore, newestVersion, oldestVersion } from './http/version.ts';
 
 export type HeaderMap = Readonly<Record<string, string>>;
 
-/** How the API presents itself: like its engine, by the last answer of it. */
+/** The versions and headers with which the API presents itself. They mirror the engine's latest response. */
 export class EngineIdentity {
   /** Newest API version that both the engine and natswarm's own routes speak. */
   maxVersion = newestVersion;
   minVersion = oldestVersion;
-  /** For every answer of natswarm. */
+  /** Headers for every response that natswarm generates itself. */
   headers: HeaderMap = {
     'Api-Version': newestVersion,
     'Docker-Experimental': 'false',
     Ostype: 'linux',
     Server: 'Docker/28.5.2 (linux)',
   };
-  /** In addition, for answers to a ping. */
+  /** Additional headers for responses to a ping. */
   pingHeaders: HeaderMap = { 'Builder-Version': '2' };
 
   learn(headers: IncomingHttpHeaders): void {
@@ -32,7 +32,7 @@ export class EngineIdentity {
     this.pingHeaders = typeof builder === 'string' ? { 'Builder-Version': builder } : {};
   }
 
-  /** The engine's own oldest version, from its /version. */
+  /** Records the engine's minimum API version, from its `/version` response. */
   learnOldest(version: unknown): void {
     if (typeof version !== 'string' || !/^[0-9.]+$/.test(version)) return;
     this.minVersion = isBefore(oldestVersion, version) ? version : oldestVersion;

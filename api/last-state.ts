@@ -5,14 +5,14 @@ import type { Handler, RouteCall, RouteReply, Routes } from './call.ts';
 import type { LocalSwarm } from './ports.ts';
 import { fieldsOrNone } from './view/readable.ts';
 
-/** How long the requests of a connection get the last state at once, ms: a command of the docker CLI sends several. */
+/** How long a connection's further reads get the last known state without waiting for a leader, ms. One CLI command sends several. */
 const atOnceMs = 10_000;
 const text = 'last known state: the swarm has no leader';
 
 export const isNoLeader = (error: unknown): boolean =>
   error instanceof Fault && error.reason === 'no-leader';
 
-/** The swarm as this manager last knew it, for reads. */
+/** Wraps the swarm so that `read` returns this manager's last known state instead of waiting for a leader. */
 export const asLastKnown = (swarm: LocalSwarm): LocalSwarm =>
   new Proxy(swarm, {
     get(target, key) {
@@ -26,7 +26,7 @@ export function warnOfLastState({ res }: RouteCall): void {
   res.setHeader('Warning', `110 natswarm "${text}"`);
 }
 
-/** What clients see of the age: `docker node ls` shows states, and `docker service ps` shows errors. */
+/** Marks an object as stale in a field that clients display: the state for `docker node ls`, the error for `docker service ps`. */
 function aged(route: string, object: unknown): unknown {
   const { Status, ...rest } = fieldsOrNone(object);
   const status = fieldsOrNone(Status);
@@ -42,12 +42,15 @@ function aged(route: string, object: unknown): unknown {
   return object;
 }
 
-/** Answers reads from this manager's last state when no leader has replied. */
+/** Serves reads from this manager's last known state when no leader has responded. */
 export class LastState {
   readonly #routes: Routes;
   readonly #until = new WeakMap<Socket, number>();
 
-  /** @param routes of reads, made with `asLastKnown` */
+  /**
+   * Takes the fallback routes.
+   * @param routes of reads, made with `asLastKnown`
+   */
   constructor(routes: Routes) {
     this.#routes = routes;
   }

@@ -10,5 +10,5 @@ const own: ReadonlySet<string> = new Set([
 
 export const firstPart = (path: string): string => path.split('/', 2)[1] ?? '';
 
-/** Everything below these paths is natswarm's: unknown ones never reach the engine. */
+/** Reports whether natswarm serves a path itself. Unknown paths below these prefixes never reach the engine. */
 export const isOwnPath = (path: string): boolean => own.has(firstPart(path));

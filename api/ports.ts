@@ -28,7 +28,7 @@ import type { Used } from '../domain/usage/overview.ts';
 
 export type { LocalState };
 
-/** Gives a client its certificate, PEM, for the key of a request (PKCS#10, PEM); rejects with a Fault. */
+/** Issues a client certificate (PEM) for the key of a signing request (PKCS#10, PEM). Rejects with a Fault. */
 export type SignClient = (cluster: Cluster, clientId: string, request: string) => Promise<string>;
 
 /** Names the user who opened a connection to a Unix socket, such as `user alice`; undefined if that is unknown. */
@@ -49,68 +49,70 @@ export interface LocalSwarm {
   local(): LocalState;
   /** Returns the new node's ID. */
   init(request: InitRequest): Promise<string>;
-  /** Resolves when this node is a member. A fault if that takes longer than the CLI waits; the join continues. */
+  /** Joins a swarm. Rejects with a fault if that takes longer than the CLI waits; the join then continues. */
   join(request: JoinRequest): Promise<void>;
   leave(force: boolean): Promise<void>;
   /** Unlocks the manager's keys; resolves when it runs. */
   unlock(unlockKey: string): Promise<void>;
   /** Sends a command to the leader; resolves once it is durable, and `read()` shows it. */
   command(name: string, body: unknown): Promise<unknown>;
-  /** The state, at least as new as every write acknowledged before the call. Throws Docker's 503 texts on non-managers. */
+  /** Returns the state, at least as new as every write acknowledged before the call. Throws Docker's 503 messages on non-managers. */
   read(options?: ReadOptions): Promise<View>;
-  /** Gives a container outside of services its addresses on attachable networks; this node's engine has these when it resolves. */
+  /** Assigns a standalone container its addresses on attachable networks. When it resolves, this node's engine has those networks. */
   attach(ask: AttachAsk): Promise<ContainerPlace>;
   leaderId(): string;
-  /** The index of the log, and its servers. */
+  /** Returns the state log's index and its servers. */
   logStatus(): Promise<LogStatus>;
-  /** The state as a file from which the cluster can be restored, not encrypted. */
+  /** Returns the state as an unencrypted file from which the cluster can be restored. */
   backup(): Promise<Uint8Array>;
   /** Moves the log's leadership to that manager's server. */
   leadLogFrom(nodeId: string): Promise<void>;
-  /** For a manager whose state and log contradict each other: sets its state aside and copies that of the other managers. */
+  /** Archives this manager's state and copies that of the other managers. It repairs a manager whose state contradicts the log. */
   follow(): Promise<void>;
   tree(): NodeTree;
-  /** The state as this manager has it, however old. Rejects if it has been in no majority since its start. */
+  /** Returns this manager's state, however old. Rejects if the manager has not been part of a majority since it started. */
   lastState(): Promise<View>;
-  /** The actors of these nodes, in their order, and those of these clients of the bus, by name. */
+  /** Returns the actor trees of these nodes, in the same order, and those of the named bus clients. */
   trees(nodeIds: readonly string[], clients?: readonly string[]): Promise<readonly NodeTree[]>;
   /** Lists the nodes' tags, or those of the references in `only` that they have. */
   images(nodeIds: readonly string[], only?: readonly string[]): Promise<readonly ImagesOfNode[]>;
   /** Removes images of these nodes that natswarm has brought there and that nothing uses; with `isDry` it only finds them. */
   pruneImages(nodeIds: readonly string[], isDry: boolean): Promise<readonly ImagesOfNode[]>;
-  /** What the name of an image means at this time, as far as nodes have it and no registry. */
+  /** Resolves an image name to the local builds that nodes currently have for it, as opposed to images from a registry. */
   imagesMeant(image: string): Promise<MeantImages>;
-  /** Brings an image to these nodes, or returns how far they are: callers repeat it. */
+  /** Starts distributing an image to these nodes, and returns their progress. Callers poll by repeating the call. */
   pushImage(
     image: string,
     nodeIds: readonly string[],
     pins: readonly PinnedImage[],
   ): Promise<readonly PushOfNode[]>;
-  /** The volumes that each node has now. */
+  /** Returns the volumes that each node currently has. */
   inventories(wanted?: readonly string[]): Promise<Inventories>;
   volumeDevices(view: View): Promise<DeviceReports>;
-  /** What is at these paths now, on the nodes that respond. */
+  /** Reports what is at these host paths, for the nodes that respond. */
   locate(view: View, paths: readonly NodePath[]): Promise<PathReports>;
-  /** Of the nodes that report theirs now. */
+  /** Returns the disk usage of the nodes that report it, by node ID. */
   disks(): Promise<ReadonlyMap<string, EngineDisks>>;
-  /** How a node sends overlay traffic now; undefined if it does not respond. */
+  /** Returns how a node currently sends overlay traffic, or undefined if it does not respond. */
   trafficMode(nodeId: string): Promise<TrafficMode | undefined>;
   /** Has a node open its WireGuard tunnel and probe these peers; undefined if it does not respond. */
   probeTunnel(nodeId: string, peerIds: readonly string[]): Promise<TunnelReport | undefined>;
-  /** What a node's tasks use now, by task ID; undefined if it does not respond. */
+  /** Returns the current resource usage of a node's tasks by task ID, or undefined if the node does not respond. */
   usageOn(nodeId: string): Promise<ReadonlyMap<string, Used> | undefined>;
-  /** The backups of a volume, as that node reads them from the repository. */
+  /** Lists a volume's backups, which the given node reads from the repository. */
   snapshots(nodeId: string, request: SnapshotsRequest): Promise<readonly ListedSnapshot[]>;
-  /** Every committed change, in order; for /events. Subscriptions survive leave and init. */
+  /** Subscribes to every committed change, in order. Subscriptions survive leave and init. */
   watch(listener: (changes: readonly Applied[]) => void): () => void;
-  /** Future reports of the nodes' load; only managers receive them. */
+  /** Subscribes to the nodes' load reports. Only managers receive them. */
   watchLoad(listener: (nodeId: string, load: NodeLoad) => void): () => void;
-  /** The real load of nodes and tasks, where services are placed by it; only managers know it. */
+  /** Returns the measured load of nodes and tasks, for services that are placed by it. Only managers know it. */
   realUse(): RealUse;
-  /** This node's failed tasks that are kept beyond the task history. Workers know theirs too. */
+  /** Returns the IDs of this node's failed tasks that are kept beyond the task history. It works on workers too. */
   keptTaskIds(): readonly string[];
-  /** Throws a Fault, `Unavailable` if the node does not answer; a followed log waits for the node instead. */
+  /** Streams a task's log. Throws a Fault, `Unavailable` if the node does not respond; a followed log waits for the node instead. */
   taskLogs(reading: LogReading): AsyncIterable<LogItem>;
-  /** A connection to a port of a task of that node, or else to its engine. Rejects with a `Fault` if nothing answers. */
+  /**
+   * Opens a connection to the target on a node, such as a task's port, or else to its engine. Rejects with a `Fault` if nothing responds.
+   */
   tunnel(nodeId: string, to?: TunnelTarget): Promise<ByteStream>;
 }

@@ -3,10 +3,10 @@ import { aborted, timeoutSignal } from '../lib/clock.ts';
 import { firstToEnd } from '../lib/scopes.ts';
 import type { LocalSwarm } from './ports.ts';
 
-/** How long Docker's daemon lets a client wait for a join; for a node that is down a short wait is enough, ms. */
+/** How long to wait for a promotion, ms: as long as Docker's daemon waits for a join, or briefly if the node is down. */
 const patienceMs = { ready: 20_000, down: 3_000 } as const;
 
-/** The node votes, was removed, or should no longer be a manager: a demotion first marks it in the state. */
+/** Reports whether a promotion needs no more waiting: the node is a voter, was removed, or its spec does not have the manager role. */
 export function isRoleSettled(view: View, id: string): boolean {
   const node = view.node(id);
   if (node === undefined || node.spec.Role !== 'manager') return true;
@@ -14,7 +14,7 @@ export function isRoleSettled(view: View, id: string): boolean {
   return manager !== undefined && manager.joining === undefined && manager.leaving === undefined;
 }
 
-/** The log works without the node, or the node should be a manager again. */
+/** Reports whether a demotion needs no more waiting: the state log works without the node, or its spec has the manager role again. */
 const isReleased = (view: View, id: string): boolean => {
   const node = view.node(id);
   return node?.role !== 'manager' || node.spec.Role === 'manager';
@@ -50,7 +50,7 @@ async function untilSo(
   const look = (): void => {
     swarm.read().then(
       (now) => isSo(now, id) && done.abort(),
-      () => undefined, // the next change is looked at, or the patience ends
+      () => undefined, // The next change is checked again, or the timeout expires.
     );
   };
   const off = swarm.watch((applied) => {

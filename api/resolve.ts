@@ -4,7 +4,12 @@ import { type Node, type Service, type Task, taskName } from '../domain/model/ob
 import { allTasksWithKept, taskOrKept } from '../domain/store/evidence.ts';
 import type { View } from '../domain/store/view.ts';
 
-/** By exact ID, else by name, else by the start of the ID. Throws Docker's 400 if there are several. */
+/**
+ * Finds the object that a user means by a `word`: an ID, a name or an ID prefix. `find…` returns undefined for an unknown one, and `get…`
+ * throws.
+ */
+
+/** Finds a service by exact ID, else by name, else by ID prefix. Throws Docker's 400 if several match. */
 export function findService(view: View, word: string): Service | undefined {
   const exact = view.service(word);
   if (exact !== undefined) return exact;
@@ -27,9 +32,10 @@ export function findTask(view: View, word: string): Task | undefined {
   );
 }
 
-/** The name that Swarm gives a task, with its ID at the end. */
+/** Returns the name that Swarm gives a task, with its ID at the end. */
 export const fullTaskName = (task: Task): string => `${taskName(task)}.${task.id}`;
 
+/** Returns the one object with this name, or else with this ID prefix. Throws if several match. */
 export function pick<T extends { readonly id: string }>(
   kind: string,
   word: string,
@@ -53,10 +59,10 @@ export function pick<T extends { readonly id: string }>(
   return found[0];
 }
 
-/** Enough for an error text. */
+/** How many IDs an error message lists. */
 const idsShown = 10;
 
-/** Docker shows only the number; a client that looked for a node by a hostname that two nodes have needs the IDs. */
+/** Lists the IDs of ambiguous matches. Docker shows only their number, but a user needs the IDs if two nodes share a hostname. */
 function someOf(found: readonly { readonly id: string }[]): string {
   const ids = found.map(({ id }) => id).sort(compareText);
   const rest = ids.splice(idsShown).length;

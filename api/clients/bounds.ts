@@ -15,15 +15,15 @@ const refusal: WireFault = {
   reason: 'too-fast',
 };
 
-/** A message counts this much if the client already has the maximum of open requests: it does not wait for answers. */
+/** The cost of one message from a client that already has the maximum of open requests, and so is not waiting for responses. */
 const impatient = 5;
 
 export interface ClientBoundsPorts {
   /** ms, monotonic */
   readonly now: () => number;
-  /** Requests of the client that have no answer yet. */
+  /** Returns the number of the client's requests that have no response yet. */
   readonly openOf: (client: string) => number;
-  /** Called once, until `forget`. */
+  /** Disconnects the client. It is called only once for a client, until `forget` is called. */
   readonly cutOff: (client: string) => void;
 }
 
@@ -43,7 +43,7 @@ export class ClientBounds {
     this.#ports = ports;
   }
 
-  /** Whether a message is accepted, or the refusal to send; false: it is dropped. */
+  /** Applies the rate limits to a message. Returns true to accept it, a fault to respond with, or false to drop it silently. */
   judge(client: string, size: number): true | WireFault | false {
     const { now: clock, openOf, cutOff } = this.#ports;
     const now = clock();

@@ -15,6 +15,8 @@ import { copyOn } from '../../domain/volumes/copies.ts';
 import { listed } from '../../domain/words.ts';
 import { changedFields } from './changed-fields.ts';
 
+/** Translates changes of the cluster state into the events that bus clients receive. */
+
 export interface BusEvent {
   readonly kind: EventKind;
   readonly action: ActionOf<EventKind>;
@@ -28,7 +30,7 @@ export interface BusEvent {
 type AppliedTo<K> = Extract<Applied, { readonly kind: K }>;
 
 /**
- * Undefined for internal changes, such as the managers' own notes.
+ * Returns the event for a change, or undefined for an internal change such as the managers' bookkeeping.
  * @param isCommanded a client's command made the change: it always has an event, unless it is of a task
  */
 export function changeEvent(change: Applied, isCommanded = false): BusEvent | undefined {
@@ -84,8 +86,9 @@ function taskEvent({ before, after }: AppliedTo<'task'>): BusEvent | undefined {
 }
 
 /**
- * An event for each unfinished task whose grace period a record ends. Such tasks keep their last reported state, so no change of
- * their own tells of the loss. Sorted by ID, because the order of the store's indexes differs between managers.
+ * Returns a `lost` event for each unfinished task whose grace period on a down node ends with this log record. Such tasks keep their last
+ * reported state, so no task change reports the loss. The events are sorted by task ID, because the order of the store's indexes differs
+ * between managers.
  * @param view the state after the record
  */
 export function lostTaskEvents(
@@ -161,7 +164,7 @@ function serviceEvent(change: AppliedTo<'service'>, isCommanded: boolean): BusEv
   };
 }
 
-/** What people look for first when something broke. */
+/** Returns the previous image and replica count if they changed, because operators check those first after a failure. */
 function previousOf({ spec: before }: Service, { spec: after }: Service): object {
   const { Image } = before.TaskTemplate.ContainerSpec;
   const replicas = before.Mode.Replicated?.Replicas;
@@ -171,7 +174,10 @@ function previousOf({ spec: before }: Service, { spec: after }: Service): object
   };
 }
 
-/** The start of a job's run, or the recorded end of a scheduled one. Its cause is left out, because it may quote a task. */
+/**
+ * Returns the fields for the start of a job's run, or for the recorded end of a scheduled run. The cause of the end is left out, because it
+ * may quote a task.
+ */
 function runOf(
   before: Service,
   after: Service,
@@ -211,7 +217,7 @@ function nodeEvent(change: AppliedTo<'node'>, isCommanded: boolean): BusEvent | 
   return { kind: 'node', action, name: id, data };
 }
 
-/** For objects whose name is their ID. */
+/** Builds the event of an object whose name is its ID. */
 const namedEvent = <Kind extends EventKind>(
   kind: Kind,
   id: string,
@@ -258,11 +264,11 @@ function volumeEvent(
   return isCommanded ? event('updated') : undefined;
 }
 
-/** Its action is the release's outcome. */
+/** Returns an event when a release's outcome changes. The event's action is the new outcome. */
 function releaseEvent({ id, before, after }: AppliedTo<'release'>): BusEvent | undefined {
   if (after === undefined || after.outcome === before?.outcome) return undefined;
   const { stack, number, outcome, restores, isRepeat, failure } = after;
-  // without the services' own texts, which may quote their output
+  // The services' own error messages are left out, because they may quote the services' output.
   const error =
     failure &&
     `${listed(failure.services.map(({ name }) => name))} ${failure.what}`
@@ -272,7 +278,7 @@ function releaseEvent({ id, before, after }: AppliedTo<'release'>): BusEvent | u
   return { kind: 'release', action: outcome, stack, name: stack, data };
 }
 
-/** Leaves out keys and tokens. */
+/** Returns the event for an update of the cluster object. It contains no keys or tokens. */
 function clusterEvent(
   { id, before, after }: AppliedTo<'cluster'>,
   isCommanded: boolean,

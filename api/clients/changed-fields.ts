@@ -6,7 +6,7 @@ import type { Applied } from '../../domain/store/changes.ts';
 const containers: ReadonlySet<string> = new Set(['TaskTemplate', 'ContainerSpec']);
 const namesMax = 20;
 
-/** Names of the spec's fields that an update changed, without values, which may be secret. */
+/** Returns the names of the spec fields that an update changed. Values are left out, because they may be secret. */
 export function changedFields({ kind, before, after }: Applied): readonly string[] {
   if (before === undefined || after === undefined) return [];
   const names = [...differing(specOf(before), specOf(after))];
@@ -19,7 +19,7 @@ export function changedFields({ kind, before, after }: Applied): readonly string
 
 const specOf = (object: object): unknown => ('spec' in object ? object.spec : undefined);
 
-/** Names of the fields in which two specs differ. */
+/** Yields the names of the fields in which two specs differ. */
 export function* differing(before: unknown, after: unknown): Iterable<string> {
   if (before === after || !isRecord(before) || !isRecord(after)) return;
   for (const name of new Set([...Object.keys(before), ...Object.keys(after)])) {
@@ -29,7 +29,7 @@ export function* differing(before: unknown, after: unknown): Iterable<string> {
   }
 }
 
-/** The cluster's tokens, keys and traffic encryption are not in its spec. */
+/** Yields the names of changed cluster settings that are not in its spec: join tokens, unlock key and traffic encryption. */
 function* changedKeys(before: Cluster, after: Cluster): Iterable<string> {
   if (!sameData(before.rootCa.tokens, after.rootCa.tokens)) yield 'JoinTokens';
   if (before.unlockKey !== after.unlockKey) yield 'UnlockKey';

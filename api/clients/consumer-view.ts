@@ -6,11 +6,13 @@ import type { View } from '../../domain/store/view.ts';
 import type { PastPage, PastQuestion } from '../watch/past.ts';
 import { isWantedBy } from './missed.ts';
 
+/** Builds the status of a bus client's consumers (durable readers of the event history) and standby actors, for API responses. */
+
 type ConsumerView = ResponseOf<'consumer.list'>[number];
 type ReadPast = (question: PastQuestion) => Promise<PastPage> | undefined;
 
 const lagMax = 10_000;
-/** A page that is empty may have taken seconds of searching. */
+/** How many empty pages end the lag count. Each one may have taken seconds of searching. */
 const emptyPagesMax = 2;
 
 const timeOf = (ms: number): string => new Date(ms).toISOString();
@@ -24,7 +26,7 @@ const holderView = ({ id, task, since }: LeaseHolder): NonNullable<ConsumerView[
 const leasesOf = (view: View, { id }: Client): readonly Lease[] =>
   [...view.where('lease', 'client', id)].sort((a, b) => compareText(a.name, b.name));
 
-/** The actors of a client that have a lease. */
+/** Returns the client's actors whose lease is held, each with the holder. */
 export const standbyActorsOf = (view: View, client: Client) =>
   leasesOf(view, client).flatMap(({ purpose, name, holder }) =>
     purpose === 'actor' && holder ? { Name: name, Holder: holderView(holder) } : [],
@@ -54,7 +56,7 @@ export async function consumersOf(
   return views;
 }
 
-/** Counted in this manager's history. */
+/** Counts a consumer's unacknowledged events in this manager's history, up to `lagMax`, and finds the time of the oldest. */
 async function lagOf(
   client: Client,
   { position, filter }: ConsumerState,

@@ -9,7 +9,10 @@ import type { ClientFrontOptions } from './ports.ts';
 
 const everyMs = 10_000;
 
-/** While this manager leads, records which consumers are stalled. It needs the event history, which the leader's reconcilers lack. */
+/**
+ * Periodically records which consumers (durable event readers of bus clients) are stalled, while this manager leads. It is not one of the
+ * leader's reconcilers, because those have no access to the event history.
+ */
 export async function watchConsumers(
   options: ClientFrontOptions,
   missed: MissedEvents,
@@ -35,7 +38,7 @@ async function check(
   if (client === undefined || consumer === undefined) return;
   const { events, isWhole } = await missed.pending(client, name, consumer);
   const [oldest] = events;
-  // a gap waits like an event, and nobody knows since when
+  // A gap in the history counts as a pending event. Its age is unknown, so it is treated as very old.
   const waitingSince = isWhole ? oldest && Date.parse(oldest.time) : 0;
   const since = stalledSince(consumer, waitingSince, wallNow());
   if ((since === undefined) === (consumer.stalledSince === undefined)) return;

@@ -10,6 +10,8 @@ import type { JsonSchema } from '../../domain/model/json-schema.ts';
 import { nodeType } from '../../domain/spec/node.ts';
 import { serviceType } from '../../domain/spec/service.ts';
 
+/** Generates the AsyncAPI description of the bus API, which the `api.describe` operation returns. */
+
 const text = v.string();
 const headers = v.strictObject({
   'ce-specversion': text,
@@ -110,7 +112,7 @@ const events = () =>
     };
   });
 
-/** An AsyncAPI 3 document of the requests and events, made from the tables that the managers work with. */
+/** Returns an AsyncAPI 3 document of all requests and events, built from the same tables that the managers use. */
 export function describeApi(): object {
   const all = [...requests(), ...events()];
   return {

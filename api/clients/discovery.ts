@@ -21,7 +21,7 @@ export interface DiscoveryOptions {
   readonly startedAt: Date;
 }
 
-/** Answers PING, INFO and STATS of NATS' service protocol (ADR-32), so that its tools find the managers. */
+/** Responds to PING, INFO and STATS of the NATS service protocol (ADR-32), so that NATS tools find the managers. */
 export class Discovery {
   readonly #options: DiscoveryOptions;
   readonly #counted = new Map<string, Counted>();
@@ -30,7 +30,10 @@ export class Discovery {
     this.#options = options;
   }
 
-  /** @param error the code of a refusal */
+  /**
+   * Adds one request to the statistics of its operation.
+   * @param error the code of a refusal
+   */
   count(operation: string, ms: number, error?: string): void {
     if (!busOperations.has(operation)) return;
     const counted = this.#of(operation);
@@ -92,7 +95,7 @@ export class Discovery {
     return counted;
   }
 
-  /** Names of endpoints have no dots. */
+  /** Describes an operation as an endpoint. The dot in its name is replaced, because endpoint names cannot contain dots. */
   #endpoint(operation: string) {
     const subject = subjects.client('*', operation);
     return { name: operation.replace('.', '-'), subject, queue_group: this.#options.queue };

@@ -7,10 +7,12 @@ import type { View } from '../../domain/store/view.ts';
 import { type BusEvent, changeEvent, lostTaskEvents } from './change-event.ts';
 import { changedFields } from './changed-fields.ts';
 
+/** An event with its position in the state log. */
 export interface PlacedEvent extends BusEvent, PlacedChange {
   readonly generation: number;
 }
 
+/** An event in the form that clients receive. */
 export interface ToldEvent {
   readonly id: string;
   readonly type: string;
@@ -18,7 +20,7 @@ export interface ToldEvent {
   readonly data: BusEvent['data'];
 }
 
-/** The ID grows with the log, and is the same on every manager. */
+/** Converts an event to the form that clients receive. Its ID increases with the log, and is the same on every manager. */
 export const toldEvent = (event: PlacedEvent): ToldEvent => ({
   id: `${event.generation}.${event.index}.${event.part}`,
   type: `natswarm.${event.kind}.${event.action}`,
@@ -26,12 +28,12 @@ export const toldEvent = (event: PlacedEvent): ToldEvent => ({
   data: event.data,
 });
 
-/** Events behind a place of the log, the oldest first. */
+/** The events after a position in the log, oldest first. */
 export interface EventPage {
   readonly events: readonly PlacedEvent[];
   /** Where to continue. */
   readonly next: RecordPlace;
-  /** There may be more behind `next`. */
+  /** Whether more events may follow `next`. */
   readonly isMore: boolean;
 }
 
@@ -55,11 +57,11 @@ function causeData(change: Applied, { command, by, via }: Cause): BusEvent['data
   };
 }
 
-/** The newest changes that this manager has seen: for clients that were disconnected, or whose leader was lost. */
+/** An in-memory buffer of this manager's most recent events, for clients that were disconnected or whose leader was lost. */
 export class EventFeed {
   readonly #generation: number;
   #kept: PlacedEvent[] = [];
-  /** Everything behind this record of the log is kept. */
+  /** The buffer has all events after the record with this index. */
   #from: number;
   #upTo: number;
 
@@ -93,7 +95,7 @@ export class EventFeed {
       const data = cause ? { ...event.data, ...causeData(change, cause) } : event.data;
       return [{ ...event, data, generation, index, part, at }];
     });
-    // numbered after the changes
+    // Events of lost tasks are numbered after the record's changes.
     for (const [i, event] of (view ? lostTaskEvents(changes, view) : []).entries())
       events.push({ ...event, generation, index, part: changes.length + i, at });
     this.#upTo = index;
@@ -109,12 +111,12 @@ export class EventFeed {
     return this.#kept.filter((event) => event.at >= at);
   }
 
-  /** Whether everything behind the place is in memory. */
+  /** Reports whether all events after the position are in memory. */
   knows(from: RecordPlace): boolean {
     return isKnownFrom(this.#from, from);
   }
 
-  /** The events in memory behind the place. */
+  /** Returns one page of the buffered events that follow the position and are wanted. */
   after(from: RecordPlace, isHeard: (event: PlacedEvent) => boolean): EventPage {
     const events: PlacedEvent[] = [];
     // most readers are near the end

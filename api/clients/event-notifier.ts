@@ -5,7 +5,7 @@ import type { Applied } from '../../domain/store/changes.ts';
 import { type EventFeed, type PlacedEvent, toldEvent } from './event-feed.ts';
 import type { ClientFrontOptions } from './ports.ts';
 
-/** Events may be lost shortly before a connection is, ms: longer than a dead connection stays unnoticed. */
+/** How far back events are sent again after a reconnect, ms. It is longer than a dead connection can stay unnoticed. */
 const doubtMs = 30_000;
 
 /** Sends changes to clients as they are committed, if this manager leads. */
@@ -18,7 +18,7 @@ export class EventNotifier {
     this.#feed = feed;
   }
 
-  /** Returns the record's events. */
+  /** Buffers and archives the events of one log record, publishes them if this manager leads, and returns them. */
   tell(
     changes: readonly Applied[],
     record: Pick<LogEntry, 'at' | 'causes'>,
@@ -43,7 +43,7 @@ export class EventNotifier {
     for (const event of events) publish(subjectOf(event), event.data, this.#headers(event));
   }
 
-  /** CloudEvents 1.0, binary content mode of its NATS binding. */
+  /** Returns an event's CloudEvents 1.0 headers, for the binary content mode of the NATS binding. */
   #headers(event: PlacedEvent): Readonly<Record<string, string>> {
     const { id, type, time, data } = toldEvent(event);
     return {

@@ -12,8 +12,8 @@ import type { View } from '../../domain/store/view.ts';
 import type { ClientsManager } from './ports.ts';
 
 /**
- * Checks the client's rights. Returns the request with the whole ID of its service, so that the API finds the same one. Throws
- * `PermissionDenied`, and `NotFound` for a service that would be the client's own.
+ * Checks that a bus client has permission for a request. Returns the request with the full ID of its service or network, so that the API
+ * acts on the object that was checked. Throws `PermissionDenied`, or `NotFound` for a missing service that would be the client's own.
  */
 export async function judged(
   manager: Pick<ClientsManager, 'view' | 'read'>,
@@ -29,7 +29,7 @@ export async function judged(
     return isOfNetwork ? { id: networkIdOf(await manager.read(), String(asked['id'])) } : asked;
   }
   if (!('id' in asked)) {
-    // like the API: Go matches names of fields in any case
+    // Decode the spec as the API does, which matches field names case-insensitively, like Go.
     const { Name = '', Labels } = decode(serviceType, asked['spec']);
     requireRight(client, operation, definition, { Name, Labels });
     return asked;
@@ -39,9 +39,9 @@ export async function judged(
     requireRight(client, operation, definition, templateOf(await manager.read(), word), word);
     return asked;
   }
-  // another manager may have made it just now
+  // The service may have just been created through another manager.
   const found = serviceOf(manager.view(), word) ?? serviceOf(await manager.read(), word);
-  // A dispatcher knows its job only by its ID. IDs cannot be guessed, so their absence is no secret.
+  // A client that dispatches jobs knows a job only by its ID. IDs cannot be guessed, so reporting a missing one reveals nothing.
   const isJobId = definition.isForDispatchers && permission === 'service' && isId(word);
   if (found === undefined && (mayMiss(client, word) || isJobId))
     throw new Fault('NotFound', `service ${word} not found`);
@@ -49,7 +49,7 @@ export async function judged(
   return found === undefined ? asked : { ...asked, id: found.id };
 }
 
-/** Finds networks of the cluster only: Docker's API would accept one of the engine, too. Throws `NotFound`. */
+/** Returns the ID of a swarm network, or throws `NotFound`. Unlike Docker's API, it does not accept the engine's local networks. */
 function networkIdOf(view: View, word: string): string {
   const [named] = view.where('network', 'name', word);
   const found = view.get('network', word) ?? named;
@@ -57,7 +57,7 @@ function networkIdOf(view: View, word: string): string {
   throw new Fault('NotFound', `network ${word} not found`);
 }
 
-/** The jobs of a template that was removed still show its stack. */
+/** Returns a job template's name and labels. If the template was removed, one of its jobs supplies the labels, and so the stack. */
 function templateOf(view: View, Name: string): Pick<Service['spec'], 'Name' | 'Labels'> {
   const [job] = view.where('service', 'template', Name);
   return { Name, Labels: (jobTemplateNamed(view, Name) ?? job)?.spec.Labels ?? {} };

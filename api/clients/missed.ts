@@ -20,9 +20,9 @@ import type { ClientFrontOptions } from './ports.ts';
 
 type Asked = RequestOf<'event.missed'> & { readonly filter?: EventFilter };
 
-/** How long another manager may take to answer, ms. */
+/** How long another manager may take to respond, ms. */
 const othersMs = 5_000;
-/** How long the archive is searched for one answer, ms: a client that receives few events may get empty pages. */
+/** How long the archive is searched for one response, ms. A client that receives few events may therefore get empty pages. */
 const lookMs = 2_000;
 
 /** Returns the events that a client has missed: from memory, from this manager's archive, or from another manager. */
@@ -35,7 +35,10 @@ export class MissedEvents {
     this.#feed = feed;
   }
 
-  /** @param reads the client's expensive reads. Requests wait for a leader before they queue there, or they would pile up without one */
+  /**
+   * Handles `event.missed`: returns one page of past events, and the index of the state that was read.
+   * @param reads the client's expensive reads. Requests wait for a leader before they queue there, or they would pile up without one
+   */
   async answer(
     client: Client,
     asked: Asked,
@@ -47,8 +50,9 @@ export class MissedEvents {
   }
 
   /**
-   * The oldest events that a consumer has not acknowledged. If there are none, and its position is no longer in memory, that moves past
-   * the events that it does not want. Otherwise a consumer of rare events would search the archive, and get a gap when that expires.
+   * Returns the oldest events that a consumer has not acknowledged. If there are none and its position has dropped out of memory, the
+   * position is advanced past the unwanted events. Otherwise a consumer of rare events would search the archive, and get a gap when the
+   * archive expires.
    */
   async pending(client: Client, name: string, state: ConsumerState): Promise<PastPage> {
     const { position, filter } = state;
@@ -60,7 +64,7 @@ export class MissedEvents {
     return page;
   }
 
-  /** Answers another manager that does not know all of the events: it started later, or was disconnected. */
+  /** Responds to another manager that lacks some events, because it started later or was disconnected. */
   async answerManager({ body, reply }: BusMessage): Promise<void> {
     const { client: id, allow, asked } = plainFields(body) ?? {};
     // a manager that has just started may be behind the other one
@@ -76,7 +80,10 @@ export class MissedEvents {
     return own.isWhole ? own : this.#bestKnown(own, client, asked);
   }
 
-  /** Throws `Unavailable` rather than report a gap while a reachable manager, which may have the events, has not answered. */
+  /**
+   * Queries the other managers, and returns the first page without a gap, or else the page that reaches back furthest. Throws `Unavailable`
+   * rather than report a gap while a reachable manager, which may have the events, has not responded.
+   */
   async #bestKnown(own: PastPage, client: Client, asked: Asked): Promise<PastPage> {
     const { bus, manager, nodeId } = this.#options;
     const others = [...manager.view().managers()].filter(({ id }) => id !== nodeId);
@@ -100,7 +107,7 @@ export class MissedEvents {
     });
   }
 
-  /** Everything that this manager knows, for the live page. */
+  /** Returns one page of this manager's history without a permission check, for the dashboard and for consumer lag. */
   all({ since, after, isWanted }: PastQuestion): Promise<PastPage> {
     const from = after ?? this.#options.archive.placeAt(since);
     return this.#read(from, (one) => one.at >= since && isWanted(one.kind, one.action, one));
@@ -132,7 +139,7 @@ export class MissedEvents {
   }
 }
 
-/** Whether the client may receive an event, and its filter selects it. */
+/** Returns a predicate that accepts the events that the client may receive and that the filter selects. */
 export function isWantedBy(
   client: Client,
   filter: EventFilter = {},
@@ -156,6 +163,6 @@ const told = ({ events, next, isMore }: EventPage, isWhole: boolean): PastPage =
 const isMissed = (value: unknown): value is PastPage =>
   Array.isArray(plainFields(value)?.['events']);
 
-/** An earlier first event means a longer memory; an empty answer comes last. */
+/** Orders pages by the time of their first event, so that the longest history comes first. An empty page comes last. */
 const byBegin = (a: PastPage, b: PastPage): number =>
   Date.parse(a.events[0]?.time ?? '9999-12-31') - Date.parse(b.events[0]?.time ?? '9999-12-31');

@@ -14,6 +14,7 @@ export interface ClientsManager extends Omit<RunningManager, 'watch'> {
   ): Unsubscribe;
 }
 
+/** The dependencies of the code that serves bus clients on a manager. */
 export interface ClientFrontOptions {
   readonly bus: Pick<Bus, 'subscribe' | 'request' | 'onConnection'>;
   /** Sends an event to all subscribers of its subject. */
@@ -27,7 +28,7 @@ export interface ClientFrontOptions {
   readonly feed: EventFeed;
   /** The changes that this manager has seen. */
   readonly archive: Archive<PlacedEvent>;
-  /** What the routes of this daemon's API work with. */
+  /** The dependencies of this daemon's API routes. */
   readonly api: Deps;
   readonly wallNow: () => number;
   readonly clock: Clock;

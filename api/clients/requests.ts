@@ -30,7 +30,7 @@ import type { MissedEvents } from './missed.ts';
 import type { ClientFrontOptions } from './ports.ts';
 import { subjectsHeardBy } from './subjects.ts';
 
-/** Limit for the states that a client's actors keep, bytes. */
+/** Rate limit for writes of a client's persisted actor state, in bytes. */
 const kept = { burst: 4 * 2 ** 20, perS: 2 ** 18 } as const;
 /** Limit for new certificates: signing is expensive. */
 const renewals = { burst: 10, perS: 0.01 } as const;
@@ -51,13 +51,13 @@ interface Sender {
   readonly kept: TokenBucket;
   readonly renewals: TokenBucket;
   readonly leases: TokenBucket;
-  /** One at a time, so that no client delays others. */
+  /** Runs the client's expensive requests one at a time, so that it cannot delay other clients. */
   readonly expensive: Queue;
-  /** Requests that have no answer yet. */
+  /** The number of requests that have no response yet. */
   open: number;
 }
 
-/** Carries out the requests of clients: checks the client's rights, then calls the function that Docker's API calls. */
+/** Handles the requests of bus clients: checks the client's permissions, then calls the same function as the Docker API does. */
 export class ClientRequests {
   readonly #options: ClientFrontOptions;
   readonly #missed: MissedEvents;
@@ -141,7 +141,7 @@ export class ClientRequests {
       .finally(() => (sender.open -= 1));
   }
 
-  /** Needs no right, and writes to the log, so it has a limit. */
+  /** Persists an actor's state. It is rate-limited, because it needs no permission and writes to the state log. */
   async #keep(
     client: string,
     sender: Sender,
@@ -173,7 +173,7 @@ export class ClientRequests {
     return { result, index: view.index };
   }
 
-  /** Needs no right and is large, so it has a limit. */
+  /** Returns the API description. It is rate-limited, because it is large and needs no permission. */
   #description(): object {
     if (!this.#descriptions.take(1, this.#options.clock.now()))
       throw new Fault(
@@ -184,7 +184,10 @@ export class ClientRequests {
     return this.#described;
   }
 
-  /** `index`: the state was at least this new; a client that follows the events behind it misses nothing. */
+  /**
+   * Validates, authorizes and runs one request. The state was at least as new as the response's `index`, so a client that follows the
+   * events after that index misses nothing.
+   */
   async #carryOut(
     id: string,
     name: string,
@@ -194,7 +197,7 @@ export class ClientRequests {
   ): Promise<object> {
     const { manager } = this.#options;
     const view = manager.view();
-    // another manager may have made it just now
+    // The client may have just been created through another manager.
     const client = clientOf(view, id) ?? clientOf(await manager.read(), id);
     if (client === undefined)
       throw new Fault('PermissionDenied', 'this client was removed', 'manager', 'client-removed');
@@ -210,7 +213,7 @@ export class ClientRequests {
     const { request, warnings } = readRequest(name, definition, 'bus', body);
     const key = changesSwarm(definition) ? keyOf(id, name, body) : undefined;
     const done = key === undefined ? undefined : view.get('request', key);
-    // the object may have been removed by it, and has no rights to check
+    // A repeated request skips the permission check, because its first run may have removed the object.
     if (done !== undefined) return { result: { ID: done.objectId }, index: view.index };
     const { idempotencyKey: _, ...meant } = await judged(
       manager,
@@ -225,7 +228,7 @@ export class ClientRequests {
       ...(traceparent !== undefined && { traceparent }),
     };
     const operation = name as BusOperation;
-    // long polls must leave room for the client's other requests
+    // Long polls must not use up the client's limit of open requests.
     const hurry = operation === 'service.wait' && open > limits.clientRequestsMax * 0.75;
     const answer = await (this.#own(
       client,
@@ -244,7 +247,7 @@ export class ClientRequests {
   }
 
   /**
-   * The operations that need the state of this client's connection.
+   * Handles the operations that need the state of this client's connection. Returns undefined for all others.
    * @param certified the name in its certificate: the client's ID, or that of a task
    */
   #own(
@@ -336,7 +339,7 @@ function filtersOf(name: string, { filters = {} }: ListFields): Filters {
   return Filters.of(name === 'network.list' ? { ...filters, scope: ['swarm'] } : filters);
 }
 
-/** The requested fields of a list's objects, and where it continues. Throws `ResourceExhausted` for more than a message may have. */
+/** Returns the requested fields of a list's objects, and the next page's cursor. Throws `ResourceExhausted` if they exceed a message. */
 function pageOf(items: Iterable<unknown>, { limit = 0, fields }: ListFields): Answer {
   const objects: Readonly<Record<string, unknown>>[] = [];
   let left = limits.serverPayloadBytesMax;
@@ -359,7 +362,7 @@ function pageOf(items: Iterable<unknown>, { limit = 0, fields }: ListFields): An
   };
 }
 
-/** A key for this very request: two different requests with the same key are both carried out. */
+/** Returns an idempotency key that covers the whole request, so that two different requests with the same key both run. */
 function keyOf(client: string, name: string, asked: Given): string | undefined {
   const { idempotencyKey: key = '', ...rest } = asked;
   if (key === '') return undefined;

@@ -15,16 +15,19 @@ import { MissedEvents } from './missed.ts';
 import type { ClientFrontOptions } from './ports.ts';
 import { ClientRequests } from './requests.ts';
 
-/** The managers share the requests of clients. */
+/** The NATS queue group in which the managers share the clients' requests. */
 const queue = 'natswarm-clients';
-/** For all clients that look for services, because the sender is unknown. A response has some 10 KB. */
+/** Rate limit for NATS service discovery, shared by all clients because the sender is unknown. A response has about 10 KB. */
 const lookRate = { burst: 200, perS: 50 } as const;
 const lookBytesMax = 4_096;
 
 const floodText = `it sent more than ${limits.clientMessagesPerS} messages or ${limits.clientBytesPerS / 2 ** 20} MiB per second, or did not wait for responses, and continued after it was refused`;
 const floodTodo = `fix this program; it cannot reach the bus for ${limits.clientBarredMs / 1_000} s`;
 
-/** Serves programs on the bus. Every manager answers requests and remembers changes; only the leader sends events. */
+/**
+ * Serves bus clients until the returned function is called. Every manager handles requests and records events; only the leader publishes
+ * events.
+ */
 export function serveClients(options: ClientFrontOptions): Unsubscribe {
   const { bus, manager, feed, nodeId, version, wallNow, clock, log } = options;
   const now = (): number => clock.now();
@@ -64,7 +67,7 @@ export function serveClients(options: ClientFrontOptions): Unsubscribe {
     bus.subscribe(subjects.services, (message) => discovery.answer(message), {
       bytesMax: lookBytesMax,
       admits: () => looks.take(1, now()),
-      // an answer in a node's inbox could be mistaken for another one
+      // Respond only to clients, because a node could mistake a response in its inbox for another one.
       answersTo: (id) => clientOf(manager.view(), id) !== undefined,
     }),
     bus.onConnection((isConnected) => {

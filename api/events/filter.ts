@@ -17,7 +17,7 @@ const objectKeys = [
 export const isInScope = (filters: Filters, scope: 'local' | 'swarm'): boolean =>
   filters.exact('scope', scope);
 
-/** Whether a client with these filters receives the event. Unknown keys are ignored. */
+/** Reports whether a client with these filters receives the event. Unknown keys are ignored. */
 export function includesEvent(filters: Filters, event: SwarmEvent): boolean {
   const { id, type, attributes } = event;
   if (filters.isEmpty) return type !== 'task';
@@ -35,7 +35,7 @@ export function includesEvent(filters: Filters, event: SwarmEvent): boolean {
   );
 }
 
-/** Here `k=` requests an empty value. */
+/** Reports whether the event's attributes match `k` or `k=v`. Unlike in list filters, `k=` requires an empty value. */
 function hasLabel({ attributes }: SwarmEvent, label: string): boolean {
   const at = label.indexOf('=');
   if (at === -1) return Object.hasOwn(attributes, label);

@@ -9,7 +9,7 @@ export class Recorder {
   readonly #wallNow: () => number;
   readonly #listeners = new Set<Listener>();
   #kept: SwarmEvent[] = [];
-  /** Separate, because there are many more of them. */
+  /** Task events have their own buffer, because there are many more of them. */
   #keptOfTasks: SwarmEvent[] = [];
 
   constructor(wallNow: () => number) {
@@ -27,7 +27,7 @@ export class Recorder {
     }
   }
 
-  /** The kept events of that time, nanoseconds; tasks' events last. */
+  /** Returns the buffered events in a time range given in nanoseconds. Task events come last. */
   between(since: bigint, until: bigint): readonly SwarmEvent[] {
     return [...this.#kept.slice(-limits.eventsKept), ...this.#keptOfTasks].filter(
       (event) => eventNanos(event) >= since && eventNanos(event) <= until,
@@ -40,7 +40,7 @@ export class Recorder {
   }
 }
 
-/** Adds to the list and truncates it when it has twice its length. */
+/** Appends an event, and trims the list to the last `max` events once it has twice that many. */
 function withOne(kept: SwarmEvent[], event: SwarmEvent, max: number): SwarmEvent[] {
   kept.push(event);
   return kept.length > 2 * max ? kept.slice(-max) : kept;

@@ -43,7 +43,7 @@ export class EventStream {
     this.#sent = BigInt(options.wallNow()) * 1_000_000n;
   }
 
-  /** Resolves at the end of the requested time, or at abort. Never rejects. */
+  /** Sends past and then live events. Resolves at the end of the requested time range, or on abort. Never rejects. */
   async run(): Promise<void> {
     const { recorder, filters, signal, since, until } = this.#options;
     const now = this.#sent;
@@ -88,7 +88,7 @@ export class EventStream {
       const text = (await engine.read(answer)).toString();
       return answer.statusCode === 200 ? linesOf(await eventsWithClusterIds(engine, text)) : [];
     } catch {
-      // the engine is away: the swarm's own past events are still sent
+      // The engine is unreachable. The swarm's own past events are still sent.
       return [];
     }
   }
@@ -117,7 +117,7 @@ export class EventStream {
         if (answer.statusCode === 200) failures = 1;
         await this.#relay(answer);
       } catch {
-        // away, or disconnected: the request continues where it stopped
+        // The engine is unreachable or has disconnected. The next request continues where this one stopped.
       }
       await pause(systemClock, backoffMs(reconnect, failures), signal);
     }
@@ -153,7 +153,7 @@ export class EventStream {
     this.#drain().catch(this.#options.cutOff);
   }
 
-  /** Events of one turn of the event loop are sent together: there may be many clients, and each write is a system call. */
+  /** Sends the queued events, batched per turn of the event loop, because there may be many clients and each write is a system call. */
   async #drain(): Promise<void> {
     if (this.#isDraining) return;
     this.#isDraining = true;
@@ -169,7 +169,7 @@ export class EventStream {
 
 interface Line {
   readonly at: bigint;
-  /** With its line break. */
+  /** The JSON line, including its line break. */
   readonly line: string;
 }
 

@@ -6,7 +6,7 @@ import { HttpError } from './errors.ts';
 import { hasBody } from './headers.ts';
 import { endOfFirstValue } from './json-syntax.ts';
 
-/** By Docker's rules (swarm-compat §2.1): no body and `null` are the zero value `{}`. Throws `HttpError`s. */
+/** Reads a JSON body by Docker's rules (swarm-compat §2.1): an absent body and `null` both become `{}`. Throws `HttpError`s. */
 export async function readJson(req: IncomingMessage): Promise<unknown> {
   checkContentType(req);
   if (!hasBody(req)) return {};
@@ -48,8 +48,8 @@ function firstValue(text: string): unknown {
 }
 
 /**
- * The fields of a body by their names in lower case, because Go matches names so. Empty if the body is not a JSON object.
- * It has no limit on depth, because the engine would accept what it then hid.
+ * Returns a body's fields by their lower-case names, because Go matches names case-insensitively. The map is empty if the body is not a
+ * JSON object. Depth is not limited, because a limit would hide fields that the engine still accepts.
  */
 export function fieldsOfBody(body: Buffer): ReadonlyMap<string, unknown> {
   try {
@@ -59,7 +59,7 @@ export function fieldsOfBody(body: Buffer): ReadonlyMap<string, unknown> {
   }
 }
 
-/** The same for a part of a body. */
+/** Returns the fields of a parsed JSON object by their lower-case names. */
 export function fieldsByName(json: unknown): ReadonlyMap<string, unknown> {
   const fields = typeof json === 'object' && json !== null ? Object.entries(json) : [];
   return new Map(fields.map(([name, value]) => [name.toLowerCase(), value]));
@@ -68,14 +68,14 @@ export function fieldsByName(json: unknown): ReadonlyMap<string, unknown> {
 /** Bodies that are being received. */
 const open = new Set<Incoming>();
 let heldBytes = 0;
-/** A client that sends large bodies without end would otherwise keep the daemon busy with reading and garbage collection. */
+/** Rate limit for large bodies. Without it, one client could keep the daemon busy with reading and garbage collection. */
 const large = new TokenBucket(
   { burst: limits.largeBodiesBurstBytes, perS: limits.largeBodiesBytesPerS },
   performance.now(),
 );
 
 /**
- * The whole body, at most `limits.requestBodyBytesMax` and within `limits.requestBodyMs`. If all bodies together exceed their limit, the
+ * Reads a whole body of at most `limits.requestBodyBytesMax`, within `limits.requestBodyMs`. If all bodies together exceed their limit, the
  * largest is refused, so that one client cannot block the commands of others.
  */
 export function readRequestBody(req: IncomingMessage): Promise<Buffer> {
@@ -99,7 +99,7 @@ export function readRequestBody(req: IncomingMessage): Promise<Buffer> {
   });
 }
 
-/** A body in one buffer: chunks of one byte each would take a hundred times the memory. */
+/** Collects a body in one growing buffer, because a list of one-byte chunks would take a hundred times the memory. */
 class Incoming {
   #room: Buffer = Buffer.alloc(0);
   #size = 0;

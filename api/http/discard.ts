@@ -3,8 +3,8 @@ import { TokenBucket } from '../../domain/assign/bucket.ts';
 import { limits } from '../../domain/limits.ts';
 
 /**
- * Returns a function that reads unwanted data, up to a limit a second for all connections together: clients that send without end would
- * otherwise keep the daemon busy. Beyond the limit, the connection is closed.
+ * Returns a function that reads and discards a stream's data. All connections share one rate limit, so that clients that send endlessly
+ * cannot keep the daemon busy. A connection that exceeds the limit is closed.
  * @param now ms, monotonic
  */
 export function discarder(now: () => number): (stream: Readable) => void {

@@ -5,7 +5,7 @@ import { HttpError } from '../../lib/http-error.ts';
 
 export { HttpError };
 
-/** swarm-compat §2.2. */
+/** The HTTP status of each fault code (swarm-compat §2.2). */
 const statusOf: Readonly<Record<FaultCode, number>> = {
   InvalidArgument: 400,
   FailedPrecondition: 400,
@@ -23,7 +23,7 @@ const statusOf: Readonly<Record<FaultCode, number>> = {
   ResourceExhausted: 500,
 };
 
-/** Status and text of an error. A fault of the manager keeps the gRPC wrapper that Docker's users grep for. */
+/** Returns an error's HTTP status and message. A manager's fault gets the gRPC wrapper that Docker's users grep for. */
 export function describeError(error: unknown): {
   readonly status: number;
   readonly message: string;
@@ -46,7 +46,7 @@ const codeOf: Readonly<Record<number, FaultCode>> = {
   503: 'Unavailable',
 };
 
-/** The error as clients of the bus receive it: with a code instead of a status. */
+/** Converts an error to the fault that bus clients receive, which has a code instead of an HTTP status. */
 export function clientFault(error: unknown): Fault {
   if (error instanceof Fault && error.origin === 'manager') return error;
   const { status, message } = describeError(error);

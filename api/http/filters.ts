@@ -18,14 +18,14 @@ export class Filters {
     return text === '' ? new Filters(new Map()) : Filters.of(parseJson(text));
   }
 
-  /** Throws Docker's 400 for a value of another form. */
+  /** Builds filters from parsed JSON. Throws Docker's 400 if it has neither of the two forms. */
   static of(json: unknown): Filters {
     const fields = fieldsOf(json);
     if (fields === undefined) throw new HttpError(400, 'invalid filter');
     return new Filters(fields);
   }
 
-  /** Throws for the first key that the list does not know. */
+  /** Throws a 400 for the first filter key that is not one of `keys`. */
   allow(...keys: readonly string[]): this {
     for (const key of this.#fields.keys())
       if (!keys.includes(key)) throw new HttpError(400, `invalid filter '${key}'`);
@@ -42,12 +42,12 @@ export class Filters {
     return [...(this.#fields.get(key)?.keys() ?? [])];
   }
 
-  /** One of the values, or no values. */
+  /** Reports whether `value` equals one of the filter's values. A filter without values matches everything. */
   exact(key: string, value: string): boolean {
     const values = this.#fields.get(key);
     return values === undefined || values.size === 0 || values.get(value) === true;
   }
-  /** Starts with one of the values, or no values. */
+  /** Reports whether `value` starts with one of the filter's values. A filter without values matches everything. */
   prefix(key: string, value: string): boolean {
     const values = this.#fields.get(key);
     if (values === undefined || values.size === 0) return true;
@@ -55,19 +55,19 @@ export class Filters {
     for (const start of values.keys()) if (value.startsWith(start)) return true;
     return false;
   }
-  /** Equals one of the values, or is matched by one as a regular expression, or no values. */
+  /** Reports whether one of the filter's values equals `value` or matches it as a regular expression, or the filter has no values. */
   match(key: string, value: string): boolean {
     if (this.exact(key, value)) return true;
     if (value.length > limits.filterMatchedLengthMax) return false;
     return this.get(key).some((text) => patternOf(text)?.test(value) === true);
   }
-  /** Without a value, services and tasks that run containers. */
+  /** Reports whether a task spec matches the `runtime` filter. Without that filter, only container runtimes match. */
   runtime(spec: Pick<TaskSpec, 'Runtime'>): boolean {
     const runtime = runsPlugin(spec) ? 'plugin' : 'container';
     const wanted = this.get('runtime');
     return wanted.length === 0 ? runtime === 'container' : wanted.includes(runtime);
   }
-  /** All of `k` and `k=v`. The last one of several with the same `k` counts; `k=` is the same as `k`. */
+  /** Reports whether the labels satisfy every `k` and `k=v` of the filter. For a repeated `k` the last one counts; `k=` equals `k`. */
   labels(key: string, labels: Labels): boolean {
     const wanted = new Map<string, string>();
     for (const pair of this.#fields.get(key)?.keys() ?? []) {
@@ -80,7 +80,7 @@ export class Filters {
   }
 }
 
-/** Throws for an expression that could keep JavaScript's matcher busy forever. Undefined for other text. */
+/** Compiles a regular expression, or returns undefined if it is invalid. Throws if it could keep the matcher busy forever. */
 function patternOf(text: string): RegExp | undefined {
   const repeats = text.match(/[*+?{]/g)?.length ?? 0;
   if (repeats > limits.filterRepeatsMax || /\)[*+?{]/.test(text))
@@ -111,7 +111,7 @@ function parseJson(text: string): unknown {
   }
 }
 
-/** The two forms cannot be mixed. As in Go, null is the zero value at each level. */
+/** Reads filters in either form, or returns undefined. The forms cannot be mixed. As in Go, null is the zero value at each level. */
 function fieldsOf(json: unknown): ReadonlyMap<string, Values> | undefined {
   if (json === null) return new Map();
   if (!isRecord(json)) return undefined;

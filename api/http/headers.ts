@@ -14,7 +14,10 @@ const hopByHop: ReadonlySet<string> = new Set([
 
 export const isHopByHop = (name: string): boolean => hopByHop.has(name);
 
-/** Whether a request has one length only: one with two could be read as two requests by the engine. Node's parser refuses these as well. */
+/**
+ * Reports whether a request's body length is unambiguous. Otherwise the engine could read it as two requests. Node's parser refuses such
+ * requests as well.
+ */
 export function hasOneLength(req: IncomingMessage): boolean {
   const lengths = req.headersDistinct['content-length'] ?? [];
   const codings = req.headersDistinct['transfer-encoding'] ?? [];
@@ -29,7 +32,7 @@ export const hasBody = ({ headers }: IncomingMessage): boolean =>
 const named = (connection: string | undefined): ReadonlySet<string> =>
   new Set((connection ?? '').split(',').map((name) => name.trim().toLowerCase()));
 
-/** The headers of a client's request for the engine, with exactly one length. */
+/** Returns the request headers to forward to the engine, with exactly one header that gives the body's length. */
 export function requestHeaders(req: IncomingMessage): Record<string, string | string[]> {
   const dropped = named(req.headers.connection);
   const out: Record<string, string | string[]> = {};
@@ -46,7 +49,7 @@ const mayHaveBody = ({ method }: IncomingMessage): boolean =>
   method === 'POST' || method === 'PUT' || method === 'PATCH';
 
 /**
- * The headers of the engine's answer for the client: name, value, name, value, …
+ * Returns the engine's response headers to forward to the client, as a flat list of names and values.
  * @param isEdited the length of the body changes
  */
 export function answerHeaders(answer: IncomingMessage, isEdited = false): string[] {

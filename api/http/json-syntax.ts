@@ -10,7 +10,7 @@ const escapeBegun = /\\(?:u[0-9a-fA-F]{0,3})?$/y;
 const literals: Readonly<Record<string, string>> = { t: 'true', f: 'false', n: 'null' };
 const depthMax = 10_000;
 
-/** Index behind the first value. Throws Docker's 400. */
+/** Returns the index after the first JSON value. Throws Docker's 400 for a syntax error. */
 export function endOfFirstValue(text: string): number {
   return new Scanner(text).run();
 }

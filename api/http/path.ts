@@ -5,9 +5,9 @@
 
 export interface OkTarget {
   readonly kind: 'ok';
-  /** Decoded. */
+  /** The percent-decoded path. */
   readonly path: string;
-  /** Without `?`. */
+  /** The query string, without `?`. */
   readonly query: string;
   /** Path and query as they were sent, for the engine. */
   readonly raw: string;
@@ -36,7 +36,7 @@ export function parseTarget(url: string): Target {
   return { kind: 'redirect', location: encodeURI(clean) + (at === -1 ? '' : `?${query}`) };
 }
 
-/** Node decodes bytes beyond ASCII as Latin-1; paths are UTF-8. */
+/** Decodes a path as UTF-8, which Node has read as Latin-1. Returns undefined for an invalid escape. */
 function decode(encoded: string): string | undefined {
   const text = beyondAscii.test(encoded) ? Buffer.from(encoded, 'latin1').toString() : encoded;
   if (!text.includes('%')) return text;

@@ -30,17 +30,17 @@ export class Query {
     return [...this.#values.keys()];
   }
 
-  /** '' when absent. */
+  /** Returns the first value of a parameter, or '' if it is absent. */
   get(key: string): string {
     return this.#values.get(key) ?? '';
   }
 
-  /** Docker's lenient boolean: everything but a few words is true. */
+  /** Reads a parameter as Docker's lenient boolean: everything but a few words is true. */
   flag(key: string): boolean {
     return !lenientFalse.has(this.get(key).trim().toLowerCase());
   }
 
-  /** Go's ParseBool; absent is false. `withCause` adds Go's own text, as only some routes do. */
+  /** Reads a parameter like Go's ParseBool; absent is false. `withCause` adds Go's own error message, as only some routes do. */
   strictFlag(key: string, withCause: boolean): boolean {
     const value = this.get(key);
     if (value === '' || strictFalse.has(value)) return false;
@@ -49,7 +49,7 @@ export class Query {
     throw new HttpError(400, `invalid value for ${key}: ${value}${withCause ? cause : ''}`);
   }
 
-  /** `?version=`: the version of the object that the client has read. `what` is for the error text. */
+  /** Reads `?version=`, the version of the object that the client has read. `what` names the object in the error message. */
   version(what: string): number {
     const text = this.get('version');
     const problem = uint64Problem(text);
@@ -79,7 +79,7 @@ function uint64Problem(text: string): string | undefined {
 
 const int64Text = /^[+-]?[0-9]+$/;
 
-/** `seconds[.nanoseconds]` as nanoseconds since 1970; undefined for ''. Throws an Error with Go's words. */
+/** Parses `seconds[.nanoseconds]` to nanoseconds since 1970, or returns undefined for ''. Throws an Error with Go's message. */
 export function parseTimestamp(value: string): bigint | undefined {
   if (value === '') return undefined;
   const at = value.indexOf('.');

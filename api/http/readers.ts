@@ -3,13 +3,13 @@ import { limits } from '../../domain/limits.ts';
 import type { Report } from '../../lib/report.ts';
 import { HttpError } from './errors.ts';
 
-/** Limits, for all clients together, how much of the answers is unread and how many streams are open. */
+/** Limits the unread response bytes and the open streams of all API clients together. */
 export class Readers {
   readonly #log: Report;
   readonly #unread = new Map<ServerResponse, number>();
   #unreadBytes = 0;
   #streams = 0;
-  /** Tasks whose logs are being read for all clients. */
+  /** The number of task logs that are being read, for all clients together. */
   logTasks = 0;
 
   constructor(log: Report) {
@@ -31,7 +31,7 @@ export class Readers {
     res.once('close', () => (this.#streams -= 1));
   }
 
-  /** Whether the client keeps up. If all clients together are too far behind, the slowest is disconnected. */
+  /** Writes data and reports whether the client keeps up. If all clients together are too far behind, the slowest is disconnected. */
   write(res: ServerResponse, data: Uint8Array | string): boolean {
     const size = this.#hold(res, data);
     const keepsUp = res.write(data, () => this.#add(res, -size));

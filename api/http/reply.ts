@@ -13,7 +13,7 @@ const plain = 'text/plain; charset=utf-8';
 /** How long the rest of an unwanted body may take to arrive before the connection is closed, ms. */
 const restOfBodyMs = 10_000;
 
-/** Resolves when all of it has been handed to the connection, or the client has gone. */
+/** Sends a route's reply. Resolves when all of it has been handed to the connection, or the client has disconnected. */
 export async function sendReply(
   readers: Readers,
   res: ServerResponse,
@@ -32,7 +32,7 @@ export async function sendReply(
 const texts = new WeakMap<object, string>();
 const cachedLengthMax = 16_384;
 
-/** Routes freeze the items that they return again, so that each is encoded once. */
+/** Encodes an item as JSON. Routes freeze the items that they reuse, and the JSON of those is cached. */
 function jsonOf(item: unknown): string {
   if (typeof item !== 'object' || item === null || !Object.isFrozen(item))
     return JSON.stringify(item);
@@ -66,7 +66,7 @@ async function sendList(
   readers.end(res, rest);
 }
 
-/** Docker's error body. `asText` is for clients of API versions before JSON errors. */
+/** Sends an error in Docker's format. `asText` is for clients of API versions that predate JSON errors. */
 export function sendError(
   req: IncomingMessage,
   res: ServerResponse,
@@ -81,7 +81,7 @@ export function sendError(
   const { status, message } = describeError(error);
   if (!req.complete && !req.destroyed) discardRest(req);
   const text = asText ? `${message}\n` : `${JSON.stringify({ message })}\n`;
-  // Docker's error body has only a message
+  // The reason goes in a header, because Docker's error body has only a message.
   const reason = error instanceof Fault && error.reason && { 'Natswarm-Reason': error.reason };
   head(res, status, { ...headers, ...reason }, asText ? plain : json, text).end(text);
 }

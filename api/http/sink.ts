@@ -1,7 +1,7 @@
 import type { ServerResponse } from 'node:http';
 import type { Readers } from './readers.ts';
 
-/** Merges several sources into one answer, at the client's pace. */
+/** Merges several sources into one HTTP response, at the client's pace. */
 export class Sink {
   readonly #res: ServerResponse;
   readonly #readers: Readers;
@@ -12,7 +12,7 @@ export class Sink {
     this.#readers = readers;
   }
 
-  /** Returns a promise if the client is behind: the caller waits for it before it writes more. */
+  /** Writes data. Returns a promise if the client is behind, which the caller awaits before it writes more. */
   write(data: Uint8Array | string): Promise<void> | undefined {
     if (this.#res.destroyed || this.#readers.write(this.#res, data)) return this.#drained;
     if (this.#res.destroyed) return this.#drained;
@@ -28,7 +28,7 @@ export class Sink {
   }
 }
 
-/** Aborts when the client disconnects, or when `others` aborts. */
+/** Returns a signal that aborts when the client disconnects, or when `others` aborts. */
 export function hangUp(res: ServerResponse, others: AbortSignal): AbortSignal {
   const gone = new AbortController();
   const abort = (): void => {

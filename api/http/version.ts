@@ -4,7 +4,7 @@ import { HttpError } from './errors.ts';
 export const newestVersion = '1.51';
 export const oldestVersion = '1.24';
 
-/** Paths may contain line breaks. */
+/** Matches a version prefix. It has the `s` flag because paths may contain line breaks. */
 const prefix = /^\/v([0-9.]+)(\/.*)$/s;
 
 /** Splits `/v1.51/services` into version and rest; '' for no version. */
@@ -13,7 +13,7 @@ export function splitVersion(path: string): { readonly version: string; readonly
   return { version: match?.[1] ?? '', path: match?.[2] ?? path };
 }
 
-/** Negative, zero or positive, number by number. */
+/** Compares two API versions component by component, and returns a negative number, zero or a positive number. */
 export function compareVersions(a: string, b: string): number {
   if (a === b) return 0;
   const left = a.split('.').map(Number);
@@ -42,13 +42,13 @@ export function checkApiVersion(version: string, min: string, max: string): void
     );
 }
 
-/** The fields that are read of the engine's `GET /version`. */
+/** The fields of the engine's `GET /version` response that natswarm reads. */
 export interface EngineVersion {
   readonly ApiVersion?: string;
   readonly Components?: readonly { readonly Details?: { readonly ApiVersion?: string } }[] | null;
 }
 
-/** The engine's answer with an API version of at most `newest`; a component may have its own. */
+/** Returns the engine's version response with its API version, and that of each component, capped at `newest`. */
 export function cappedVersion(answer: EngineVersion, newest: string): EngineVersion {
   const capped = <T extends { readonly ApiVersion?: string }>(part: T): T =>
     part.ApiVersion !== undefined && isBefore(newest, part.ApiVersion)

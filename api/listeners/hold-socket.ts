@@ -9,7 +9,7 @@ import { listenUnix } from './listen.ts';
 /** How long a connection waits for the daemon, and the pause between attempts, ms. */
 const waitMs = { longest: 60_000, pause: 100 } as const;
 
-/** Forwards a Unix socket's connections to the daemon. The socket survives restarts of the daemon. Returns how to end it. */
+/** Listens on a Unix socket that survives restarts of the daemon, and forwards its connections. Returns a function that closes it. */
 export async function holdSocket(path: string, daemon: string): Promise<() => void> {
   const clients = new Set<Socket>();
   const server = createServer({ allowHalfOpen: true }, (client) => {

@@ -25,20 +25,22 @@ export interface JoinListenerOptions {
 
 export interface JoinListener {
   readonly port: number;
-  /** For new connections. */
+  /** Replaces the certificate for new connections. */
   setCertificate(tls: JoinListenerOptions['tls']): void;
-  /** Closes the listener and all connections; the nodes ask another manager. */
+  /** Closes the listener and all connections. The nodes then try another manager. */
   close(): Promise<void>;
 }
 
-/** Incomplete handshakes, heads and bodies end after this, ms. */
+/** Timeouts for the TLS handshake, the request headers and the whole request, ms. */
 const patienceMs = { handshake: 10_000, head: 10_000, whole: 30_000 } as const;
-/** How often Node checks for them, ms. */
+/** How often Node checks connections for timeouts, ms. */
 const lookMs = 1_000;
 /** A refusal may repeat what was sent, so it is truncated. */
 const logTextMax = 300;
 
-/** The HTTPS listener of 2377 (docs/internals/pki.md). Rejects when the port is taken, with Docker's text. */
+/**
+ * Starts the HTTPS listener for joining nodes, on port 2377 (docs/internals/pki.md). Rejects with Docker's message if the port is taken.
+ */
 export async function listenForJoins(options: JoinListenerOptions): Promise<JoinListener> {
   const server = createServer(
     {
@@ -86,7 +88,7 @@ export async function listenForJoins(options: JoinListenerOptions): Promise<Join
   };
 }
 
-/** For the server, and again for each new certificate. Sessions are not kept, because a node joins only once. */
+/** Returns the TLS options for the server's first or renewed certificate. Session tickets are off, because a node joins only once. */
 const joinContext = (tls: JoinListenerOptions['tls']): SecureContextOptions => ({
   ...tls,
   minVersion: 'TLSv1.2',

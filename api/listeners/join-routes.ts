@@ -11,7 +11,7 @@ import { PkiError, rejoinChannel } from '../../pki/mod.ts';
 
 type Body = () => Promise<unknown>;
 
-/** Resolves with JSON or bytes. Rejects with a `Fault`. */
+/** The handler of a route. It resolves with JSON or bytes, and rejects with a `Fault`. */
 type Answer = (
   handler: JoinHandler,
   req: IncomingMessage,
@@ -37,7 +37,7 @@ const managerTold = v.object({
   featureLevel: lenient(v.number()),
 });
 
-/** Throws a `Fault` that names the wrong field. */
+/** Validates a request body against a schema. Throws a `Fault` that names the invalid field. */
 function read<Schema extends v.GenericSchema>(
   schema: Schema,
   body: unknown,
@@ -49,7 +49,7 @@ function read<Schema extends v.GenericSchema>(
   throw new Fault('InvalidArgument', what);
 }
 
-/** Everything that a manager answers to nodes without a connection to the bus. */
+/** The routes that a manager serves to nodes that have no bus connection. */
 const routes: Readonly<Record<string, Answer>> = {
   'GET /v1/ca': async (handler) => ({ root: handler.root() }),
   'POST /v1/join': async (handler, { socket }, body) => {
@@ -79,7 +79,7 @@ const routes: Readonly<Record<string, Answer>> = {
     packCheckpoint(handler.checkpoint(certificateOf(req), generation)),
 };
 
-/** Undefined for an unknown path. Rejects with a `Fault`. */
+/** Runs the route of a request, which may reject with a `Fault`. Returns undefined for an unknown path. */
 export function answerJoin(
   handler: JoinHandler,
   req: IncomingMessage,
@@ -93,7 +93,7 @@ export function answerJoin(
     : undefined;
 }
 
-/** The certificate of the connection (DER), whose key is proved. Throws a `Fault` if there is none. */
+/** Returns the peer's certificate (DER), whose key the handshake has proved. Throws a `Fault` if there is none. */
 function certificateOf({ socket }: IncomingMessage): Buffer {
   const { raw } = (socket as TLSSocket).getPeerCertificate();
   // Node's types omit that the certificate is empty without one
@@ -102,7 +102,7 @@ function certificateOf({ socket }: IncomingMessage): Buffer {
   return raw;
 }
 
-/** Throws a `Fault` for a connection without a unique identity. */
+/** Returns the value that identifies this TLS connection in a rejoin proof. Throws a `Fault` if it has no unique one. */
 function channelOf(socket: TLSSocket): string {
   try {
     return rejoinChannel(socket);

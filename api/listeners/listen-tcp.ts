@@ -6,7 +6,7 @@ import type { Report } from '../../lib/report.ts';
 import { boundConnections } from '../../sockets/connection-limit.ts';
 import { forward } from './relay.ts';
 
-/** PEM. */
+/** The TLS files of the TCP listener, PEM-encoded. */
 export interface ServerTls {
   /** Clients need a certificate that this root has issued. */
   readonly ca: string;
@@ -17,7 +17,7 @@ export interface ServerTls {
 export interface TcpListenerOptions {
   readonly host: string;
   readonly port: number;
-  /** Without it, every client is admitted. */
+  /** If it is undefined, every client is admitted. */
   readonly tls: ServerTls | undefined;
   /** The Unix socket of the API's relay. */
   readonly socketPath: string;
@@ -68,7 +68,7 @@ export async function listenTcp(options: TcpListenerOptions): Promise<() => void
   };
 }
 
-/** `certificate FINGERPRINT NAME`, with the SHA-256 of the certificate and its common name, or `tcp ADDRESS`. */
+/** Identifies a client as `certificate FINGERPRINT NAME`, with the certificate's SHA-256 and common name, or as `tcp ADDRESS`. */
 function senderOf(client: Socket): string {
   const certificate = client instanceof TLSSocket ? client.getPeerX509Certificate() : undefined;
   if (certificate === undefined) return `tcp ${client.remoteAddress}`;

@@ -10,18 +10,18 @@ export interface SocketOptions {
   readonly mode?: number;
   /** Group of the socket file, where the machine has it; `docker` by default. */
   readonly group?: string;
-  /** The socket itself, bound already, with mode and group as they should be. */
+  /** The file descriptor of a socket that is already bound and has the right mode and group. */
   readonly fd?: number;
 }
 
-/** Path of a `unix:///…` address or a plain absolute path. Throws for anything else. */
+/** Returns the path of a `unix:///…` address or a plain absolute path. Throws for anything else. */
 export function socketPathOf(address: string): string {
   const path = address.replace(/^unix:\/\//, '');
   if (path.startsWith('/')) return path;
   throw new Error(`cannot listen on "${address}": only unix:///path addresses are supported`);
 }
 
-/** Replaces the socket file of a dead daemon. Only the owner can connect until mode and group are set. */
+/** Listens on a Unix socket, replacing the socket file of a dead daemon. Only the owner can connect until mode and group are set. */
 export async function listenUnix(
   server: Server,
   path: string,
@@ -43,7 +43,7 @@ export async function listenUnix(
   await chmod(path, options.mode ?? 0o660);
 }
 
-/** Node says EACCES where the folder of the socket is missing. */
+/** Returns the error for a failed listen. It checks the socket's directory, because Node reports a missing one as EACCES. */
 const cannotListen = (path: string, { code, message }: NodeJS.ErrnoException): Error =>
   new Error(
     existsSync(dirname(path))

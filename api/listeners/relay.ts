@@ -3,15 +3,17 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 import { limits } from '../../domain/limits.ts';
 import { pipeStreams } from '../../sockets/pipe.ts';
 
+/** Passes TCP connections to the API server through a private Unix socket. Each begins with one line that identifies the remote client. */
+
 /** Longest first line of a forwarded connection, bytes. */
 const lineMax = 1_024;
-/** Limit for that line to arrive, ms: the same process sends it. */
+/** Timeout for the first line, ms. The same process sends it. */
 const lineMs = 10_000;
 
 /** The senders of forwarded connections. */
 const senders = new WeakMap<Socket, string>();
 
-/** Who opened this connection over TCP; undefined for clients of a Unix socket. */
+/** Returns who opened this connection over TCP, or undefined for a client of a Unix socket. */
 export const remoteSenderOf = (socket: Socket): string | undefined => senders.get(socket);
 
 /** Hands connections of `forward` to the API's server. The first line names the sender, so the socket must be private. */
@@ -34,7 +36,7 @@ function readSender(socket: Socket, accept: () => void): void {
     if (line.at(-1) !== newline || socket.destroyed) return;
     socket.pause().off('data', read).off('error', drop).setTimeout(0).off('timeout', drop);
     senders.set(socket, line.subarray(0, -1).toString());
-    // the sender waits for it, so that its requests do not arrive together with the line
+    // The sender waits for this acknowledgement, so that its requests do not arrive together with the first line.
     socket.write('\n');
     accept();
     socket.resume();

@@ -10,7 +10,7 @@ export interface LogCursor {
 }
 
 export const cursorLimits = {
-  /** Cursors of all clients together. Each holds the lines that did not fit into a page, and one response of its node. */
+  /** The maximum for all clients together. Each cursor holds the lines that did not fit into a page, and one response of its node. */
   count: 64,
   idleMs: 10_000,
   /** Distinct lines that a cursor counts while the log's time does not advance, as within a long line. */

@@ -9,7 +9,10 @@ const statePattern = /^([0-9a-f]{0,6})\.([0-9a-f]{0,6})$/;
 export class LineDecoder {
   readonly #waiting: Record<LogChunk['stream'], Buffer>;
 
-  /** @param state an earlier decoder's state, which comes from a client; anything else is ignored */
+  /**
+   * Creates a decoder that continues where an earlier one stopped.
+   * @param state an earlier decoder's state, which comes from a client; anything else is ignored
+   */
   constructor(state: unknown) {
     const match = typeof state === 'string' ? statePattern.exec(state) : null;
     const [, stdout = '', stderr = ''] = match ?? [];

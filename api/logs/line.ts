@@ -16,7 +16,7 @@ export function withTaskDetails(data: Uint8Array, task: Task, timestamps: boolea
   return Buffer.concat([bytes.subarray(0, from), Buffer.from(details), bytes.subarray(to)]);
 }
 
-/** Sorted by key; the task's own win. */
+/** Adds the task's node, service and task IDs to encoded log attributes, overriding existing ones, and sorts them by key. */
 export function mergeDetails(encoded: string, task: Task): string {
   const details = new Map<string, string>();
   for (const pair of encoded === '' ? [] : encoded.split(',')) {
@@ -32,7 +32,7 @@ export function mergeDetails(encoded: string, task: Task): string {
     .join(',');
 }
 
-/** A line of natswarm itself among those of a task, with the prefixes that the client requested. */
+/** Formats a notice from natswarm as a line of the task's log, with the prefixes that the client requested. */
 export function remark(
   text: string,
   task: Task,

@@ -10,7 +10,7 @@ export function checkStreams(query: Query): void {
     throw new HttpError(500, 'Bad parameters: you must choose at least one stream');
 }
 
-/** Throws `HttpError`s with Docker's texts. */
+/** Parses the query of a log request. Throws `HttpError`s with Docker's messages. */
 export const logOptionsOf = (query: Query): LogQuery => ({
   stdout: query.flag('stdout'),
   stderr: query.flag('stderr'),

@@ -17,13 +17,16 @@ export interface PieceParser {
   push(bytes: Buffer): Piece[];
   /** Whether it has data that may be a complete piece, which only later data can show. */
   readonly isHolding: boolean;
-  /** Returns that data. */
+  /** Returns the held data as pieces, without waiting for more. */
   release(): Piece[];
   /** Why the log is incomplete. Valid at the end of the response. */
   readonly failure: string | undefined;
 }
 
-/** @param task the ID of the only task, if it is the log of one */
+/**
+ * Returns the parser for a log response: terminal output has no frames, all other output does.
+ * @param task the ID of the only task, if it is the log of one
+ */
 export const parserFor = (
   { headers }: Pick<IncomingMessage, 'headers'>,
   task?: string,
@@ -90,7 +93,10 @@ const headLengthMax = 16_384;
 const head =
   /(\d{4}-\d\d-\d\dT[\d:.]{8,18}(?:Z|[+-]\d\d:\d\d)) ((?:\S{1,8000},)?com\.docker\.swarm\.node\.id=\S{1,8000}) /g;
 
-/** The log of containers with a terminal has no frames, so only its head shows where a piece begins. It needs `details=1`. */
+/**
+ * Parses the log of containers with a terminal. It has no frames, so only the prefix of time and attributes (the head) shows where a piece
+ * begins. It needs `details=1`.
+ */
 export class TerminalPieces implements PieceParser {
   failure: string | undefined;
   readonly #task: string | undefined;

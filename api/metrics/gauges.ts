@@ -3,12 +3,13 @@ import type { ServiceSum } from '../../domain/usage/node-sums.ts';
 import type { NodeFigures } from './ports.ts';
 import type { Counts, countState } from './state.ts';
 
+/** Everything that the Prometheus gauges of one scrape are computed from. */
 export interface GaugeInput {
   readonly local: LocalState;
   readonly version: string;
   readonly figures: NodeFigures;
   readonly manager?: { readonly hasLeader: boolean; readonly isLeader: boolean };
-  /** Whether this manager reaches the leader. */
+  /** Counts from the cluster state. Present only on a manager that reaches the leader. */
   readonly state?: ReturnType<typeof countState> & {
     readonly index: number;
     readonly clusterId: string;

@@ -3,13 +3,13 @@ import { createServer, get, type IncomingMessage, type ServerResponse } from 'no
 import { limits } from '../../domain/limits.ts';
 import { pipeStreams } from '../../sockets/pipe.ts';
 
-/** Limit for a scrape, ms. */
+/** Timeout for a scrape, ms. */
 const patienceMs = 15_000;
 const connectionsMax = 32;
 
 /**
- * Answers only `GET /metrics`, without certificates, like dockerd's `metrics-addr`: readers of metrics need no access to the API. Rejects
- * if the port is taken.
+ * Serves only `GET /metrics` over TCP, without certificates, like dockerd's `metrics-addr`, so that scrapers need no access to the API.
+ * Rejects if the port is taken.
  * @param socketPath where the API listens
  * @returns closes the listener
  */

@@ -2,7 +2,7 @@ import { collectDefaultMetrics, Gauge, Histogram, Registry } from '@prometheus-i
 import { type GaugeInput, gauges } from './gauges.ts';
 import type { MetricsPorts } from './ports.ts';
 
-/** Upper bounds, s. */
+/** The upper bounds of the histogram buckets, in seconds. */
 const buckets = [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10];
 
 export const timers = [
@@ -47,7 +47,10 @@ export class Metrics {
     }
   }
 
-  /** @param isOpen whether to use OpenMetrics' format instead of Prometheus' own */
+  /**
+   * Returns the metrics text for one scrape.
+   * @param isOpen whether to use OpenMetrics' format instead of Prometheus' own
+   */
   async answer(shown: GaugeInput, isOpen: boolean): Promise<MetricsText> {
     const present = new Registry();
     for (const [name, { help, of }] of Object.entries(gauges)) {

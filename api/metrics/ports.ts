@@ -6,12 +6,12 @@ import type { ServiceSum } from '../../domain/usage/node-sums.ts';
 export interface NodeFigures {
   /** The file system with the state. */
   readonly disk?: DiskSpace;
-  /** Absent outside of a swarm. */
+  /** The expiry and renewal times of the certificates. Absent outside of a swarm. */
   readonly certificates?: CertificateTimes;
   readonly writeError?: WriteError;
   readonly leaderChanges?: number;
   readonly busConnections?: number;
-  /** Absent without the setting `service-metrics`. */
+  /** The resource usage of each service on this node. Absent without the setting `service-metrics`. */
   readonly services?: readonly ServiceSum[];
   /** Lengths of the queues, by name. */
   readonly queues?: Readonly<Record<string, number>>;
@@ -19,7 +19,10 @@ export interface NodeFigures {
 
 /** Reports how long a piece of work takes. */
 export interface Timer {
-  /** @param listener receives the time and what was done, '' where there is only one kind of it */
+  /**
+   * Registers a listener for the measurements.
+   * @param listener receives the time and what was done, '' where there is only one kind of it
+   */
   watch(listener: (ms: number, kind: string) => void): void;
 }
 

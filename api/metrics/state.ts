@@ -9,7 +9,7 @@ import { listedHomes, localVolumeView } from '../view/local-volume.ts';
 import { serviceStatus } from '../view/service.ts';
 import type { NodeFigures } from './ports.ts';
 
-/** A value for each of a fixed set of words: series that are 0 exist too, so that rules can compare them. */
+/** A count for each of a fixed set of label values. Zero counts are included, so that alert rules can compare them. */
 export type Counts = Readonly<Record<string, number>>;
 
 const nodeStates = ['unknown', 'down', 'ready', 'disconnected'];
@@ -38,9 +38,9 @@ function withTemplateNames(view: View, volume: Volume): Volume {
 }
 
 /**
- * Counts what a manager's copy of the state holds.
+ * Counts the objects and problems in a manager's copy of the state, for the gauges.
  * @param now wall clock, ms
- * @param figures of this manager, which may be in trouble itself
+ * @param nodeMetrics this manager's own metrics, because it may have problems itself
  */
 export function countState(view: View, now: number, figures: NodeFigures = {}) {
   const services = [...view.list('service')];
@@ -50,7 +50,7 @@ export function countState(view: View, now: number, figures: NodeFigures = {}) {
     return Math.max(0, DesiredTasks - RunningTasks);
   });
   const troubled = problems({ ...figures, view, nextRun }, now).flatMap(({ kind, ids, severity }) =>
-    // troubles of the cluster or of this manager have no IDs
+    // Problems of the cluster or of this manager have no IDs, and count once.
     Array.from({ length: severity === 'notice' ? 0 : Math.max(1, ids.length) }, () => kind),
   );
   return {

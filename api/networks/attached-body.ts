@@ -6,13 +6,13 @@ import { fieldsByName } from '../http/body.ts';
 import type { KnownNetwork } from './known-networks.ts';
 import { isBefore } from '../http/version.ts';
 
-/** Field names as Go takes them: in lower case. */
+/** The fields of a JSON object with lower-case names, because Go matches names case-insensitively. */
 type Fields = Readonly<Record<string, unknown>>;
 const lowered = (json: unknown): Fields => Object.fromEntries(fieldsByName(json));
 const entriesOf = (json: unknown): readonly (readonly [string, unknown])[] =>
   Object.entries((json ?? {}) as object);
 
-/** What the client requests for one network, with the address that the container has there if the cluster gave it one. */
+/** Returns the client's endpoint settings for one network, with the addresses that the swarm assigned, if any. */
 function endpointWith(own: unknown, given: ChosenEndpoint | undefined): Fields {
   if (given === undefined) return lowered(own);
   const { address, ipv6, mac } = given;
@@ -20,7 +20,7 @@ function endpointWith(own: unknown, given: ChosenEndpoint | undefined): Fields {
   return { ...lowered(own), ipamconfig, ...(mac !== undefined && { macaddress: mac }) };
 }
 
-/** The addresses that the client wants on a network, separated by a space; '' for any. */
+/** Returns the IP addresses that an endpoint's settings request, separated by a space, or '' for any address. */
 function addressIn(own: unknown): string {
   const { ipv4address, ipv6address } = lowered(lowered(own)['ipamconfig']);
   const wanted = [ipv4address, ipv6address].filter((one) => typeof one === 'string' && one !== '');
@@ -33,7 +33,7 @@ const isCalled = (word: string, { id, name, here }: KnownNetwork): boolean =>
 const endpointsIn = (body: unknown): readonly (readonly [string, unknown])[] =>
   entriesOf(lowered(lowered(body)['networkingconfig'])['endpointsconfig']);
 
-/** The addresses that the client wants on these networks, in their order. */
+/** Returns the IP addresses that the request body specifies for each of these networks, in the same order. */
 export const addressesIn = (
   body: unknown,
   networks: readonly KnownNetwork[],
@@ -45,7 +45,7 @@ export const addressesIn = (
   );
 };
 
-/** Names by which the client wants the container to be found on any of these networks. */
+/** Returns the network aliases that the request body specifies, over all of its networks. */
 export function aliasesIn(body: unknown): readonly string[] {
   const { endpointconfig } = lowered(body);
   const endpoints = endpointsIn(body).map(([, own]) => own);
@@ -53,7 +53,7 @@ export function aliasesIn(body: unknown): readonly string[] {
   return [...new Set(aliases.filter((alias) => typeof alias === 'string'))];
 }
 
-/** The DNS servers and options that the client wants; undefined if it names none. */
+/** Returns the DNS servers and options that the request body specifies, or undefined if there are none. */
 export function dnsIn(body: unknown): AttachAsk['dns'] {
   const { dns, dnsoptions } = lowered(lowered(body)['hostconfig']);
   const textsIn = (list: unknown): string[] =>
@@ -63,7 +63,7 @@ export function dnsIn(body: unknown): AttachAsk['dns'] {
   return Nameservers.length + Options.length > 0 ? { Nameservers, Options } : undefined;
 }
 
-/** The servers that an existing container has behind its gateway. They must still apply when it is connected again. */
+/** Returns an existing container's own DNS servers, which follow its gateway in the list. They still apply after a reconnect. */
 export function ownDnsOf(container: unknown): Pick<AttachAsk, 'dns'> {
   const gateway = lowered(lowered(lowered(container)['config'])['labels'])[dnsGatewayLabel];
   const dns = dnsIn(container);
@@ -75,7 +75,7 @@ export function ownDnsOf(container: unknown): Pick<AttachAsk, 'dns'> {
 export const firstWithAddresses = '1.44';
 
 /**
- * The body with which the engine creates a container that is on networks of the cluster.
+ * Returns the engine's create request for a container on swarm networks, with the assigned addresses and DNS settings.
  * @param version of the API that the body is for
  */
 export function createContainerBody(
@@ -99,7 +99,7 @@ export function createContainerBody(
   const [first] = given;
   const [gateway = '', ...servers] = engineDns?.servers ?? [];
   const labels = {
-    // nothing else tells whose container is on a network where the engine gives the addresses
+    // Where the engine assigns the addresses, only this label links the container to its attachment.
     ...(given.includes(undefined) && { [attachmentLabel]: place.id }),
     ...(ownServersAmong(servers, gateway).length > 0 && { [dnsGatewayLabel]: gateway }),
   };
@@ -119,7 +119,7 @@ export function createContainerBody(
   };
 }
 
-/** The body with which the engine connects an existing container. It keeps its DNS servers. */
+/** Returns the engine's request to connect an existing container, with the assigned addresses. The container keeps its DNS servers. */
 export function connectBody(body: unknown, { endpoints }: ContainerPlace): object {
   const fields = lowered(body);
   const [endpoint] = Object.values(endpoints);

@@ -8,7 +8,7 @@ import { readNetworkSpec } from '../view/readable.ts';
 /** Network modes of a container that never mean a network of the cluster. */
 const ofEngine = /^(?:|default|bridge|host|none|container:.*)$/s;
 
-/** Unknown names are left to the engine, which reports them when the container starts. */
+/** Returns the swarm networks among these names or IDs. Unknown names are left to the engine, which reports them at container start. */
 export async function clusterNetworksAmong(
   deps: Deps,
   words: readonly string[],
@@ -26,7 +26,7 @@ export async function clusterNetworksAmong(
   return [...found].filter(({ isOfCluster }) => isOfCluster);
 }
 
-/** Throws Docker's text for a network that only tasks can be on; `before` precedes it. */
+/** Throws Docker's error if one of the networks is not attachable. `before` is a prefix for the message. */
 export function requireAttachable(networks: readonly KnownNetwork[], before = ''): void {
   const closed = networks.find((network) => !isAttachable(network));
   if (closed !== undefined)
@@ -36,7 +36,10 @@ export function requireAttachable(networks: readonly KnownNetwork[], before = ''
     );
 }
 
-/** Where it is unknown, the leader checks it. Earlier versions did not set it on local networks. */
+/**
+ * Reports whether standalone containers may attach. If this node cannot tell, it returns true and the leader checks. Earlier versions did
+ * not set `Attachable` on local networks.
+ */
 function isAttachable({ stored, here }: KnownNetwork): boolean {
   if (stored !== undefined) return readNetworkSpec(stored.spec).Attachable;
   return here?.Attachable !== false || here.Labels?.[localLabel] !== undefined;

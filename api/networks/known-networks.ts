@@ -11,11 +11,11 @@ export interface KnownNetwork {
   readonly id: string;
   readonly name: string;
   readonly isOfCluster: boolean;
-  /** In the state; absent on a node without the state. */
+  /** The network in the cluster state. Absent on a node without the state. */
   readonly stored?: Network;
-  /** In this node's engine. Of the cluster's networks it has only those that containers here use. */
+  /** The network in this node's engine. The engine has a stand-in only for the swarm networks that local containers use. */
   readonly here?: NetworkResource;
-  /** The same for its other subnets. */
+  /** The engine's stand-ins for the network's other subnets. */
   readonly more?: readonly NetworkResource[];
 }
 
@@ -35,7 +35,10 @@ export class KnownNetworks {
     this.#missing = missing;
   }
 
-  /** By exact ID, else by name, else by the start of an ID. Throws if there are several, or if it may be an unknown one. */
+  /**
+   * Finds a network by exact ID, else by name, else by ID prefix. Throws if several match, or if none matches and a source that might have
+   * it is unavailable.
+   */
   find(word: string, scope = ''): KnownNetwork | undefined {
     const inScope = scope === '' ? this.all : this.all.filter((one) => scopeOf(one) === scope);
     const found =
@@ -64,7 +67,9 @@ export class KnownNetworks {
 const scopeOf = ({ isOfCluster, here }: KnownNetwork): string =>
   isOfCluster ? 'swarm' : (here?.Scope ?? '');
 
-/** Either part works without the other, because engine and leader may be away. Throws if both are. */
+/**
+ * Loads the networks of the cluster and of the engine. It tolerates an unreachable engine or leader, and throws if neither supplies any.
+ */
 export async function knownNetworks({
   swarm,
   engine,
@@ -88,7 +93,7 @@ export async function knownNetworks({
 
 type StandIns = ReadonlyMap<string, Pick<KnownNetwork, 'here' | 'more'>>;
 
-/** By the ID of the cluster's network: the engine has a network for each subnet. */
+/** Groups the engine's stand-ins by the ID of the swarm network that they implement. There is one stand-in for each subnet. */
 function standInsOf(networks: readonly NetworkResource[]): StandIns {
   const standIns = new Map<string, Pick<KnownNetwork, 'here' | 'more'>>();
   for (const network of networks) {

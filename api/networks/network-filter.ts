@@ -2,12 +2,12 @@ import type { NetworkResource } from '../../engine/engine-networks.ts';
 import { HttpError } from '../http/errors.ts';
 import type { Filters } from '../http/filters.ts';
 
-/** What the filters look at; networks of the engine and of the cluster have all of it. */
+/** The fields that the filters read. Engine networks and swarm networks have all of them. */
 type Shown = Pick<NetworkResource, 'Id' | 'Name' | 'Driver' | 'Scope' | 'Labels' | 'Containers'>;
 
 const predefined: ReadonlySet<string> = new Set(['bridge', 'host', 'none', 'default']);
 
-/** Filters of network lists (swarm-compat §2.4), with the engine's own texts for what is wrong with them. */
+/** Returns a predicate for the filters of a network list (swarm-compat §2.4). Throws the engine's own messages for invalid filters. */
 export function networkFilter(filters: Filters): (network: Shown) => boolean {
   filters.allow('dangling', 'driver', 'id', 'idOrName', 'label', 'name', 'scope', 'type');
   const isDangling = danglingOf(filters.get('dangling'));

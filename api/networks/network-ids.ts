@@ -1,20 +1,25 @@
 import type { EngineClient } from '../../engine/engine-client.ts';
 import { clusterIdOf, engineNetworks } from '../../engine/engine-networks.ts';
 
-/** A network's ID, as the engine's answers about containers have it, and as its events have it. */
+/**
+ * Each engine gives its stand-in (the local network that implements a swarm network) an ID of its own. These functions replace such IDs in
+ * the engine's responses and events with the swarm network's ID, which clients know.
+ */
+
+/** Patterns for a network's ID in the engine's container responses, and in its events. */
 const ofContainer = /"NetworkID":"([0-9a-f]{64})"/g;
 const ofEvent = /"Type":"network","Action":"\w+","Actor":\{"ID":"([0-9a-f]{64})"/g;
 
-/** Answers that name the networks of containers. */
+/** The paths whose responses name the networks of containers. */
 const paths = /^(?:\/v\d+\.\d+)?\/(?:containers\/(?:[^/]+\/)?json|system\/df)(?:\?|$)/;
 
 export const namesNetworks = (method: string, path: string): boolean =>
   method === 'GET' && paths.test(path);
 
-/** By engine and the ID that the engine gave a network: the ID that clients know. IDs are never reused. */
+/** For each engine, a cache from its network IDs to the IDs that clients know. IDs are never reused. */
 const known = new WeakMap<EngineClient, ReadonlyMap<string, string>>();
 
-/** The engine's answer with the cluster's IDs instead of those that this engine gave to the cluster's networks. */
+/** Streams an engine response, replacing the IDs of stand-ins with those of their swarm networks. */
 export async function* withClusterIds(
   engine: EngineClient,
   answer: AsyncIterable<Buffer>,
@@ -51,7 +56,10 @@ async function translated(engine: EngineClient, text: string, field: RegExp): Pr
   return text.replaceAll(field, (whole, id: string) => whole.replace(id, ids.get(id) ?? id));
 }
 
-/** Removed networks are remembered while a container still refers to them. */
+/**
+ * Rebuilds the ID cache from the engine's networks. IDs in `named` that the engine does not list map to themselves, so that a container
+ * that refers to a removed network causes no further lookups.
+ */
 async function learn(
   engine: EngineClient,
   named: readonly string[],

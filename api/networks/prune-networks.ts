@@ -64,6 +64,6 @@ async function pruneCluster(
   return removed;
 }
 
-/** The network is in use again, or was removed meanwhile. */
+/** Reports whether a removal failed because the network is in use again, or has already been removed. */
 const isTaken = (error: unknown): boolean =>
   error instanceof Fault && (error.code === 'FailedPrecondition' || error.code === 'NotFound');

@@ -12,9 +12,9 @@ interface Spec {
 }
 
 /**
- * The spec of a service with the engine's networks by name, because their IDs differ from engine to engine, and the cluster's by ID.
- * Networks that services cannot use are refused with Docker's texts; malformed lists are left to the checks of the spec, and on workers
- * to the manager.
+ * Returns a service spec with its networks resolved: engine networks by name, because their IDs differ between engines, and swarm networks
+ * by ID. Networks that services cannot use are refused with Docker's messages. Malformed lists are left to spec validation, and on a worker
+ * everything is left to the manager.
  * @param planned names of networks that are created with the service
  */
 export async function withNetworks(

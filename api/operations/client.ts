@@ -14,6 +14,7 @@ import { textOf } from '../view/readable.ts';
 import { past } from '../watch/past.ts';
 import type { Handlers } from './handler.ts';
 
+/** The operations that manage bus clients: external programs with their own certificate and permissions. */
 export const clientHandlers: Handlers = {
   async 'client.list'({ swarm }) {
     const view = await swarm.read();
@@ -55,7 +56,7 @@ export const clientHandlers: Handlers = {
   },
 };
 
-/** What a client connects with: a certificate for the key of its request, the roots and the servers. */
+/** Issues what a client needs to connect: a certificate for the key in its signing request, the root certificates and the bus servers. */
 export async function grantClient(
   { swarm, signClient }: Deps,
   id: string,
@@ -87,7 +88,7 @@ function get(view: View, word: string): Client {
   );
 }
 
-/** A client that is not a service. */
+/** Finds a registered client by ID or name. Throws for a service that acts as a client, because its nodes manage its credentials. */
 function stored(view: View, word: string): Client {
   const client = get(view, word);
   if (view.service(client.id) === undefined) return client;

@@ -11,7 +11,7 @@ const hashLength = 26;
 const digestOf = (value: unknown): string =>
   createHash('sha256').update(JSON.stringify(value)).digest('hex');
 
-/** The hash keeps a key from choosing a name, such as that of another service. */
+/** Returns the service name of a template's job. The key is hashed, so that it cannot select a name, such as that of another service. */
 export function jobNameOf(template: string, key: string): string {
   if (key.length > limits.jobKeyLengthMax)
     throw new Fault('InvalidArgument', `a job's key may have ${limits.jobKeyLengthMax} characters`);
@@ -19,6 +19,7 @@ export function jobNameOf(template: string, key: string): string {
   return `${prefix}-${digestOf([template, key]).slice(0, hashLength)}`;
 }
 
+/** The operations that start and cancel the jobs of a job template. Each job is a service, identified by the caller's key. */
 export const dispatchHandlers: Handlers = {
   async 'service.dispatch'({ swarm }, { id: template, key, env = {} }, caller) {
     const values = Object.entries(env).sort(([a], [b]) => compareText(a, b));
@@ -26,7 +27,7 @@ export const dispatchHandlers: Handlers = {
     if (name !== undefined)
       throw new Fault('InvalidArgument', `the value of ${name.slice(0, 100)} must be a string`);
     const identity = { template, name: jobNameOf(template, key), jobDigest: digestOf(values) };
-    // Attaching writes nothing to the log.
+    // A repeated dispatch attaches to the existing job, and writes nothing to the state log.
     const known = dispatchedJob(await swarm.read(), identity);
     if (known !== undefined) return { ID: known.id };
     return responseOf(

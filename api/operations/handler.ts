@@ -22,7 +22,7 @@ export type Handlers = {
     : Handler<Name>;
 };
 
-/** A command's result as a response: `{id, warnings}` becomes `{ID, Warnings}`. */
+/** Converts a command's result to a response: `{id, warnings}` becomes `{ID, Warnings}`. */
 export function responseOf<Response = { readonly ID: string }>(result: unknown): Response {
   const { id, warnings, ...rest } = fieldsOrNone(result);
   return {
@@ -32,7 +32,7 @@ export function responseOf<Response = { readonly ID: string }>(result: unknown):
   } as Response;
 }
 
-/** The handler of an operation that the leader decides alone. */
+/** Returns a handler that forwards the request to the leader as this command. */
 export const forward =
   (command: string) =>
   async <Response>({ swarm }: Deps, request: object, caller: Caller): Promise<Response> =>

@@ -20,6 +20,7 @@ import type { Handlers } from './handler.ts';
 
 const depthMax = 32;
 
+/** The operations that run a one-off job and wait for its result. Running the same name and spec again returns the existing job. */
 export const jobHandlers: Handlers = {
   async 'service.run'(deps, { spec: written, timeoutMs, retainMs }, caller) {
     const spec = decode(serviceType, written);
@@ -28,7 +29,7 @@ export const jobHandlers: Handlers = {
     const jobDigest = createHash('sha256')
       .update(JSON.stringify(canonical(written)))
       .digest('hex');
-    // first, because the networks or the image of a finished job may be gone
+    // Check for an existing job first, because the networks or the image of a finished job may be gone.
     const known = sameJob(await deps.swarm.read(), Name, jobDigest);
     if (known !== undefined) return known;
     const Labels = {
@@ -63,7 +64,7 @@ export const jobHandlers: Handlers = {
   },
 };
 
-/** Without the order of keys, unset fields, and the IDs of secrets and configs, which a rotation changes. */
+/** Normalizes a spec for hashing: sorts its keys, and drops null fields and the IDs of secrets and configs, which a rotation changes. */
 function canonical(value: unknown, path: readonly string[] = []): unknown {
   if (path.length > depthMax) throw daemonFault('InvalidArgument', 'the spec is nested too deeply');
   if (Array.isArray(value)) return value.map((item) => canonical(item, [...path, '']));
@@ -77,7 +78,7 @@ function canonical(value: unknown, path: readonly string[] = []): unknown {
   );
 }
 
-/** Throws `AlreadyExists` if the name belongs to anything else. */
+/** Returns the existing job with this name and spec digest, if any. Throws `AlreadyExists` if the name belongs to anything else. */
 function sameJob(view: View, name: string, digest: string): { readonly ID: string } | undefined {
   const found = view.serviceByName(name);
   if (found === undefined) return undefined;
@@ -87,7 +88,7 @@ function sameJob(view: View, name: string, digest: string): { readonly ID: strin
   throw daemonFault('AlreadyExists', text);
 }
 
-/** The state when the job has ended or is removed, or after `waitMs`. */
+/** Waits until the job has ended or is removed, for at most `waitMs`, and returns the state at that time. */
 async function readAtEnd({ swarm, closing }: Deps, id: string, waitMs: number): Promise<View> {
   const ended = new AbortController();
   const unwatch = swarm.watch((changes) => {

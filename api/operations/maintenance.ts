@@ -17,6 +17,7 @@ import { senderIn } from '../call.ts';
 import { getNode } from '../resolve.ts';
 import type { Handlers } from './handler.ts';
 
+/** The operations behind node maintenance: disk space, what depends on a node, and moving tasks off it. */
 export const maintenanceHandlers: Handlers = {
   async 'node.disks'({ swarm }) {
     const disks = await swarm.disks();

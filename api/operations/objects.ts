@@ -15,7 +15,7 @@ interface Asked {
 const bodyOf = async (reply: Promise<RouteReply>): Promise<never> =>
   ((await reply).body ?? {}) as never;
 
-/** The handlers of a noun's operations call the functions of its routes in Docker's API. */
+/** Builds the operation handlers for one kind of object from the same actions that its Docker API routes use. */
 const handlersOf = (
   noun: string,
   { list, show, create, update, remove }: Partial<ObjectActions>,
@@ -47,7 +47,10 @@ const handlersOf = (
     ((deps: Deps, { id }: Asked, caller: Caller) => bodyOf(remove(deps, caller, id, deps.closing))),
 });
 
-/** Keeps the scope at the cluster's. The names of fields are case-insensitive, and the last one counts. */
+/**
+ * Forces a network spec to swarm scope. All spellings of `Scope` are removed, because field names are case-insensitive and the last one
+ * counts.
+ */
 function networkSpec(spec: object): object {
   const fields = Object.entries(spec).filter(([name]) => name.toLowerCase() !== 'scope');
   return { Driver: 'overlay', ...Object.fromEntries(fields), Scope: 'swarm' };

@@ -6,6 +6,7 @@ import { recoveryStatus } from '../../domain/problems/recovery-status.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { forward, type Handlers } from './handler.ts';
 
+/** The disaster recovery operations: status, export of the recovery file, and the progress of a restore. */
 export const recoveryHandlers: Handlers = {
   'recovery.status': async ({ swarm, wallNow }) =>
     recoveryStatus(await swarm.read(), wallNow(), nextRun),

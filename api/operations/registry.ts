@@ -14,7 +14,7 @@ export const registryHandlers: Handlers = {
       UpdatedAt: new Date(meta.updatedAt).toISOString(),
     }));
   },
-  /** The engine verifies the credential first, so that a wrong one never replaces one that works. */
+  /** Stores a registry login. The engine verifies it first, so that a wrong credential never replaces one that works. */
   async 'registry.login'(deps, { id: server, username, password }, caller) {
     const id = registryHostFrom(server);
     const login = { username, password, serveraddress: serverAddressOf(id) };

@@ -20,7 +20,7 @@ import { releaseHandlers } from './release.ts';
 import { serviceHandlers } from './service.ts';
 import { volumeHandlers } from './volume.ts';
 
-/** An operation without a handler is sent to the leader's command of the same name. */
+/** The handlers of the operations. An operation without one is forwarded to the leader's command of the same name. */
 export const handlers: Handlers = {
   ...objectHandlers,
   ...serviceHandlers,
@@ -58,7 +58,7 @@ export async function runOperation(
   return ((handlers[name] ?? forward(name)) as AnyHandler)(deps, request, caller, transport);
 }
 
-/** The objects are made one by one, while they are sent. */
+/** Runs a list operation. The returned objects are produced one by one, while they are sent. */
 export async function runList(
   deps: Deps,
   name: OperationName,
@@ -67,7 +67,7 @@ export async function runList(
   return (await (handlers[name] as ObjectActions['list'])(deps, request)).items ?? [];
 }
 
-/** The response to a change has the warnings about its request too, because callers look there. */
+/** Adds the warnings about a request to the response of a mutating operation, because callers expect them there. */
 export function withWarnings(
   name: OperationName,
   response: unknown,

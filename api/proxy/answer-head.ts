@@ -3,9 +3,9 @@ import { isHopByHop } from '../http/headers.ts';
 import { type BodyReader, ChunkedBody, fieldLine, SizedBody } from './hijack-body.ts';
 
 export interface AnswerHead {
-  /** For a client whose connection ends with the answer; the framing of the body stays as it is. */
+  /** The head to send to the client, with `Connection: close`. The framing of the body is unchanged. */
   readonly text: string;
-  /** Bytes of the answer that the head took. */
+  /** The length of the original head, in bytes. */
   readonly length: number;
   /** Finds the end of the body; undefined where that is the connection's end. */
   readonly body: BodyReader | undefined;
@@ -13,7 +13,7 @@ export interface AnswerHead {
 
 const statusLine = /^HTTP\/1\.[01] [2-5][0-9][0-9](?: [\t\x20-\x7e\x80-\xff]*)?$/;
 
-/** Reads the head of an engine's answer. Returns undefined while it is incomplete; throws for invalid input. */
+/** Parses the status line and headers of an engine response. Returns undefined while they are incomplete; throws for invalid input. */
 export function answerHead(data: Buffer): AnswerHead | undefined {
   const end = data.indexOf('\r\n\r\n');
   if (end === -1 && data.length <= limits.requestHeaderBytesMax) return undefined;

@@ -6,10 +6,15 @@ import { hasBody, requestHeaders } from '../http/headers.ts';
 import { type BodyReader, bodyOf, ChunkedBody } from './hijack-body.ts';
 import { pump, reread, type Write } from '../../sockets/pump.ts';
 
+/**
+ * Copies large transfers (image save and load, builds, container archives) directly between the client's and the engine's sockets, without
+ * Node's HTTP streams.
+ */
+
 const download = /^\/(?:images\/(?:.+\/)?get|containers\/[^/]+\/(?:export|archive))$/s;
 const upload = /^(?:POST \/(?:images\/(?:load|create)|build)|PUT \/containers\/[^/]+\/archive)$/;
 
-/** Whether a request or its answer is as large as images and containers. */
+/** Reports whether a request uploads or downloads bulk data, such as an image or a container's files. */
 export function isBulk(req: IncomingMessage, path: string): boolean {
   const { method, httpVersion, headers } = req;
   if (httpVersion !== '1.1' || headers.upgrade !== undefined || headers.expect !== undefined)
@@ -17,12 +22,12 @@ export function isBulk(req: IncomingMessage, path: string): boolean {
   return hasBody(req) ? upload.test(`${method} ${path}`) : method === 'GET' && download.test(path);
 }
 
-/** Reports that there is no answer. */
+/** Sends the client an error when the engine has not responded. */
 type Refuse = (client: Socket, error: unknown) => void;
 
 /**
- * Forwards a request and its answer from one connection to the other and looks only for their ends. Both connections end with the answer.
- * `first`: bytes that were read behind the request's head. A truncated answer is visible by its own framing.
+ * Forwards a request and its response between the two connections, parsing only enough to find their ends. Both connections close after the
+ * response. `first` has the bytes that were read after the request's head. A client detects a truncated response by its framing.
  */
 export function carry(
   engine: EngineClient,
@@ -41,9 +46,9 @@ class Carriage {
   readonly #toEngine: Socket;
   readonly #toClient: Socket;
   readonly #send: (data: Buffer) => boolean;
-  /** The answer's head, while it is incomplete. */
+  /** The response's head, while it is incomplete. */
   #head: Buffer | undefined = Buffer.alloc(0);
-  /** Finds the end of the answer's body; undefined if that is the connection's end. */
+  /** Finds the end of the response body. Undefined if the body ends with the connection. */
   #framing: BodyReader | undefined;
   #isOver = false;
 
@@ -108,7 +113,7 @@ class Carriage {
     else this.#fail(this.#engine.away());
   }
 
-  /** The rest of a body that the engine does not read is discarded. */
+  /** Ends both connections after the response. Any part of the request body that the engine did not read is discarded. */
   #finish(): void {
     if (this.#isOver) return;
     this.#isOver = true;
@@ -128,7 +133,7 @@ class Carriage {
 
 const lineEnd = Buffer.from('\r\n');
 
-/** Sends the request's body up to its end; in new chunks if the client sends chunks. */
+/** Returns a writer that sends the request body up to its end. A chunked body is encoded in new chunks. */
 function bodyWriter(req: IncomingMessage, to: () => Socket): Write {
   const body = bodyOf(req);
   const isChunked = body instanceof ChunkedBody;
@@ -147,7 +152,7 @@ function bodyWriter(req: IncomingMessage, to: () => Socket): Write {
   };
 }
 
-/** Node's parser allows neither spaces nor line breaks in a target or a value. */
+/** Serializes the request's head. It needs no escaping, because Node's parser refuses a target or value that would break it. */
 function requestHead(req: IncomingMessage, path: string): string {
   const fields = Object.entries(requestHeaders(req)).flatMap(([name, value]) =>
     [value].flat().map((one) => `${name}: ${one}`),

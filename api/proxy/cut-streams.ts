@@ -6,7 +6,7 @@ import { limits } from '../../domain/limits.ts';
 import type { Report } from '../../lib/report.ts';
 import { HttpError } from '../http/errors.ts';
 
-/** The ID becomes a file name. It ends with a node's ID if the exec runs on another node. */
+/** Matches an exec's path strictly, because the ID becomes a file name. The ID ends with a node's ID if the exec runs on another node. */
 const execPath = /^\/exec\/([0-9a-f]{64}(?:\.[0-9a-z]{25})?)\/(start|json)$/;
 const containerPath = /^\/containers\/([^/]+)\/(attach|wait)$/;
 
@@ -24,7 +24,7 @@ export class CutStreams {
   readonly #dir: string;
   readonly #log: Report;
   readonly #openExecs = new Set<string>();
-  /** Oldest first. */
+  /** The IDs of execs whose stream was cut, oldest first. */
   readonly #cutExecs = new Set<string>();
   /** Pending waits, each with its container as the client named it. */
   readonly #waits = new Map<ServerResponse, string>();

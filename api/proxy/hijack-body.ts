@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { HttpError } from '../http/errors.ts';
 
-/** What an input chunk contained: bytes of the body, and bytes behind its end. */
+/** What an input chunk contained: bytes of the body, and bytes after its end. */
 export interface BodyPiece {
   readonly body: readonly Buffer[];
   readonly rest: Buffer;
@@ -10,7 +10,7 @@ export interface BodyPiece {
 /** Finds the end of a request's body on a connection that no HTTP parser reads any longer. */
 export interface BodyReader {
   readonly isDone: boolean;
-  /** Throws `HttpError` 400 for invalid input. Behind the end, everything is `rest`. */
+  /** Splits input into body bytes and the `rest` after the body's end. Throws `HttpError` 400 for invalid input. */
   read(input: Buffer): BodyPiece;
 }
 
@@ -37,7 +37,7 @@ export const fieldLine = /^([!#$%&'*+.^_`|~0-9A-Za-z-]+):[\t\x20-\x7e\x80-\xff]*
 
 /** A chunked body (RFC 9112 §7.1). */
 export class ChunkedBody implements BodyReader {
-  /** The lines behind the last chunk; complete when the body ends. */
+  /** The trailer lines after the last chunk. They are complete when the body ends. */
   trailers = '';
   #line = Buffer.alloc(0);
   #left = 0;
@@ -96,7 +96,7 @@ export class ChunkedBody implements BodyReader {
 
 const malformed = (): HttpError => new HttpError(400, 'malformed chunked encoding');
 
-/** The length of the body must be unambiguous (`hasOneLength`). */
+/** Returns a reader for a request's body. The body's length must be unambiguous (`hasOneLength`). */
 export const bodyOf = (req: IncomingMessage): SizedBody | ChunkedBody =>
   req.headers['transfer-encoding'] === undefined
     ? new SizedBody(Number(req.headers['content-length'] ?? 0))

@@ -14,12 +14,14 @@ import { containerPlace, type EnginePlace, mayBeTasks } from './task-containers.
 import { RemoteEngine } from './tunnel-socket.ts';
 import { splitVersion } from '../http/version.ts';
 
+/** Proxies requests whose connection turns into a raw byte stream (attach, exec, BuildKit sessions), which Docker calls hijacking. */
+
 /** Requests after which the engine may send raw bytes on the connection, with or without an `Upgrade` header. */
 const hijacking = /^\/(?:containers\/.+\/attach|exec\/[^/]+\/start|session|grpc)$/s;
 
 /**
- * A request as Node's server parses it; whether the connection is taken over depends on the path, too: older clients send their standard
- * input right behind a plain POST, and Node would read it as the next request.
+ * A request that tells Node's server, through `upgrade`, whether to hand over the connection. That also depends on the path: older clients
+ * send their standard input right after a plain POST, and Node would read it as the next request.
  */
 export class FrontRequest extends IncomingMessage {
   #isUpgrade = false;
@@ -45,7 +47,7 @@ export class FrontRequest extends IncomingMessage {
   }
 }
 
-/** Takes over the connection of a request. `head`: bytes behind the request's head. Rejects if the client got no error. */
+/** Takes over a request's connection. `head` has the bytes after the request's head. Rejects only with errors not sent to the client. */
 export async function takeOver(
   deps: Pick<Deps, 'engine' | 'swarm' | 'runDir' | 'cutStreams'>,
   req: IncomingMessage,
@@ -124,7 +126,7 @@ function hijack(
   input.start(head);
 }
 
-/** Sends the body, and bytes behind it only once the engine takes over: no second request can be smuggled. */
+/** Sends the request body to the engine, and holds back later bytes until the engine hijacks, so that no second request can be smuggled. */
 function clientInput(
   client: Socket,
   toEngine: ClientRequest,
@@ -157,7 +159,7 @@ function clientInput(
       toEngine.on('drain', onDrain);
       onData(head);
     },
-    /** Stops reading a body and returns the bytes behind it. */
+    /** Stops reading the body and returns the bytes after it. */
     release(): Buffer {
       client.off('data', onData).off('end', onEnd);
       toEngine.off('drain', onDrain);
@@ -166,7 +168,9 @@ function clientInput(
   };
 }
 
-/** Without an `Upgrade` header the engine answers 200 and raw bytes until the end of the connection. */
+/**
+ * Reports whether a response is a raw stream. Without an `Upgrade` header, the engine sends 200 and raw bytes until the connection ends.
+ */
 const isRawStream = (answer: IncomingMessage): boolean =>
   answer.statusCode === 200 &&
   answer.headers['content-length'] === undefined &&
@@ -175,7 +179,7 @@ const isRawStream = (answer: IncomingMessage): boolean =>
     answer.headers['content-type'] ?? '',
   );
 
-/** Raw bytes in both directions. The end of one direction is forwarded; the other stays open. */
+/** Copies raw bytes in both directions. The end of one direction is forwarded, and the other stays open. */
 function join(
   client: Socket,
   engine: Socket,
@@ -212,7 +216,7 @@ function join(
   fromEngine.resume();
 }
 
-/** The same if Node has begun to read the answer: a body without an end. */
+/** Copies raw bytes in both directions when Node is already parsing the engine's response, as a body without a length. */
 function joinAnswer(
   client: Socket,
   answer: IncomingMessage,
@@ -230,7 +234,7 @@ function joinAnswer(
   client.on('close', () => toEngine.destroy());
 }
 
-/** An ordinary answer. The connection cannot carry another request, so it ends with the answer. */
+/** Relays an ordinary response. The connection cannot carry another request, so it ends with the response. */
 function relayAnswer(client: Socket, answer: IncomingMessage): void {
   client.resume();
   answer.on('error', () => client.destroy());

@@ -8,8 +8,9 @@ import { bodyWithClusterIds, namesNetworks, withClusterIds } from '../networks/n
 import { sendError } from '../http/reply.ts';
 
 /**
- * Forwards a request to the engine and its answer to the client, streaming both ways: builds, logs, image loads. If either side closes
- * the connection, the other one is closed. `raw`: the path for the engine; `body`: the request's body if it was read already.
+ * Forwards a request to the engine and its response to the client, streaming both ways, as builds, logs and image loads need. If either
+ * side closes the connection, the other one is closed. `raw` is the path for the engine, and `body` is the request body if it has already
+ * been read.
  */
 export function passThrough(
   deps: Pick<Deps, 'engine' | 'identity'>,
@@ -60,7 +61,10 @@ function sendBody(req: IncomingMessage, toEngine: ClientRequest): void {
   req.pipe(toEngine);
 }
 
-/** @param engine whose network IDs are replaced in the answer */
+/**
+ * Sends the engine's response to the client.
+ * @param engine whose network IDs are replaced in the answer
+ */
 function relay(answer: IncomingMessage, res: ServerResponse, engine?: EngineClient): void {
   if (res.headersSent || res.destroyed) {
     answer.destroy();
@@ -89,7 +93,7 @@ function relay(answer: IncomingMessage, res: ServerResponse, engine?: EngineClie
   body.pipe(res);
 }
 
-/** Most responses arrive in one piece. A single write is much cheaper than a stream. */
+/** Sends a response that has arrived completely, as most do. A single write is much cheaper than a stream. */
 async function sendWhole(
   answer: IncomingMessage,
   res: ServerResponse,

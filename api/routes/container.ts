@@ -15,7 +15,7 @@ interface Container {
   readonly Labels?: Readonly<Record<string, string>> | null;
 }
 
-/** The engine's containers, except for the filter `is-task` and for containers on networks of the cluster. */
+/** The container routes. They pass through to the engine, except for the `is-task` filter and for containers on swarm networks. */
 export function containerRoutes(deps: Deps): Routes {
   return {
     'GET /containers/json': (call) => list(deps, call),
@@ -71,7 +71,7 @@ async function withEngineNetworks(deps: Deps, text: string): Promise<string> {
   }
 }
 
-/** The value of the filter. Undefined if it is absent or invalid: then the engine reports the error. */
+/** Returns the value of the `is-task` filter, or undefined if it is absent or invalid. The engine reports an invalid one. */
 function isTask(text: string): boolean | undefined {
   if (!text.includes('is-task')) return undefined;
   try {
@@ -104,7 +104,7 @@ async function create(deps: Deps, call: RouteCall): Promise<undefined> {
   const place = await deps.swarm
     .attach({ networks: ids, names, addresses, dns: dnsIn(json) })
     .catch((error: unknown) => {
-      // a worker asked for a network that does not exist: the engine reports it when the container starts
+      // A worker requested a network that does not exist. The engine reports that when the container starts.
       if (error instanceof Fault && error.code === 'NotFound') return undefined;
       throw error;
     });
@@ -113,7 +113,7 @@ async function create(deps: Deps, call: RouteCall): Promise<undefined> {
   return passThrough(deps, call, whole ?? body);
 }
 
-/** Docker finds this error when the container starts, and precedes it with these words. */
+/** The prefix of Docker's error for a network that is not attachable, which Docker detects when the container starts. */
 const startFailure = 'failed to set up container networking: ';
 
 function networkWords(body: Buffer): readonly string[] {

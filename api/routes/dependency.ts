@@ -5,6 +5,7 @@ import type { Filters } from '../http/filters.ts';
 import { pick, required } from '../resolve.ts';
 import { dependencyView } from '../view/dependency.ts';
 
+/** Returns the actions for secrets or configs, which the code calls dependencies of a task. */
 const dependencyActions = (kind: DependencyKind): ObjectActions => ({
   async list({ swarm }, asked) {
     const { filters } = asked;
@@ -41,11 +42,11 @@ const get = (view: View, kind: DependencyKind, word: string): Dependency =>
     view.get(kind, word) ?? pick(kind, word, newest(view, kind), ({ spec }) => spec.Name === word),
   );
 
-/** Older versions are found by their whole ID only. */
+/** Returns the newest version of each secret or config. Versions that a rotation replaced are found only by their full ID. */
 const newest = (view: View, kind: DependencyKind): readonly Dependency[] =>
   [...view.list(kind)].filter(({ replacedBy }) => replacedBy === undefined);
 
-/** Names and IDs are alternatives; labels must match in addition. */
+/** Reports whether an object matches the filters: any of the name and ID filters, and all label filters. */
 function matches(filters: Filters, { id, spec }: Dependency): boolean {
   const keys = ['id', 'name', 'names'].filter((key) => filters.get(key).length > 0);
   const isNamed =

@@ -5,7 +5,7 @@ import type { Metrics, MetricsText } from '../metrics/metrics.ts';
 import type { MetricsPorts } from '../metrics/ports.ts';
 import { countState } from '../metrics/state.ts';
 
-/** Requests within this time receive the same answer, ms, which limits the load on a manager. */
+/** How long a metrics response is cached, ms. This limits the load on a manager. */
 const freshMs = 1_000;
 
 export function metricsRoutes({ swarm, identity, wallNow }: Deps, ports: MetricsPorts): Routes {
@@ -48,7 +48,7 @@ async function show(
   if (!local.manager) return shown;
   const leader = swarm.leaderId();
   const manager = { hasLeader: leader !== '', isLeader: leader === local.nodeId };
-  // without a leader a read only waits, and the answer would be too late
+  // Without a leader, a read would only wait, and the response would be too late.
   const view = manager.hasLeader ? await swarm.read().catch(() => undefined) : undefined;
   if (view === undefined) return { ...shown, manager };
   const { index } = view;

@@ -55,9 +55,9 @@ import { inspectedNetwork, standInView } from '../view/network-use.ts';
 
 type Answer = (deps: Deps, call: RouteCall) => Promise<RouteReply | undefined>;
 
-/** /networks… of Docker's API (swarm-compat §2.8): the cluster's networks and the engine's as one. */
+/** Returns Docker's /networks routes (swarm-compat §2.8), which present the swarm's networks and the engine's as one set. */
 export function networkRoutes(deps: Deps): Routes {
-  /** Outside of a swarm, only the engine has networks. */
+  /** Wraps a handler so that requests pass through outside of a swarm, where only the engine has networks. */
   const merged =
     (answer: Answer): Handler =>
     async (call) =>
@@ -73,7 +73,7 @@ export function networkRoutes(deps: Deps): Routes {
   };
 }
 
-/** Networks of the cluster: clients of the bus see no others. */
+/** The actions on swarm networks. Bus clients see no other networks. */
 export const networkActions: Omit<ObjectActions, 'update'> = {
   async list(deps, { filters }) {
     const isWanted = networkFilter(filters);
@@ -146,7 +146,7 @@ async function requestedNetwork(
   }
 }
 
-/** Networks that every engine has can be used by services: these see them as networks of the cluster. */
+/** Returns a predefined network, such as `host`, as a swarm network. Every engine has these, so services can use them. */
 async function predefinedNetwork({ swarm }: Deps, name: string): Promise<object | undefined> {
   if (!predefinedNetworks.has(name) || !swarm.local().manager) return undefined;
   const cluster = (await swarm.read()).cluster();
@@ -168,7 +168,7 @@ async function inspectOfCluster(
   return standInView(whole);
 }
 
-/** If a user of the network cannot be read, the network is still shown. */
+/** Returns the rows of a network's endpoint table, or none if one of its users cannot be read, so that the network is still shown. */
 function rowsOf(view: View, id: string): readonly TableRow[] {
   try {
     return tableOf(view, id);
@@ -196,7 +196,7 @@ async function create(deps: Deps, call: RouteCall): Promise<RouteReply | undefin
   return passThrough(deps, call, body);
 }
 
-/** Throws where the cluster has a network with the name of a new one of the engine, or the other way round. */
+/** Throws if a new engine network has the name of a swarm network, or the other way round. */
 export async function requireFreeName(
   deps: Deps,
   name: unknown,
@@ -209,7 +209,7 @@ export async function requireFreeName(
     throw new HttpError(409, `network with name ${same.name} already exists`);
 }
 
-/** Every engine needs the configuration that the network is made from; Docker checks that of this node, too. */
+/** Throws if this node's engine lacks the network named in `ConfigFrom`. Every engine needs it; Docker also checks this node's. */
 async function checkConfiguration(
   { engine }: Deps,
   fields: ReadonlyMap<string, unknown>,
@@ -234,7 +234,7 @@ const engineDrivers: ReadonlySet<string> = new Set([
   'overlay',
 ]);
 
-/** Undefined for a network that a Docker plugin makes for one node. */
+/** Creates a swarm network. Returns undefined if its driver is a plugin that creates only node-local networks. */
 async function createInCluster(
   deps: Deps,
   caller: Caller,
@@ -248,7 +248,10 @@ async function createInCluster(
   return id === '' ? undefined : { status: 201, body: { Id: id, Warning: warning } };
 }
 
-/** The leader knows whether a plugin makes networks for many nodes. One that it does not have makes them for this node only. */
+/**
+ * Creates a network with a plugin driver. The leader knows whether the plugin has global scope. If it does not, or if the leader lacks the
+ * plugin, the network is created on this node only.
+ */
 async function createByPlugin(
   deps: Deps,
   { raw, caller, version }: RouteCall,
@@ -293,7 +296,7 @@ const fromWorker = (): HttpError =>
 
 const builtin: ReadonlySet<unknown> = new Set(['bridge', 'host', 'none']);
 
-/** Whether the cluster creates the network. The engine refuses invalid JSON. */
+/** Reports whether a create request is for a swarm network. Invalid JSON counts as not, and the engine refuses it. */
 function isOfCluster(fields: ReadonlyMap<string, unknown>): boolean {
   const scope = fields.get('scope');
   if (scope === 'swarm') return true;
@@ -347,7 +350,7 @@ function containerIn({ engine }: Deps, body: unknown): Promise<InspectedContaine
 
 const nameOf = ({ Name }: InspectedContainer): string => Name.replace(/^\//, '');
 
-/** The engine's name of the network if the container is already on it. */
+/** Returns the engine's name of the network if the container is already connected to it. */
 const placeOf = (
   { NetworkSettings }: InspectedContainer,
   { id, name, here, more = [] }: KnownNetwork,
@@ -356,7 +359,7 @@ const placeOf = (
   return Object.keys(NetworkSettings?.Networks ?? {}).find((one) => names.includes(one));
 };
 
-/** The engine has other IDs for the cluster's networks. */
+/** Disconnects a container. For a swarm network the request is rewritten, because the engine knows that network by another ID. */
 async function disconnect(deps: Deps, call: RouteCall): Promise<undefined> {
   const { req, id, version } = call;
   const [network] = await clusterNetworksAmong(deps, [id]);

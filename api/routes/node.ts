@@ -76,7 +76,7 @@ function matches(filters: Filters, { id, spec, description: stored }: Node): boo
   );
 }
 
-/** The values of a filter with fixed choices; undefined if it is not used. */
+/** Returns the lower-case values of a filter with fixed choices, or undefined if it is not used. Throws for an unknown value. */
 export function chosen(
   filters: Filters,
   key: string,

@@ -2,7 +2,7 @@ import { listIn } from '../../domain/kinds/kind.ts';
 import { ok, type RouteReply } from '../call.ts';
 import { fieldsOrNone } from '../view/readable.ts';
 
-/** Docker's empty response, unless the command's result has warnings. */
+/** Returns Docker's empty response, or the warnings if the command's result has any. */
 export function okOrWarnings(result: unknown): RouteReply {
   const Warnings = listIn<string>(fieldsOrNone(result)['warnings']);
   return Warnings.length > 0 ? ok({ Warnings }) : ok();

@@ -4,7 +4,7 @@ import { hangUp } from '../http/sink.ts';
 
 type Actions = Pick<ObjectActions, 'list' | 'show'> & Partial<ObjectActions>;
 
-/** Docker's usual routes for the actions that a kind of object has. */
+/** Returns Docker's standard routes (list, inspect, create, update, remove) for the actions that a kind of object has. */
 export function objectRoutes(deps: Deps, kind: string, actions: Actions): Routes {
   const { list, show, create, update, remove } = actions;
   const routes: { -readonly [Route in keyof Routes]: Routes[Route] } = {};

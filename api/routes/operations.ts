@@ -8,7 +8,7 @@ import { HttpError } from '../http/errors.ts';
 import { runList, runOperation, withWarnings } from '../operations/run.ts';
 import { fieldsOrNone } from '../view/readable.ts';
 
-/** The route of each operation that has one. */
+/** Returns the HTTP routes of natswarm's own operations (`domain/operations/`), for those that define one. */
 export const operationRoutes = (deps: Deps): Routes =>
   Object.fromEntries(
     operationNames.flatMap((name) => {
@@ -46,6 +46,7 @@ async function serve(
 const hasJsonFields = ({ route, body }: HttpBinding): boolean =>
   route.startsWith('POST') && body === undefined;
 
+/** Collects an operation's request fields from the path, and from the JSON body or the query. */
 async function fieldsIn(
   { request, effect }: Definition,
   http: HttpBinding,

@@ -9,7 +9,10 @@ import { passThrough } from '../proxy/passthrough.ts';
 
 const loginCheckLimitMs = 5_000;
 
-/** A warning if the image's registry refuses the swarm's login. A failed lookup does not show that: registries also deny unknown names. */
+/**
+ * Returns a warning if the image's registry refuses the swarm's login. A failed lookup is no proof of that, because registries also deny
+ * access to unknown names.
+ */
 export async function loginWarnings({ swarm, engine }: Deps, image: string): Promise<string[]> {
   const auth = loginFor(await swarm.read(), image);
   if (auth === undefined) return [];
@@ -27,8 +30,8 @@ export async function loginWarnings({ swarm, engine }: Deps, image: string): Pro
 }
 
 /**
- * The docker CLI pins tags to digests with this request. As in a pull, the swarm's login comes first, then the client's credential. A failure
- * with the login is not relayed, because a registry's error may quote it.
+ * Handles the request with which the docker CLI pins a tag to a digest. As in a pull, the swarm's login is tried first, then the client's
+ * credential. A failure with the swarm's login is not relayed, because a registry's error may quote it.
  */
 async function resolveDigest(deps: Deps, call: RouteCall): Promise<RouteReply | undefined> {
   const { swarm, engine } = deps;

@@ -43,7 +43,7 @@ export function serviceRoutes(deps: Deps): Routes {
     },
     'GET /services/{id}': async ({ id, query }) => {
       const withDefaults = query.strictFlag('insertDefaults', true);
-      // Docker has it in lists only
+      // Docker supports `status` only in lists.
       return serviceActions.show(deps, id, {
         withDefaults,
         withStatus: query.get('status') === 'true',
@@ -75,9 +75,9 @@ const authOf = ({ req }: RouteCall): { readonly registryAuth?: string } => {
 };
 
 /**
- * Whether the dashboard's scale action or `docker service scale` has sent this update. A scale to the present count has the same spec
- * as a request to resume an update. Of the CLI's other commands, `service update` sends a credential or names its source, and
- * `stack deploy` builds a spec without the `Runtime` that an inspection shows.
+ * Reports whether the dashboard's scale action or `docker service scale` sent this update. A scale to the current count has the same spec
+ * as a request to resume an update, so it is recognized by its sender. Of the CLI's other commands, `service update` sends a credential or
+ * names its source, and `stack deploy` builds a spec without the `Runtime` that an inspection shows.
  */
 function isScaleCommand(call: RouteCall, spec: unknown): boolean {
   if (call.query.flag('natswarm-scale')) return true;
@@ -86,7 +86,7 @@ function isScaleCommand(call: RouteCall, spec: unknown): boolean {
   return isFromCli(call) && !hasAuth && isInspected;
 }
 
-/** Finds out what the name of the image means where the spec may mean another one than before. */
+/** Resolves the spec's image name to the nodes' local builds, unless it is pinned or must mean the same image as in `before`. */
 export async function imagesMeant(
   deps: Deps,
   spec: unknown,
@@ -94,7 +94,7 @@ export async function imagesMeant(
 ): Promise<{ readonly images?: readonly LocalImage[]; readonly warnings?: readonly string[] }> {
   const template = fieldsOrNone(fieldsOrNone(spec)['TaskTemplate']);
   const { Image: image } = fieldsOrNone(template['ContainerSpec']);
-  // a registry knows it by its digest
+  // An image that is pinned to a digest comes from a registry.
   if (typeof image !== 'string' || image === '' || isPinned(image)) return {};
   if (!mayMeanOther(before, image, template['ForceUpdate'])) return {};
   const [{ images, silent }, warnings] = await Promise.all([
@@ -106,7 +106,7 @@ export async function imagesMeant(
   return { images, warnings: [...warnings, warning] };
 }
 
-/** The fields of a command that say which image a spec means. */
+/** Returns the spec and the local images for a service update. On a deploy with a registry login, it may keep the previous digest. */
 export async function withImages(
   deps: Deps,
   spec: unknown,
@@ -134,7 +134,7 @@ const statusOf = (view: View, service: Service) => ({
 
 const listed = new WeakMap<Service, { readonly counts: string; readonly item: object }>();
 
-/** The same object until the service or its task counts change. The subnets of its addresses never do. */
+/** Returns a service's list item, cached until the service or its task counts change. The subnets of its addresses never change. */
 function listItem(view: View, service: Service, withStatus: boolean): object {
   const status = withStatus ? statusOf(view, service) : undefined;
   const counts = Object.values(status?.ServiceStatus ?? {}).join();

@@ -3,7 +3,7 @@ import type { LogStatus } from '../../domain/members/log-status.ts';
 import { type Deps, ok, type Routes } from '../call.ts';
 import { getNode } from '../resolve.ts';
 
-/** The replicated log, for operators (docs/troubleshooting.md); natswarm's own, not Docker's. */
+/** Returns natswarm's own routes for operating the state log: backup, status, feature level and repair (docs/troubleshooting.md). */
 export function stateLogRoutes({ swarm, identity }: Deps): Routes {
   return {
     'GET /natswarm/backup': async ({ res }) => {

@@ -22,7 +22,7 @@ export function systemRoutes(deps: Deps): Routes {
   };
 }
 
-/** Learns from the engine how to present itself. Without an answer, nothing changes. */
+/** Updates the API's versions and headers from a ping of the engine. If the engine does not respond, nothing changes. */
 export async function meetEngine({ engine, identity }: Deps): Promise<void> {
   const signal = AbortSignal.timeout(limits.enginePingMs);
   try {
@@ -55,7 +55,9 @@ async function ping(deps: Deps, { req, res }: RouteCall): Promise<undefined> {
   return undefined;
 }
 
-/** Some clients read the API version here instead of from a ping, and use it for every request. */
+/**
+ * Returns the engine's version with a capped API version. Some clients read that here instead of from a ping, and use it for every request.
+ */
 async function version(deps: Deps, { raw, res }: RouteCall): Promise<RouteReply> {
   await meetEngine(deps);
   const answer = await deps.engine.forward(raw, hangUp(res, deps.closing));
@@ -69,7 +71,9 @@ async function info(deps: Deps, { raw, res }: RouteCall): Promise<RouteReply> {
   return ok(mergeInfo(engine, swarmInfo(local, view, deps.readTlsInfo), local, deps.open));
 }
 
-/** In a swarm, /info works without the engine: `docker node ls` and others only need the swarm's part. */
+/**
+ * Returns the engine's /info. In a swarm, an unreachable engine is only a warning: `docker node ls` and others need just the swarm's part.
+ */
 async function engineInfo(deps: Deps, raw: string, res: RouteCall['res']): Promise<unknown> {
   try {
     return await deps.engine.forward(raw, hangUp(res, deps.closing));

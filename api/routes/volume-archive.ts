@@ -13,13 +13,13 @@ import { responseOf } from '../operations/handler.ts';
 import { nodeOfVolume } from '../operations/volume.ts';
 import { sendAll } from '../proxy/tunnel-socket.ts';
 
-/** A local volume as a tar stream. */
+/** Returns the routes that export and import a local volume as a tar stream. */
 export const volumeArchiveRoutes = (deps: Deps): Routes => ({
   'GET /natswarm/volumes/{id}/archive': (call) => exportArchive(deps, call),
   'PUT /natswarm/volumes/{id}/archive': (call) => importArchive(deps, call),
 });
 
-/** A failure cuts the connection, so that no client takes a part for the whole. */
+/** Streams a volume as tar. A failure cuts the connection, so that no client mistakes a partial archive for a complete one. */
 async function exportArchive({ swarm }: Deps, { id, query, res }: RouteCall): Promise<undefined> {
   const view = await swarm.read();
   const { nodeId } = requireLiveCopy(view, id, nodeOfVolume(view, id, query.get('node')));
@@ -36,7 +36,7 @@ async function exportArchive({ swarm }: Deps, { id, query, res }: RouteCall): Pr
   await pipeline(tunnel.incoming, res).finally(() => tunnel.close());
 }
 
-/** Responds when the archive is sent. The transfer has the result. */
+/** Streams an uploaded archive to the target node, and responds once it is sent. The volume's transfer record has the result. */
 async function importArchive(
   { swarm, closing }: Deps,
   { id, query, req, caller }: RouteCall,

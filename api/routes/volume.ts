@@ -9,7 +9,10 @@ import { passThrough } from '../proxy/passthrough.ts';
 import { pick, required } from '../resolve.ts';
 import { listedForCli, volumeView } from '../view/volume.ts';
 
-/** Volumes are the engine's, except for those of the cluster, which CSI plugins provide. As in Docker, the engine's come first. */
+/**
+ * Returns the volume routes. The engine serves them, except for cluster volumes, which CSI plugins provide. As in Docker, the engine's
+ * volumes take precedence.
+ */
 export function volumeRoutes(deps: Deps): Routes {
   return {
     'GET /volumes': (call) => list(deps, call),
@@ -20,7 +23,7 @@ export function volumeRoutes(deps: Deps): Routes {
   };
 }
 
-/** Only managers know the volumes of the cluster; the engine responds to other requests alone. */
+/** Reports whether a request can involve cluster volumes: only on a manager, from API version 1.42. The engine handles the others alone. */
 function hasClusterVolumes({ swarm }: Deps, { version }: RouteCall): boolean {
   const local = swarm.local();
   return local.state === 'active' && local.manager && minorOf(version) >= 42;

@@ -21,10 +21,10 @@ import { historiesAround } from '../watch/rewind/history.ts';
 import { stateAt } from '../watch/rewind/state.ts';
 import { whyOf } from '../watch/why.ts';
 
-/** A preview rests for so many times as long as it worked: many of them take a fifth of a processor together. */
+/** A preview pauses this many times as long as it has worked, so that all previews together use at most a fifth of a CPU. */
 const previewRest = 4;
 
-/** What the live page needs beyond Docker's API; natswarm's own. */
+/** Returns natswarm's own routes for what the dashboard needs beyond Docker's API. */
 export function watchRoutes(deps: Deps, metrics?: MetricsPorts): Routes {
   const { swarm, turns, wallNow } = deps;
   const onCopy = copyWork(deps);
@@ -109,14 +109,14 @@ function feedOf(
   return new WatchFeed({ swarm, turns, clock, wallNow, newStream, figures, log, closing });
 }
 
-/** Sends everything that the live page draws, and then its changes, until the client hangs up; lines of JSON (`api/watch/rows.ts`). */
+/** Streams everything that the dashboard draws, and then its changes, as JSON lines (`api/watch/rows.ts`) until the client disconnects. */
 async function watch(
   { swarm, readers, identity, log }: Deps,
   feed: WatchFeed,
   call: RouteCall,
 ): Promise<undefined> {
   const from = placeIn(call);
-  // says why where there is no state
+  // This throws the proper error if this node has no cluster state.
   await swarm.read();
   const { res } = call;
   readers.open(res);
@@ -146,7 +146,7 @@ function placeIn({ query }: RouteCall): Place | undefined {
   return { index: wholeNumber('after', after), stream: query.get('stream') };
 }
 
-/** `only=service,task.failed`: kinds, or one action of a kind. */
+/** Parses a query for past events. `only=service,task.failed` selects whole kinds, or single actions of a kind. */
 function questionIn({ query }: RouteCall): PastQuestion {
   const [after, part] = query.get('after').split('.', 2);
   const only = new Set(query.get('only').split(',').filter(Boolean));
