@@ -20,7 +20,7 @@ function prerequisitesOf(view: View, { spec: { Labels } }: Service): readonly Se
   return names.flatMap((name) => serviceMeant(view, Labels, name) ?? []);
 }
 
-/** Whether a change may add a service to `awaitedServiceIds`. */
+/** Reports whether a change may add a service to `awaitedServiceIds`. */
 export function mayAwaitMore({ kind, before, after }: Applied): boolean {
   if (kind === 'release') return after?.work !== undefined && before?.work === undefined;
   return kind === 'service' && after !== undefined && before?.spec !== after.spec;

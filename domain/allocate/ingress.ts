@@ -16,7 +16,10 @@ const spec: NetworkSpec = {
   IPAM: { Driver: 'default', Options: {}, Config: [] },
 };
 
-/** Returns nothing if the address pools have no room; users can then create the network with another subnet. */
+/**
+ * Returns the change that creates the default ingress network. It returns no change if the address pools have no free subnet; users can
+ * then create the network with another subnet.
+ */
 export function ingressFor(view: View, newId: () => string): readonly Change[] {
   try {
     const object = { id: newId(), spec, overlay: overlayFor(view, spec) };
@@ -27,7 +30,7 @@ export function ingressFor(view: View, newId: () => string): readonly Change[] {
   }
 }
 
-/** The first objects of a new cluster, with its ingress network. */
+/** Returns the first objects of a new cluster with the ingress network added. */
 export function withIngress(objects: readonly Change[], newId: () => string): readonly Change[] {
   const state = new Store();
   state.apply({ index: 1, at: 0, changes: objects });

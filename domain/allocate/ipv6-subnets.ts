@@ -20,7 +20,7 @@ interface Taken extends IpBlock {
 }
 
 /**
- * An IPv6 subnet of a new network: the one that its user requests, or a free one of the pools. Throws a Fault if it is in use
+ * Returns an IPv6 subnet for a new network: the requested one, or a free one from the pools. Throws a Fault if it is in use
  * or too small.
  * @param own the network's other subnets, to which this one is added
  */
@@ -41,13 +41,13 @@ export function ipv6For(
   requireRoom(IPRange ?? blockText(block), ipv4);
   return {
     subnet: blockText(block),
-    // as engines write it
+    // Normalize the address as Docker Engine does.
     gateway: ipText(ipNumber(Gateway ?? '') ?? gateway),
     ...(IPRange !== undefined && { range: IPRange }),
   };
 }
 
-/** Each IPv4 address has a counterpart (`domain/network/dual-stack.ts`). */
+/** Throws if the IPv6 range is smaller than the IPv4 subnet. Each IPv4 address needs a counterpart (`domain/network/dual-stack.ts`). */
 function requireRoom(range: string, ipv4: string): void {
   const [own, other] = [ipBlock(range), ipBlock(ipv4)];
   if (own === undefined || other === undefined || blockSize(own) >= blockSize(other)) return;
@@ -93,7 +93,10 @@ export function checkIpv6Pool(pool: string): void {
     throw daemonFault('InvalidArgument', `invalid base pool ${pool}: ${flaw}`);
 }
 
-/** Without pools of IPv6: `fd`, then forty bits that differ between clusters (RFC 4193), and sixteen for the subnet. */
+/**
+ * Returns the cluster's IPv6 pools. The default pool is `fd`, then forty bits that differ between clusters (RFC 4193), which leaves sixteen
+ * bits for the subnet.
+ */
 function poolsOf(view: View): readonly IpBlock[] {
   const { id = '', defaultAddrPool = [] } = view.cluster() ?? {};
   const given = defaultAddrPool.filter((pool) => pool.includes(':'));

@@ -19,7 +19,7 @@ export class NumberPool {
     this.#next = range.first;
   }
 
-  /** Whether the number belongs to the pool. */
+  /** Reports whether the number belongs to the pool. */
   has(number: number): boolean {
     return isIn(this.#range, number) && !this.#reserved.has(number);
   }
@@ -30,7 +30,7 @@ export class NumberPool {
     this.skip(number);
   }
 
-  /** Skips a free number in this turn. */
+  /** Makes the next search start after this number, without marking it as taken. */
   skip(number: number): void {
     if (this.has(number)) this.#next = number + 1;
   }
@@ -39,12 +39,15 @@ export class NumberPool {
     this.#taken.delete(number);
   }
 
-  /** @param drawn numbers found before that are not taken yet */
+  /**
+   * Returns how many numbers are free.
+   * @param drawn numbers found before that are not taken yet
+   */
   freeCount(drawn: ReadonlySet<number>): number {
     return Math.max(0, sizeOf(this.#range) - this.#reserved.size - this.#taken.size - drawn.size);
   }
 
-  /** @param drawn as above */
+  /** Reports whether the number is in the pool and neither taken nor among those already `drawn` by `find`. */
   isFree(number: number, drawn: ReadonlySet<number>): boolean {
     return this.has(number) && !this.#taken.has(number) && !drawn.has(number);
   }

@@ -36,16 +36,19 @@ interface Taken extends Range {
 const vnis = { ingress: 4_096, first: 4_097, last: 2 ** 24 - 1 } as const;
 /** Longest prefix that is used; earlier versions accepted longer ones. */
 const prefixLengthMax = 29;
-/** Networks that many services share: their addresses, and in how many blocks of that size at the pool's end they are preferred. */
+/** Size limits of the networks that many services share. Each is preferably placed in the last `blocks` blocks of its size in the pool. */
 const large = {
   ingress: { sizeMax: 2 ** 16, blocks: 1 },
   proxy: { sizeMax: 2 ** 13, blocks: 16 },
 } as const;
-/** The fraction of a smaller pool that each uses. */
+/** The largest fraction of a pool that one of the `large` networks uses. */
 const largeShare = 1 / 16;
 type Use = keyof typeof large | 'user';
 
-/** With the requested subnets, and free ones for those that are missing. Throws a Fault if one overlaps another, or none is free. */
+/**
+ * Returns a new overlay network's configuration, with the requested subnets and free ones for those not specified. Throws a Fault if a
+ * subnet overlaps another, or if none is free.
+ */
 export function overlayFor(
   view: View,
   spec: NetworkSpec,
@@ -68,7 +71,7 @@ export function overlayFor(
   return more.length === 0 ? first : { ...first, more };
 }
 
-/** The same for a network of a Docker plugin, which needs no VXLAN identifiers. */
+/** Returns the address ranges for a new network of a Docker plugin. It works like `overlayFor`, without VXLAN identifiers. */
 export const rangesFor = (view: View, spec: NetworkSpec): readonly AddressRange[] =>
   subnetsOf(overlayFor(view, spec)).map(({ subnet, gateway, range, ipv6 }) =>
     compact({ subnet, gateway, range, ipv6 }),
@@ -92,7 +95,7 @@ function subnetWith(subnet: Range, config: IpamConfig, vni: number): SubnetConfi
   };
 }
 
-/** Sorted by first address. Containers of a removed network keep their addresses until they stop. */
+/** Returns the IPv4 ranges in use, sorted by first address. Containers of a removed network keep their addresses until they stop. */
 function takenRanges(view: View): readonly Taken[] {
   const taken: Taken[] = [];
   const add = (range: Range | undefined, by: string): void => {
@@ -115,7 +118,7 @@ function takenRanges(view: View): readonly Taken[] {
   return taken.sort((a, b) => a.first - b.first);
 }
 
-/** Largest local networks of nodes that are always avoided, addresses. */
+/** For each attempt of `chosenSubnet`, the size (in addresses) of the largest node-local network that it avoids. */
 const rangeSizesMax = [2 ** 20, 2 ** 16, 0];
 
 /**
@@ -149,7 +152,7 @@ function requireFree(subnet: Range, taken: readonly Taken[]): void {
   );
 }
 
-/** Searches from the beginning of the pools, for large networks from the end. */
+/** Returns a free subnet, if any. It searches from the start of the pools, or from the end for the ingress and proxy networks. */
 function freeSubnet(
   cluster: Pick<Cluster, 'defaultAddrPool' | 'subnetSize'> | undefined,
   use: Use,
@@ -198,7 +201,10 @@ function freeIn(
   return undefined;
 }
 
-/** Derived from the log's index, not reused soon: a node may still have the device of a removed network. */
+/**
+ * Returns `count` VXLAN identifiers, starting with the requested ones. New ones derive from the log index, so that they are not reused
+ * soon: a node may still have the device of a removed network.
+ */
 function vnisFor(view: View, { Ingress, Options }: NetworkSpec, count: number): readonly number[] {
   const taken = new Set<number>();
   for (const { overlay } of view.list('network'))

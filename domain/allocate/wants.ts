@@ -4,23 +4,25 @@ import { sameData } from '../same-data.ts';
 import { clusterNetworks } from '../spec/networks.ts';
 import { publishedPorts } from '../spec/ports.ts';
 
+/** Determines which addresses and ports a service or task needs from the allocator. */
+
 /** The ID of a missing ingress network. */
 const noNetwork = '';
 
 /** IDs of networks with special rules. */
 export interface SpecialNetworks {
   readonly ingress: string | undefined;
-  /** Networks of other drivers than overlay: without virtual addresses, names and published ports of the cluster. */
+  /** Networks whose driver is not overlay. They have no virtual IPs, cluster DNS names or published ports. */
   readonly locals: ReadonlySet<string>;
 }
 
-/** The networks of Docker plugins on which a task has an address of the cluster. */
+/** Returns the Docker plugin networks on which the cluster allocates an address for the task. */
 export const pluginNetworksOf = (
   { spec }: Pick<Task, 'spec'>,
   { locals, addresses }: SpecialNetworks & { readonly addresses: ReadonlyMap<string, unknown> },
 ): readonly string[] => clusterNetworks(spec).filter((id) => locals.has(id) && addresses.has(id));
 
-/** The networks on which a task has an address, in the order of its spec, the ingress network last. */
+/** Returns the networks on which a task needs an address, in the order of its spec, with the ingress network last. */
 export const networksOfTask = (
   { spec, endpoint }: Pick<Task, 'spec' | 'endpoint'>,
   { ingress, locals }: SpecialNetworks,
@@ -29,7 +31,7 @@ export const networksOfTask = (
   return usesMesh(endpoint) ? [...networks, ingress ?? noNetwork] : networks;
 };
 
-/** The networks on which a service has a virtual IP, the ingress network first, as in Swarm. */
+/** Returns the networks on which a service needs a virtual IP, with the ingress network first, as in Swarm. */
 export function networksOfService(
   { spec }: Pick<Service, 'spec'>,
   { ingress, locals }: SpecialNetworks,
@@ -39,7 +41,7 @@ export function networksOfService(
   return usesMesh(spec.EndpointSpec) ? [ingress ?? noNetwork, ...networks] : networks;
 }
 
-/** The service has exactly the allocations that it needs. */
+/** Reports whether the service has exactly the allocations that it needs. */
 export function isAllocated(service: Service, special: SpecialNetworks): boolean {
   const { endpoint } = service;
   const networks = networksOfService(service, special);
@@ -56,7 +58,7 @@ export function isAllocated(service: Service, special: SpecialNetworks): boolean
   );
 }
 
-/** The protocols of the ports that still need a number. An unreadable service has none; a pass reports it. */
+/** Returns the protocols of the ports that still need a number. It returns none for an unreadable service, which a pass reports. */
 export function protocolsToAssign(service: Service): readonly string[] {
   try {
     const open = publishedPorts(service).filter((port) => isMeshPort(port) && isOpen(port));

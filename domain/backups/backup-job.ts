@@ -5,17 +5,20 @@ import type { View } from '../store/view.ts';
 import { repositorySecret } from './backup.ts';
 import { plainName } from '../volumes/directories.ts';
 
-/** The specs of backup jobs. */
+/** Builds the service specs of backup jobs. A backup job is a replicated job whose task backs up the volumes that it mounts. */
 
-/** An absent or empty setting stays as it is. */
+/** Changes to a backup job's settings. An absent or empty setting keeps its value. */
 export type JobSettings = {
   readonly [Name in keyof typeof backupLabels | 'schedule' | 'command']?: string | undefined;
 } & { readonly secret: string };
 
-/** Shown in lists, and never pulled. */
+/** The placeholder image of backup jobs. It is shown in lists and never pulled. */
 export const noImage = 'natswarm.invalid/backup';
 
-/** @param taken the lower-case names of further jobs of the same decision */
+/**
+ * Returns an unused service name for a job, built from the volume's name and the job's purpose.
+ * @param taken the lower-case names of further jobs of the same decision
+ */
 export function jobName(
   view: View,
   volume: string,
@@ -39,7 +42,10 @@ export const emptyJob = (Name: string): ServiceSpec => ({
   },
 });
 
-/** @param keep the volume's own retention */
+/**
+ * Returns the read-only mount by which a job refers to one of its volumes.
+ * @param keep the volume's own retention
+ */
 export const jobMount = (Source: string, index: number, keep?: string): Mount => ({
   Type: 'volume',
   Source,
@@ -80,7 +86,7 @@ export function withJobSettings(
   };
 }
 
-/** An update to this spec runs the job now. */
+/** Returns the spec with `ForceUpdate` incremented, so that an update to it runs the job immediately. */
 export const forced = (spec: ServiceSpec): ServiceSpec => ({
   ...spec,
   TaskTemplate: { ...spec.TaskTemplate, ForceUpdate: spec.TaskTemplate.ForceUpdate + 1 },

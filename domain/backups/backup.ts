@@ -15,6 +15,7 @@ import { copyOn } from '../volumes/copies.ts';
 import { isDirectory, volumeWord } from '../volumes/directories.ts';
 import { historyBegun } from '../volumes/lifecycle.ts';
 
+/** Returns the volume's backup job that a user created, as opposed to one that recovery manages. */
 export const ownJobOf = (view: View, volume: string): Service | undefined =>
   backupJobsOf(view, volume).find((job) => !isManagedJob(job));
 
@@ -24,14 +25,17 @@ export const managedJobOf = (view: View, volume: string): Service | undefined =>
 export const hasSchedule = ({ spec }: Service): boolean =>
   (scheduleOf(spec)?.pattern ?? never) !== never;
 
-/** The job that runs by itself, if there is one. */
+/** Returns the volume's scheduled backup job, if it has one. */
 export const scheduledJobOf = (view: View, volume: string): Service | undefined =>
   backupJobsOf(view, volume).find(hasSchedule);
 
 export const backupJobOf = (view: View, volume: string): Service | undefined =>
   scheduledJobOf(view, volume) ?? backupJobsOf(view, volume)[0];
 
-/** A swarm that had recovery before it tracked directories must not begin to upload them unasked: they may be very large. */
+/**
+ * Reports whether a directory's backup needs the user's consent. A swarm that enabled recovery before it tracked directories must not start
+ * uploading them automatically, because they may be very large.
+ */
 export function awaitsConsent(view: View, name: string): boolean {
   const { enabledAt, coversDirectories } = recoveryOf(view) ?? {};
   return (
@@ -43,7 +47,7 @@ export function awaitsConsent(view: View, name: string): boolean {
 }
 export const consentAdvice = 'run "natswarm recovery enable" again to include directories';
 
-/** Whether a backup that began before the request of a reader may still remove the volume's snapshots. */
+/** Reports whether a running backup may still remove the volume's snapshots, because it began before a reader requested them. */
 export const mayRemoveSnapshots = (view: View, volume: string): boolean =>
   backupTasksOf(view, volume).some(
     (task) =>
@@ -56,17 +60,18 @@ export const mayRemoveSnapshots = (view: View, volume: string): boolean =>
 const backupTasksOf = (view: View, volume: string): readonly Task[] =>
   backupJobsOf(view, volume).flatMap(({ id }) => [...view.tasksOfService(id)]);
 
-/** The task of a backup that runs, or waits for its start or its next attempt. */
+/** Returns the volume's backup task that is running, or is waiting for its start or its next attempt. */
 export const activeBackupOf = (view: View, volume: string): Task | undefined =>
   backupTasksOf(view, volume).find(
     ({ desired, status }) =>
       isWanted(desired) && (desired === 'ready' || !isTerminal(status.state)),
   );
 
+/** Returns the conditions (`BackupTerms`) under which a task backs up one of its volumes. */
 export const termsFor = ({ backup, otherBackups = {} }: Task, volume: string) =>
   Object.hasOwn(otherBackups, volume) ? otherBackups[volume] : backup;
 
-/** The secret with restic's settings. Throws if it is missing or invalid. */
+/** Returns the secret with restic's settings. Throws if it is missing or invalid. */
 export function repositorySecret(
   view: View,
   name: string,
@@ -78,7 +83,7 @@ export function repositorySecret(
   return { id: secret.id, name: secret.spec.Name, text };
 }
 
-/** The given secret, or else that of the volume's backup job, or else that of recovery. */
+/** Returns the name of the repository secret: the given one, else that of the volume's backup job, else that of recovery. */
 export function secretOfBackups(view: View, volume: string, given: string): string {
   const ofJob = backupPlanOf(backupJobOf(view, volume)?.spec.TaskTemplate)?.secret;
   const secret = given || ofJob || recoveryOf(view)?.settings.secret;
@@ -89,14 +94,17 @@ export function secretOfBackups(view: View, volume: string, given: string): stri
   );
 }
 
-/** Records a backup task that has ended. The consent to a new history ends with it, whatever its result. */
+/**
+ * Returns the volume's record updated for a finished backup task. The user's consent to start a new backup history is used up by the task,
+ * whatever its result.
+ */
 export function backupEnded(view: View, home: Home, task: Task): Home {
   const hadConsent = task.meta.createdAt >= (home.newHistoryAt ?? Number.POSITIVE_INFINITY);
   const next = hadConsent ? { ...home, newHistoryAt: undefined } : home;
   return task.status.state === 'complete' ? backedUp(view, next, task) : next;
 }
 
-/** Why the latest attempt of the volume's backup has failed. */
+/** Returns the error of the volume's latest backup attempt, or undefined if it did not fail. */
 export function backupFailureOf(view: View, volume: string): string | undefined {
   const ended = backupTasksOf(view, volume).filter(endedItself);
   const { status } = ended.sort((a, b) => a.meta.createdAt - b.meta.createdAt).at(-1) ?? {};

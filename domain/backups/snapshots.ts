@@ -9,7 +9,7 @@ import { utcTime } from '../words.ts';
  *
  * - A history is the snapshots of one piece of data, whose identity each of them carries. Retention never crosses histories.
  * - Data without snapshots begins a history only if the repository has no data, or with a user's consent.
- * - A node of 60a07b41 gives its snapshots no identity (`initialHistory`), and drops that of a volume which moves through it. If the
+ * - A node of version 60a07b41 gives snapshots no identity (`initialHistory`), and drops that of a volume that moves through it. If the
  *   swarm knows that the data is the same, it inherits the history: its snapshots then name the identities that they continue.
  * - A snapshot counts only when it is complete, which is known after restic has stored it. The tags that say so are added to it. Where
  *   that is impossible (restic needs an exclusive lock for it), a receipt carries them: a tiny snapshot of the same run.
@@ -17,22 +17,22 @@ import { utcTime } from '../words.ts';
  *   of failed runs since are kept as a last resort, and are restored only by their ID.
  */
 
-/** As restic lists it. */
+/** A snapshot as restic lists it. */
 export interface StoredSnapshot {
   readonly id: string;
-  /** ms. */
+  /** The creation time, in ms since the epoch. */
   readonly at: number;
   readonly tags: readonly string[];
-  /** Unknown for those of restic before 0.17. */
+  /** The size. It is unknown for snapshots of restic before 0.17. */
   readonly bytes?: number | undefined;
 }
 
 /** A complete backup. */
 export interface Snapshot extends StoredSnapshot {
   readonly history: string;
-  /** Everything that its run has stored, including a receipt and a first pass. */
+  /** The IDs of all snapshots that its run stored, including a receipt and a first pass. */
   readonly parts: readonly string[];
-  /** It is only the first pass of a failed run. */
+  /** Set if the snapshot is only the first pass of a failed run. */
   readonly isInconsistent?: true;
 }
 
@@ -45,7 +45,7 @@ export const snapshotTags = {
   singleFile: 'single-file',
 } as const;
 
-/** The value of `name=value`; '' for a bare tag. */
+/** Returns the value of the tag `name=value`, '' for a bare tag, or undefined if the tag is absent. */
 export const tagOf = ({ tags }: Pick<StoredSnapshot, 'tags'>, name: string): string | undefined =>
   tags.find((tag) => tag.split('=')[0] === name)?.slice(name.length + 1);
 
@@ -58,7 +58,7 @@ const claim = 'inherits=';
 const claimsOf = ({ tags }: StoredSnapshot): readonly string[] =>
   tags.filter((tag) => tag.startsWith(claim)).map((tag) => tag.slice(claim.length));
 
-/** The oldest first. */
+/** Returns the complete backups among the stored snapshots, oldest first, each with its history. */
 export function completeSnapshots(stored: readonly StoredSnapshot[]): readonly Snapshot[] {
   const runs = Map.groupBy(stored, (one) => tagOf(one, 'run') ?? one.id);
   const complete = [...runs.values()].flatMap((parts) => {
@@ -86,7 +86,7 @@ export const firstPassOf = (
 ): StoredSnapshot | undefined =>
   stored.find((one) => parts.includes(one.id) && hasTag(one, snapshotTags.firstPass));
 
-/** What runs that did not complete have stored, the oldest first. */
+/** Returns the snapshots that incomplete runs left behind, oldest first. */
 function remainsIn(stored: readonly StoredSnapshot[]): readonly StoredSnapshot[] {
   const completed = new Set(completeSnapshots(stored).flatMap(({ parts }) => parts));
   return stored
@@ -94,7 +94,7 @@ function remainsIn(stored: readonly StoredSnapshot[]): readonly StoredSnapshot[]
     .sort((a, b) => a.at - b.at);
 }
 
-/** The complete snapshots and the inconsistent ones, the oldest first. */
+/** Returns the complete snapshots and the first passes of failed runs, oldest first. */
 export function listedSnapshots(stored: readonly StoredSnapshot[]): readonly Snapshot[] {
   const inconsistent = remainsIn(stored)
     .filter((one) => hasTag(one, snapshotTags.firstPass))
@@ -111,7 +111,7 @@ export function listedSnapshots(stored: readonly StoredSnapshot[]): readonly Sna
 
 const inconsistentKept = 3;
 
-/** What to forget before a run, so that a backup which keeps failing does not fill the repository. */
+/** Returns the IDs of failed runs' snapshots to forget before a run, so that repeated failures do not fill the repository. */
 export function surplusRemains(
   stored: readonly StoredSnapshot[],
   dataId: string,
@@ -122,8 +122,9 @@ export function surplusRemains(
 }
 
 /**
- * The history that the next snapshot continues, and the tags that say so. Throws if the repository holds only other data.
- * @param terms absent in a task that 60a07b41 has stored, which knew neither identities nor a user's consent
+ * Returns the tags that assign the next snapshot to a history, and that history's latest snapshot. Throws if the repository holds only
+ * backups of other data.
+ * @param terms absent in a task stored by version 60a07b41, which had neither data identities nor user consent
  */
 export function nextHistory(
   snapshots: readonly Snapshot[],
@@ -155,7 +156,7 @@ export function nextHistory(
 }
 
 const dayMs = 86_400_000;
-/** In UTC. Weeks begin on Monday; 1 January 1970 was a Thursday. */
+/** For each retention rule, maps a snapshot to its period in UTC. Weeks begin on Monday; 1 January 1970 was a Thursday. */
 const periods: Readonly<Record<string, (snapshot: Snapshot) => string | number>> = {
   last: ({ id }) => id,
   hourly: ({ at }) => Math.floor(at / 3_600_000),
@@ -165,7 +166,10 @@ const periods: Readonly<Record<string, (snapshot: Snapshot) => string | number>>
   yearly: ({ at }) => new Date(at).getUTCFullYear(),
 };
 
-/** As in restic, `daily=7` retains the newest snapshot of each of the last seven days that have one. */
+/**
+ * Returns the snapshots that the rules retain. As in restic, `daily=7` retains the newest snapshot of each of the last seven days that have
+ * one.
+ */
 function retained(snapshots: readonly Snapshot[], keep: readonly string[]): readonly Snapshot[] {
   return keep.flatMap((rule) => {
     const [period = '', count] = rule.split('=');
@@ -174,13 +178,19 @@ function retained(snapshots: readonly Snapshot[], keep: readonly string[]): read
   });
 }
 
-/** Neither the snapshots of a volume that someone has emptied nor dumps, which cannot replace its files, push out those that can. */
+/**
+ * Returns the snapshot's retention group. Groups are retained separately, so that snapshots of an emptied volume, and dumps (which cannot
+ * replace its files), never push out restorable snapshots.
+ */
 function kindOf(snapshot: Snapshot): string {
   if (hasTag(snapshot, snapshotTags.empty)) return 'empty';
   return tagOf(snapshot, 'method') === 'dump' ? 'dump' : 'files';
 }
 
-/** What to forget after the backup `run`: the expired snapshots of its history, and the remains of that history's failed runs. The snapshot `verified` stays. */
+/**
+ * Returns the IDs to forget after the backup `run`: the expired snapshots of its history, and the leftovers of that history's failed runs.
+ * The snapshot `verified` is retained.
+ */
 export function expiredSnapshots(
   stored: readonly StoredSnapshot[],
   run: string,
@@ -210,6 +220,7 @@ export function expiredSnapshots(
 }
 
 /**
+ * Returns the snapshot to restore. Throws if there is none, or if the ID is ambiguous.
  * @param id the start of a snapshot's ID; '' for the latest
  * @param dataId the volume's present data, whose history is preferred
  */
@@ -228,7 +239,7 @@ export function chooseSnapshot(
   throw new Error(`volume ${volume} has no complete backup${id && ` ${id}: ${see}`}`);
 }
 
-/** The snapshots that can replace a volume's files: those of the history `dataId`, or else all. */
+/** Returns the snapshots that can replace a volume's files (no dumps): those of the history `dataId`, or all if that has none. */
 export function restorable<T extends { readonly history: string; readonly method: string }>(
   snapshots: readonly T[],
   dataId: string | undefined,
@@ -238,12 +249,12 @@ export function restorable<T extends { readonly history: string; readonly method
   return own.length > 0 ? own : files;
 }
 
-/** The ID of a run, which begins alike for all runs with these volumes. */
+/** Returns the ID of a backup run. All runs with the same volumes share its prefix. */
 export const runIdOf = (volumes: readonly string[], unique: string): string =>
   `${textDigest(volumes.toSorted().join())}.${unique}`;
 
 /**
- * The latest snapshot of each volume. A run that has failed between two commits leaves its volumes at different moments, and a database
+ * Returns each volume's latest snapshot. A run that failed between two commits leaves its volumes at different moments, and a database
  * whose log is in a volume of its own would not survive that. The latest run that they all have is chosen then.
  * @param lists the snapshots of each volume, the oldest first
  */

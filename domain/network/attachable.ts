@@ -17,10 +17,11 @@ export interface AttachAsk {
 
 export const attachmentRuntime = 'attachment';
 
-/** Attaches a container to networks, as in Swarm: by a task with its own ID in place of a service's. */
+/** Reports whether the task only attaches a standalone container to networks. As in Swarm, such a task has its own ID as service ID. */
 export const isAttachment = ({ spec }: Pick<Task, 'spec'>): boolean =>
   spec.Runtime === attachmentRuntime;
 
+/** Returns the network with this ID or name. Throws if it does not exist or is not attachable. */
 export function attachableCalled(view: View, word: string): Network {
   const [network] = [view.get('network', word), ...view.where('network', 'name', word)].filter(
     (found) => found !== undefined,

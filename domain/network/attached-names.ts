@@ -7,7 +7,7 @@ import { tableOf } from './table.ts';
 const namesOf = (row: TableRow): readonly string[] =>
   row.kind === 'service' || row.kind === 'task' ? [row.name, ...(row.aliases ?? [])] : [];
 
-/** All names of services and tasks (`names.ts`). */
+/** Returns all DNS names that resolve to a service or task row (see `names.ts`). */
 function spellingsOf(row: TableRow, network: string): readonly string[] {
   const names = namesOf(row).map((name) => name.toLowerCase());
   const all = row.kind === 'service' ? names.flatMap((name) => [name, `tasks.${name}`]) : names;
@@ -15,7 +15,7 @@ function spellingsOf(row: TableRow, network: string): readonly string[] {
 }
 
 /**
- * Throws if a service or a task already has one of the names for a container.
+ * Checks the DNS names requested for a standalone container. Throws if a service or a task already has one of them.
  * @returns names that containers of other nodes have, which keep them
  */
 export function heldNames(

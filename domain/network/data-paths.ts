@@ -2,7 +2,7 @@
 import { limits } from '../limits.ts';
 import type { NodeDescription } from '../model/objects.ts';
 
-/** The way to another node, through the tunnel or through the VXLAN port. */
+/** A network path to another node, through the WireGuard tunnel or through the VXLAN port. */
 export interface DataPath {
   readonly nodeId: string;
   readonly isEncrypted: boolean;
@@ -12,14 +12,15 @@ export interface DataPath {
 
 export type SilentPeers = Pick<NodeDescription, 'silentPeers' | 'silentTunnelPeers'>;
 
-/** So many probes in a row must fail. They are counted, not timed, so that a pause of this node's daemon proves nothing. */
+/** The consecutive failed probes that make a path silent. They are counted, not timed, so that a daemon pause causes no false alarm. */
 const missesMin = 5;
 
 const pathKey = ({ nodeId, isEncrypted, address }: DataPath): string =>
   `${nodeId} ${isEncrypted} ${address}`;
 
+/** Counts the consecutive failed probes of each path, and selects the paths to probe in rotation. */
 export class PathHistory {
-  /** The path that was probed longest ago comes first. */
+  /** The probe history of each path, least recently probed first. */
   readonly #paths = new Map<string, { readonly path: DataPath; misses: number }>();
 
   /** Takes the present paths, forgets all others, and returns those to probe in this round. */

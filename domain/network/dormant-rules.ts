@@ -39,6 +39,6 @@ export function dormantRulesWarning(
   ];
 }
 
-/** Includes the target port, because that is what `--dport` matches in DOCKER-USER. */
+/** Formats a published port. It includes the target port, because that is what `--dport` matches in DOCKER-USER. */
 const portText = ({ PublishedPort, TargetPort, Protocol }: PortConfig): string =>
   `${PublishedPort || '*'}->${TargetPort}/${Protocol}`;

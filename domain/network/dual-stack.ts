@@ -11,10 +11,10 @@ type Subnets =
   (AddressRange & { readonly more?: readonly AddressRange[] }) | readonly AddressRange[];
 type Ranges = readonly [ipv4: IpBlock, ipv6: IpBlock];
 
-/** Networks never change, and tables have thousands of addresses. */
+/** Cache for `rangesOf`. Networks never change, and network tables have thousands of addresses to translate. */
 const known = new WeakMap<Subnets, readonly Ranges[]>();
 
-/** The ranges of both families of each subnet. None for a network without IPv6. */
+/** Returns the IPv4 and IPv6 range of each subnet, or none for a network without IPv6. */
 function rangesOf(subnets: Subnets): readonly Ranges[] {
   if ('subnet' in subnets && subnets.ipv6 === undefined) return [];
   const before = known.get(subnets);
@@ -36,7 +36,7 @@ function translated(address: string, from: IpBlock, to: IpBlock): string | undef
   return place < blockSize(to) ? ipText(to.first + place) : undefined;
 }
 
-/** The IPv6 address that belongs to an IPv4 address of the network. */
+/** Returns the IPv6 address that corresponds to an IPv4 address of the network. */
 export function ipv6Of(subnets: Subnets, address: string): string | undefined {
   for (const [ipv4, ipv6] of rangesOf(subnets)) {
     const found = translated(address, ipv4, ipv6);
@@ -45,7 +45,7 @@ export function ipv6Of(subnets: Subnets, address: string): string | undefined {
   return undefined;
 }
 
-/** The opposite of `ipv6Of`. */
+/** Returns the IPv4 address that corresponds to an IPv6 address of the network. */
 export function ipv4Of(subnets: Subnets, address: string): string | undefined {
   for (const [ipv4, ipv6] of rangesOf(subnets)) {
     const found = translated(address, ipv6, ipv4);

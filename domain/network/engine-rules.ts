@@ -10,18 +10,18 @@ export interface IptablesRules {
 
 const userJump = '-A FORWARD -j DOCKER-USER';
 
-/** Whether a rule is the engine's: its chains, jumps to them, and masquerading of containers. */
+/** Reports whether a rule belongs to the engine: its chains, jumps to them, and masquerading of containers. */
 const isEngines = (line: string): boolean =>
   /^-N DOCKER|^-A DOCKER|^-A (FORWARD|PREROUTING|OUTPUT) .*-j DOCKER|^-A POSTROUTING .*-j MASQUERADE$/.test(
     line,
   );
 
-/** Whether the rules that the engine creates only at its start exist. */
+/** Reports whether the rules that the engine creates only at startup exist. */
 export const isWhole = ({ filter, nat }: IptablesRules): boolean =>
   filter.includes(userJump) &&
   nat.some((line) => line.startsWith('-A PREROUTING ') && isEngines(line));
 
-/** Whether FORWARD has lost all jumps to the engine's chains. A starting engine removes only one at a time. */
+/** Reports whether FORWARD has lost all jumps to the engine's chains. A starting engine removes only one at a time. */
 export const isFlushed = ({ filter }: IptablesRules): boolean =>
   !rulesIn(filter, 'FORWARD').some((rule) => rule.includes('-j DOCKER'));
 
@@ -39,7 +39,10 @@ export function restoration(known: IptablesRules, left: IptablesRules): string {
   return texts.map((line) => `${line}\n`).join('');
 }
 
-/** The jump to the user's rules is inserted, because it must precede the engine's remaining rules. */
+/**
+ * Converts a line of `iptables -S` to a restore command. The jump to DOCKER-USER is inserted rather than appended, because it must precede
+ * the engine's remaining rules.
+ */
 const commandFor = (line: string): string =>
   line === userJump ? line.replace('-A', '-I') : line.replace(/^-N (\S+)$/, ':$1 - [0:0]');
 

@@ -2,7 +2,7 @@ import type { Finding } from '../model/finding.ts';
 import type { NodeRow } from '../model/network-rows.ts';
 
 /**
- * Reports whether the swarm encrypts its traffic.
+ * Returns the diagnostic finding on whether traffic between nodes is encrypted.
  * @param self ID of the node that is examined
  */
 export function exposureFinding(

@@ -10,7 +10,7 @@
  * A `table` is the lines that `iptables -S` prints.
  */
 
-/** With this prefix, a downgraded daemon restores the chain together with the jumps to it. Without the chain, that restore would fail. */
+/** natswarm's chain. The DOCKER prefix makes a downgraded daemon restore it along with the jumps to it, which would otherwise fail. */
 const ownChain = 'DOCKER-NATSWARM';
 const ownJump = `-j ${ownChain}`;
 const containerJumps = ['ns-+', 'br-+', 'docker0'].map((bridge) => `-i ${bridge} ${ownJump}`);
@@ -25,7 +25,7 @@ export function rulesIn(table: readonly string[], chain: string): readonly strin
   return table.filter((line) => line.startsWith(prefix)).map((line) => line.slice(prefix.length));
 }
 
-/** Whether natswarm has added this rule to FORWARD or DOCKER-USER. */
+/** Reports whether natswarm has added this rule to FORWARD or DOCKER-USER. */
 export const isOwnRule = (rule: string): boolean => rule.endsWith(ownJump) || legacyRule.test(rule);
 
 /** Returns natswarm's ACCEPT rules, including those that an earlier version has left in DOCKER-USER. */

@@ -7,7 +7,10 @@ import type { TaskRow } from '../model/network-rows.ts';
 
 const dnsName = /^[\w][\w.-]{0,252}$/;
 
-/** The name that the spec gives to a task's container. A task that is to stop leaves it to its replacement. */
+/**
+ * Returns the hostname fields of a task's network table row. A task that is to stop has none, so that its replacement gets the name.
+ * `hostnameYields` means that an external DNS name has priority over this one.
+ */
 export function hostnameOf(
   task: Task,
   node: Node | undefined,
@@ -20,7 +23,7 @@ export function hostnameOf(
   return { hostname: hostname.toLowerCase(), ...(yields && { hostnameYields: true }) };
 }
 
-/** '' for a template that the node will reject. */
+/** Expands a hostname template. Returns '' for a template that the node will reject. */
 function expanded(source: string, task: Task, node: Node): string {
   const { architecture: Architecture = '', os: OS = '' } = node.description?.platform ?? {};
   const data = { Hostname: nodeNameOf(node, 'hostname'), Platform: { Architecture, OS } };

@@ -23,7 +23,7 @@ export interface PortForward {
 const publishedKeys = ({ endpoint }: Task): ReadonlySet<string> =>
   new Set(endpoint?.Ports?.map(({ Protocol, TargetPort }) => `${Protocol}/${TargetPort}`));
 
-/** Services outside stacks do not come from Compose files, and behave as in Swarm. */
+/** Reports whether a task may need port forwards. Services outside stacks do not come from Compose files, and behave as in Swarm. */
 export const mayNeedForwards = (task: Task): boolean =>
   (task.addresses?.length ?? 0) > 1 &&
   publishedKeys(task).size > 0 &&
@@ -35,6 +35,7 @@ export function listensOnPublishedPorts(task: Task, listeners: readonly TaskList
 }
 
 /**
+ * Returns the forwards that the task's listeners need.
  * A published port is forwarded from all of the task's addresses. An unpublished one is never forwarded from the ingress network, but
  * a listener there is made available on the task's own networks, where nothing could reach it otherwise.
  */

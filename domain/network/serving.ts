@@ -5,7 +5,7 @@ import { isWanted } from '../task-state.ts';
 
 export interface ServingChange {
   readonly changes: readonly Change[];
-  /** The networks whose nodes must know it before the agent continues. */
+  /** The networks whose nodes must receive the change before the agent continues. */
   readonly result: readonly string[];
 }
 

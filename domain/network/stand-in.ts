@@ -1,12 +1,14 @@
-/** Label of an engine's network that represents a network of the cluster, with the ID of that one. */
+/** A stand-in is the local bridge network that implements a swarm network on one node. */
+
+/** The label that marks a stand-in. Its value is the swarm network's ID. */
 export const standInLabel = 'natswarm.network';
 /** Additional label for networks of local drivers. */
 export const localLabel = 'natswarm.network.local';
-/** Label of a user's container on such a network, with the ID of its attachment (`domain/assign/attachment.ts`). */
+/** The label of a standalone container on a stand-in. Its value is the attachment's ID (`domain/assign/attachment.ts`). */
 export const attachmentLabel = 'natswarm.network.attachment';
 
-/** An engine has one subnet for each of its networks. The first one of a network of the cluster has that network's ID. */
+/** Returns the ID of the stand-in for one subnet. Each subnet needs its own engine network; the first one uses the swarm network's ID. */
 export const standInId = (networkId: string, subnet: number): string =>
   subnet === 0 ? networkId : `${subnet}_${networkId}`;
-/** The network of the cluster, by the ID of any of its subnets. */
+/** Returns the swarm network's ID, given the ID of any of its stand-ins. */
 export const networkOfStandIn = (id: string): string => id.slice(id.indexOf('_') + 1);

@@ -7,7 +7,7 @@ import type { View } from '../store/view.ts';
 /** Defaults of the TCP ports that daemons open. */
 export const defaultPorts = { bus: 7_946, route: 7_947, images: 7_948 } as const;
 
-/** UDP port of every node. It is the port number beside the bus, so firewalls need no further one. */
+/** WireGuard's UDP port on every node. It has the same number as the bus's TCP port, so firewalls need no further port number. */
 export const wireguardPort = 7_946;
 
 /** UDP port of encrypted networks within the tunnel: packets to it from elsewhere are dropped. */
@@ -19,7 +19,7 @@ export const echoPort = 7_949;
 /** RFC 863, "discard". Its refusal shows that a node or a container is reachable. Nodes refuse it ahead of other firewalls. */
 export const probePort = 9;
 
-/** Purposes of the ports that every node needs, by `tcp/7948`. */
+/** Returns the purpose of each port that every node needs, by a key such as `tcp/7948`. */
 const portsOfNodes = (view: View): ReadonlyMap<string, string> =>
   new Map([
     [`tcp/${defaultPorts.images}`, 'image distribution'],

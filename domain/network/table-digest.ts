@@ -30,12 +30,12 @@ export class TableDigest {
     return this.#buckets[bucket]?.keys() ?? [];
   }
 
-  /** Answers whether that changes the table. */
+  /** Adds or replaces a row. Returns whether the table changed. */
   put(row: TableRow): boolean {
     return this.#set(rowKey(row), textDigest(JSON.stringify(row)));
   }
 
-  /** Answers whether that changes the table. */
+  /** Removes a row. Returns whether the table changed. */
   remove(key: string): boolean {
     return this.#set(key, undefined);
   }
@@ -58,7 +58,7 @@ const bucketOf = (key: string): number => textDigest(key) % bucketsOfTable;
 
 const { imul } = Math;
 
-/** 48 bits; the hash is cyrb53 (bryc, public domain), which is fast without a library and spreads well. */
+/** Returns a 48-bit hash of the text. The algorithm is cyrb53 (bryc, public domain), which is fast without a library and spreads well. */
 export function textDigest(text: string): number {
   let a = 0xdeadbeef;
   let b = 0x41c6ce57;

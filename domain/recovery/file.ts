@@ -5,7 +5,7 @@ import type { RecoveryAccess } from './repository.ts';
 /** `recovery.json`: all that a restore needs. */
 export interface RecoveryFile extends RecoveryAccess {
   readonly swarmId: string;
-  /** ms. */
+  /** The creation time, in ms since the epoch. */
   readonly createdAt: number;
 }
 
@@ -47,7 +47,7 @@ const bare = (text: string): string =>
     (_, string?: string) => string ?? ' ',
   );
 
-/** Throws an Error that quotes nothing of the content. */
+/** Parses a recovery file. Its errors never quote the content, which is secret. */
 export function recoveryFileIn(content: string | Uint8Array): RecoveryFile {
   const json = v.safeParse(
     v.pipe(v.string(), v.parseJson(), v.looseObject({ natswarmRecovery: v.number() })),

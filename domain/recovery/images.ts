@@ -11,13 +11,16 @@ import type { Snapshot } from '../backups/snapshots.ts';
 /** An image that may exist only on the swarm's nodes. */
 export interface ImageNeed {
   readonly name: string;
-  /** Empty if the name decides. */
+  /** The exact images that the service is pinned to; empty if any image with the name will do. */
   readonly pins: readonly PinnedImage[];
-  /** A service has pinned it, and has no running task. An image that runs although no node offers it belongs to a registry. */
+  /** Set if a service has pinned the image and has no running task. An image that runs although no node offers it is from a registry. */
   readonly isMissed: boolean;
 }
 
-/** Those of the present specs come before those for rollbacks. Only registries know images by digest. */
+/**
+ * Returns the images that recovery may have to save: those of current specs first, then those for rollbacks. References by digest are
+ * skipped, because only registries resolve them.
+ */
 export function imageNeeds(view: View): readonly ImageNeed[] {
   const services = [...view.list('service')];
   const needs = new Map<string, ImageNeed>();
@@ -44,9 +47,9 @@ export const savedFor = (
     (one) => one.name === name && (pins.length === 0 || pins.some(({ key }) => key === one.key)),
   );
 
-/** The tag of an image's snapshot, and of each snapshot of the state that needs the image. */
+/** Returns the tag of an image's snapshot. Each state snapshot that needs the image has the tag too. */
 export const imageTag = (key: string): string => `image=${key.slice(0, 32)}`;
 
-/** The ID of the latest of these snapshots that has the image. */
+/** Returns the ID of the latest snapshot that contains the image. */
 export const imageSnapshotIn = (snapshots: readonly Snapshot[], key: string): string | undefined =>
   snapshots.findLast(({ tags }) => tags.includes(imageTag(key)))?.id;

@@ -14,7 +14,7 @@ import { homesOf } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
 
-/** Decides which new server stands for which lost nodes. */
+/** Decides which new server replaces which lost nodes when a swarm is restored. */
 
 export interface NewServer {
   readonly destination: string;
@@ -27,7 +27,7 @@ const hostOf = (node: Node): string => nodeNameOf(node, 'hostname') || node.id;
 const archOf = (cpu: string): string => normalizedPlatform('linux', cpu).arch;
 const isManager = ({ spec }: Node): boolean => spec.Role === 'manager';
 
-/** @param wishes `NODE=SERVER`, each by one of its names */
+/** Parses the `--map NODE=SERVER` options. A node is given by ID or hostname, a server by SSH destination or hostname. */
 function wishedMap(
   nodes: readonly Node[],
   servers: readonly NewServer[],
@@ -52,7 +52,8 @@ function wishedMap(
 }
 
 /**
- * The lost nodes of each server. A wish comes first, and then the same hostname. The others are spread over the servers of their
+ * Returns the lost nodes that each server replaces. Explicit mappings come first, then equal hostnames. The other nodes are spread over the
+ * servers of their
  * architecture: the managers first, and then by the size of their volumes.
  */
 export function mapNodes(
@@ -102,7 +103,7 @@ function constraintsIn(view: View): readonly Constraint[] {
   return parseConstraints([...texts]).filter(({ key }) => !/^node\.platform\./i.test(key));
 }
 
-/** The labels with which a server meets every constraint that one of its nodes has met, also in the next deploy of the same file. */
+/** Returns the labels with which a server meets every constraint that one of its nodes met, also in the next deploy of the same file. */
 function labelsFor(view: View, server: NewServer, nodes: readonly Node[]): Labels {
   const [first] = nodes;
   if (first === undefined) return {};
@@ -145,7 +146,7 @@ function labelsFor(view: View, server: NewServer, nodes: readonly Node[]): Label
   return granted.size > 0 ? { ...own, [satisfiesLabel]: [...granted].join() } : own;
 }
 
-/** The first of the result is a manager, which receives the state. */
+/** Returns the role, labels and availability of each new server. The first one is a manager, which receives the state. */
 export function restoreServers(
   view: View,
   map: ReturnType<typeof mapNodes>,

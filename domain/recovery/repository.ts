@@ -10,7 +10,7 @@ import {
 import type { View } from '../store/view.ts';
 import { repositorySecret } from '../backups/backup.ts';
 
-/** The repositories of the state and the images. They lie beside those of the volumes, whose names cannot begin with `_`. */
+/** The restic repositories of the cluster state and the images. Their names begin with `_`, which a volume's name cannot. */
 
 export interface RecoveryAccess extends Pick<Recovery, 'repositoryId' | 'stateKey'> {
   /** The text of the secret. */
@@ -20,7 +20,10 @@ export interface RecoveryAccess extends Pick<Recovery, 'repositoryId' | 'stateKe
 /** The arguments of a `Repository`. */
 type Place = readonly [settings: string, name: string];
 
-/** Workers receive the secret, so the state, which contains the CA's key, has another password, and accepts no other. */
+/**
+ * Returns the state repository's settings and name. The state contains the CA's key and workers receive the backup secret, so this
+ * repository has its own password and accepts no other.
+ */
 export const stateRepository = ({ settings, stateKey, repositoryId }: RecoveryAccess): Place => [
   `${settings.replaceAll(passwordLine, '')}\nRESTIC_PASSWORD=${stateKey}\n`,
   `_state-${repositoryId}`,
@@ -31,7 +34,7 @@ export const imageRepository = ({ settings, repositoryId }: RecoveryAccess): Pla
   `_images-${repositoryId}`,
 ];
 
-/** Throws if the secret is missing or invalid. */
+/** Returns what is needed to open the recovery repositories. Throws if the secret is missing or invalid. */
 export const accessOf = (view: View, recovery: Recovery): RecoveryAccess => ({
   repositoryId: recovery.repositoryId,
   stateKey: recovery.stateKey,
@@ -53,7 +56,7 @@ export function recoveryUsing(view: View, secret: string): Recovery | undefined 
   return isUsed && recovery.enabledAt !== undefined ? recovery : undefined;
 }
 
-/** Changes with the location and the credentials of the storage. The password is left out, because a restore finds it in the state. */
+/** Returns a digest of the storage's location and credentials. The password is left out, because a restore finds it in the state. */
 export function storageDigest(settings: string): number {
   const { readings, roots } = resticSettings(settings, '');
   const variables = Object.entries(readings[0]).filter(
@@ -63,7 +66,7 @@ export function storageDigest(settings: string): number {
 }
 
 /**
- * These settings, with the passwords of others in place of their own.
+ * Returns the settings with their passwords replaced by those of `others`.
  * @param others the oldest first
  */
 export function withPasswordsOf(settings: string, others: readonly string[]): string {
@@ -72,7 +75,7 @@ export function withPasswordsOf(settings: string, others: readonly string[]): st
   return [settings.replaceAll(passwordLine, '').trimEnd(), ...distinct, ''].join('\n');
 }
 
-/** Says so if new settings lack the password with which the repositories were last opened. */
+/** Returns a warning if new settings lack the password with which the repositories were last opened. */
 export function passwordWarning(before: string, after: string): string | undefined {
   const [present] = passwordsIn(before);
   const isMoved = repositoryLocation(before) !== repositoryLocation(after);
@@ -81,7 +84,7 @@ export function passwordWarning(before: string, after: string): string | undefin
     : 'RESTIC_PASSWORD has changed, and backups fail unless the repositories have the new one. Add it to each with "restic key add", or keep the old line above the new one. See docs/recovery.md#change-the-password';
 }
 
-/** Says so if the last recovery file would not open the repositories with these settings. */
+/** Returns a warning if the last recovery file would not open the repositories with these settings. */
 export function fileWarning({ exported }: Recovery, settings: string): string | undefined {
   if (exported === storageDigest(settings)) return undefined;
   const what =

@@ -19,14 +19,14 @@ export interface FoundSnapshot {
   readonly bytes: number;
 }
 
-/** The volumes whose data a restore looks for. */
+/** Returns the volumes whose data a swarm restore searches for in the backups. */
 export const lostVolumes = (view: View): readonly VolumeHome[] =>
   [...view.list('home')]
     .filter((home) => homesOf(home).length > 0 && !isOrphanedVolume(view, home))
-    // its label says that it is kept elsewhere, and no task waits for it
+    // An excluded directory is backed up elsewhere, according to its label, and no task waits for it.
     .filter((home) => !(home.isExcluded && isDirectory(home.id)))
     .filter((home) => hasData(home) || home.lastBackupAt !== undefined)
-    // its outdated snapshot must not overwrite a newer one of the same directory
+    // A superseded record's snapshot must not overwrite a newer one of the same directory.
     .filter((home) => (successorOf(view, home)?.lastBackupAt ?? 0) <= (home.lastBackupAt ?? 0))
     .sort((a, b) => (a.id < b.id ? -1 : 1));
 

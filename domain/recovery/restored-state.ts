@@ -23,12 +23,12 @@ export interface Restored {
   readonly restore: SwarmRestore;
   readonly images: readonly SavedImage[];
   readonly now: number;
-  /** The content of recovery's secret from now on, as text and in base64. */
+  /** The new content of recovery's secret, as text and in base64. */
   readonly settings: { readonly text: string; readonly data: string };
 }
 
 /**
- * The state with which a swarm begins again after the loss of all its nodes. It knows none of them, so it never contacts one. Each
+ * Returns the state with which a swarm restarts after the loss of all its nodes. It lists none of them, so it never contacts one. Each
  * volume waits for its data, and each service for new tasks. Work that was complete is not repeated.
  */
 export function restoredState(view: View, restored: Restored): Objects {
@@ -70,7 +70,9 @@ const restoredRelease = (release: Release): Release =>
       })
     : release;
 
-/** A scheduled run that was interrupted is not repeated: the next one comes at its time. */
+/**
+ * Reports whether the restore discards a scheduled job's latest run. An interrupted run is not repeated; the next one starts on schedule.
+ */
 function dropsRun(view: View, service: Service): boolean {
   if (scheduleOf(service.spec) === undefined) return false;
   const run = tasksOfRun(view, service);
@@ -79,6 +81,7 @@ function dropsRun(view: View, service: Service): boolean {
   return !isComplete || isGlobal(service) || backupPlanOf(service.spec.TaskTemplate) !== undefined;
 }
 
+/** Returns the finished tasks that the restored state retains, so that completed work is not repeated. */
 function keptTasks(view: View, service: Service): readonly Task[] {
   if (isGlobal(service) || dropsRun(view, service)) return [];
   const slots = Map.groupBy([...view.tasksOfService(service.id)], ({ slot }) => slot);
@@ -110,8 +113,8 @@ function restoredService(view: View, service: Service, { restore, now }: Restore
 }
 
 /**
- * A job that awaits an outcome may have finished after the backup, so it is not repeated. Its retention begins again, because its caller
- * was away too.
+ * Returns the fields that mark an unfinished job as lost. The job may have finished after the backup, so it is not repeated. Its retention
+ * period restarts, because its caller was away too.
  */
 function interruptedJob(job: Service, at: number): Pick<Service, 'jobEnd'> {
   const awaitsOutcome =
@@ -121,6 +124,7 @@ function interruptedJob(job: Service, at: number): Pick<Service, 'jobEnd'> {
   return { jobEnd: { run: jobRunOf(job), outcome: 'lost', cause, ...jobEndOf(job), at } };
 }
 
+/** Returns the volume's record with all its homes marked as lost, so that its tasks wait for a restore. */
 function lostHome(view: View, home: VolumeHome, { volumes }: SwarmRestore): VolumeHome {
   const { snapshot } = volumes.find(({ name }) => name === home.id) ?? {};
   const { verification } = home;

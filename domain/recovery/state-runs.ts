@@ -12,7 +12,7 @@ import type { NextRun } from '../spec/schedule-labels.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 
-/** When the state and the images are backed up and tested, and what is recorded of that. */
+/** Schedules the backups and tests of the cluster state and the images, and records their results. */
 
 const retryMs = 300_000;
 
@@ -35,6 +35,7 @@ export function planStateRun(view: View, now: number, nextRun: NextRun): readonl
   return [patchOf('recovery', recoveryId, { nextRunAt: at })];
 }
 
+/** Returns when the saved images are next tested, in ms since the epoch. */
 export function nextImageTest(
   { images, settings, enabledAt = 0 }: Recovery,
   nextRun: NextRun,
@@ -62,7 +63,7 @@ export interface StateRun {
   readonly images: Outcome & { readonly saved: readonly SavedImage[] };
 }
 
-/** A failure keeps the time of the last success, which is what a restore would return to. */
+/** Returns the backup record after a run. A failure keeps the time of the last success, which is what a restore would return to. */
 const recorded = (before: BackupRecord | undefined, { error, warning }: Outcome, at: number) =>
   compact({
     at: error === undefined ? at : before?.at,
@@ -70,6 +71,7 @@ const recorded = (before: BackupRecord | undefined, { error, warning }: Outcome,
     warning: warning?.slice(0, limits.statusTextLengthMax),
   });
 
+/** Returns the change that records a finished run and schedules the next one. A failed run is retried after `retryMs` at the latest. */
 export function stateRunEnded(
   view: View,
   run: StateRun,

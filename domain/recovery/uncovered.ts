@@ -26,11 +26,12 @@ import { mountsOf } from '../volumes/mounts.ts';
 import { verifyPlanOf } from './verify-plan.ts';
 import { excluded } from './volume-labels.ts';
 
+/** Data that recovery does not back up, with the reason. */
 export interface Gap {
   readonly name: string;
   readonly reason: string;
   readonly remedy?: string | undefined;
-  /** A user has accepted that, or it is not an application's data. */
+  /** Set if a user has accepted the gap, or if it is not application data. */
   readonly isExcluded?: true | undefined;
   /** For a tracked directory whose backup needs a further step: the names of the gaps that its mounts were before it was tracked. */
   readonly formerNames?: readonly string[];
@@ -39,7 +40,7 @@ export interface Gap {
 export const gapName = ({ spec }: Service, { Source, Target }: Mount): string =>
   `${Source || Target} (${spec.Name})`;
 
-/** Its data is not on the node that mounts it. */
+/** Reports whether a volume's data is on network storage or a plugin rather than on the node that mounts it. */
 export const isOnNetwork = (view: View, { Type, Source = '', VolumeOptions }: Mount): boolean => {
   const { Name, Options } = VolumeOptions?.DriverConfig ?? {};
   return (
@@ -48,7 +49,7 @@ export const isOnNetwork = (view: View, { Type, Source = '', VolumeOptions }: Mo
   );
 };
 
-/** Why no tracked volume holds the mount's data. */
+/** Returns why no tracked volume holds the mount's data, or undefined if one does or the mount has no data. */
 export function reasonFor(view: View, service: Service, mount: Mount): string | undefined {
   const { Type, Source = '', ReadOnly, VolumeOptions } = mount;
   const { Name: driver, Options } = VolumeOptions?.DriverConfig ?? {};
@@ -119,7 +120,7 @@ function keptVolumeGaps(view: View, service: Service): readonly Gap[] {
   }));
 }
 
-/** The data that services have outside of tracked volumes, and what else a restore cannot bring back. */
+/** Returns the data that services have outside of tracked volumes, and anything else that a restore cannot bring back. */
 export function untrackedData(view: View): readonly Gap[] {
   const mounts = [...view.list('service')]
     .filter(({ spec }) => !backupPlanOf(spec.TaskTemplate) && !verifyPlanOf(spec.TaskTemplate))

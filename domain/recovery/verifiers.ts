@@ -23,7 +23,10 @@ import type { VolumeLabels } from './volume-settings.ts';
 /** Each node that is tried receives the secret, and may need a minute to report that it cannot reach the repository. */
 const otherNodesMax = 2;
 
-/** Returns the nodes to try, in order. The home comes last, unless a check binds files that only the home is sure to have. */
+/**
+ * Returns the nodes to try, in order. The volume's home (the node with its data) comes last, unless a check bind-mounts files that only the
+ * home is sure to have.
+ */
 export function verifiersOf(
   view: View,
   home: VolumeHome,
@@ -79,7 +82,7 @@ function servicesWith(view: View, volume: string, { uses }: VolumeLabels): reado
   return users ?? [...view.list('service')].filter(mountsIt);
 }
 
-/** Completes the error of a test that has found no node, if constraints have narrowed the choice. */
+/** Returns a suffix for the error of a test that found no node, or '' if no constraints narrowed the choice. */
 export const constraintAdvice = (constraints: readonly Constraint[]): string =>
   constraints.length === 0
     ? ''

@@ -18,7 +18,7 @@ import { withVerification } from './verification.ts';
 import { checkCommandIn, verifyLabel, type VerifyPlan, verifySecretFile } from './verify-plan.ts';
 import type { VolumeLabels } from './volume-settings.ts';
 
-/** The job that restores snapshots into scratch volumes on one node, and runs a check on them. */
+/** Builds the job that verifies a backup: it restores snapshots into scratch volumes on one node, and may run a check command on them. */
 
 interface Listed {
   readonly id: string;
@@ -30,12 +30,13 @@ interface Listed {
 
 export interface ChosenSnapshots {
   readonly nodeId: string;
-  /** That of the verified volume comes first. */
+  /** The snapshot of each volume. The volume being verified comes first. */
   readonly snapshots: readonly (readonly [volume: string, snapshot: Listed])[];
 }
 
 const checkTimeoutMsDefault = 120_000;
 
+/** Returns the volume's check command and the service whose container runs it, or undefined if either is missing. */
 export function checkOf(
   { id, verification }: VolumeHome,
   labels: VolumeLabels,
@@ -47,7 +48,7 @@ export function checkOf(
   return { command: checkCommandIn(command), timeoutMs, use };
 }
 
-/** A check also needs the service's other volumes from the same freeze. */
+/** Returns the volumes to restore. A check also needs the service's other volumes that were backed up in the same freeze. */
 export function volumesToVerify(
   view: View,
   home: VolumeHome,
@@ -60,7 +61,7 @@ export function volumesToVerify(
   return [...new Set([home.id, ...partners])];
 }
 
-/** The snapshots that a restore would take. Throws if the first volume has none. */
+/** Returns the snapshots that a restore would use. Throws if the first volume has none. */
 export function snapshotsToVerify(
   view: View,
   volumes: readonly string[],
@@ -77,6 +78,7 @@ export function snapshotsToVerify(
   return volumes.flatMap((volume, i) => (chosen[i] ? [[volume, chosen[i]] as const] : []));
 }
 
+/** Returns the changes that create a verification's job and record its ID in the request. */
 export function verificationBegun(
   view: View,
   home: VolumeHome,
@@ -88,10 +90,10 @@ export function verificationBegun(
   const copies = snapshots.map(([volume, { id: snapshot }], i) => ({
     volume,
     snapshot,
-    // even that of a directory is a volume of the engine
+    // The scratch copy is always a Docker volume, even for a tracked directory.
     scratch: spareName(plainName(volume), `${jobId.slice(0, 6)}${i}`),
   }));
-  // no service starts on the file of a dump
+  // A service cannot start on a dump file, so dumps get no check.
   const { use, ...check } = (snapshots[0]?.[1].method !== 'dump' && checkOf(home, labels)) || {
     use: undefined,
   };
@@ -121,7 +123,10 @@ export function verificationBegun(
   ];
 }
 
-/** The service's container without its labels, which grant devices and other services' volumes, and without any live data. */
+/**
+ * Returns the check's container spec: the service's own, without any live data and without its labels, which grant devices and other
+ * services' volumes.
+ */
 function containerFor(
   { service, slot }: VolumeUse,
   plan: VerifyPlan,

@@ -10,7 +10,7 @@ export const verifySecretFile = 'natswarm-verification';
 
 const volume = v.pipe(v.string(), v.check(isVolumeName));
 const planSchema = v.object({
-  /** The volume that is verified, and then those that its service needs beside it. */
+  /** The volume being verified, followed by the other volumes that its service needs. */
   copies: v.array(
     v.object({ volume, scratch: volume, snapshot: v.pipe(v.string(), v.hexadecimal()) }),
   ),
@@ -25,7 +25,7 @@ export function verifyPlanOf(spec: TaskSpec | undefined): VerifyPlan | undefined
   return success ? output : undefined;
 }
 
-/** A shell command, or a JSON array for an image without a shell. */
+/** Parses a check command, which is a shell command or, for an image without a shell, a JSON array. */
 export function checkCommandIn(text: string): string[] {
   const list = v.safeParse(
     v.pipe(v.string(), v.parseJson(), v.array(v.string()), v.nonEmpty()),
@@ -34,5 +34,5 @@ export function checkCommandIn(text: string): string[] {
   return list.success ? list.output : ['sh', '-c', text];
 }
 
-/** Begins the part of an error that a container has printed. Alerts leave it out. */
+/** The separator before a container's output in an error message. Alerts omit that output. */
 export const outputMark = '. Its output: ';

@@ -39,7 +39,10 @@ function requireValid(name: Setting, value: string, now: number, nextRun?: NextR
     requireSchedule(value, now, nextRun);
 }
 
-/** Leaves out invalid labels, so that their defaults apply. Earlier versions accepted any. */
+/**
+ * Parses a volume's backup labels. Earlier versions accepted any value, so an invalid label is reported as a problem and its default
+ * applies.
+ */
 export function readVolumeLabels(
   labels: Labels,
   now: number,
@@ -68,7 +71,10 @@ export function readVolumeLabels(
   return { settings: others, problems: [...problems, mismatch] };
 }
 
-/** Refuses new mistakes in the labels of a service's volumes, once they have an effect. Earlier versions accepted any. */
+/**
+ * Throws if the spec adds an invalid volume label while recovery is enabled. Existing mistakes pass, because earlier versions accepted
+ * them.
+ */
 export function checkVolumeSettings(
   view: View,
   { now, nextRun }: { readonly now: number; readonly nextRun?: NextRun },

@@ -4,10 +4,13 @@ import { isDirectory } from '../volumes/directories.ts';
 import { homePaths, type PathReports, reportOn } from './directory-checks.ts';
 import type { Inventories } from './tracking.ts';
 
-/** Inventories omit the engine's own anonymous volumes, which have such names. */
+/** Matches the names of the engine's own anonymous volumes, which the nodes' volume inventories omit. */
 const generatedName = /^[0-9a-f]{64}$/;
 
-/** Whether the nodes' reports prove that no node has the volume, or that a tracked directory has no data on any of its homes. */
+/**
+ * Reports whether the nodes' reports prove that no node has the volume, or that a tracked directory has no data on any node recorded for
+ * it.
+ */
 export function isKnownAbsent(
   view: View,
   name: string,

@@ -26,13 +26,13 @@ import {
 import { listed } from '../words.ts';
 
 /**
- * What a command does to volumes and backup jobs, from the state before it. The docker CLI prints no part of a successful response to
- * these commands, so its users get `…Note`, which continues one of Docker's refusals. Other clients also get `…Warnings`.
+ * Describes a command's effect on volumes and backup jobs, from the state before it. The docker CLI prints no part of a successful response
+ * to these commands, so its users get `…Note`, which continues one of Docker's refusals. Other clients also get `…Warnings`.
  */
 
 const warningsMax = 20;
 
-/** Volumes without a backup come first, so that a shortened list names them. */
+/** Sorts volumes by their last backup, those without one first, so that a shortened list names the most endangered ones. */
 const byRisk = (homes: readonly Home[]): readonly Home[] =>
   homes.toSorted((a, b) => (a.lastBackupAt ?? 0) - (b.lastBackupAt ?? 0));
 
@@ -68,6 +68,7 @@ function writerNotices(view: View, nodeId: string): readonly Notice[] {
 }
 
 /**
+ * Returns warnings about the volumes and backup jobs that become unavailable when a node is paused, drained or removed.
  * @param condition the node's, after the command
  * @param isEmptied the command drains or removes the node
  */
@@ -93,7 +94,7 @@ export const nodeWarnings = (
     return [...(isEmptied ? writerNotices(view, nodeId) : []), ...ofVolumes];
   });
 
-/** The volumes that this node's tasks use under the policy `prefer`. */
+/** Returns the volumes that this node's tasks use under the policy `prefer`. */
 const unpinnedOn = (view: View, nodeId: string): ReadonlySet<string> =>
   new Set(
     [...view.tasksOfNode(nodeId)]
@@ -124,7 +125,7 @@ export const serviceRemovalWarnings = (view: View, service: Service): Warned =>
     });
   });
 
-/** Without a home, a leftover copy may be the last one. */
+/** Reports whether the volume's data would be lost with this node. If it has no live copy, a leftover copy may be the last one. */
 function dependsOn(home: Home, nodeId: string): boolean {
   const live = copiesIn(home, 'live');
   const copies = live.length > 0 || home.isReleased ? live : home.copies.filter(holdsData);
@@ -138,7 +139,7 @@ const jobsOf = (view: View, homes: readonly Home[]): readonly string[] => [
   ...new Set(homes.flatMap(({ id }) => backupJobOf(view, id)?.spec.Name ?? [])),
 ];
 
-/** Sentences on what the swarm would lose with this node; '' if nothing. */
+/** Returns sentences about the volumes that the swarm would lose with this node, or '' if there are none. */
 export function nodeLossNote(view: View, nodeId: string): string {
   const homes = byRisk([...view.list('home')].filter((home) => dependsOn(home, nodeId)));
   if (homes.length === 0) return '';
@@ -170,7 +171,7 @@ export function refillNote(view: View, nodeId: string): string | undefined {
     : `If ${hostOfNode(view, nodeId)} is lost, first run "natswarm volume release VOLUME" for ${names.length > 1 ? 'each of ' : ''}${listed(names, 10)}: a member of a replicated database starts empty, and copies its data from the others.`;
 }
 
-/** The same for the last manager, with which the swarm ends. */
+/** Returns sentences about the volume records that are erased when the last manager leaves, or '' if there are none. */
 export function swarmLossNote(view: View): string {
   const homes = byRisk([...view.list('home')].filter((home) => copiesIn(home, 'live').length > 0));
   if (homes.length === 0) return '';

@@ -36,7 +36,7 @@ export interface NodePath {
   readonly path: string;
 }
 
-/** What the nodes have just reported. A node that does not respond has no entries. */
+/** The schema of the nodes' current reports on paths. A node that does not respond has no entries. */
 export const pathReports = v.nullish(
   v.pipe(
     v.array(
@@ -59,13 +59,14 @@ export type PathReports = Readonly<v.InferOutput<typeof pathReports>>;
 export const reportOn = (reports: PathReports, nodeId: string, path: string) =>
   reports.find((one) => one.nodeId === nodeId && one.path === path);
 
+/** Returns whether a tracked directory is `missing` or was `replaced` on a node, or undefined if neither is known. */
 export function fateOf(reports: PathReports, { id }: Home, { nodeId, state }: VolumeCopy) {
   const report = reportOn(reports, nodeId, volumeWord(id));
   if (report) return report.fate;
   return isDirectory(id) && state === 'missing' ? state : undefined;
 }
 
-/** Where these records have their homes, as far as they are directories. */
+/** Returns the node and path of each home (the copy that tasks use) of those names that are tracked directories. */
 export const homePaths = (view: View, names: readonly string[]): readonly NodePath[] =>
   [...new Set(names)].flatMap((name) => {
     const path = pathOfDirectory(name);
@@ -73,7 +74,7 @@ export const homePaths = (view: View, names: readonly string[]): readonly NodePa
   });
 
 /**
- * Returns warnings. Throws if a running task would give way to one that cannot start.
+ * Checks the services' tracked directories and returns warnings. Throws if a running task would be replaced by one that cannot start.
  * @param view has the new specs, and the old tasks
  */
 export function checkDirectoriesOf(
@@ -123,7 +124,10 @@ function replacesTaskOn(view: View, service: Service, nodeId: string): boolean {
 const wayBack = ({ id, lastBackupAt }: Home, flags = ''): string =>
   `put the data back${lastBackupAt === undefined ? '' : `, or restore the backup of ${utcTime(lastBackupAt)} with "natswarm volume restore ${shellWord(volumeWord(id))}${flags}"`}`;
 
-/** The new directory has files, so this omits `--overwrite`: without it, the restore first shows both copies. */
+/**
+ * Returns the warning about a replaced directory. The new directory has files, so the advice omits `--overwrite`: without it, the restore
+ * first shows both copies.
+ */
 const replacedText = (view: View, home: Home, copy: VolumeCopy): string =>
   `${volumeWord(home.id)} was replaced on node ${hostOfCopy(view, copy)}, for example by a new checkout, so new tasks do not see what was written to the old one. Unless you have copied it, ${wayBack(home)}${home.lastBackupAt === undefined ? '' : ', with --snapshot if a backup has run since'}. If the service only reads it, mount it with ":ro"`;
 
@@ -140,7 +144,7 @@ export interface MountChange {
   readonly to: string;
 }
 
-/** The writable mounts that get another source. */
+/** Returns the writable mounts whose source changes. */
 export const changedMounts = (
   before: readonly Mounted[],
   after: readonly Mounted[],
@@ -153,7 +157,10 @@ export const changedMounts = (
     return mayHaveData && to !== '' && to !== from ? { target, from, to } : [];
   });
 
-/** @param where such as ` on node one` */
+/**
+ * Returns the warning about a mount whose source changes.
+ * @param where such as ` on node one`
+ */
 export const changedMountText = (
   service: string,
   { target, from, to }: MountChange,
@@ -161,7 +168,10 @@ export const changedMountText = (
 ): string =>
   `${service} starts without ${from}${where}, and mounts ${to} at ${target} instead. No data is copied or deleted, so the service may find outdated data, or none`;
 
-/** @param view has the services before their rollback */
+/**
+ * Returns the mounts whose source a rollback changes, each with its service and the nodes of its tasks.
+ * @param view has the services before their rollback
+ */
 function changesOf(view: View, restored: readonly Service[]) {
   return restored.flatMap((service) => {
     const present = view.serviceByName(service.spec.Name) ?? service;
@@ -180,7 +190,7 @@ function changesOf(view: View, restored: readonly Service[]) {
   });
 }
 
-/** The bind mounts' sources that the next tasks of pinned services need. */
+/** Returns the bind mount sources that the next tasks of pinned services need. */
 function neededSources(view: View, restored: readonly Service[]) {
   return restored.flatMap((service) => {
     const { Labels, TaskTemplate } = service.spec;
@@ -201,8 +211,8 @@ function neededSources(view: View, restored: readonly Service[]) {
 }
 
 /**
- * A deploy creates the directories of its checkout, but those of an earlier release may have been deleted. Throws if a task could
- * not start, and returns warnings for those that start with an empty directory.
+ * Checks that a rollback's bind mount sources exist. A deploy creates the directories of its checkout, but those of an earlier release may
+ * have been deleted. Throws if a task could not start, and returns warnings for those that start with an empty directory.
  */
 export function checkRollbackSources(
   view: View,
@@ -231,7 +241,7 @@ export function checkRollbackSources(
   );
 }
 
-/** The paths on which a rollback needs reports. */
+/** Returns the paths on which the nodes must report before a rollback. */
 export const rollbackPaths = (view: View, restored: readonly Service[]): readonly NodePath[] => [
   ...homePaths(
     view,
@@ -243,7 +253,7 @@ export const rollbackPaths = (view: View, restored: readonly Service[]): readonl
   ),
 ];
 
-/** Two links to one directory are no change. */
+/** Returns warnings about the mounts whose source a rollback changes. Two symbolic links to one directory do not count as a change. */
 export function rollbackMountWarnings(
   view: View,
   restored: readonly Service[],

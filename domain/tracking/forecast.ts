@@ -16,7 +16,7 @@ import { localClaimsOf, slotNameOf } from '../volumes/claims.ts';
 import { isDirectory } from '../volumes/directories.ts';
 import { type Inventories, surveyDue, surveyed } from './tracking.ts';
 
-/** Where the stateful tasks of these services would run, by the scheduler's own rules. */
+/** Predicts where the stateful tasks of these services would run, by running the planner and scheduler on a copy of the store. */
 export function forecastPlacement(
   view: View,
   specs: readonly ServiceSpec[],
@@ -71,7 +71,10 @@ export function forecastPlacement(
   });
 }
 
-/** Leaves out what a task would wait for first: addresses, other services and its schedule. A template counts as one of its jobs. */
+/**
+ * Returns the spec without what a task would wait for before scheduling: addresses, other services and its schedule. A job template is
+ * treated as one of its jobs.
+ */
 function startingAtOnce(spec: ServiceSpec): ServiceSpec {
   const { [startLabel]: _, [jobTemplateLabels.parameters]: _parameters, ...labels } = spec.Labels;
   const {

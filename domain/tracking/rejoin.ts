@@ -1,5 +1,6 @@
 /*
- * A server that leaves the swarm and joins again has a new node ID, but the same disks. A home follows it if all of this holds:
+ * A server that leaves the swarm and rejoins has a new node ID, but the same disks. A volume's home (the copy that its tasks use) follows
+ * it to the new ID if all of this holds:
  *
  * 1. The old node was removed, or is down and had the same address.
  * 2. Exactly one ready node has its hostname.
@@ -39,7 +40,10 @@ export const copiesOnSuccessors = (view: View, home: Home): readonly VolumeCopy[
     return node ? { ...copy, nodeId: node.id } : [];
   });
 
-/** Lets the homes follow their servers. One home of each volume moves at a time; the change makes the next measurement due. */
+/**
+ * Returns the changes that move homes to their servers' new node IDs. One home per volume moves at a time; that change triggers the next
+ * measurement.
+ */
 export function planRejoins(
   view: View,
   homes: readonly Home[],

@@ -14,8 +14,8 @@ import {
 const noticesMax = 200;
 
 /**
- * What is kept and still works comes last.
- * @param isReported whether another problem says that the volume is out of reach; with a job, one of that job
+ * Returns notices about volumes and backup jobs that have lost their node or service. Intact volumes of removed services come last.
+ * @param isReported whether another problem already reports that the volume is unreachable, or, given `jobId`, reports on that job
  */
 export function reviewVolumes(
   view: View,

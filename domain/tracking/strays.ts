@@ -1,4 +1,4 @@
-/** The search for the data of a home that is out of reach. `domain/volumes/lost-homes.ts` explains it. */
+/** Evaluates the search for strays: unrecorded copies of a volume whose home is unreachable. See `domain/volumes/lost-homes.ts`. */
 import type { VolumeCopy } from '../model/volume-home.ts';
 import { sameData } from '../same-data.ts';
 import type { Change } from '../store/changes.ts';
@@ -28,6 +28,7 @@ export function planStrays(
   });
 }
 
+/** Returns the record for a found copy, or undefined if it is not to be recorded. */
 function strayOf(
   view: View,
   home: Home,

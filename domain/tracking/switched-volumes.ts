@@ -20,7 +20,10 @@ import { changedMounts, changedMountText, type MountChange } from './directory-c
 
 type Service = Draft<'service'>;
 
-/** @param view has the service before the update */
+/**
+ * Returns warnings about the volumes that an update stops mounting.
+ * @param view has the service before the update
+ */
 export const leftVolumeWarnings = (view: View, updated: Service): readonly string[] => [
   ...coveredVolumeWarnings(view, updated),
   ...switchedVolumeWarnings(view, updated),

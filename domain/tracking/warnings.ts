@@ -17,7 +17,7 @@ const wantsOverlap = ({ spec }: Draft<'service'>): boolean =>
   // members always stop first
   !isMemberSpec(spec);
 
-/** Says that the order start-first is not in force, or else warns of two writers on one volume. */
+/** Returns a warning that the order start-first is ignored, or else warnings about two writers on one volume. */
 export function startFirstWarnings(view: View, service: Draft<'service'>): readonly string[] {
   const data = wantsOverlap(service) ? exclusiveDataOf(view, service) : undefined;
   if (data === undefined) return overlapWarnings(view, service);
@@ -62,7 +62,10 @@ export function volumeWarnings(view: View, home: Home): readonly string[] {
   ];
 }
 
-/** Names the copies that no replica uses, because a stand-in may have written to one what the other replicas lack. */
+/**
+ * Returns a warning if the volume has different data on several nodes. It names the copies that no replica uses, because a replacement
+ * replica may have written data there that the others lack.
+ */
 function splitWarnings(view: View, home: Home, live: readonly VolumeCopy[]): readonly string[] {
   if (live.length < 2 || areOnNetwork(live)) return [];
   const hostsOf = (copies: readonly VolumeCopy[]): string =>

@@ -5,7 +5,10 @@ import type { View } from '../store/view.ts';
 import { isOutdatedCopy, isUnknownMove, lastMoveOf } from '../volumes/marks.ts';
 import type { Reports } from '../volumes/sizes.ts';
 
-/** Decides when nodes write and remove the marks of moves. `domain/volumes/marks.ts` has the rules for reading them. */
+/**
+ * Decides when nodes write and remove move marks. A mark on the source's disk records that the volume was moved, and where to.
+ * `domain/volumes/marks.ts` has the rules for reading them.
+ */
 
 /** What a node must do with its copy of a volume. */
 export type MarkChange = { readonly nodeId: string; readonly volume: string } & (

@@ -16,7 +16,7 @@ const isPin = (constraint: string): boolean => constraint.startsWith('node.id=='
 const constraintsOf = ({ spec }: Service): readonly string[] =>
   spec.TaskTemplate.Placement?.Constraints ?? [];
 
-/** The service as it is once a directory of it has its home on this node. */
+/** Returns the service with its `node.id==` constraints pointing to this node, as needed after one of its directories has moved there. */
 export function repinned(view: View, service: Service, nodeId: string): Service {
   const node = view.node(nodeId);
   const isOutdated = (one: string): boolean =>
@@ -42,7 +42,7 @@ function withPins(
   };
 }
 
-/** The pins of a directory's services follow it to its new home. */
+/** Returns the changes that pin a tracked directory's services to its new node. */
 export const pinsFollowing = (
   view: View,
   name: string,
@@ -100,12 +100,12 @@ function repinnedJob(view: View, job: Service, spec: ServiceSpec): readonly Chan
   ];
 }
 
-/** Why a service with bind mounts cannot follow its volumes, with the remedy. */
+/** Explains why a service with bind mounts cannot follow its volumes, with the remedy. */
 export function bindObstacle(service: Service, paths: readonly string[]): string {
   return `${service.spec.Name} mounts ${listed(paths)} from its node, and a move takes only volumes along. Replace each such mount with a volume or a config, which a deploy over SSH does for a new service; or copy it to another manager, deploy from there with a placement constraint, and then move the volumes`;
 }
 
-/** The bind mounts for which a deploy has pinned the service, as far as its spec shows. */
+/** Returns the bind mount sources for which a deploy has pinned the service, as far as its spec shows. */
 export const pinningPaths = (service: Service): readonly string[] =>
   constraintsOf(service).some(isPin)
     ? mountsOf(service).flatMap(({ Type, Source = '' }) =>

@@ -30,7 +30,10 @@ import { lastMoveOf } from '../volumes/marks.ts';
 import { fitObstacle } from './fit.ts';
 import { pinsFollowing } from './pins.ts';
 
-/** The steps of a move, an import, a restore or the adoption of a spare. Each is recorded before the next begins, so any leader can continue. */
+/**
+ * Advances transfers: moves, imports, restores and adoptions of a spare. A spare is a second Docker volume that receives the data and is
+ * then exchanged with the target volume. Each step is recorded before the next begins, so any leader can continue.
+ */
 
 export type Transferred = VolumeHome & { readonly transfer: VolumeTransfer };
 
@@ -50,7 +53,7 @@ export interface StepReport {
 export const volumesOfTransfer = (view: View, id: string): readonly Transferred[] =>
   [...view.where('home', 'transfer', id)] as Transferred[];
 
-/** The copies that the transfer supersedes. */
+/** Returns the copies that the transfer supersedes. */
 const formerCopies = ({ copies, transfer: { source } }: Transferred): readonly VolumeCopy[] =>
   copies.filter((copy) =>
     source.kind === 'move'
@@ -61,14 +64,17 @@ const formerCopies = ({ copies, transfer: { source } }: Transferred): readonly V
 const lastStepOf = ({ source, spare }: VolumeTransfer): VolumeTransfer['step'] =>
   source.kind === 'move' && spare !== undefined ? 'activate' : 'finish';
 
-/** The target exchanges the old files for the new ones. Until it reports the result, neither may be used. */
+/**
+ * Reports whether the transfer can no longer be cancelled, because the target is exchanging the old files for the new ones. Until it
+ * reports the result, neither may be used.
+ */
 export function isPastReturn(view: View, { source, step, to }: VolumeTransfer): boolean {
   // the source of a move has the same data, so its tasks need not wait for a lost target
   if (source.kind === 'move') return step === 'activate' && !isDown(view.node(to));
   return step === 'finish' && view.node(to) !== undefined;
 }
 
-/** Why the transfer cannot continue, as far as the state shows. */
+/** Returns why the state shows that the transfer cannot continue, or undefined if it can. */
 export function transferObstacle(view: View, home: Transferred): string | undefined {
   const { source, to } = home.transfer;
   if (isPastReturn(view, home.transfer)) return undefined;
@@ -104,7 +110,7 @@ const usersOf = (view: View, home: Transferred): readonly Task[] =>
 
 const isServing = ({ desired, displaced }: Task): boolean => desired === 'running' && !displaced;
 
-/** The replicas that moves have already stopped, and that will need room on this node. */
+/** Returns the replicas that moves have already stopped, and that will need capacity on this node. */
 const arrivingOn = (view: View, nodeId: string): readonly Claimant[] =>
   [...view.list('home')]
     .filter((home): home is Home & Transferred => home.transfer?.to === nodeId)
@@ -112,7 +118,10 @@ const arrivingOn = (view: View, nodeId: string): readonly Claimant[] =>
     .filter((home) => home.transfer.source.kind === 'move' && !usersOf(view, home).some(isServing))
     .flatMap((home) => formerCopies(home).flatMap((copy) => presentUsers(view, home.id, copy)));
 
-/** Why a move may not stop its users now. During the copy, another member may have stopped, or the target may have filled up. */
+/**
+ * Returns why a move may not stop the volumes' tasks now. During the copy, another database member may have stopped, or the target may have
+ * filled up.
+ */
 function moveObstacle(
   view: View,
   homes: readonly Transferred[],
@@ -128,7 +137,7 @@ function moveObstacle(
   return fitObstacle(view, [...bySlot.values()], to, now);
 }
 
-/** The wait is limited, because the volume's backups wait for the move. */
+/** Records why the `stop` step waits. It fails the transfer after a time limit, because the volume's backups wait for the move. */
 function postponeStop(
   view: View,
   homes: readonly Transferred[],
@@ -158,7 +167,7 @@ export const transferFailed = (view: View, id: string, error: string): readonly 
     });
   });
 
-/** The next changes of a transfer, for one transaction. Its volumes advance together. */
+/** Returns the next changes of a transfer, for one transaction. Its volumes advance together. */
 export function advanceTransfer(
   view: View,
   { id, step, source, to }: VolumeTransfer,
@@ -186,7 +195,10 @@ export function advanceTransfer(
   ]);
 }
 
-/** Only a measurement can tell whether such a volume has new data, or merely stands in for the missing one. */
+/**
+ * Returns an error if the source has a different data ID than recorded. Only a measurement can determine whether such a volume has new
+ * data, or is merely an empty replacement of the missing one.
+ */
 function otherSource(home: Transferred, report: StepReport | undefined): string | undefined {
   const recorded = formerCopies(home)[0]?.dataId;
   const found = report?.facts?.dataId;
@@ -207,13 +219,14 @@ function progressOf(
   return isDue ? [putHome({ ...home, transfer: { ...home.transfer, copiedBytes } })] : [];
 }
 
-/** Whether the recorded backup is one of the data that the transfer brings. */
+/** Reports whether the recorded backup belongs to the data that the transfer delivers. */
 function keepsBackups(home: Transferred): boolean {
   const { source } = home.transfer;
   if (source.kind === 'move') return lastBackupOf(home) !== undefined;
   return source.kind === 'restore' && source.volume === home.id && home.lastBackupAt !== undefined;
 }
 
+/** Returns the volume's record after its current step has completed. */
 function afterStep(
   view: View,
   home: Transferred,

@@ -1,4 +1,5 @@
 /*
+ * Detects blank anonymous volumes: those that have no files.
  * A database's image also serves as its client, for example in a loop of dumps. Its `VOLUME` then stays without files.
  * A running container can write at any time, so only a report from after its end proves that the volume has no data.
  */
@@ -9,7 +10,7 @@ import { type Home, homesOf } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 import { seemsBlank } from './copies.ts';
 
-/** A server has filled its volume this long after its start, ms. */
+/** How long after its start a database server is assumed to have written to its volume. */
 const initializationMs = 60_000;
 
 /** Returns the tasks of the anonymous volume's slot that may have a container on the node of this copy. */
@@ -26,6 +27,7 @@ export function blankOf(home: Home): VolumeCopy['blank'] {
   return copy?.state === 'live' && other === undefined && seemsBlank(copy) ? copy.blank : undefined;
 }
 
+/** Returns how certain it is after this report that the copy has no files, or undefined if it is not blank. */
 function blankIn(
   view: View,
   home: Home,

@@ -9,13 +9,16 @@ import { copyOn, isUnfinished, newCopy, putHome, recordOf } from './copies.ts';
 import { isDirectory } from './directories.ts';
 import { awaiting, bound, reused } from './lifecycle.ts';
 
-/** Adds a task to the first ones of a new copy. Beyond the limit, the copy counts as used. */
+/** Adds a task to a new copy's `firstTasks`. Beyond the limit, it returns undefined, so that the copy counts as used. */
 function withTask(ids: readonly string[] | undefined, id: string): readonly string[] | undefined {
   if (ids === undefined || ids.includes(id)) return ids;
   return ids.length < limits.volumeUsersMax ? [...ids, id] : undefined;
 }
 
-/** Changes to records, which later steps of the same decision see. */
+/**
+ * Uncommitted changes to volume records (`Home`), which later steps of the same decision see. A record lists the volume's copies on the
+ * nodes.
+ */
 export class HomeDrafts {
   readonly #view: View;
   readonly #changed = new Map<string, Home>();
@@ -32,7 +35,7 @@ export class HomeDrafts {
     return this.#changed.get(name) ?? this.#view.get('home', name);
   }
 
-  /** Ignores a new record beyond the limit. */
+  /** Stores a changed record. A new record is ignored if the limit on records is reached. */
   set(home: Home): void {
     const before = this.get(home.id);
     if (
@@ -52,7 +55,10 @@ export class HomeDrafts {
     if (home && copy?.blank) this.set(reused(home, copy));
   }
 
-  /** A volume that was released, or that the slot has left on another node, keeps its new home, so that the old data stays given up. */
+  /**
+   * Reports whether the placement creates a provisional copy, which pins only once a container starts on it. A volume that was released, or
+   * that the slot has left on another node, keeps its new home at once, so that the old data stays given up.
+   */
   #createsCopy({ name, user }: VolumeClaim, nodeId: string): boolean {
     const { copies = [], survey, isReleased } = this.get(name) ?? {};
     return (

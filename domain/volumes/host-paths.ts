@@ -25,7 +25,7 @@ import { adoptionAdvice } from './outage.ts';
 
 /** A writable bind mount that may hold data. */
 export interface WrittenPath {
-  /** As the spec has it, perhaps with a template. */
+  /** The mount's source as written in the spec, possibly with a template. */
   readonly source: string;
   readonly path: string;
 }
@@ -35,7 +35,7 @@ export const writtenPathsOf = (slot: Claimant): readonly WrittenPath[] =>
     .map((source) => ({ source, path: cleanPath(stableName(source, slot)) }))
     .filter(({ path }) => path.startsWith('/') && !isSystemPath(path));
 
-/** Whether two paths have files in common. */
+/** Reports whether two paths have files in common. */
 export const overlaps = (a: string, b: string): boolean => isWithin(a, b) || isWithin(b, a);
 
 export interface PinnedPath extends HostPath, WrittenPath {
@@ -49,7 +49,7 @@ export const pinnedPathsOf = (view: View, task: Claimant): readonly PinnedPath[]
     return service ? pinsOf(view, service, slot) : [];
   });
 
-/** Omits the paths in the label `natswarm.directories`, which are either tracked or excluded. */
+/** Returns the slot's written paths without those in the label `natswarm.directories`, which are either tracked or excluded. */
 export function unlistedPathsOf(service: Draft<'service'>, slot: Claimant): readonly WrittenPath[] {
   const listed = directoriesIn(service.spec.Labels);
   return writtenPathsOf(slot).filter(
@@ -77,11 +77,11 @@ export const pinnedPathsOfService = (
     ? claimantsOf(service).flatMap((slot) => pinsOf(view, service, slot))
     : [];
 
-/** How a stopped replica follows its files to another node. */
+/** Returns advice on moving a stopped replica and its files to another node. */
 export const wayToMovePath = ({ path }: PinnedPath, host = 'NODE'): string =>
   `copy the files, and run "natswarm volume adopt ${shellWord(path)} --node ${shellWord(host)}"`;
 
-/** The labels with which a replica may leave the path. */
+/** Returns advice on the labels that let a replica start without the path's files. */
 export const waysToUnpin = ({ source, serviceName }: PinnedPath): string =>
   `give ${serviceName} the label ${volumeLabels.policy}=prefer or ${directoriesLabel}=${cleanPath(source)}=none`;
 

@@ -4,7 +4,7 @@ import type { View } from '../store/view.ts';
 import { type Claimant, firstSlotOf, stableName, volumePolicyOf, withSidecars } from './claims.ts';
 import { mountsOf } from './mounts.ts';
 
-/** Whether a mount's source is a template that gives each slot another volume or path. */
+/** Reports whether a mount's source is a template that gives each slot a different volume or path. */
 export const isPerSlot = (source: string, slot: Claimant): boolean =>
   stableName(source, slot) !== stableName(source, { ...slot, slot: slot.slot + 1 });
 
@@ -14,8 +14,8 @@ const hasPerSlotStorage = (slot: Claimant): boolean =>
   );
 
 /**
- * Whether one replica can serve in place of another. A policy, a quorum or per-slot storage declares that it matters which replica has
- * which data; without them, the replicas are pinned only as a precaution.
+ * Reports whether one replica can serve in place of another. A policy, a quorum or per-slot storage declares that it matters which replica
+ * has which data; without them, the replicas are pinned only as a precaution.
  */
 export const hasInterchangeableReplicas = (view: View, service: Service): boolean =>
   volumePolicyOf(view, service) === 'default' &&

@@ -7,7 +7,7 @@ import type { Draft } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { chosenPolicyOf, isMountedOver, tasksUsing, volumePolicyOf } from './claims.ts';
 
-/** The anonymous volumes that a service keeps. Only nodes know the `VOLUME`s of an image, so tasks report their paths. */
+/** Finds the anonymous volumes that a service keeps across its tasks. Only nodes know an image's `VOLUME`s, so tasks report their paths. */
 
 /** Returns the paths of the task's kept volumes, including those that still have the engine's name. */
 export const keptPathsOf = ({ status: { container } }: Task): readonly string[] => [
@@ -15,7 +15,10 @@ export const keptPathsOf = ({ status: { container } }: Task): readonly string[] 
   ...(container?.unnamedVolumes ?? []),
 ];
 
-/** Whether the task's container has this volume under the engine's name. The volume gets its own when the container ends. */
+/**
+ * Reports whether the task's container has this volume under the engine's generated name. The volume gets its stable name when the
+ * container exits.
+ */
 export const isUnnamedIn = (task: Task, name: string): boolean =>
   task.status.container?.unnamedVolumes?.some((path) => anonymousVolumeName(task, path) === name) ??
   false;

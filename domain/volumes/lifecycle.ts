@@ -20,7 +20,8 @@ import {
 import { continuationsOf } from './lost-homes.ts';
 
 /*
- * Every transition of a volume's copies. The rules:
+ * The state transitions of a local volume's copies. Each function returns the updated record (`Home`) or copy. A home is a copy that tasks
+ * use; other copies are leftovers. A spare is a second Docker volume for incoming or replaced files. The rules:
  *
  * 1. A node erases a copy only after the state log has marked it (`erasingAt`).
  * 2. The mark needs proof from the disks, obtained in the same decision: a complete, newer copy on a reachable node. If the user has
@@ -75,7 +76,7 @@ const mayBeOnlyCopy = ({ id }: Home): string =>
   `the home of volume ${id} has other data now, so this copy may be the only one of its data`;
 
 /**
- * Rule 4: the volume is about to get other data.
+ * Applies rule 4, because the volume is about to get other data.
  * @param leftBy the slot that continues without its data, if no user has chosen that
  */
 function superseded(home: Home, leftBy?: string): Home {
@@ -123,7 +124,7 @@ const rehomed = (
 
 // ---- Tasks
 
-/** A slot uses the volume on the node of `own` from now on. `users` are all of that copy's users. */
+/** Records that a slot uses the volume on the node of `own` from now on. `users` are all of that copy's users. */
 export function bound(home: Home, own: VolumeCopy, user: string, users: readonly string[]): Home {
   const leavesData = home.copies.some((copy) => copy.users.includes(user));
   const base = leavesData || homesOf(home).length === 0 ? superseded(home) : home;
@@ -144,11 +145,11 @@ export function bound(home: Home, own: VolumeCopy, user: string, users: readonly
   return withCopy({ ...base, copies }, { ...spared(own), state, users, leftBy: undefined });
 }
 
-/** A new task may write to this copy, so earlier reports no longer prove that it is empty. */
+/** Records that a new task may write to this copy, so that earlier reports cease to prove that it is empty. */
 export const reused = (home: Home, copy: VolumeCopy): Home =>
   withCopy(home, { ...copy, blank: 'new' });
 
-/** A task has started on its home. */
+/** Records that a task has started on its home. */
 export const confirmed = (home: Home, copy: VolumeCopy, now: number): Home =>
   withCopy(home, { ...copy, confirmedAt: now });
 
@@ -165,24 +166,24 @@ export function awaiting(
   return withCopy(home, { ...leftover(copy, 'found'), firstTasks, bytes: undefined });
 }
 
-/** A task that ignores homes has started on a leftover, which the home therefore no longer continues. */
+/** Records that a task which ignores homes has started on a leftover, whose data the home therefore does not continue. */
 export const diverged = (home: Home, copy: VolumeCopy): Home =>
   withCopy(home, { ...spared(copy), state: copy.state === 'moved' ? 'found' : copy.state });
 
 // ---- Reports from the disks
 
-/** A search has found a volume of this name. */
+/** Records that a search has found a volume of this name. */
 export const discovered = (home: Home, copy: VolumeCopy, now: number): Home =>
   withCopy(home, { ...copy, state: home.isReleased ? 'replaced' : 'found', confirmedAt: now });
 
-/** The nodes mount it from network storage, so it needs no home. */
+/** Records that the nodes mount the volume from network storage, so that it needs no home. */
 export const shared = (home: Home): Home => ({
   ...home,
   isShared: true,
   copies: copiesIn(home, 'live').map((copy) => leftover(copy, 'found')),
 });
 
-/** A copy that no service needs is gone. No new service can use an anonymous volume, so that leaves no mark. */
+/** Records that a copy which no service needs is gone. `wasDeleted` is not set for an anonymous volume, which no new service can use. */
 export function deleted(home: Home, copy: VolumeCopy): Home {
   const hadData = isHome(copy) && copy.confirmedAt !== undefined;
   return { ...forgotten(home, copy), ...(hadData && !home.anonymousOf && { wasDeleted: true }) };
@@ -191,7 +192,7 @@ export function deleted(home: Home, copy: VolumeCopy): Home {
 export const vanished = (home: Home, copy: VolumeCopy): Home =>
   withCopy(home, { ...copy, state: 'missing', bytes: undefined });
 
-/** The home's server has joined again as another node. Slots that were placed there meanwhile use the same data. */
+/** Records that the home's server has rejoined as another node. Slots that were placed there meanwhile use the same data. */
 export function rejoined(home: Home, copy: VolumeCopy, nodeId: string): Home {
   const users = [...copy.users, ...(copyOn(home, nodeId)?.users ?? [])];
   const fields = { nodeId, users: users.slice(0, limits.volumeUsersMax), scaledAway: undefined };
@@ -201,7 +202,7 @@ export function rejoined(home: Home, copy: VolumeCopy, nodeId: string): Home {
 /** Smaller changes of a size are not worth a record in the log. */
 const sizeChangeMin = 0.02;
 
-/** The copy's volume exists. Another ID than the recorded one means that it was deleted and created again. */
+/** Applies a node's report that the copy exists. A different data ID than the recorded one means that it was deleted and created again. */
 export function seen(
   home: Home,
   copy: VolumeCopy,
@@ -215,7 +216,7 @@ export function seen(
   const next: VolumeCopy = {
     ...copy,
     dataId,
-    // a node that could not look at the files reports none of these
+    // A node that could not inspect the files reports none of these.
     ...(isEmpty !== undefined && { realPath, isOnNetwork }),
     // someone else has written to an unused copy
     ...(isUnused(copy) && (isOther || (isResized && bytes >= 0)) && { firstTasks: undefined }),
@@ -238,7 +239,7 @@ export function seen(
 export const marked = (home: Home, copy: VolumeCopy, mark: MoveMark | undefined): Home =>
   withCopy(home, { ...copy, mark });
 
-/** The marks of these copies, and all that were written until `at`, no longer keep a task from starting. */
+/** Acknowledges the move marks of these copies, and all marks written until `at`, so that they do not keep a task from starting. */
 export function acknowledged(home: Home, copies: readonly VolumeCopy[], at = 0): Home {
   const movedAt = Math.max(home.movedAt ?? 0, at, ...copies.map(({ mark }) => mark?.at ?? 0));
   const isAmong = (copy: VolumeCopy): boolean => copies.some((one) => isSameCopy(one, copy));
@@ -250,7 +251,7 @@ export function acknowledged(home: Home, copies: readonly VolumeCopy[], at = 0):
 }
 
 /**
- * The slot `user` has continued on an outdated copy, and so has left the newer data behind.
+ * Records that the slot `user` has continued on an outdated copy, and so has left the newer data behind.
  * @param target the copy that the move has created, if the swarm has its node
  */
 export function continued(
@@ -266,7 +267,7 @@ export function continued(
 
 // ---- Commands
 
-/** The volume on the node of `target` becomes the home in place of its contenders. */
+/** Makes the volume on the node of `target` the home, in place of the copies that `contendersOf` returns. */
 export function adopted(home: Home, target: VolumeCopy, now: number): Home {
   const former = contendersOf(home, target);
   const own = copyOn(home, target.nodeId);
@@ -298,23 +299,23 @@ export function contendersOf(home: Home, target: VolumeCopy): readonly VolumeCop
   );
 }
 
-/** The users of these homes may start on an empty volume. */
+/** Gives up the data of these homes, so that their users may start on an empty volume. */
 export function givenUp(home: Home, homes: readonly VolumeCopy[]): Home {
   const former = [...homes, ...copiesIn(home, 'found')];
   const base = acknowledged(superseded(home), former);
   return { ...retired(base, former, 'replaced'), isReleased: true, survey: undefined };
 }
 
-/** These users of a home do not wait for its node, which is being removed. */
+/** Records that these users of a home do not wait for its node, which is being removed. */
 export const dispensed = (home: Home, copy: VolumeCopy, scaledAway: readonly string[]): Home =>
   withCopy(home, { ...copy, scaledAway });
 
-/** The home's data has begun its backup history. */
+/** Records that the home's data has begun its backup history. */
 export const historyBegun = (home: Home, copy: VolumeCopy): Home =>
   withCopy(home, { ...copy, isChosen: undefined });
 
 /**
- * A user wants the copy deleted. For a home in use, that only acknowledges the data which a slot has left in it.
+ * Records a user's request to delete the copy. For a home in use, that only acknowledges the data which a slot has left in it.
  * @param isGivenUp the user has removed or released the whole volume
  */
 export function pruned(home: Home, copy: VolumeCopy, isGivenUp: boolean): Home {
@@ -327,28 +328,28 @@ export function pruned(home: Home, copy: VolumeCopy, isGivenUp: boolean): Home {
 
 // ---- Erasure
 
-/** Rule 2 is met. */
+/** Marks the copy for erasure, once rule 2 is met. */
 export const erasing = (home: Home, copy: VolumeCopy, now: number): Home =>
   withCopy(
     { ...home, copies: home.copies.map((one) => (isHome(one) ? { ...one, seenAt: now } : one)) },
     { ...copy, erasingAt: now },
   );
 
-/** Rule 2 is not met. */
+/** Withdraws the erasure of a copy for which rule 2 is not met, and records why. */
 export const kept = (home: Home, copy: VolumeCopy, why: string): Home =>
   withCopy(home, spared(copy, why));
 
-/** Something has written to a moved copy, which the home therefore does not continue. */
+/** Records that something has written to a moved copy, whose data the home therefore does not continue. */
 export const modified = (home: Home, copy: VolumeCopy, why: string): Home =>
   untouched(home, { ...copy, state: copy.volume ? 'replaced' : 'found' }, why);
 
-/** The node has refused before it touched the copy. */
+/** Withdraws an erasure that the node refused before it touched the copy. */
 export const untouched = (home: Home, copy: VolumeCopy, why: string): Home =>
   kept(home, { ...copy, erasingAt: undefined }, why);
 
 // ---- Transfers
 
-/** The transfer writes to this copy, or will make it the home. */
+/** Records that a transfer writes to this copy, or will make it the home. */
 export const staging = (home: Home, copy: VolumeCopy): Home => withCopy(home, spared(copy));
 
 function stagedCopy(home: Home, { to, spare }: VolumeTransfer): VolumeCopy | undefined {
@@ -356,7 +357,7 @@ function stagedCopy(home: Home, { to, spare }: VolumeTransfer): VolumeCopy | und
   return spare !== undefined || (copy && isUnfinished(copy)) ? copy : undefined;
 }
 
-/** All files have arrived once. */
+/** Records that a transfer's first pass has delivered all files. */
 export function passed(home: Home, transfer: VolumeTransfer): Home {
   const copy = stagedCopy(home, transfer);
   // a restore that an earlier version has begun has no spare, and its files are out of reach
@@ -373,7 +374,10 @@ function discarded(home: Home, { source, facts }: VolumeTransfer, copy: VolumeCo
   return isContinued ? doomed(copy, 'newer') : spared(copy, mayBeOnlyCopy(home));
 }
 
-/** @param target the target's own volume, if the transfer has ended during the exchange, which the node may yet complete */
+/**
+ * Updates the copies after a transfer has failed.
+ * @param target the target's own volume, if the transfer has ended during the exchange, which the node may yet complete
+ */
 export function aborted(home: Home, transfer: VolumeTransfer, target?: VolumeCopy): Home {
   const copy = stagedCopy(home, transfer);
   if (copy === undefined || transfer.source.kind === 'adopt') return home;
@@ -392,7 +396,7 @@ interface Arrival extends Pick<Observation, 'isEmpty'> {
   readonly displaced?: Pick<Observation, 'dataId' | 'isEmpty'>;
 }
 
-/** The target has the data, and becomes the home in place of the `former` copies. */
+/** Completes a transfer: the target has the data, and becomes the home in place of the `former` copies. */
 export function arrived(
   home: Home,
   transfer: VolumeTransfer,
@@ -401,7 +405,7 @@ export function arrived(
   { isEmpty, displaced = {} }: Arrival = {},
 ): Home {
   const { kind } = transfer.source;
-  // a restore also answers for the data that tasks have left behind
+  // A restore also settles the data that tasks have left behind.
   const answered = kind === 'restore' ? copiesIn(home, 'abandoned') : [];
   const base =
     kind === 'move' ? home : retired(acknowledged(superseded(home), former), answered, 'replaced');

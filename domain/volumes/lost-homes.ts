@@ -1,7 +1,7 @@
 /*
- * A state that was restored from before a move does not know the move's target. If the source was pruned or its node is gone, no mark
- * names the target either (`marks.ts`). The nodes are therefore searched for a volume while one of its homes is out of reach. What is
- * found becomes a leftover copy: only a user makes it the home.
+ * A state that was restored from before a move does not know the move's target. If the source was pruned or its node is gone, no mark names
+ * the target either (`marks.ts`). The nodes are therefore searched for a volume while one of its homes is out of reach. What is found
+ * becomes a leftover copy: only a user makes it the home.
  */
 import { isDown } from '../model/node-state.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';

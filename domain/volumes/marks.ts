@@ -21,7 +21,9 @@ import { hostOfCopy, namesakesOf } from './copies.ts';
  * `domain/transfers/marking.ts` decides when marks are written and removed.
  */
 
-/** Applies rule 2. Without `movedAt`, as in the requests of a 0.7 leader, no mark counts. */
+/**
+ * Reports whether a mark is from a move that the record lacks (rule 2). Without `movedAt`, as in a 0.7 leader's requests, no mark counts.
+ */
 export const isUnknownMove = (
   mark: MoveMark | undefined,
   movedAt: number | undefined,
@@ -33,7 +35,7 @@ export const lastMoveOf = ({ movedAt = 0 }: Home): number => movedAt;
 export const isOutdatedCopy = (copy: VolumeCopy): copy is VolumeCopy & { mark: MoveMark } =>
   copy.mark !== undefined;
 
-/** Whether the slot mounts the volume writable. An anonymous volume is not among the spec's names, and is always written to. */
+/** Reports whether the slot mounts the volume writable. An anonymous volume is not among the spec's names, and always counts as written. */
 export const writesTo = (task: Task, name: string): boolean =>
   writtenVolumesOf(task).includes(name) || !volumeNamesOf(task).includes(name);
 
@@ -63,7 +65,7 @@ export function continuingTask(
 
 /**
  * Returns the first advice for an outdated copy. A node reports this text alone, because it does not know the swarm's other nodes.
- * @param target the word that names the move's target in a command
+ * @param target the name or ID by which a command refers to the move's target
  */
 export const outdatedText = (name: string, mark: MoveMark, target = mark.hostname): string =>
   `volume ${name} was moved to node ${mark.hostname} at ${utcTime(mark.at)}, and the swarm's state is older than that. Use the newer data with "natswarm volume adopt ${shellWord(name)} --node ${shellWord(target)}"`;

@@ -15,11 +15,11 @@ import { nodeFlagFor, refillAdvice, wayToMoveCopy } from './outage.ts';
 
 /** A volume or backup job that has lost its node or its service. */
 export interface Notice {
-  /** `volume data`, `backup job data-backup`. */
+  /** The subject of the notice, such as `volume data` or `backup job data-backup`. */
   readonly name: string;
   /** The name of the volume, if the notice is about one. */
   readonly volume?: string;
-  /** Continues the name: `cannot run: …`. */
+  /** The rest of the sentence after `name`, such as `cannot run: …`. */
   readonly what: string;
   readonly remedy: string;
   /** The node with the volume, if it is down. All other notices are usually intended. */
@@ -45,7 +45,7 @@ export const holdsData = (copy: VolumeCopy): boolean =>
   !seemsBlank(copy) &&
   ['live', 'found', 'abandoned', 'replaced', 'moved'].includes(copy.state);
 
-/** What remains if this node is lost: `only copy, never backed up`. */
+/** Describes what remains of the volume if this node is lost, such as `only copy, never backed up`. */
 export function protectionOf(view: View, home: Home, nodeId: string): string {
   const lastBackupAt = lastBackupOf(home);
   const others = home.copies
@@ -61,6 +61,7 @@ export function protectionOf(view: View, home: Home, nodeId: string): string {
 export const onNode = (host: string, condition: NodeCondition): string =>
   `on node ${host}, which ${condition === 'removed' ? 'was' : 'is'} ${condition}`;
 
+/** Returns the notice for a volume whose data is on a node that starts no tasks. */
 export function strandedVolume(
   view: View,
   home: Home,
@@ -125,7 +126,7 @@ export const jobWithoutVolume = (job: Service, volume: string): Notice =>
     `run "natswarm volume restore ${shellWord(volume)} --to NODE"`,
   );
 
-/** The names of the services that are recorded as a volume's users. */
+/** Returns the names of the services that are recorded as a volume's users. */
 export const recordedUsers = (home: Home): readonly string[] => [
   ...new Set(copiesIn(home, 'live').flatMap(servicesOfCopy)),
 ];
@@ -194,7 +195,7 @@ export class Leftovers {
   }
 }
 
-/** The first notices, and one that counts the others. */
+/** Limits the notices to `max`. If there are more, the last one counts those that were left out. */
 export const bounded = (notices: readonly Notice[], max: number): readonly Notice[] =>
   notices.length <= max
     ? notices

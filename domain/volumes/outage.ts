@@ -17,7 +17,12 @@ import { isDirectory, volumeWord } from './directories.ts';
 import { continuationsOf, homesOutOfReach } from './lost-homes.ts';
 import { isOutdatedCopy, outdatedProblem, wordFor } from './marks.ts';
 
-/** Until when a task that prefers this node waits for it, ms. */
+/**
+ * Decides how long a task waits for the node with its data (the volume's home), and builds the messages that explain what a user can do
+ * when that data is unavailable.
+ */
+
+/** Returns until when a task that prefers this node waits for it, in ms since the epoch; 0 if it does not wait. */
 export function awaitedUntil(node: Node | undefined): number {
   if (isRebooting(node) && node?.spec.Availability === 'drain') return Number.POSITIVE_INFINITY;
   if (node === undefined || node.status.state === 'ready' || node.spec.Availability === 'drain')
@@ -33,7 +38,7 @@ const isSplit = (view: View, id: string): boolean => homesOf(view.get('home', id
 export const nodeFlagFor = (view: View, id: string, copy: VolumeCopy): string =>
   isSplit(view, id) ? ` --node ${shellWord(nodeWordOf(view, copy))}` : '';
 
-/** Whether each node has the data of other replicas under this name, so that no move has a target. */
+/** Reports whether every node has other replicas' data under this name, so that no move has a target. */
 const hasHomeEverywhere = (view: View, id: string): boolean =>
   isSplit(view, id) &&
   homesOf(view.get('home', id)).filter(({ nodeId }) => view.node(nodeId)).length ===
@@ -52,7 +57,10 @@ export function adoptionAdvice(
   return `if it has joined again with its data, run "natswarm volume adopt ${shellWord(name)} --node ${shellWord(node)}". Otherwise `;
 }
 
-/** `adopt` would merge several homes. One of them follows its server by itself, once the old node is removed. */
+/**
+ * Returns advice for a server that may have rejoined, or ''. For a split volume, `adopt` would merge the homes, so it advises removing the
+ * old node, after which the home follows its server.
+ */
 function rejoinAdvice(view: View, id: string, copy: VolumeCopy): string {
   const home = view.get('home', id);
   // A copy that a move may have left on another node comes first.
@@ -63,7 +71,10 @@ function rejoinAdvice(view: View, id: string, copy: VolumeCopy): string {
     : '';
 }
 
-/** A server that joins again before its old node is down does not get its hostname for constraints. */
+/**
+ * Returns advice to remove a down node that holds this node's hostname, or ''. A server that rejoins before its old node is down does not
+ * get its hostname for constraints.
+ */
 function hostnameAdvice(view: View, { borrowed, description }: Node): string {
   const isHolder = (other: Node): boolean =>
     isDown(other) && other.description?.hostname === description?.hostname;
@@ -73,7 +84,7 @@ function hostnameAdvice(view: View, { borrowed, description }: Node): string {
     : '';
 }
 
-/** Why a task cannot run where its volume is, and the ways out. */
+/** Explains why a task cannot run where its volume is, with the remedies. */
 export function homeProblem(view: View, id: string, copy: VolumeCopy, refusal?: string): string {
   const [node, name] = [view.node(copy.nodeId), volumeWord(id)];
   const where = `volume ${name} is on node ${hostOfCopy(view, copy)}`;
@@ -110,11 +121,13 @@ export const wayToMove = (id: string, host = 'NODE', flags = ''): string =>
     ? `copy the directory to another node, and run "natswarm volume adopt ${shellWord(volumeWord(id))} --node ${shellWord(host)}"`
     : `run "natswarm volume move ${shellWord(id)} --to ${shellWord(host)}${flags}"`;
 
-/** Returns `wayToMove` for one home of a volume that may have several. */
+/** Returns `moveAdvice` for one home of a volume that may have several. */
 export const wayToMoveCopy = (view: View, id: string, copy: VolumeCopy): string =>
   wayToMove(id, 'NODE', isSplit(view, id) ? ` --from ${shellWord(nodeWordOf(view, copy))}` : '');
 
-/** The advice for the lost volume of a member whose cluster has a majority. Older data can keep a member from ever rejoining. */
+/**
+ * Returns the advice for the lost volume of a database member whose cluster has a majority. Older data can keep a member from rejoining.
+ */
 export const refillAdvice = (id: string): string =>
   `run "natswarm volume release ${shellWord(volumeWord(id))}", so that the member starts empty and copies its data from the others`;
 
@@ -134,7 +147,10 @@ function continuationAdvice(
   return `use the copy of its data on ${hosts}, which may be newer, with "natswarm volume adopt ${shellWord(home.id)} --node ${shellWord(other ? 'NODE' : wordFor(view, copy))}"${condition}`;
 }
 
-/** @param lost the home to replace, if the volume may have several */
+/**
+ * Returns advice on replacing a volume's unavailable data: adopting another copy, restoring it, or starting empty.
+ * @param lost the home to replace, if the volume may have several
+ */
 export function waysToReplace(view: View, id: string, lost?: VolumeCopy): string {
   const [home, name] = [view.get('home', id), volumeWord(id)];
   const outdated = homesOf(home).find(isOutdatedCopy);

@@ -34,7 +34,7 @@ export function stopFor(serviceId: string, spec: TaskSpec): PredecessorStop {
   return { serviceId, ...(StopGracePeriod !== undefined && { StopGracePeriod }) };
 }
 
-/** Applies rule 1 to the service IDs that a node has reported. */
+/** Returns the stop requests for those reported service IDs that belong to this swarm (rule 1). */
 export const stopsAmong = (view: View, serviceIds: readonly string[]): readonly PredecessorStop[] =>
   serviceIds.flatMap((id) => {
     const service = view.service(id);
