@@ -7,7 +7,7 @@ import { refusalBody } from './wire-fault.ts';
 
 const id = name(limits.descriptionNameMax);
 
-/** What a node requests for a task. */
+/** A node's request to the leader for something that one of its tasks depends on, such as a secret or a config. */
 const dependencyAsk: v.GenericSchema<unknown, DependencyAsk> = v.object({
   taskId: id,
   kind: v.picklist([...dependencyKinds, 'network', 'volume', 'client']),
@@ -16,7 +16,7 @@ const dependencyAsk: v.GenericSchema<unknown, DependencyAsk> = v.object({
 });
 export const dependencyAskFrom = reader(dependencyAsk);
 
-/** The leader's response: a `DependencyAnswer`, or why there is none. */
+/** The leader's response: the dependency's data, or the reason for the refusal. */
 const dependencyReply = v.union([
   v.object({ ok: v.literal(true), data: v.string(), isTemplate: lenient(v.literal(true)) }),
   refusalBody,

@@ -7,7 +7,7 @@ import { count, cutLabels, cutLine, cutList, name, reader, whole } from './wire.
 
 const short = name(limits.descriptionNameMax);
 
-/** Every node of a network sends packets there. */
+/** An IP address. It is validated because every node of a network sends packets to it. */
 const address = v.pipe(
   short,
   v.check((text) => parseAddress(text) !== undefined),
@@ -31,7 +31,7 @@ const csiInfo = v.object({
   ),
 });
 
-/** Large or malformed descriptions are refused: each goes into the state of every manager. */
+/** What a node reports about itself. Large or malformed descriptions are rejected, because every manager stores them. */
 export const nodeDescription: v.GenericSchema<unknown, NodeDescription> = v.pipe(
   v.object({
     hostname: cutLine(limits.descriptionNameMax),
@@ -63,7 +63,7 @@ export const nodeDescription: v.GenericSchema<unknown, NodeDescription> = v.pipe
         trustRoot: whole(limits.rootsTextMax),
         issuerSubject: name(limits.statusTextLengthMax),
         issuerPublicKey: name(limits.statusTextLengthMax),
-        // a state of an earlier version has it; see `hello`
+        // State that an earlier version stored has this field; see `hello`.
         publicKey: v.exactOptional(name(limits.statusTextLengthMax)),
       }),
     ),

@@ -4,6 +4,8 @@ import { printableText } from '../domain/printable.ts';
 import { bytesWithin, countWithin, reader } from './wire.ts';
 import { refusalBody, type WireFault } from './wire-fault.ts';
 
+/* A feed is a byte stream, such as a task's log, that a manager pulls from a node over the bus. */
+
 /** An ID of a stream or a task. */
 export const feedId = v.pipe(v.string(), v.regex(/^[a-z0-9]{1,64}$/i));
 
@@ -11,7 +13,7 @@ export const feedSeq = countWithin(1, Number.MAX_SAFE_INTEGER);
 
 /** Managers read a stream of a node by pulling, one response at a time, so a slow reader delays only itself. */
 export const feedAsk = v.variant('ask', [
-  /** The bytes behind response `seq` - 1, the same for each repetition. Without any the response waits, `holdMs` at most. */
+  /** Requests the bytes after response `seq` - 1. A retry gets the same bytes. If there are none, the node waits up to `holdMs`. */
   v.object({
     ask: v.literal('next'),
     stream: feedId,
@@ -19,7 +21,7 @@ export const feedAsk = v.variant('ask', [
     bytes: countWithin(1, limits.logAnswerBytesMax),
     holdMs: countWithin(0, limits.logHoldMsMax),
   }),
-  /** `keep`: the reader is behind, and still there. */
+  /** `keep` is a keep-alive from a reader that has fallen behind. */
   v.object({ ask: v.picklist(['keep', 'close']), stream: feedId }),
 ]);
 export type FeedAsk = Readonly<v.InferOutput<typeof feedAsk>>;
@@ -29,12 +31,12 @@ const feedAnswer = v.union([
     ok: v.literal(true),
     /** The node's wall clock, ms. */
     at: countWithin(0, Number.MAX_SAFE_INTEGER),
-    /** The bytes; of a log whole frames. */
+    /** The stream's next bytes. For a log, these are always whole frames. */
     frames: bytesWithin(limits.logAnswerBytesMax + limits.logFrameBytesMax),
-    /** Nothing follows. */
+    /** True in the stream's last response. */
     end: v.boolean(),
   }),
-  /** `NotFound`: the node does not read for this stream. `Unavailable`: its engine is away. */
+  /** `NotFound` means that the node has no such stream, and `Unavailable` that its engine is unreachable. */
   v.pipe(
     refusalBody,
     v.transform(({ ok, error }): { readonly ok: false; readonly error: WireFault } => {
@@ -44,5 +46,5 @@ const feedAnswer = v.union([
   ),
 ]);
 export type FeedAnswer = Readonly<v.InferOutput<typeof feedAnswer>>;
-/** An agent may send anything. Undefined for a body of another form. */
+/** Parses an agent's response, which is untrusted. Returns undefined if it is malformed. */
 export const feedAnswerFrom = reader(feedAnswer);

@@ -5,13 +5,15 @@ import type { FetchReport } from '../domain/model/release.ts';
 import { count, countWithin, cutLine, cutList, lenient, name, readAs, reader } from './wire.ts';
 import { refusalBody } from './wire-fault.ts';
 
+/* Schemas of the messages that distribute locally built images between nodes, and that list and remove a node's images. */
+
 const word = name(limits.descriptionNameMax);
 const image = name(limits.statusTextLengthMax);
 const line = cutLine(limits.statusTextLengthMax);
 const imageId = v.pipe(v.string(), v.regex(/^sha256:[0-9a-f]{64}$/));
 const key = v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/));
 
-/** A node asks for the sources of the image of one of its tasks. */
+/** A node's request for the nodes from which it can fetch the image of one of its tasks. */
 const sourcesAsk = v.object({ taskId: word });
 export const sourcesAskFrom = (body: unknown): string | undefined =>
   readAs(sourcesAsk, body)?.taskId;
@@ -34,7 +36,7 @@ const offerReply = v.object({
   offer: v.exactOptional(offer),
   more: v.optional(cutList(offer, limits.imagePlatformsMax), []),
 });
-/** Undefined for anything but a valid response. */
+/** Returns the image offers in a node's response, or undefined if the response is invalid. */
 export function offersFrom(body: unknown): readonly ImageOffer[] | undefined {
   const reply = readAs(offerReply, body);
   return reply && (reply.offer === undefined ? [] : [reply.offer, ...reply.more]);
@@ -52,13 +54,13 @@ const sources = cutList(source, limits.imageSourcesMax);
 /** The images that services use. The lists are never cut. */
 const keep = v.object({ references: v.array(image), keys: v.array(key) });
 
-/** Asks a node to remove an image if its disk usage is above `cleanup` percent. */
+/** Requests that a node remove an image if its disk usage is above `cleanup` percent. */
 const cleanupAsk = v.object({ cleanup: countWithin(1, 99), keep });
 export type CleanupAsk = Readonly<v.InferOutput<typeof cleanupAsk>>;
 
 /**
- * What managers ask a node: to offer an image, to say whether it has a build, to fetch one, to list all, to name those that others can get, to list
- * those that may be removed, or to remove some of these.
+ * A manager's image request to a node. In the order of the union: offer an image, report whether it has a build, fetch an image,
+ * list all images, name those that it can serve to other nodes, list those that may be removed, remove some of these, or clean up.
  */
 const imageAsk = v.union([
   v.object({ image, pins: v.exactOptional(pins), isForFetch: v.exactOptional(v.boolean()) }),
@@ -76,11 +78,11 @@ const imageAsk = v.union([
 export const imageAskFrom = reader(imageAsk);
 
 const locateReply = v.object({ ok: v.literal(true), hasBuild: v.boolean() });
-/** Undefined for anything but a valid response. */
+/** Returns whether the node has the build, or undefined if its response is invalid. */
 export const hasBuildFrom = (body: unknown): boolean | undefined =>
   readAs(locateReply, body)?.hasBuild;
 
-/** Asks a node to get an image for a release. An empty credential stands for none. */
+/** Requests that a node fetch an image for a release. An empty credential stands for none. */
 const prefetchAsk = v.object({
   prefetch: image,
   releaseId: word,
@@ -136,11 +138,11 @@ const namesReply = v.object({
   /** How many more the node has. */
   left: count,
 });
-/** The images that a node can give to others. */
+/** The images that a node can serve to other nodes. */
 export type ImageNamesReply = Readonly<Pick<v.InferOutput<typeof namesReply>, 'names' | 'left'>>;
 export const imageNamesFrom = reader(namesReply);
 
-/** A node's notice that its images have changed since a manager asked for their names. */
+/** A node's notice that its images have changed since a manager requested their names. */
 export const imagesNotice = { changed: true } as const;
 const notice = v.object({ changed: v.literal(true) });
 export const isImagesNotice = (body: unknown): boolean => readAs(notice, body) !== undefined;
@@ -149,10 +151,10 @@ const removeReply = v.object({
   ok: v.literal(true),
   removed: cutList(line, limits.imagesListedMax),
 });
-/** The names of the images that a node has removed. */
+/** Returns the names of the images that a node has removed, or undefined if its response is invalid. */
 export const removedImagesFrom = (body: unknown): readonly string[] | undefined =>
   readAs(removeReply, body)?.removed;
 
-/** The leader's answer to a node. */
+/** The leader's response to a node's request for image sources. */
 const sourcesReply = v.union([v.object({ ok: v.literal(true), sources }), refusalBody]);
 export const sourcesReplyFrom = reader(sourcesReply);

@@ -5,7 +5,7 @@ import { countWithin, reader } from './wire.ts';
 
 const flag = v.fallback(v.boolean(), false);
 
-/** Begins to read the log of a task. Repeated, it changes nothing. `options` are `LogQuery`. */
+/** The idempotent request that opens a stream of a task's log. `options` is a `LogQuery`. */
 const open = v.object({
   ask: v.literal('open'),
   stream: feedId,

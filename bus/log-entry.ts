@@ -26,7 +26,7 @@ const cause = v.object({
   command: name,
   /** Its sender, such as `client deployer`. */
   by: name,
-  /** Who sent it to that node: `user NAME`; over TCP `certificate FINGERPRINT NAME` or `tcp ADDRESS`. */
+  /** If a node sent it, that node's API caller: `user NAME`, or over TCP `certificate FINGERPRINT NAME` or `tcp ADDRESS`. */
   via: v.exactOptional(name),
   /** Index of its first change in the record, and how many there are. */
   first: count,
@@ -87,8 +87,8 @@ export class LogEntryError extends Error {
 }
 
 /**
- * Throws `CodecError` for values that cannot be encoded. The caller checks the size.
- * @param packed the changes, each from `packChange`, if the caller has measured them
+ * Encodes a log record. Throws `CodecError` for values that cannot be encoded. The caller checks the size.
+ * @param packed the result of `packChange` for each change, if the caller has already encoded them to measure their size
  */
 export function encodeEntry(
   { changes: decided, ...head }: LogEntry,
@@ -97,10 +97,10 @@ export function encodeEntry(
   return packWithList({ v: recordFormat.version, ...head }, 'changes', packed);
 }
 
-/** A change as it is in a record. */
+/** Encodes one change as it is stored in a record. */
 export const packChange = (change: Change): Uint8Array => pack(writeChange(change));
 
-/** Throws `LogEntryError`, and `Incompatible` for records of a newer natswarm. */
+/** Decodes a log record. Throws `LogEntryError` if it is malformed, and `Incompatible` if a newer natswarm wrote it. */
 export function decodeEntry(data: Uint8Array): LogEntry {
   const body = parsed(fields, readBody(data));
   const version = parsed(count, body['v']);
@@ -108,7 +108,7 @@ export function decodeEntry(data: Uint8Array): LogEntry {
   return { ...entry, changes: entry.changes.map(readChange) };
 }
 
-/** SHA-256 of a record's bytes, hex: what the next record carries as `prev`. */
+/** Returns the hex SHA-256 of a record's bytes, which the next record carries as `prev`. */
 export function hashOf(data: Uint8Array): string {
   return createHash('sha256').update(data).digest('hex');
 }
@@ -160,6 +160,6 @@ function parsed<Schema extends v.GenericSchema>(
   throw new LogEntryError(`malformed record: ${why.slice(0, limits.statusTextLengthMax)}`);
 }
 
-/** For messages: a few characters of a value at most. */
+/** Formats a value for an error message, in at most 20 characters. */
 const text = (value: unknown): string =>
   typeof value === 'string' || typeof value === 'number' ? `${value}`.slice(0, 20) : typeof value;

@@ -14,8 +14,8 @@ export function encodeMessage(subject: string, body: unknown, encoding: Encoding
 }
 
 /**
- * Encodes a response; a refusal instead if it is too large, so that the sender need not wait for its timeout.
- * @param onError receives that error
+ * Encodes a response. If it is too large, encodes a refusal instead, so that the requester need not wait for its timeout.
+ * @param onError receives the encoding error
  */
 export function encodeAnswer(
   subject: string,

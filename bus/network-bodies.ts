@@ -10,7 +10,10 @@ import { type LeaderTerm, leaderTerm } from './protocol.ts';
 import { bytesWithin, count, cutList, listOf, listWithin, name, reader } from './wire.ts';
 import { refusalBody } from './wire-fault.ts';
 
-/* Messages about networks' tables. All have one subject, so that a node receives them in order. */
+/*
+ * Messages about network tables. The leader replicates each overlay network's table to the nodes on that network. Rows are hashed
+ * into buckets, so that a node can request only those that differ. The leader uses one subject, so that a node receives all in order.
+ */
 
 const id = name(limits.descriptionNameMax);
 
@@ -28,7 +31,7 @@ const networkNews = v.variant('about', [
     about: v.literal('tables'),
     tables: v.pipe(v.array(tableState), v.readonly()),
   }),
-  /** The changes of one since record `since`: `{put, remove}`, packed. */
+  /** The changes to one table since record `since`, as a packed `{put, remove}`. */
   v.object({
     ...leaderTerm.entries,
     ...tableState.entries,
@@ -36,7 +39,7 @@ const networkNews = v.variant('about', [
     since: count,
     change: packed,
   }),
-  /** These buckets of one have just these rows, packed. `more`: others differ, too. */
+  /** The complete, packed rows of some buckets of one table. `more` means that further buckets differ. */
   v.object({
     ...leaderTerm.entries,
     ...tableVersion.entries,
@@ -51,7 +54,7 @@ export const networkNewsFrom = reader(networkNews);
 type WithoutTerm<T> = T extends LeaderTerm ? Omit<T, keyof LeaderTerm> : never;
 export type TableNews = WithoutTerm<NetworkNews>;
 
-/** `{}` requests the node's networks; with digests of its buckets, the differences in the table of one. An empty list: all of it. */
+/** `{}` requests the node's networks. With bucket digests, it requests the differences in one table; with an empty list, all of it. */
 const tablesAsk = v.object({
   networkId: v.exactOptional(id),
   digests: v.exactOptional(listWithin(count, bucketsOfTable)),
@@ -84,7 +87,7 @@ const attachReply = v.union([
 ]);
 export const attachReplyFrom = reader(attachReply);
 
-/** Rows are much alike. They are packed once, however many nodes get them. */
+/** Encodes and compresses rows, which are very repetitive. They are packed once, however many nodes receive them. */
 export const packRows = (value: unknown): Uint8Array => deflateRawSync(pack(value), { level: 1 });
 
 const unpackRows = (data: Uint8Array): unknown =>
@@ -93,7 +96,7 @@ const unpackRows = (data: Uint8Array): unknown =>
 const rowChange = v.object({ put: listOf<TableRow>(), remove: listOf<string>() });
 export type RowsChange = Readonly<v.InferOutput<typeof rowChange>>;
 
-/** Both throw for another form. */
+/** Unpacks a table change. Like `rowsFrom`, it throws if the data is malformed. */
 export const changeFrom = (data: Uint8Array): RowsChange => v.parse(rowChange, unpackRows(data));
 export const rowsFrom = (data: Uint8Array): readonly TableRow[] =>
   v.parse(listOf<TableRow>(), unpackRows(data));

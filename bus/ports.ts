@@ -14,16 +14,16 @@ export interface BusMessage {
   readonly reply?: (body: unknown) => void;
   /** The reply subject of a request in JSON, at which another manager can respond instead. */
   readonly inbox?: string;
-  /** The header of this name of a request (W3C Trace Context), unchecked. */
+  /** The request's `traceparent` header (W3C Trace Context), not validated. */
   readonly traceparent?: string;
 }
 
 export interface Bus {
-  /** Fire and forget; dropped while there is no connection. Throws `BusError` `too-large`. */
+  /** Sends a message without waiting. It is dropped while there is no connection. Throws `BusError` `too-large`. */
   publish(subject: string, body: unknown): void;
-  /** Rejects with `BusError` after `timeoutMs`, without a responder, without a connection, or at once when it is too large. */
+  /** Returns the response. Rejects with `BusError` after `timeoutMs`, without a responder or connection, or if the body is too large. */
   request(subject: string, body: unknown, timeoutMs: number): Promise<unknown>;
-  /** Survives reconnects. */
+  /** Subscribes to a subject. The subscription survives reconnects. */
   subscribe(
     subject: string,
     handler: (message: BusMessage) => void,
@@ -42,7 +42,7 @@ export interface SubscribeOptions {
   readonly admits?: (subject: string, bytes: number) => boolean | WireFault;
   /** Larger bodies are refused unread. */
   readonly bytesMax?: number;
-  /** Whose inbox may get a response, if the subject does not identify the sender. */
+  /** Reports whether the inbox of this node or client may get a response, for subjects that do not identify the sender. */
   readonly answersTo?: (id: string) => boolean;
 }
 
@@ -72,13 +72,13 @@ export type AppendOutcome =
 export interface StateLog {
   /** Appends iff the log's last sequence is `expectedLast`. Never throws. */
   append(expectedLast: number, data: Uint8Array): Promise<AppendOutcome>;
-  /** Records from `from` on, at most `max`, in order. Fewer (or none) prove nothing about the rest. Rejects when unreachable. */
+  /** Returns up to `max` records from `from` on, in order. A short result does not prove that the log ends. Rejects when unreachable. */
   read(from: number, max: number): Promise<readonly LogRecord[]>;
-  /** The record of the log's leader, while `read` may use a stale copy. Rejects when unreachable. */
+  /** Reads a record from the log's leader, whereas `read` may use a stale replica. Rejects when unreachable. */
   confirm(seq: number): Promise<LogRecord | undefined>;
-  /** First and last sequence that the log reports; `last` is 0 for an empty new log. */
+  /** Returns the first and last sequence that the log reports. `last` is 0 for a new, empty log. */
   bounds(): Promise<{ readonly first: number; readonly last: number }>;
-  /** Records as they are committed; may skip some (the reader fills gaps with `read`). */
+  /** Delivers records as they are committed. It may skip some, and the caller fills the gaps with `read`. */
   tail(listener: (record: LogRecord) => void): Unsubscribe;
   /** Drops records up to and including `seq`. */
   purge(seq: number): Promise<void>;
@@ -87,7 +87,7 @@ export interface StateLog {
 /** The servers that hold the log. All methods reject when the servers do not respond. */
 export interface LogGroup {
   survey(): Promise<LogSurvey>;
-  /** Whether this manager's server is in the group, up to date or not. */
+  /** Reports whether this manager's server is in the group, up to date or not. */
   isMember(): Promise<boolean>;
   /** Sets the number of copies; resolves before anything has moved. */
   setReplicas(count: number): Promise<void>;
@@ -95,15 +95,15 @@ export interface LogGroup {
   forget(peer: string): Promise<void>;
   /** Transfers the log's leadership to this node's server, or to any other than the present one. Rejects when that fails. */
   handLead(to?: string): Promise<void>;
-  /** Whether another manager's server listens at `route` (`host:port`). Never rejects. */
+  /** Reports whether another manager's server listens at `route` (`host:port`). Never rejects. */
   answers(route: string): Promise<boolean>;
 }
 
 /** A manager's own durable copy: checkpoint plus the records applied since. */
 export interface Journal {
-  /** Checkpoint (if any) and all whole records after it, in order. Throws `JournalError` when damaged. */
+  /** Returns the checkpoint, if any, and all complete records after it, in order. Throws `JournalError` if the journal is damaged. */
   load(): Promise<{ readonly checkpoint?: Checkpoint; readonly records: readonly LogRecord[] }>;
-  /** Buffered; durable after the next `flush`. */
+  /** Buffers a record. It is durable after the next `flush`. */
   append(record: LogRecord): void;
   flush(): Promise<void>;
   /** Replaces all records up to `checkpoint.seq`; crash-safe. */
@@ -120,16 +120,16 @@ export interface ArchivePage<T> {
   readonly items: readonly T[];
   /** Where the next page begins; always after the requested place. */
   readonly next: RecordPlace;
-  /** False: entries between the two places are missing here. */
+  /** False if this archive lacks entries between the requested position and `next`. */
   readonly isWhole: boolean;
 }
-/** The history, for longer than memory holds it. */
+/** A manager's on-disk event history, which reaches further back than the one in memory. */
 export interface Archive<T extends PlacedChange> {
-  /** Adds everything that came of the records up to this one. */
+  /** Adds the items that resulted from the log records up to `index`. */
   add(items: readonly T[], index: number): void;
-  /** Returns the place of a time, ms: the beginning of the log for earlier times. */
+  /** Returns the position for a time in ms, or the beginning of the log if the time precedes the archive. */
   placeAt(ms: number): RecordPlace;
-  /** Returns the next entries after a place, perhaps none; undefined: that time is unknown here, or there is nothing more. */
+  /** Returns the next entries after a position, perhaps none. Returns undefined if that position is unknown here or nothing follows. */
   read(from: RecordPlace, max: number): Promise<ArchivePage<T> | undefined>;
 }
 

@@ -4,11 +4,13 @@ import { trafficModes } from '../domain/model/tunnel.ts';
 import { count, cutLine, cutList, name, reader, shortText } from './wire.ts';
 import { refusalBody } from './wire-fault.ts';
 
-/** A manager has the node request an HTTP address from the network of one of its tasks. */
+/* Schemas of the requests by which managers probe a node: HTTP checks, occupied host ports, the overlay tunnel, and task usage. */
+
+/** A manager's request that a node fetch a URL from the network of one of its tasks. */
 const probeAsk = v.object({
   taskId: name(limits.descriptionNameMax),
   url: shortText(limits.probeUrlLengthMax),
-  /** Asks as the proxy would for this route, and the reply has `isSilent` instead of a status. */
+  /** If set, the node sends the request as the proxy would for this route, and the reply has `isSilent` instead of a status. */
   route: v.exactOptional(
     v.object({
       scheme: v.picklist(['http', 'https', 'h2c']),
@@ -29,7 +31,7 @@ export const probeReplyFrom = reader(probeReply);
 
 export const portKeyText = v.pipe(v.string(), v.regex(/^(?:tcp|udp|sctp)\/\d{1,5}$/));
 
-/** The leader asks which of these ports programs of the host listen on. */
+/** The leader's query for which of these ports are in use by programs on the host. */
 const portsAsk = v.object({
   ports: v.pipe(v.array(v.object({ key: portKeyText, bind: v.string() })), v.readonly()),
 });
@@ -43,7 +45,7 @@ export const portsReplyFrom = reader(
 
 const nodeIds = cutList(name(limits.descriptionNameMax), limits.meshNodesMax);
 
-/** A manager asks how the node sends overlay traffic, or has it open its tunnel and probe these nodes. */
+/** A manager's request that a node report how it sends overlay traffic, or open its tunnel and probe these nodes. */
 const tunnelRequest = v.variant('tunnel', [
   v.object({ tunnel: v.literal('mode') }),
   v.object({ tunnel: v.literal('probe'), peers: nodeIds }),
@@ -60,7 +62,7 @@ export const tunnelReportFrom = reader(
   }),
 );
 
-/** A manager asks what the node's tasks use. */
+/** A manager's request for the CPU and memory usage of a node's tasks. */
 const usageRequest = v.object({ measure: v.literal('usage') });
 export type UsageRequest = Readonly<v.InferOutput<typeof usageRequest>>;
 export const usageRequestFrom = reader(usageRequest);
@@ -76,7 +78,7 @@ export const usageReplyFrom = reader(
   v.object({ tasks: cutList(taskUsage, limits.taskUsagesAnsweredMax) }),
 );
 
-/** A manager's reply to `present`. */
+/** Parses a manager's reply to `present`, the request that checks whether it is running. */
 export const presenceFrom = reader(
   v.object({ writeError: v.exactOptional(cutLine(limits.statusTextLengthMax)) }),
 );

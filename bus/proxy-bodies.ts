@@ -5,7 +5,9 @@ import { type ResponseProbe, responseStates } from '../domain/model/sockets.ts';
 import { refusalBody } from './wire-fault.ts';
 import { count, countWithin, cutLine, listOf, listWithin, reader, shortText } from './wire.ts';
 
-/** The sites that a node has. Versions are valid within one `feed`, which changes with the leader. */
+/* Schemas of the messages between the leader and the nodes for the HTTPS proxy. A site is a host name that the proxy serves. */
+
+/** A node's request for site changes after `version`. Versions are valid within one `feed`, which changes with the leader. */
 const sitesAsk = v.object({ feed: shortText(100), version: count });
 export type SitesAsk = Readonly<v.InferOutput<typeof sitesAsk>>;
 export const sitesAskFrom = reader(sitesAsk);
@@ -24,7 +26,7 @@ const sitesReply = v.object({
 export type SitesReply = Readonly<v.InferOutput<typeof sitesReply>>;
 export const sitesReplyFrom = reader(v.union([sitesReply, refusalBody]));
 
-/** What a proxy's node has observed. It shares the subject of `SitesAsk`. */
+/** The results of the site checks on a proxy's node. It shares the subject of `SitesRequest`. */
 const checksReport = v.object({
   taskId: shortText(100),
   checked: listWithin(
@@ -45,7 +47,7 @@ const flag = v.exactOptional(v.boolean());
 const port = countWithin(1, 65_535);
 const ports = listWithin(port, limits.taskSocketsMax);
 
-/** The sockets of a routed task. It shares the subject of `ServeAsk`. */
+/** The listening sockets of a task that the proxy routes to. It shares the subject of `ServeRequest`. */
 const socketsReport = v.object({
   taskId: shortText(100),
   sockets: v.object({
@@ -69,7 +71,7 @@ const socketsReport = v.object({
 });
 export const socketsReportFrom = reader(socketsReport);
 
-/** A `SocketsVerdict`. */
+/** Parses the leader's response to a sockets report: a `SocketsVerdict` or a refusal. */
 export const socketsReplyFrom = reader(
   v.union([
     v.object({
@@ -83,7 +85,7 @@ export const socketsReplyFrom = reader(
   ]),
 );
 
-/** Asks for the `DrainTerms` of a stopping task. It shares the subject of `ServeAsk`. */
+/** Parses a request for the `DrainTerms` of a stopping task. It shares the subject of `ServeRequest`. */
 export const drainAskFrom = reader(v.object({ taskId: shortText(100), drains: v.literal(true) }));
 
 export const drainReplyFrom = reader(
@@ -98,7 +100,7 @@ export const drainReplyFrom = reader(
   ]),
 );
 
-/** Has a proxy send the probe of a task's port. It shares the subject of `ServeAsk`. */
+/** A request that a proxy probe a task's port on the sender's behalf. It shares the subject of `ServeRequest`. */
 const relayRequest = v.object({ taskId: shortText(100), port, isMalformed: v.boolean() });
 export type RelayRequest = Readonly<v.InferOutput<typeof relayRequest>>;
 export const relayRequestFrom = reader(relayRequest);

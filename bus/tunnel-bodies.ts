@@ -10,14 +10,14 @@ export type TaskPort = Readonly<v.InferOutput<typeof taskPort>>;
 
 export type TunnelTarget = TaskPort | VolumeArchive;
 
-/** Connects to a port of a task, to a volume, or else to the node's engine. Repeated, it changes nothing. */
+/** The idempotent request that opens a tunnel to a task's port, to a volume or, without `to`, to the node's engine. */
 const open = v.object({
   ask: v.literal('open'),
   stream: feedId,
   to: v.exactOptional(v.union([taskPort, volumeArchive])),
 });
 
-/** Bytes for the engine, written once for each number. The response comes when there is room for more. */
+/** Bytes for the tunnel's target, written once for each `seq`. The node responds when it can accept more. */
 const write = v.object({
   ask: v.literal('write'),
   stream: feedId,

@@ -28,9 +28,10 @@ const usage = v.object({
 });
 
 /**
- * What tasks of services that scale by their load use: processors, bytes of memory, and the service's own figure, or why it is unknown.
- * `connections`: of services through this node, 0 when the last one has just closed; others have none. `held`: sleeping services for which a client
- * waits. It is not in the log.
+ * A node's metrics for autoscaling. They are not stored in the log.
+ * - `tasks`: each task's CPU cores, bytes of memory, and custom metric (`load`) or why it is unknown.
+ * - `connections`: each service's open connections through this node. It is 0 when the last one has just closed; unlisted ones have none.
+ * - `held`: the services scaled to zero for which a client is waiting.
  */
 export type UsageReport = Readonly<v.InferOutput<typeof usage>>;
 export const usageFrom = reader(usage);

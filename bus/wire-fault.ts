@@ -19,10 +19,10 @@ export const faultBody = v.pipe(
 export type WireFault = Readonly<v.InferOutput<typeof faultBody>>;
 export const wireFaultFrom = reader(faultBody);
 
-/** Any response may be this one. */
+/** An error response, which any request may get. */
 export const refusalBody = v.object({ ok: v.literal(false), error: faultBody });
 
-/** An error that is not a `Fault` is the sender's own failure. */
+/** Converts an error for sending. An error that is not a `Fault` is the sender's own failure, and gets the code `Internal`. */
 export function wireFault(error: unknown): WireFault {
   if (!(error instanceof Fault))
     return { code: 'Internal', message: errorText(error), origin: 'manager' };
@@ -30,7 +30,7 @@ export function wireFault(error: unknown): WireFault {
   return { code, message, origin, ...(reason !== undefined && { reason }) };
 }
 
-/** The fault as its origin has thrown it. */
+/** Rebuilds the `Fault` that the sender threw. */
 export const faultOf = ({ code, message, origin, reason }: WireFault): Fault =>
   new Fault(code, message, origin, reason);
 

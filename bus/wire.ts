@@ -13,18 +13,18 @@ export const cutText = (lengthMax: number) =>
     v.transform((value) => printableText(value.slice(0, lengthMax))),
   );
 
-/** As `cutText`, of one line: a list has a row for it. */
+/** A single line of text, truncated after `lengthMax` characters, so that it fits one row of a table. */
 export const cutLine = (lengthMax: number) =>
   v.pipe(
     v.string(),
     v.transform((value) => printableLine(value.slice(0, lengthMax))),
   );
 
-/** Refused when it is longer or not printable: a name or an ID that is cut or mended would be another one. */
+/** A name or an ID. It is rejected if it is too long or not printable, because a truncated or sanitized one would be another name. */
 export const name = (lengthMax: number) =>
   v.pipe(v.string(), v.maxLength(lengthMax), v.check(isPrintable));
 
-/** As `cutText`, refused when it is longer: PEM that is cut is useless. */
+/** A text that is made printable, but rejected instead of truncated if it is too long. Truncated PEM, for example, is useless. */
 export const whole = (lengthMax: number) =>
   v.pipe(v.string(), v.maxLength(lengthMax), v.transform(printableText));
 
@@ -38,7 +38,7 @@ export const countWithin = (least: number, most: number) =>
 export const bytesWithin = (lengthMax: number) =>
   v.custom<Uint8Array>((value) => value instanceof Uint8Array && value.length <= lengthMax);
 
-/** Refused when it is longer, before any element is checked. */
+/** A list of at most `lengthMax` elements. A longer one is rejected before any element is checked. */
 export const listWithin = <Schema extends v.GenericSchema>(schema: Schema, lengthMax: number) =>
   v.pipe(v.array(v.unknown()), v.maxLength(lengthMax), v.array(schema), v.readonly());
 
@@ -76,7 +76,7 @@ export const lenient = <Schema extends v.GenericSchema>(schema: Schema) =>
 /** A list that only managers send: its elements are not checked, nor copied. */
 export const listOf = <T>() => v.custom<readonly T[]>(Array.isArray);
 
-/** Undefined for a body of another form. Never throws. */
+/** Parses a value with a schema, and returns undefined if it does not match. Never throws. */
 export function readAs<Schema extends v.GenericSchema>(
   schema: Schema,
   value: unknown,
@@ -85,7 +85,7 @@ export function readAs<Schema extends v.GenericSchema>(
   return read.success ? read.output : undefined;
 }
 
-/** A function that reads bodies of this form. */
+/** Returns a function that parses a body with the schema, or returns undefined if it does not match. */
 export const reader =
   <Schema extends v.GenericSchema>(schema: Schema) =>
   (body: unknown): v.InferOutput<Schema> | undefined =>

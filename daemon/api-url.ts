@@ -1,7 +1,7 @@
-/** The CLI sends this at init without --listen-addr. */
+/** The listen address that the Docker CLI sends for `swarm init` without --listen-addr. */
 export const cliListenAddr = '0.0.0.0:2377';
 
 export const isTcp = (host: string): boolean => host.startsWith('tcp://');
 
-/** The same address in a form that `URL` can parse. */
+/** Converts a `tcp://` address to an `http://` one, which `URL` can parse. */
 export const httpUrl = (tcpUrl: string): string => tcpUrl.replace('tcp://', 'http://');

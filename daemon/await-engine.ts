@@ -5,10 +5,10 @@ import { firstToEnd } from '../lib/scopes.ts';
 import { type EngineFacts, engineFacts } from '../engine/engine-facts.ts';
 import type { Logger } from './log.ts';
 
-/** How often waiting is reported, the limit for an answer, and the pause before the next request, ms. */
+/** The interval of the "waiting" warning, the timeout of a request, and the pause before a retry, in ms. */
 const everyMs = { notice: 5_000, answer: 10_000, question: 250 } as const;
 
-/** Repeats the request: an engine that is starting may refuse it. Undefined if the scope ends first. */
+/** Waits for the engine and returns its facts, or undefined if the scope aborts. It retries, as a starting engine may refuse requests. */
 export async function awaitEngine(
   engine: string,
   executor: Pick<Executor, 'ready'>,

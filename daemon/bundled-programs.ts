@@ -9,11 +9,11 @@ const packageDir = fileURLToPath(new URL('..', import.meta.url));
 /** Where `deploy/install` puts them. */
 const installerDir = '/usr/local/lib/natswarm/bin';
 
-/** The path of the bundled program, or else its name, which is looked up in PATH. */
+/** Returns the path of the bundled program or, if there is none, its bare name for a lookup in PATH. */
 export const bundledProgram = (name: 'nats-server' | 'restic'): string =>
   [packageDir, installerDir].map((dir) => join(dir, name)).find(existsSync) ?? name;
 
-/** A PATH that finds the bundled restic first, also if the installer adds it later. */
+/** Returns a PATH that finds the bundled restic first, even if the installer adds it later. */
 export function pathWithBundledRestic(path = '/usr/bin:/bin'): string {
   const restic = bundledProgram('restic');
   return `${restic === 'restic' ? installerDir : dirname(restic)}:${path}`;

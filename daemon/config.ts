@@ -20,6 +20,8 @@ import { parseJson } from '../lib/parse-json.ts';
 
 export type { Config };
 
+/* Reads the daemon's settings. In order of precedence, they come from flags, NATSWARM_* variables, the JSON file, and defaults. */
+
 export const defaultConfigFile = '/etc/natswarm/daemon.json';
 
 const rows: readonly Setting[] = Object.values(settings);
@@ -31,7 +33,7 @@ const optionKey = (setting: Setting): string =>
 
 const isEmptyVariable = (setting: Setting): boolean => process.env[envOf(setting)] === '';
 
-/** Files with variables often have a line for each, empty for the default. */
+/** Returns a setting's option parser. It ignores an empty variable, since environment files often leave one empty for the default. */
 const parserOf = (setting: Setting): ((text: string) => unknown) =>
   ((text: string, before?: never) =>
     text === '' && isEmptyVariable(setting) ? before : parsed(setting, text, before)) as never;
@@ -92,7 +94,7 @@ export function readConfig(command: Command): Config {
   });
 }
 
-/** OpenTelemetry's own variables may be meant for other programs: unsupported values count as none. */
+/** Returns the trace endpoint from OpenTelemetry's variables, or ''. Unsupported values are ignored: they may be for other programs. */
 function collectorIn(env: Readonly<Record<string, string | undefined>>): string {
   const { OTEL_EXPORTER_OTLP_ENDPOINT: all = '', OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: own = '' } =
     env;
@@ -104,7 +106,7 @@ function collectorIn(env: Readonly<Record<string, string | undefined>>): string 
   }
 }
 
-/** For tests only: the daemon acts like an older or a newer one. */
+/** A test-only variable that overrides the feature level, so that the daemon acts like an older or a newer one. */
 const levelVariable = 'NATSWARM_TEST_FEATURE_LEVEL';
 
 const labelsFrom = (texts: readonly string[]): Labels =>
@@ -179,7 +181,7 @@ function fromFileValue(setting: Setting, value: unknown): unknown {
   return parsed(setting, texts.join(','));
 }
 
-/** Names of variables that look like settings but are unknown, most likely by a typing error. */
+/** Returns the NATSWARM_* variables that match no setting, which are most likely typos. */
 export function unknownVariables(env: Readonly<Record<string, string | undefined>>): string[] {
   const known = new Set([...rows.map(envOf), levelVariable]);
   return Object.keys(env).filter((name) => name.startsWith('NATSWARM_') && !known.has(name));

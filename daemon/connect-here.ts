@@ -16,7 +16,7 @@ export async function connectHere(
       : { ...(await taskPlace(engineSocket, to.taskId)), port: to.port };
   const socket = connect({ ...where, allowHalfOpen: true });
   await once(socket, 'connect');
-  // readers and writers receive the error
+  // The 'error' event can be ignored, because reads and writes reject with the error.
   return byteStreamOf(socket.on('error', () => undefined));
 }
 

@@ -51,7 +51,7 @@ const niceness = -5;
 export async function runDaemon(config: Config, parts: DaemonParts = {}): Promise<void> {
   const logger = createLogger(config.logLevel);
   process.env['PATH'] = pathWithBundledRestic(process.env['PATH']);
-  // its reader may have ended
+  // The reader of stderr may have exited, which must not crash the daemon.
   process.stderr.on('error', () => undefined);
   try {
     setPriority(niceness);
@@ -63,7 +63,7 @@ export async function runDaemon(config: Config, parts: DaemonParts = {}): Promis
   const stop = (signal: NodeJS.Signals): void => {
     logger.info({ signal }, 'stopping');
     scope.abort();
-    // remaining handles would keep the process alive
+    // Force an exit after the limit, because leftover handles would keep the process alive.
     setTimeout(() => process.exit(1), stopLimitMs).unref();
     // A second signal ends the process at once. `once` would remove this listener too early: during a write, write-file-atomic
     // listens as well, and kills the process if it finds no other listener.
@@ -152,13 +152,13 @@ async function serve(
   const closeApi = await serveApi(api, config, sockets, log);
   logger.info({ hosts: config.hosts, sockets, swarm: node.local().state }, 'ready');
   await Promise.race([aborted(scope), escalated]);
-  // first: what follows takes longer than clients of the other managers should wait
+  // Hand over first, because stopping the actors takes longer than the other managers' clients should wait.
   await Promise.all([node.handOver(), closeApi()]);
   await supervisor.stopAll();
   await Promise.all([nameServer.drain(), bypass.beforeStop()]);
 }
 
-/** Resolves with undefined if the scope ends before the engine responds. */
+/** Creates the executor and waits for the engine. Resolves with undefined if the scope aborts before the engine responds. */
 async function connectEngine(
   config: Config,
   parts: DaemonParts,

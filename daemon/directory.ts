@@ -3,12 +3,15 @@ import { dirname, join } from 'node:path';
 import { getSystemErrorMap } from 'node:util';
 import { runProcess } from '../lib/process.ts';
 
-/** A daemon that was just killed may leave a child that still has its files open. */
+/** How long to wait for the lock. A daemon that was just killed may leave a child that still has its files open. */
 const heldSeconds = 1;
-/** A network file system that does not answer would block forever. On a busy machine a program takes seconds to start. */
+/** The timeout of flock(1), which an unresponsive network file system would block forever. On a busy machine it starts slowly. */
 const lockLimitMs = 30_000;
 
-/** Two daemons on one state would destroy it. Rejects with an Error that names the setting. Resolves with how to unlock it. */
+/**
+ * Creates and locks a directory, because two daemons on one state would corrupt it. Resolves with a function that unlocks it.
+ * Rejects with an Error that names the setting.
+ */
 export async function claimDirectory(setting: string, dir: string): Promise<() => void> {
   try {
     makeDirectory(dir);
@@ -31,7 +34,7 @@ function whyUnusable({ code, errno = 0, path, message }: NodeJS.ErrnoException):
   return getSystemErrorMap().get(errno)?.[1] ?? message;
 }
 
-/** Node's own recursive mkdir never returns on file systems without directories, such as /proc. */
+/** Creates a directory and its parents. Node's recursive mkdir never returns on file systems such as /proc. */
 function makeDirectory(dir: string): void {
   if (isDirectory(dir)) return;
   if (dirname(dir) !== dir) makeDirectory(dirname(dir));
@@ -45,7 +48,7 @@ function makeDirectory(dir: string): void {
 const isDirectory = (path: string): boolean =>
   statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
 
-/** Root ignores permissions, so only writing shows whether it is possible. A full disk may have room again. */
+/** Throws unless a file can be created, the only valid test for root. A full disk is tolerated, because space may be freed later. */
 function requireWritable(dir: string): void {
   const probe = join(dir, `.probe-${process.pid}`);
   try {
@@ -57,7 +60,7 @@ function requireWritable(dir: string): void {
   }
 }
 
-/** flock(1) sets the lock on the inherited descriptor, because Node has no call for it. It ends with the process. */
+/** Locks a directory until it is unlocked or the process exits. Node has no call for it, so flock(1) locks an inherited descriptor. */
 async function lock(dir: string, refusal: string): Promise<() => void> {
   const fd = openSync(dir, constants.O_RDONLY | constants.O_DIRECTORY);
   const { code, stderr, isTimedOut } = await runProcess(

@@ -1,4 +1,4 @@
-/** The task containers at the last time that this machine's engine stopped them. `workflows/shutdown/` writes it, and the daemon reads it. */
+/** Records the task containers from when this machine's engine last stopped them. `workflows/shutdown/` writes it for the daemon. */
 import { mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { RecordedExit } from '../domain/assign/interruption.ts';
@@ -8,7 +8,7 @@ import { storedList } from '../storage/stored-list.ts';
 const file = '/var/lib/natswarm/container-exits.json';
 const list = storedList<RecordedExit>(file);
 
-/** A file that cannot be read is no evidence, like a missing one. */
+/** Returns the recorded exits. An unreadable file counts as empty, like a missing one. */
 export function readExitRecord(): readonly RecordedExit[] {
   try {
     return list.read();

@@ -46,19 +46,22 @@ export function takeInheritedSockets(): InheritedSockets {
   return { api, ...(udp !== undefined && tcp !== undefined && { dns: { udp, tcp } }) };
 }
 
-/** @param table of /proc/net/unix: its seventh column is the inode, the rest of the line the path */
+/** Maps inodes to socket paths, given the text of /proc/net/unix. Its seventh column is the inode, and the rest of a line the path. */
 export function pathsByInode(table: string): ReadonlyMap<string, string> {
   const rows = table.matchAll(/^(?:\S+ +){6}(\d+) (\/.*)$/gm);
   return new Map([...rows].map(([, inode = '', path = '']) => [inode, path]));
 }
 
-/** A provisioning tool may replace daemon.json, and with it the `engine` that was written when natswarm took Docker's socket. */
+/**
+ * Points the configuration at the engine's moved socket if natswarm itself serves Docker's. A provisioning tool may have replaced
+ * daemon.json, and with it the `engine` setting that was written when natswarm took over Docker's socket.
+ */
 export const withMovedEngine = (config: Config, inherited: readonly InheritedSocket[]): Config =>
   isDockerSocket(config.engineSocket) && inherited.some(({ path }) => isDockerSocket(path))
     ? { ...config, engineSocket: movedSocket }
     : config;
 
-/** Throws if the engine's own socket is among them: the daemon would forward requests to itself. */
+/** Returns the Unix sockets that serve the API. Throws if the engine's is among them, as the daemon would forward requests to itself. */
 export function apiSockets(
   { hosts, engineSocket }: Pick<Config, 'hosts' | 'engineSocket'>,
   inherited: readonly InheritedSocket[],
@@ -78,7 +81,7 @@ export function apiSockets(
   return [...sockets.values()];
 }
 
-/** /var/run is a link to /run; the socket itself may not exist yet. */
+/** Resolves links such as /var/run in a socket's directory. The socket itself may not exist yet. */
 function realPath(path: string): string {
   try {
     return join(realpathSync(dirname(path)), basename(path));

@@ -5,7 +5,7 @@ import type { DestinationStream } from 'pino';
 /** Limit for unread lines, bytes; further lines are dropped. */
 const waitingBytesMax = 1024 * 1024;
 
-/** Standard output as the log's destination: a line neither throws nor waits, and dropped lines are counted. */
+/** Returns a log destination for standard output. A write neither throws nor waits, and dropped lines are counted. */
 export function logOutput(): DestinationStream {
   const kind = fstatSync(1);
   const write = kind.isFIFO() || kind.isSocket() || isatty(1) ? toStream() : toFile;
@@ -27,7 +27,7 @@ function toFile(text: string): boolean {
   }
 }
 
-/** Node writes to pipes and sockets without waiting for their readers. */
+/** Returns a writer for a pipe, socket or terminal. Node buffers instead of waiting for the reader, so excess lines are dropped. */
 function toStream(): (text: string) => boolean {
   const { stdout } = process;
   let isOpen = true;

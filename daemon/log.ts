@@ -32,7 +32,7 @@ export function createLogger(level: string, destination: DestinationStream = log
   return pino(options, destination);
 }
 
-/** Reports of attempts that are repeated automatically. */
+/** The log events of attempts that are retried automatically. `boundedReport` treats their repetitions as one series. */
 const series: Series = {
   tries: {
     bus_not_reached: '',
@@ -57,11 +57,11 @@ const exitTodo: Readonly<Record<string, string>> = {
 
 const monotonicNow = (): number => performance.now();
 
-/** A logger for one actor, limited by `boundedReport`. */
+/** Returns a logger for one actor, rate-limited by `boundedReport`. */
 export function actorLog(logger: Logger, bindings: object): Report {
   const child = logger.child(bindings);
   const write: Report = (event, fields, level = 'info') => {
-    // a line for each command, which most daemons do not log
+    // Return early, because every command produces a line at a level that most daemons do not log.
     if (!child.isLevelEnabled(level)) return;
     child[level](withErrorTexts(event === 'child_exit' ? withTodo(fields) : fields), event);
   };
@@ -78,14 +78,14 @@ function withTodo(fields: object): object {
   return { ...fields, todo: exitTodo[decision ?? ''] };
 }
 
-/** The output of nats-server, limited by `boundedLines`. */
+/** Returns a logger for nats-server's output, rate-limited by `boundedLines`. */
 export const serverLog = (
   logger: Logger,
   now: () => number = monotonicNow,
 ): ReturnType<typeof boundedLines> =>
   boundedLines((level, line) => logger[level](line, 'nats_server'), now);
 
-/** JSON would show nothing of an Error, so its text is logged. */
+/** Replaces each Error in the fields with its message, because JSON would show nothing of it. */
 function withErrorTexts(fields: object, depth = 3): object {
   return Object.fromEntries(
     Object.entries(fields).map(([name, value]: [string, unknown]) => {

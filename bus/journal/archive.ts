@@ -34,7 +34,7 @@ interface Entry<T> {
   readonly items: readonly T[];
 }
 
-/** Its name contains the record before it, and its start time, ms. */
+/** One file of the archive. Its name consists of `after`, the record before its first one, and `since`, its start time in ms. */
 interface ArchiveFile {
   readonly name: string;
   readonly after: number;
@@ -49,13 +49,13 @@ const entriesWaitingMax = 20;
 /** A file is read as a whole. */
 const fileBytesMax = 256 * 1024;
 const entryBytesMax = 15 * 1024 * 1024;
-/** With a limit of age a file spans this part of it at most, because files are removed as a whole. */
+/** With an age limit, a file spans at most 1/`filesPerAge` of that age, because files are removed as a whole. */
 const filesPerAge = 20;
-/** The least space of a file on the disk. */
+/** The minimum disk space that a file occupies. */
 const blockBytes = 4_096;
 /** After each file a reader pauses for this multiple of the time that it took: all readers use at most a fifth of a core. */
 const restAfterReading = 4;
-/** Archives outlive the generations of the log. */
+/** Archives outlive the generations of the log, so their files all carry this one. */
 const generation = 0;
 
 /**
@@ -68,7 +68,7 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
   #files: readonly ArchiveFile[] = [];
   /** The open file, and the last record in it. */
   #open: { readonly writer: FrameWriter; readonly file: ArchiveFile; upTo: number } | undefined;
-  /** Added, and not being written yet. */
+  /** Items that were added but are not queued for writing yet. */
   #unsaved: T[] = [];
   #savedUpTo: number;
   #upTo: number;
@@ -132,7 +132,7 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
       .then(() => this.#write(entry))
       .catch((error: unknown) => {
         this.#options.onFault(error);
-        // the file is valid up to there
+        // Close the file: what was written before the error stays valid.
         return this.#end().catch(() => undefined);
       })
       .finally(() => (this.#entriesWaiting -= 1));
@@ -173,7 +173,7 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
   async #dropOldest(): Promise<void> {
     const { bytesMax, ageMsMax = Number.POSITIVE_INFINITY } = this.#options;
     let bytes = this.#files.reduce((sum, file) => sum + sizeOnDisk(file), 0);
-    // a file has nothing that is newer than the next one's beginning
+    // A file has expired once the next file's start is too old, because all its entries precede that.
     while (this.#files.length > 1 && (bytes > bytesMax || ageOf(this.#files[1]) > ageMsMax)) {
       const [oldest, ...rest] = this.#files as [ArchiveFile, ...ArchiveFile[]];
       this.#files = rest;
@@ -198,7 +198,7 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
     return { items: [], next: { after: next.after }, isWhole };
   }
 
-  /** Undefined if the file has nothing after that place. */
+  /** Returns up to `max` of the file's items after `from`, or undefined if the file has nothing after that position. */
   async #pageOf(
     file: ArchiveFile,
     from: RecordPlace,
@@ -215,7 +215,7 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
     return isNews ? { items, next: { after: upTo }, isWhole: true } : undefined;
   }
 
-  /** Cached from the last file: a follower reads page by page, and after a restart all read the newest. */
+  /** Returns a file's entries. The last file read is cached, because readers go page by page, and after a restart all read the newest. */
   async #entriesOf({ name, bytes }: ArchiveFile): Promise<readonly Entry<T>[]> {
     if (this.#lastRead?.name !== name || this.#lastRead.bytes !== bytes)
       this.#lastRead = { name, bytes, entries: await this.#readFile(name) };
@@ -230,7 +230,7 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
       for await (const frame of readFrames(options))
         entries.push(decodeBody(frame, 'msgpack', entryBytesMax) as Entry<T>);
     } catch (error) {
-      // removed meanwhile, or damaged: what was read before is valid
+      // The file was removed meanwhile or is damaged. The entries read so far are valid.
       onFault(error);
     }
     return entries;

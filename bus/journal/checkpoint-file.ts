@@ -4,7 +4,7 @@ import { syncDir } from '../durable-file.ts';
 import { type Checkpoint, JournalError } from '../ports.ts';
 import { type FileOptions, FrameWriter, readFrames } from './frames.ts';
 
-/** Data goes into frames of this size, behind a frame with 8 bytes sequence, 8 bytes size and the hash as text. */
+/** The size of a data frame. A header frame comes first, with 8 bytes of sequence, 8 bytes of size and the hash as text. */
 const pieceBytes = 1024 * 1024;
 
 /** Replaces the checkpoint; after a crash there is the old one or the new one. */
@@ -40,7 +40,7 @@ async function writeNew(options: FileOptions, checkpoint: Checkpoint): Promise<v
   }
 }
 
-/** Undefined without a checkpoint. Throws `JournalError` for an incomplete one. */
+/** Reads the checkpoint, or returns undefined if there is none. Throws `JournalError` if it is incomplete. */
 export async function readCheckpoint(
   options: Omit<FileOptions, 'kind'>,
 ): Promise<Checkpoint | undefined> {

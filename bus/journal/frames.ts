@@ -101,7 +101,7 @@ export class FrameWriter {
     return this.#bytes;
   }
 
-  /** Not durable before `sync`; the next frame of a segment must wait for that. */
+  /** Appends one encrypted frame. It is not durable until `sync`, which must finish before a segment's next frame is written. */
   async write(payload: Uint8Array): Promise<void> {
     const header = Buffer.alloc(frameHeaderBytes);
     frameMagic.copy(header);
@@ -152,7 +152,7 @@ export async function* readFrames(options: FileOptions): AsyncGenerator<Buffer, 
   }
 }
 
-/** Undefined when a crash left no whole header. */
+/** Validates the file header and returns the file's keys, or undefined if a crash left the header incomplete. */
 async function readHeader(handle: FileHandle, options: FileOptions): Promise<FileKeys | undefined> {
   const header = await readAt(handle, 0, fileHeaderBytes);
   if (header.length < fileHeaderBytes || header.every((byte) => byte === 0)) return undefined;
@@ -175,7 +175,7 @@ async function readHeader(handle: FileHandle, options: FileOptions): Promise<Fil
   return keys;
 }
 
-/** Undefined unless a whole and good frame with this number stands at `at`. */
+/** Returns the decrypted payload of the frame at `at`, or undefined if it is incomplete, is damaged or has another number. */
 async function readFrame(
   handle: FileHandle,
   keys: FileKeys,
@@ -208,7 +208,7 @@ function isFrameHeader(header: Buffer, keys: FileKeys): boolean {
   );
 }
 
-/** Looks for the head of a later frame behind a bad one. */
+/** Throws `JournalError` if a later frame's header follows the bad frame, which means damage and not an interrupted write. */
 async function requireNothingBehind(
   handle: FileHandle,
   keys: FileKeys,
@@ -217,7 +217,7 @@ async function requireNothingBehind(
   file: string,
 ): Promise<void> {
   for (let from = bad; ; from += scanBytes) {
-    // heads may cross the border of two pieces
+    // The pieces overlap, because a header may span two of them.
     const piece = await readAt(handle, from, scanBytes + frameHeaderBytes);
     for (let at = piece.indexOf(frameMagic); at !== -1; at = piece.indexOf(frameMagic, at + 1)) {
       const header = piece.subarray(at, at + frameHeaderBytes);
@@ -228,7 +228,7 @@ async function requireNothingBehind(
   }
 }
 
-/** Fewer bytes at the end of the file. */
+/** Reads `bytes` bytes at offset `at`, or fewer if the file ends first. */
 async function readAt(handle: FileHandle, at: number, bytes: number): Promise<Buffer> {
   const buffer = Buffer.alloc(bytes);
   let filled = 0;

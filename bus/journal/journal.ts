@@ -27,7 +27,7 @@ const frameBytes = 1024 * 1024;
 const segmentName = /^segment-(\d{10})$/;
 
 /**
- * A manager's encrypted journal: a checkpoint, and segments with the records behind it. The state log is durable without
+ * A manager's encrypted journal: a checkpoint, and segments with the records after it. The state log is durable without
  * it, so it is written in batches, off the path of commits; what a crash cuts off is read from the log again.
  */
 export class FileJournal implements Journal {
@@ -38,7 +38,7 @@ export class FileJournal implements Journal {
   #nextNumber = 0;
   #loaded = false;
   #closed = false;
-  /** Last sequence appended or loaded; undefined while any may come. */
+  /** The last sequence appended or loaded. While it is undefined, a record with any sequence is accepted. */
   #last: number | undefined;
   #buffer: LogRecord[] = [];
   #bufferBytes = 0;
@@ -70,7 +70,7 @@ export class FileJournal implements Journal {
     }
   }
 
-  /** Throws `JournalError` when the disk has fallen too far behind, or the record does not follow the one before. */
+  /** Buffers a record for the next flush. Throws `JournalError` if the buffer is full or the record is out of sequence. */
   append(record: LogRecord): void {
     assert(this.#loaded && !this.#closed, 'the journal is not open');
     if (this.#last !== undefined && record.seq !== this.#last + 1)
@@ -82,7 +82,7 @@ export class FileJournal implements Journal {
     this.#bufferBytes += recordBytes(record);
   }
 
-  /** Rejects when the disk fails; nothing is lost, and the next flush tries again. */
+  /** Writes the buffered records to disk. Rejects if the disk fails; the records stay buffered, and the next flush retries. */
   flush(): Promise<void> {
     return this.#enqueue(() => this.#writeBuffer());
   }
@@ -163,7 +163,7 @@ export class FileJournal implements Journal {
     await writer?.close();
   }
 
-  /** Removes the files without records behind `seq`. */
+  /** Removes the segment files that have no records after `seq`. */
   async #dropSegments(seq: number): Promise<void> {
     for (const { file } of this.#segments.filter(({ last }) => last <= seq))
       await rm(file, { force: true });
@@ -192,7 +192,7 @@ export class FileJournal implements Journal {
     return records;
   }
 
-  /** The remaining records must be consecutive; otherwise some in the middle are lost. */
+  /** Adds a record to `records` unless it is already covered. Throws on a gap, which means that records were lost. */
   #loadRecord(record: LogRecord, file: string, records: LogRecord[]): void {
     if (this.#last !== undefined && record.seq <= this.#last) return;
     if (this.#last !== undefined && record.seq !== this.#last + 1)

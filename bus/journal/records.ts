@@ -1,6 +1,6 @@
 import { JournalError, type LogRecord } from '../ports.ts';
 
-/** Per record: 8 bytes sequence, 4 bytes length, data; integers are big-endian. */
+/** A journal frame holds log records. Each has a big-endian header of 8 bytes of sequence and 4 bytes of length, and then its data. */
 const headBytes = 12;
 
 export const recordBytes = (record: LogRecord): number => headBytes + record.data.length;
@@ -15,7 +15,7 @@ export function encodeRecords(records: readonly LogRecord[]): Buffer {
   return Buffer.concat(records.flatMap(({ data }, index) => [heads[index] as Buffer, data]));
 }
 
-/** The records share the payload's memory. `file` is for the message of the `JournalError`. */
+/** Yields the records of a frame, which share the payload's memory. `file` is only used in the message of a `JournalError`. */
 export function* decodeRecords(payload: Buffer, file: string): Generator<LogRecord, void> {
   for (let at = 0; at < payload.length;) {
     const end = at + headBytes > payload.length ? 0 : at + headBytes + payload.readUInt32BE(at + 8);

@@ -27,13 +27,14 @@ export interface BusOptions extends LinkOptions {
   readonly signal?: AbortSignal;
 }
 
-/** Resolves once the first connection is made; rejects with the signal's reason only. */
+/** Connects to the bus, retrying until it succeeds. Rejects only with the signal's reason. */
 export async function connectBus(options: BusOptions): Promise<BusConnection> {
   const onError = (error: Error): void => options.onError(error, '');
   const link = await connectLink(options, onError, options.signal);
   return new BusConnection(link, options.onError);
 }
 
+/** Implements the `Bus` port on a reconnecting NATS connection, and encodes and decodes the message bodies. */
 export class BusConnection implements Bus {
   readonly #link: NatsLink;
   readonly #onError: BusOptions['onError'];
@@ -49,7 +50,7 @@ export class BusConnection implements Bus {
       this.#link.connection().publish(subject, data, { headers: msgpackHeader() });
   }
 
-  /** For other programs: JSON, with additional headers. Dropped while there is no connection. */
+  /** Publishes JSON with additional headers, for bus clients. The message is dropped while there is no connection. */
   publishJson(subject: string, body: object, fields: Readonly<Record<string, string>>): void {
     const data = encodeMessage(subject, body, 'json');
     const header = headers();
@@ -94,7 +95,7 @@ export class BusConnection implements Bus {
     return this.#link.onConnection(listener);
   }
 
-  /** Managers to connect to from the next reconnect on, as `host:port`. */
+  /** Sets the managers, as `host:port`, that later reconnects use. */
   setServers(servers: readonly string[]): void {
     this.#link.setServers(servers);
   }
@@ -115,7 +116,7 @@ export class BusConnection implements Bus {
       message.respond(encodeBody({ ok: false, error: admitted }, 'json'));
   }
 
-  /** Errors must not reach the library: it would stop reading from the connection. */
+  /** Decodes a message and calls the handler. It catches all errors, because the library would stop reading from the connection. */
   #deliver(
     message: Msg,
     handler: (message: BusMessage) => void,
@@ -151,7 +152,7 @@ export class BusConnection implements Bus {
   }
 }
 
-/** Subject, reply, headers and body: everything that the sender controls. */
+/** Returns the size of everything that the sender controls: subject, reply subject, headers and body. */
 const sizeOf = (message: Msg): number => (message as Msg & { size(): number }).size();
 
 const isRequest = ({ reply }: Msg): boolean => reply !== undefined && reply !== '';
@@ -164,7 +165,7 @@ function requireAnswerable(message: Msg, answersTo: SubscribeOptions['answersTo'
     throw new BusError('refused', `reply subject not allowed: ${reply.slice(0, 100)}`);
 }
 
-/** Senders of unreadable requests get a response in JSON, which all of them read. */
+/** Responds to an undecodable request with an error. It uses JSON, which every sender can read. */
 function refuse(message: Msg, { message: reason }: CodecError): void {
   if (!isRequest(message)) return;
   const error: WireFault = {
@@ -190,7 +191,7 @@ const tooLarge = (bytesMax: number): CodecError =>
 const encodingOfMessage = (message: Msg): Encoding =>
   encodingOf(message.headers?.get(encodingHeader));
 
-/** A new one each time: the library may add to it. */
+/** Creates the headers of a msgpack message. They are not shared, because the library may add to them. */
 function msgpackHeader(): MsgHdrs {
   const header = headers();
   header.set(encodingHeader, 'msgpack');

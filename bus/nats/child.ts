@@ -3,6 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { replaceFile } from '../durable-file.ts';
 import { ServerError } from './errors.ts';
 
+/* Records the daemon's nats-server child process in a file, so that the next daemon can kill it if it was left running. */
+
 /** Identifies a process: its ID alone could be reused. `start` is in ticks since boot. */
 interface ProcessId {
   readonly pid: number;
@@ -67,7 +69,7 @@ async function isAlive(id: ProcessId): Promise<boolean> {
   return (await processId(id.pid))?.start === id.start;
 }
 
-/** Undefined without such a process, or if only its unread exit code is left. */
+/** Returns a process's identity, or undefined if it does not exist or is a zombie. */
 async function processId(pid: number): Promise<ProcessId | undefined> {
   const stat = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '');
   // The program's name may hold blanks and brackets; state and start time are the 1st and 20th field behind it.

@@ -12,14 +12,14 @@ export const storeKeyVariable = 'NATSWARM_STORE_KEY';
 
 /** The routes between managers. */
 export interface ClusterOptions {
-  /** Lineage and generation: a server with another name is refused, so two histories never meet. */
+  /** The cluster name, which includes the log's generation. A server with another name is refused, so two histories never mix. */
   readonly name: string;
   /** Address that the route port listens on. */
   readonly host: string;
   readonly port: number;
   /** `host:port` of the other managers' route ports; this server's own is not among them. */
   readonly routes: readonly string[];
-  /** `publicKeyPin` of every manager's certificate, this one's too; with a new key, of the old and the new one. */
+  /** The `publicKeyPin` of every manager's certificate, including this one's. During a key change, both keys are listed. */
   readonly pinnedCerts: readonly string[];
 }
 
@@ -34,7 +34,7 @@ export interface ConfigOptions {
   /** Address that the client port listens on. */
   readonly host: string;
   readonly port: number;
-  /** Where browsers connect; absent: nowhere. */
+  /** The listener for browsers. It is disabled if this is absent. */
   readonly websocket?: WebSocketOptions;
   readonly storeDir: string;
   readonly tlsFiles: { readonly cert: string; readonly key: string; readonly ca: string };
@@ -44,18 +44,18 @@ export interface ConfigOptions {
   readonly users: { readonly [K in keyof OwnUsers]: string };
   /** Connections at a time; `limits.busConnectionsMax` by default. */
   readonly connectionsMax?: number;
-  /** Absent on a server that stands alone. A store is of one form for good: it loses its streams in the other. */
+  /** Absent on a standalone server. A store cannot switch between standalone and clustered: it would lose its streams. */
   readonly cluster?: ClusterOptions;
 }
 
 /** Thousands of nodes may return at once, and each waits for its turn: 5 s were too short on a busy machine. */
 const tlsTimeoutSeconds = 10;
-/** Short: before the callout is served, clients should try again soon. */
+/** This is short so that clients retry soon while the auth callout is not served yet. */
 export const authTimeoutSeconds = 2;
 const storeKeyMark = '@store-key@';
 /**
- * Far more than there ever is: the log is kept short, and the disk is watched. Without a limit nats-server takes three quarters
- * of what is free when it starts, and after a start on a full disk takes nothing, whatever is free by then.
+ * A limit that is never reached, as the log is compacted and the disk is monitored. Without it, nats-server limits itself to three
+ * quarters of the space that is free at its start. After a start on a full disk it would store nothing, even once space is freed.
  */
 const storeBytesMax = 2 ** 40;
 
@@ -65,8 +65,8 @@ const routePing = { interval: '2s', outstandingMax: 2 } as const;
 const routeUser = roleUnits.manager;
 
 /**
- * The server's configuration, as JSON, which NATS reads. It contains no secret: the daemon's users are public keys, the key of
- * the store is in the environment, and TLS keys are in separate files.
+ * Returns the text of nats-server's configuration, as JSON. It contains no secret: the daemon's users are public keys, the store's key
+ * is in the environment, and TLS keys are in separate files.
  */
 export function serverConfig(options: ConfigOptions): string {
   const { users } = options;
@@ -100,7 +100,7 @@ export function serverConfig(options: ConfigOptions): string {
     accounts: {
       [accounts.bus]: {
         users: [{ nkey: users.bus }],
-        // of each connection; the server takes no notice of limits in the JWT of a callout
+        // This limit applies to each connection. The server ignores limits in a callout's JWT.
         limits: { max_subscriptions: limits.busSubscriptionsMax },
         mappings: subjects.mappings,
       },
@@ -126,7 +126,7 @@ export function serverConfig(options: ConfigOptions): string {
   );
 }
 
-/** The key as the variable must hold it: quoted, since NATS parses the value as configuration. */
+/** Formats the store's key for `storeKeyVariable`. It is quoted, because NATS parses the value as configuration. */
 export const storeKeyValue = (key: Uint8Array): string => `"${Buffer.from(key).toString('hex')}"`;
 
 const webSocketConfig = (
@@ -139,7 +139,7 @@ const webSocketConfig = (
   handshake_timeout: `${tlsTimeoutSeconds}s`,
 });
 
-/** `insecure` skips the host name, which our certificates lack: the dialling server identifies the other by its key. */
+/** Returns the `cluster` section. `insecure` skips the host name check, as our certificates have none; pinned keys identify servers. */
 function clusterConfig({ tlsFiles }: ConfigOptions, cluster: ClusterOptions): object {
   // without pins nats-server would accept any server
   assert(cluster.pinnedCerts.length > 0, 'cluster routes require pinned keys');

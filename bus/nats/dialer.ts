@@ -29,9 +29,9 @@ export interface DialOptions {
   readonly user?: NKey;
   /** Responses arrive on subjects below it; a node may use only its own. */
   readonly inboxPrefix?: string;
-  /** The other machine may have no power: each attempt begins with a server that sends its greeting. */
+  /** The servers are on other machines, which may be off. Each attempt then first finds a server that sends its NATS greeting. */
   readonly isRemote?: boolean;
-  /** The agent of a manager: its pauses between attempts stay short. */
+  /** True for a manager's agent, whose pauses between attempts stay short. */
   readonly isManager?: boolean;
   /** Time for one attempt to connect, ms; by default it depends on the attempts before. */
   readonly connectTimeoutMs?: number;
@@ -39,9 +39,9 @@ export interface DialOptions {
 
 /** DNS name in every manager's certificate: at any address, only a manager is accepted as server. */
 const serverName = 'swarm-manager';
-/** For attempts on this machine: only its own slowness takes time. */
+/** The connect timeout for a server on this machine, where only load can cause a delay. */
 const ownTimeoutMs = 10_000;
-/** How often a report says that no server responds, ms. */
+/** How often an error is reported while no server responds. */
 const complainEveryMs = 10_000;
 /** A silent loss of the server is noticed after at most three of these. */
 const pingIntervalMs = 5_000;
@@ -61,7 +61,7 @@ export class Dialer {
   /** Consecutive attempts that timed out. */
   #timeouts = 0;
 
-  /** `onError` receives every failed attempt. */
+  /** Creates a dialer that reports every failed attempt to `onError`. */
   constructor(options: DialOptions, onError: (error: Error) => void) {
     this.#options = options;
     this.#onError = onError;
@@ -84,7 +84,7 @@ export class Dialer {
     if (index >= 0) this.#next = index;
   }
 
-  /** Rejects with the signal's reason only. `pauseFirst`: others lost their connection at the same time. */
+  /** Retries until it is connected, and rejects only with the signal's reason. Set `pauseFirst` if others lost their connection too. */
   async connect(signal: AbortSignal, pauseFirst: boolean): Promise<NatsConnection> {
     if (pauseFirst) await pause(systemClock, this.#pace.next(), signal);
     else this.#pace.start();
@@ -116,7 +116,7 @@ export class Dialer {
     return this.#options.isRemote === true;
   }
 
-  /** The next server in turn, or, of those on other machines, the first that sends its greeting. */
+  /** Returns the next server in round-robin order or, for remote servers, the first one that sends its greeting. */
   async #choose(signal: AbortSignal): Promise<string | undefined> {
     const turn = this.#next++;
     const inTurn = (): readonly string[] => {
@@ -138,7 +138,7 @@ export class Dialer {
     return inTurn()[0];
   }
 
-  /** One attempt, or as many as it takes; the signal ends it at once. A connection that arrives later is closed. */
+  /** Dials once, or repeatedly if `untilConnected` is set. The signal aborts it at once, and a late connection is closed. */
   async #attempt(untilConnected: boolean, signal: AbortSignal): Promise<NatsConnection> {
     const server = await this.#choose(signal);
     const connecting = this.#dial(server, untilConnected, signal);
@@ -192,12 +192,12 @@ export class Dialer {
   }
 }
 
-/** The library passes these to node:tls, though its types lack them. */
+/** Returns the TLS options of a connection. The library passes them to node:tls, although its types lack them. */
 function tlsOptions(material: () => BusTls): object {
   let made: (BusTls & { readonly context: SecureContext }) | undefined;
   return {
     servername: serverName,
-    /** The library reads it for each attempt. Parsing the texts again would cost more than the handshake. */
+    /** Returns the cached context. The library reads it for each attempt, and parsing the PEM would cost more than the handshake. */
     get secureContext(): SecureContext {
       const { cert, key, ca } = material();
       if (made?.cert !== cert || made.key !== key || made.ca !== ca)
@@ -207,7 +207,7 @@ function tlsOptions(material: () => BusTls): object {
   };
 }
 
-/** The library has it, though its types lack it. */
+/** Returns a connection's socket, which the library's types do not expose. */
 export function socketOf(connection: NatsConnection): Socket {
   const { protocol } = connection as unknown as {
     readonly protocol: { readonly transport: { readonly socket: Socket } };
@@ -215,7 +215,7 @@ export function socketOf(connection: NatsConnection): Socket {
   return protocol.transport.socket;
 }
 
-/** The library removes its listeners before it closes a socket, and an unhandled 'error' would end the process. */
+/** Keeps an 'error' listener on the socket. The library removes all before it closes one, and an unhandled error would be fatal. */
 function keepErrorsHeard(socket: Socket): void {
   const removeAllListeners = socket.removeAllListeners.bind(socket);
   socket.removeAllListeners = (event?: string | symbol) => {
@@ -225,7 +225,7 @@ function keepErrorsHeard(socket: Socket): void {
   };
 }
 
-/** The library fails waiting flushes only when it reconnects by itself. Otherwise they would wait forever. */
+/** Makes pending flushes reject when the connection closes. The library does that only when it reconnects by itself. */
 function failFlushesAtEnd(connection: NatsConnection): void {
   const flush = connection.flush.bind(connection);
   const waiting = new Set<(error: Error) => void>();
@@ -243,7 +243,7 @@ function failFlushesAtEnd(connection: NatsConnection): void {
 }
 
 /**
- * Makes one write of all that one turn of the event loop writes to a socket. The client library writes after each microtask
+ * Coalesces all socket writes of one turn of the event loop into one. The client library writes after each microtask
  * that has published something, and each write is a TLS record, a system call, and a read at the server.
  */
 export function joinWrites(socket: Pick<Writable, 'cork' | 'uncork' | 'write'>): void {
@@ -269,7 +269,7 @@ export function joinWrites(socket: Pick<Writable, 'cork' | 'uncork' | 'write'>):
 const waitMs = 50;
 /**
  * Spread by the number of consecutive slow attempts. A quick failure costs nothing: no server listens there. A slow one means
- * overload, and retrying sooner would make it permanent: thousands of nodes would time out again and again.
+ * overload, and retrying sooner would make it permanent: thousands of nodes would time out repeatedly.
  */
 const spreadMs = searchMs.connectSpread;
 const slowMs = 1_000;
@@ -287,6 +287,7 @@ function callerOf({ user, isManager }: DialOptions): DialCaller {
   return isManager === true ? 'manager' : 'worker';
 }
 
+/** Computes the pauses between connection attempts. */
 export class DialPace {
   readonly #caller: DialCaller;
   readonly #now: () => number;
@@ -312,12 +313,12 @@ export class DialPace {
     return wait;
   }
 
-  /** An attempt is made without a pause. */
+  /** Records that an attempt starts without a pause. */
   start(): void {
     this.#dialledAt = this.#now();
   }
 
-  /** The last attempt succeeded. */
+  /** Resets the backoff after a successful attempt. */
   reset(): void {
     this.#slow = 0;
     this.#dialledAt = undefined;

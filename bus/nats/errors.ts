@@ -3,15 +3,15 @@ import { errors } from 'nats';
 import { errorText } from '../../domain/errors.ts';
 import { BusError } from '../ports.ts';
 
-/** The error that NATS' packages have wrapped, once or twice. */
+/** Returns the innermost cause of an error. NATS' packages wrap errors once or twice. */
 export const rootCause = (error: unknown): unknown =>
   error instanceof Error && error.cause instanceof Error ? rootCause(error.cause) : error;
 
-/** What JetStream sent in the place of a record; the package does not export the class of such errors. */
+/** Returns the status code that JetStream sent instead of a record, if any. The package does not export the class of such errors. */
 export const statusOf = (error: unknown): unknown =>
   error instanceof JetStreamError && 'code' in error ? error.code : undefined;
 
-/** Converts errors of NATS' packages. */
+/** Converts an error of NATS' packages to a `BusError`. */
 export function toBusError(error: unknown): BusError {
   const cause = rootCause(error);
   if (cause instanceof BusError) return cause;
@@ -29,12 +29,12 @@ export function toBusError(error: unknown): BusError {
   return new BusError('disconnected', message);
 }
 
-/** The log, or JetStream on its way to it, has an unexpected state; nothing may be written to it. */
+/** The state log or JetStream is in an unexpected state, so nothing may be written to the log. */
 export class LogError extends Error {
   override readonly name = 'LogError';
 }
 
-/** The server child could not be started, or is not what it should be. */
+/** The nats-server child process could not be started, or is unusable. */
 export class ServerError extends Error {
   override readonly name = 'ServerError';
   readonly code: 'port-taken' | 'too-old' | 'in-use' | 'not-ready' | 'failed';

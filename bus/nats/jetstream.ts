@@ -6,7 +6,7 @@ import type { NatsLink } from './link.ts';
 /** JSClusterNoPeersErr, JSClusterNotAvailErr, JSClusterNotLeaderErr, JSStreamOfflineErr: no leader is elected yet. */
 const passing: ReadonlySet<number> = new Set([10_005, 10_008, 10_009, 10_118]);
 
-/** Rejects with `LogError` when JetStream refuses, and with `BusError` without a connection, response or leader. */
+/** Calls the JetStream API. Rejects with `LogError` if it refuses, and with `BusError` without a connection, response or leader. */
 export async function callJetStream<T>(
   link: NatsLink,
   timeout: number,

@@ -4,7 +4,9 @@ import { accounts } from './config.ts';
 import type { NatsLink } from './link.ts';
 import { logNames } from './log.ts';
 
-/** A member of a raft group; the package's type lacks its name in the group. */
+/* Reads the servers' JetStream state from JSZ, nats-server's monitoring request. */
+
+/** A member of a raft group. The package's type lacks `peer`, the member's name in the group. */
 export type RaftPeer = PeerInfo & { readonly peer: string };
 
 /** A server's copy of the log. */
@@ -40,7 +42,7 @@ export const metaGroup = '_meta_';
 
 /**
  * Requests the state of JetStream from all servers. Ends after `serversMax` responses, when they are enough, or with those that have
- * arrived after `patienceMs`. Rejects with `BusError`.
+ * arrived within `timeoutMs`. Rejects with `BusError`.
  * @param system link of the system account
  */
 export async function askServers(
@@ -78,13 +80,13 @@ function reportOf({ server, data }: Jsz): ServerReport {
   };
 }
 
-/** Whether this server reports itself as the leader of the group. */
+/** Reports whether a server names itself as the leader of the group. */
 export function leads({ server, meta, stream }: ServerReport, group: string): boolean {
   if (group === metaGroup) return meta?.leader === server;
   return stream?.stream_raft_group === group && stream.cluster?.leader === server;
 }
 
-/** The report of the meta group's leader. A leader that has had a write error names itself until it restarts, so a majority decides between rivals. */
+/** Returns the meta leader's report. A leader with a write error names itself until it restarts, so a majority decides between rivals. */
 export function metaLeaderIn(reports: readonly ServerReport[]): ServerReport | undefined {
   const claimants = reports.filter((report) => leads(report, metaGroup));
   if (claimants.length === 1) return claimants[0];

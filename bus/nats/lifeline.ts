@@ -12,7 +12,7 @@ const tryEveryMs = 150;
 const quickTries = 40;
 const trySlowlyEveryMs = 1_000;
 const tryMs = searchMs.greeting;
-/** After an outage of the whole server the old connection responds, too, ms. */
+/** How much longer the old connection is awaited after a greeting. If the whole server was stalled, it responds too. */
 const graceMs = 50;
 
 /**
@@ -59,7 +59,7 @@ export async function firstGreeting(
   return settled;
 }
 
-/** A working server sends a greeting before any handshake; the kernel alone does not. */
+/** Opens a TCP connection and calls `onGreeting` on its first data. Only a working server sends any; the kernel just accepts. */
 function greet(server: string, signal: AbortSignal, onGreeting: (server: string) => void): void {
   const { hostname, port } = new URL(`nats://${server}`);
   const socket = connect({ host: hostname.replaceAll(/[[\]]/g, ''), port: Number(port) });
@@ -77,7 +77,7 @@ function greet(server: string, signal: AbortSignal, onGreeting: (server: string)
   });
 }
 
-/** Clears its timer, which would wake an idle daemon for nothing. With `unref` it would do so even then. */
+/** Returns the response, or false after `ms`. It clears its timer, which would wake an idle daemon needlessly, even with `unref`. */
 function within(ms: number, answer: Promise<boolean>): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const timer = setTimeout(resolve, ms, false);

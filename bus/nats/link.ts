@@ -8,6 +8,7 @@ export type { DialOptions as LinkOptions } from './dialer.ts';
 
 export type LinkHandler = (error: Error | null, message: Msg) => void;
 
+/** A subscription that is renewed on every new connection. */
 interface Interest {
   readonly subject: string;
   readonly queue: string | undefined;
@@ -24,7 +25,7 @@ export class NatsLink {
   readonly #listeners = new Set<(connected: boolean) => void>();
   readonly #interests = new Set<Interest>();
   #connection: NatsConnection | undefined;
-  /** The last connection was closed although a server responded elsewhere. */
+  /** True if the last connection was closed for being silent while a server responded on a new one. */
   #wasMute = false;
 
   constructor(connection: NatsConnection, dialer: Dialer, onError: (error: Error) => void) {
@@ -42,14 +43,14 @@ export class NatsLink {
     return () => this.#listeners.delete(listener);
   }
 
-  /** The current connection, for one use. Throws `BusError` `disconnected` when there is none. */
+  /** Returns the current connection, which callers must not store. Throws `BusError` `disconnected` if there is none. */
   connection(): NatsConnection {
     if (this.#connection === undefined || this.#connection.isClosed())
       throw new BusError('disconnected', 'no connection to the bus');
     return this.#connection;
   }
 
-  /** Outlives the connection. An error means that the server refused it. */
+  /** Subscribes on this and every later connection. The handler receives an error if the server refuses the subscription. */
   subscribe(subject: string, handler: LinkHandler, queue?: string): Unsubscribe {
     const interest: Interest = { subject, queue, handler, current: undefined };
     this.#interests.add(interest);
@@ -77,7 +78,7 @@ export class NatsLink {
     }
   }
 
-  /** Returns the responses in order of arrival: `answersMax`, or those within `timeoutMs`. Rejects with `BusError`. */
+  /** Returns the responses that arrive within `timeoutMs`, in order and at most `responsesMax`. Rejects with `BusError`. */
   async requestMany(
     subject: string,
     data: Uint8Array,
@@ -99,7 +100,7 @@ export class NatsLink {
     return answers;
   }
 
-  /** Servers to connect to from the next time on, as `host:port`. */
+  /** Sets the servers, as `host:port`, that later reconnects use. */
   setServers(servers: readonly string[]): void {
     this.#dialer.setServers(servers);
   }
@@ -168,7 +169,7 @@ export class NatsLink {
 }
 
 function begin(interest: Interest, connection: NatsConnection): void {
-  // lost again: the next connection takes over the subscription
+  // If this connection is already lost, the next one takes over the subscription.
   if (connection.isClosed()) return;
   const { subject, queue, handler } = interest;
   interest.current = connection.subscribe(subject, {

@@ -20,13 +20,13 @@ export interface LogGroupOptions {
   readonly servers: () => number;
 }
 
-/** Some hundredths of a second of a busy log. */
+/** How many records a replica may lag and still count as current. A busy log grows that much in some hundredths of a second. */
 const behindMax = 64;
 const answersTimeoutMs = 1_000;
 /** A replica that has not responded to the log's leader for this long has missed ten heartbeats. */
 const silentNs = 10e9;
 
-/** The servers of JetStream's group and of the log's stream. */
+/** Inspects and changes which managers' nats-servers are in JetStream's cluster, and which hold a copy (replica) of the state log. */
 export class NatsLogGroup implements LogGroup {
   readonly #options: LogGroupOptions;
 
@@ -90,7 +90,7 @@ export class NatsLogGroup implements LogGroup {
   }
 }
 
-/** Throws `BusError` while the servers have no leader. */
+/** Summarizes the cluster's health for each server. Throws `BusError` while the servers have no leader. */
 function surveyOf(health: ClusterHealth): LogSurvey {
   if (health.metaLeader === undefined)
     throw new BusError('no-responder', 'the JetStream cluster has no leader');
@@ -152,7 +152,7 @@ function hasAllRecords(health: ClusterHealth, name: string, peer: string): boole
   );
 }
 
-/** The same without the servers that do not respond, and with as many fewer copies. */
+/** Returns the health without the servers that did not respond. The replica count is reduced by their replicas. */
 function withoutAway(health: ClusterHealth): ClusterHealth {
   const isUp = ({ name }: { readonly name: string }): boolean => health.answered.includes(name);
   const streamReplicas = health.streamReplicas.filter(isUp);
@@ -166,5 +166,5 @@ function withoutAway(health: ClusterHealth): ClusterHealth {
   };
 }
 
-/** A server is named after its node and an incarnation; the name is unknown until the server was seen. */
+/** Extracts the node ID from a server name, `<node>-<incarnation>`. Returns '' for a server whose name is not known yet. */
 const nodeOf = (server: string): string => /^([0-9a-z]+)-[0-9a-f]{8}$/.exec(server)?.[1] ?? '';

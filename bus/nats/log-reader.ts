@@ -35,12 +35,12 @@ export async function readBatch(
     const batch = await direct.getBatch(stream, {
       seq: from,
       batch: recordsMax,
-      // the server stops behind the record that exceeds it
+      // The server stops after the record that exceeds this limit.
       max_bytes: limits.logReadBytesMax,
-      // its iterator would keep the subscription
+      // A callback is used because the package's iterator would leave the subscription open.
       callback: (done, { seq, data }) => {
         if (done !== null) return end(done.err);
-        // Copied: a record may be kept for long, and would keep the whole network buffer alive.
+        // The data is copied, because a long-lived record would otherwise keep the whole network buffer alive.
         records.push({ seq, data: Uint8Array.from(data) });
         timer.refresh();
       },

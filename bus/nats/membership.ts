@@ -6,6 +6,8 @@ import { askServers, metaLeaderIn, type RaftPeer, type ServerReport } from './js
 import type { NatsLink } from './link.ts';
 import { logNames } from './log.ts';
 
+/* Checks and changes the members of JetStream's raft groups: the meta group of all managers' servers, and the state log's group. */
+
 /** A member of a raft group, as its leader sees it: with its name ('' until the leader has seen it since its start) and its lag. */
 export type RaftMember = Required<Pick<RaftPeer, 'name' | 'peer' | 'current' | 'offline' | 'lag'>> &
   Partial<Pick<RaftPeer, 'active'>>;
@@ -32,7 +34,7 @@ export interface ClusterHealth {
   readonly replicas: number;
   /** The log's replicas without its leader. */
   readonly streamReplicas: readonly RaftMember[];
-  /** JetStream is on the way to other replicas. */
+  /** True while JetStream is moving the log to another set of replicas. */
   readonly isMigrating: boolean;
   /** The copies of all servers that have one. */
   readonly copies: readonly Copy[];
@@ -40,7 +42,7 @@ export interface ClusterHealth {
   readonly answered: readonly string[];
 }
 
-/** Has what the package's type lacks. */
+/** The stream's raft group, with the fields that the package's type lacks. */
 type StreamGroup = ClusterInfo & { readonly replicas?: RaftPeer[]; readonly desired?: object };
 
 const patienceMs = 1_000;
@@ -78,14 +80,17 @@ export async function clusterHealth(
   };
 }
 
-/** The server of a joining manager is counted before it has routes. Waiting for it would delay its own replica. */
+/**
+ * Reports whether every member of the meta group has responded. The expected server count may also include a joining manager's server
+ * that has no routes yet, and waiting for it would delay its own replica.
+ */
 function hasAllMembers(reports: readonly ServerReport[]): boolean {
   const meta = metaLeaderIn(reports)?.meta;
   const answered = new Set(reports.map(({ server }) => server));
   return meta?.replicas?.every(({ name }) => answered.has(name)) === true;
 }
 
-/** Its leader responds; without one nothing is known. */
+/** Returns the stream's info from its leader, or undefined if no leader responds. Rejects if the link is down. */
 async function streamInfo(log: NatsLink): Promise<StreamInfo | undefined> {
   try {
     return await callJetStream(log, patienceMs, ({ streams }) => streams.info(logNames.stream));
@@ -95,7 +100,7 @@ async function streamInfo(log: NatsLink): Promise<StreamInfo | undefined> {
   }
 }
 
-/** nats-server omits zeros and false. */
+/** Fills in the fields that nats-server omits when they are zero or false. */
 const peerOf = (peer: RaftPeer): RaftMember => ({
   ...peer,
   offline: peer.offline ?? false,
@@ -145,7 +150,7 @@ function streamTrouble(health: ClusterHealth, behindMax: number): string | undef
   return peerTrouble('replica', health.streamReplicas, behindMax);
 }
 
-/** After a removal there are fewer servers than configured copies, until the configuration follows. */
+/** Returns how many replicas should exist. After a removal there are fewer servers than replicas until the configuration follows. */
 const copiesExpected = ({ replicas, metaSize }: ClusterHealth): number =>
   Math.min(replicas, metaSize);
 
@@ -187,10 +192,10 @@ const notMember = 10_044;
 
 /**
  * Removes a server from JetStream's group, alive or not; a replica of the log on it moves to another server, if there is one.
- * False when it was not a member. The same name must never return: servers are identified by it. Rejects with `BusError`:
+ * Returns false if it was not a member. Its name identifies it, and must never be reused. Rejects with `BusError`:
  * `refused` during another change, `no-responder` or `timeout` without a leader, and then it may still happen.
  * @param system link of the system account
- * @param peerId rather than the name, which a leader does not know before it has seen the server
+ * @param peerId identifies the server instead of its name, which a leader does not know until it has seen the server
  */
 export async function removeServer(system: NatsLink, peerId: string): Promise<boolean> {
   const error = await ask(system, 'SERVER.REMOVE', { peer_id: peerId });
@@ -201,7 +206,7 @@ export async function removeServer(system: NatsLink, peerId: string): Promise<bo
 
 const digits = '0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz';
 
-/** JetStream's name for a server in its raft groups. */
+/** Returns the peer ID by which JetStream's raft groups know a server. */
 export function peerIdOf(serverName: string): string {
   const hash = createHash('sha256').update(serverName).digest().subarray(0, 8);
   return [...hash].map((byte) => digits[byte % digits.length]).join('');
@@ -219,7 +224,7 @@ export async function stepDownStream(log: NatsLink, preferred?: string): Promise
     throw refused(verb, error);
 }
 
-/** By hand: the package has no calls for raft groups. */
+/** Sends a raw JetStream API request and returns its error, if any. The package has no calls for raft groups. */
 async function ask(link: NatsLink, verb: string, body: object): Promise<ApiError | undefined> {
   const data = Buffer.from(JSON.stringify(body));
   const answer = await link.request(`$JS.API.${verb}`, data, changePatienceMs);

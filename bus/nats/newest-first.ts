@@ -1,5 +1,5 @@
 export interface NewestFirstOptions {
-  /** Beyond, the oldest is dropped. */
+  /** The queue's capacity. When it is full, the oldest item is dropped. */
   readonly itemsMax: number;
   /** Older items are dropped: their senders have stopped waiting. */
   readonly ageMsMax: number;
@@ -15,7 +15,7 @@ export class NewestFirst<T> {
   #items: { readonly item: T; readonly at: number }[] = [];
   #scheduled = false;
 
-  /** `handle` must not throw. */
+  /** Creates a queue that passes each item to `handle`, which must not throw. */
   constructor(handle: (item: T) => void, options: NewestFirstOptions) {
     this.#handle = handle;
     this.#options = options;
@@ -41,7 +41,7 @@ export class NewestFirst<T> {
     const start = performance.now();
     for (let next = this.#items.pop(); next !== undefined; next = this.#items.pop()) {
       if (next.at < start - this.#options.ageMsMax) {
-        // the rest is older
+        // The remaining items are even older, so all have expired.
         this.#items = [];
         return;
       }

@@ -8,9 +8,9 @@ import { connectionsOf, kick, serverOf } from './server-requests.ts';
 export interface NodeConnectionsOptions {
   /** A link of the system account. */
   readonly system: NatsLink;
-  /** Undefined for a user without a limit. */
+  /** Returns the worker or bus client that a user name belongs to, or undefined if its connections are not limited. */
   readonly limitedOf: (user: string) => LimitedUser | undefined;
-  /** Tells the programs of a client that they have too many connections. Resolves when the server has the message. */
+  /** Notifies a bus client that it has too many connections. Resolves when the server has the message. */
   readonly tell: (user: string) => Promise<void>;
   readonly report: (event: string, fields: object) => void;
 }
@@ -74,7 +74,7 @@ export class NodeConnections {
     }
   }
 
-  /** Returns how many connections the node has left. Rejects with `BusError`. */
+  /** Closes a node's oldest connections beyond the limit, and returns how many remain. Rejects with `BusError`. */
   async #closeOldest(node: string): Promise<number> {
     const { system } = this.#options;
     const wanted = { auth: true, user: node } as const;
@@ -101,7 +101,7 @@ export class NodeConnections {
       connections,
       todo: `these connections were closed, because a client may have ${limits.busConnectionsPerNodeMax} to a manager: give each program its own credentials with natswarm client create`,
     });
-    // the limit holds even if nobody can be told
+    // The limit is enforced even if the notification fails.
     await tell(user).catch(() => undefined);
   }
 }

@@ -17,11 +17,12 @@ export interface Poke {
   readonly roseAt?: number;
 }
 
+/** The result of one poll of a raft group's servers. */
 export interface Sighting {
   readonly answers: readonly (VoteAnswer | undefined)[];
   /** A server reports itself as the leader of the group. */
   readonly isLed: boolean;
-  /** Since when a server responds to some requests only: it is alive, but waits for its disk. It may be the leader. */
+  /** Since when a server has responded to only some requests. It is alive but waits for its disk, and it may be the leader. */
   readonly busySince?: number | undefined;
   /** ms on the clock's scale. */
   readonly now: number;
@@ -51,8 +52,8 @@ const busyMs = 1_000;
 const answersMin = 2;
 
 /**
- * A vote request from a candidate with an empty log: term, last term and last index as little-endian u64, and the candidate.
- * Term 0 changes nothing and returns the term.
+ * Encodes a vote request from a candidate with an empty log: term, last term and last index as little-endian u64, and the candidate.
+ * A request with term 0 changes nothing, and only makes each peer respond with its own term.
  */
 export function encodeVoteRequest(term: bigint): Uint8Array {
   const request = Buffer.alloc(requestBytes);
@@ -61,7 +62,7 @@ export function encodeVoteRequest(term: bigint): Uint8Array {
   return request;
 }
 
-/** Undefined for an unknown form, and for a granted vote: neither allows a conclusion. */
+/** Decodes a response to a vote request. Returns undefined for an unknown format or a granted vote, as neither allows a conclusion. */
 export function decodeVoteAnswer(data: Uint8Array): VoteAnswer | undefined {
   if (data.length !== answerBytes) return undefined;
   const answer = Buffer.from(data);

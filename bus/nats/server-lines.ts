@@ -10,7 +10,7 @@ const passing: Readonly<Record<string, RegExp>> = {
     /certificate not pinned|TLS route handshake error|Error trying to connect to route|Error flushing: |routing to be established|(?:contact|not current) with (?:a|the) meta leader/,
   authentication: /- authentication error$|Readloop processing time/,
 };
-/** nats-server warns of each snapshot, also when they take no time. Nodes that look for a server hang up after its greeting. */
+/** Harmless lines: warnings about snapshots that took no time, and about nodes that probe for a server and hang up at its greeting. */
 const harmless =
   /^Metalayer blocking snapshot (starting|took 0\.)| - TLS handshake error: (EOF|.*(connection reset by peer|broken pipe))$/;
 
@@ -21,8 +21,9 @@ export interface ServerLine {
 }
 
 /**
- * Limits nats-server's warnings and errors of each kind, and logs short-lived ones and all the rest for debugging.
- * @param now ms, never back
+ * Returns a logger for nats-server's output that rate-limits each kind of warning and error. Transient errors and all other lines
+ * are logged at debug level.
+ * @param now a monotonic clock, in ms
  */
 export function boundedLines(
   write: (level: LogLevel, line: ServerLine) => void,
@@ -35,14 +36,14 @@ export function boundedLines(
     return kind === undefined ? !harmless.test(line) : lasting.isSo(kind, now());
   };
   return (level, line) => {
-    // its banner is for debugging, too
+    // Info lines, such as the server's banner, are also logged at debug level.
     if ((level !== 'warn' && level !== 'error') || !isTold(line)) return write('debug', { line });
     const suppressed = kinds[level].pass(kindOfLine(line), now());
     if (suppressed !== undefined) write(level, suppressed === 0 ? { line } : { line, suppressed });
   };
 }
 
-/** Without the connection that a line is about: `127.0.0.1:4222 - cid:7 - TLS handshake error: EOF`. */
+/** Returns a line's first three words, skipping a connection prefix such as `127.0.0.1:4222 - cid:7 - `. */
 const kindOfLine = (line: string): string =>
   line
     .replace(/^\S+ - [a-z]+:\S+ - /, '')

@@ -3,10 +3,11 @@ import type { Clock } from '../../lib/clock.ts';
 import type { BusTls } from './dialer.ts';
 import type { ClusterChanges, NatsServer } from './server.ts';
 
+/** How a reload request is debounced. */
 interface Settling {
-  /** How long no other request may come, ms. */
+  /** The reload starts once no further request has arrived for this long. */
   readonly quietMs: number;
-  /** When the work begins in any case, ms after the request. */
+  /** The reload starts at the latest this long after the request. */
   readonly latestMs: number;
 }
 const never: Settling = { quietMs: Number.POSITIVE_INFINITY, latestMs: Number.POSITIVE_INFINITY };
@@ -17,7 +18,7 @@ const never: Settling = { quietMs: Number.POSITIVE_INFINITY, latestMs: Number.PO
  * callout already.
  */
 const settling = {
-  // a join waits for it
+  // A joining manager waits for this reload.
   newManager: { quietMs: 0, latestMs: 0 },
   urgent: { quietMs: 250, latestMs: 750 },
   moreRoots: { quietMs: 600, latestMs: 1_200 },
@@ -43,7 +44,7 @@ export class ServerReloads {
   #routes: number;
   #timer: number | undefined;
   #quietMs = never.quietMs;
-  /** On the clock. */
+  /** The clock time at which the pending reload starts at the latest. */
   #latestAt = never.latestMs;
   #isReloading = false;
 
@@ -70,7 +71,7 @@ export class ServerReloads {
     this.#options.clock.clearTimeout(this.#timer);
   }
 
-  /** The most urgent of the requests since the last reload decides. */
+  /** Requests a reload. The most urgent request since the last reload determines when it starts. */
   #ask({ quietMs, latestMs }: Settling): void {
     this.#quietMs = Math.min(this.#quietMs, quietMs);
     this.#latestAt = Math.min(this.#latestAt, this.#options.clock.now() + latestMs);

@@ -2,6 +2,8 @@ import { limits } from '../../domain/limits.ts';
 import { authTimeoutSeconds } from './config.ts';
 import type { NatsLink } from './link.ts';
 
+/* Lists and closes ("kicks") the connections of a nats-server through its system requests CONNZ and KICK. */
+
 const patienceMs = 2_000;
 
 /** A connection in nats-server's list; the fields that are used here. */
@@ -23,15 +25,15 @@ export interface ConnectionsWanted {
 interface Answer {
   readonly data?: {
     readonly connections?: readonly ListedConnection[];
-    /** The number of all selected ones, also beyond the limit. */
+    /** The number of matching connections, including those beyond the limit. */
     readonly total?: number;
   };
 }
 
-/** The server that `system`, a link of the system account, is connected to; '' while unknown. */
+/** Returns the ID of the server that `system`, a link of the system account, is connected to, or '' while it is unknown. */
 export const serverOf = (system: NatsLink): string => system.connection().info?.server_id ?? '';
 
-/** Returns the connections to that server, the oldest first. Rejects with `BusError` when it does not respond. */
+/** Returns the matching connections of the link's server, oldest first. Rejects with `BusError` if it does not respond. */
 export async function connectionsOf(
   system: NatsLink,
   wanted: ConnectionsWanted,
@@ -41,16 +43,16 @@ export async function connectionsOf(
   return answer.data?.connections ?? [];
 }
 
-/** How many connections that server has. Rejects with `BusError` when it does not respond. */
+/** Returns how many connections the link's server has. Rejects with `BusError` if it does not respond. */
 export const countConnections = async (system: NatsLink): Promise<number> =>
   (await ask(system, 'CONNZ', { limit: 1 })).data?.total ?? 0;
 
-/** Closes connections to that server, one after the other. Rejects with `BusError` when it does not respond. */
+/** Closes connections of the link's server, one after the other. Rejects with `BusError` if it does not respond. */
 export async function kick(system: NatsLink, cids: readonly number[]): Promise<void> {
   for (const cid of cids) await ask(system, 'KICK', { cid });
 }
 
-/** As `kick`, for thousands: resolves when the server has received all requests. */
+/** Closes thousands of connections without awaiting each response. Resolves when the server has received all requests. */
 export async function kickMany(system: NatsLink, cids: readonly number[]): Promise<void> {
   const connection = system.connection();
   const subject = subjectOf(system, 'KICK');
@@ -61,7 +63,7 @@ export async function kickMany(system: NatsLink, cids: readonly number[]): Promi
 }
 
 /**
- * Closes the server's connections that are older than `system`, except those of the users `kept`. Rejects with `BusError` when the
+ * Closes the server's connections that are older than `system`, except those of `exemptUsers`. Rejects with `BusError` when the
  * server does not respond.
  */
 export async function kickOlderThanLink(system: NatsLink, kept: readonly string[]): Promise<void> {
@@ -109,7 +111,7 @@ export async function cutOff(
   return closed;
 }
 
-/** Closes connections that began before then, ms, of users with the names that the auth callout gave them. */
+/** Closes a node's or client's connections that began by the time `before`, and returns their number. The callout names users by ID. */
 async function closeOlder(
   system: NatsLink,
   id: string,

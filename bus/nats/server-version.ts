@@ -4,7 +4,7 @@ import { runProcess } from '../../lib/process.ts';
 const { natsServer } = requirements;
 const patienceMs = 10_000;
 
-/** Returns why a nats-server is too old. Without a version, or if it does not run, its start shows the reason. */
+/** Returns an error message if nats-server is too old. A binary that reports no version passes, because starting it shows the reason. */
 export async function serverFault(binary: string): Promise<string | undefined> {
   const said = await runProcess([binary, '--version'], { timeoutMs: patienceMs }).then(
     ({ stdout }) => stdout,

@@ -4,12 +4,14 @@ import { join } from 'node:path';
 import { ifMissing } from '../../lib/missing.ts';
 import { replaceFile } from '../durable-file.ts';
 
-/** Checksums of a store's blocks after its server has ended, in the format of `sha256sum`. */
+/* Detects changes to JetStream's store that happened while nats-server was stopped. */
+
+/** The file with the checksums of the store's blocks, in the format of `sha256sum`. */
 const sumsFile = 'blocks.sha256';
 /** nats-server's own index of its blocks. */
 const indexFile = 'index.db';
 
-/** Saves checksums of the blocks, for `checkStore`. The server has ended. */
+/** Saves checksums of the blocks, for `checkStore`. Call it after the server has exited. */
 export async function rememberStore(storeDir: string): Promise<void> {
   const lines: string[] = [];
   for (const name of await filesOf(storeDir, '.blk'))
@@ -17,7 +19,7 @@ export async function rememberStore(storeDir: string): Promise<void> {
   await replaceFile(join(storeDir, sumsFile), lines.join(''));
 }
 
-/** The blocks that have changed since `rememberStore`, if it was called. Call it before the server starts. */
+/** Returns the blocks that have changed since `saveStoreChecksums`, if that was called. Call it before the server starts. */
 export async function checkStore(storeDir: string): Promise<readonly string[]> {
   const file = join(storeDir, sumsFile);
   // without checksums there is nothing to compare
@@ -27,12 +29,12 @@ export async function checkStore(storeDir: string): Promise<readonly string[]> {
     const [sum = '', name = ''] = line.split('  ');
     if ((await sumOf(storeDir, name)) !== sum) changed.push(name);
   }
-  // emptied, not removed: a file that a power cut brings back would look like damage
+  // The file is emptied instead of removed: a power cut could bring a removed file back, and its old checksums would indicate damage.
   if (lines.length > 0) await replaceFile(file, '');
   return changed;
 }
 
-/** Removes the server's own index: by its blocks it notices damaged records, and gets them from the other servers. */
+/** Removes nats-server's index, so that it rereads its blocks, notices damaged records and fetches them from the other servers. */
 export async function mistrustStore(storeDir: string): Promise<void> {
   for (const name of await filesOf(storeDir, indexFile)) await rm(join(storeDir, name));
 }

@@ -18,7 +18,7 @@ export function createOwnUsers(): OwnUsers {
   return { log: user(), system: user(), bus: user(), auth: user() };
 }
 
-/** Signs the server's challenge; natively, since the client library's own signing takes 40–90 ms. */
+/** Returns an authenticator that signs the server's challenge with node:crypto, since the client library's signing takes 40–90 ms. */
 export function authenticatorOf(user: NKey): Authenticator {
   return (nonce?: string) => ({
     nkey: user.publicKey,

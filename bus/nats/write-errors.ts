@@ -6,6 +6,6 @@ const givenUp: readonly RegExp[] = [
   /^File ?system permission denied while writing/,
 ];
 
-/** The innermost cause in such a line, such as `read-only file system`; undefined for other lines. */
+/** Returns the innermost cause if a log line reports a fatal write error, such as `read-only file system`, and otherwise undefined. */
 export const writeErrorIn = (line: string): string | undefined =>
   givenUp.some((pattern) => pattern.test(line)) ? line.split(': ').at(-1) : undefined;

@@ -12,7 +12,7 @@ const engineLimitMs = 10_000;
 const stopLimitMs = 1_000;
 
 /**
- * Lets standalone containers use their own `--dns` servers without delay when natswarm cannot answer. The engine asks the gateway first,
+ * Lets standalone containers use their own `--dns` servers without delay when natswarm is down. The engine queries the gateway first,
  * waits 4 s for it, and cannot change that list. So rules in each container's network namespace fail those queries at once.
  */
 export class GatewayBypass {

@@ -59,12 +59,12 @@ export class NameServer implements DnsListener {
     return this.#call('close', address);
   }
 
-  /** Leaves new queries to the next daemon. */
+  /** Stops accepting queries, so that new ones are left to the next daemon. */
   async drain(): Promise<void> {
     if (this.#thread !== undefined) await this.#call('drain', '');
   }
 
-  /** An uncaught error of the thread ends the daemon, like one of its own. */
+  /** Starts the worker thread. An uncaught error in it terminates the daemon, like one in the main thread. */
   #start(tables: readonly TableChange[]): Worker {
     const workerData: ThreadData = { ...this.dirs, held: this.#held, tables };
     const thread = new Worker(threadProgram, {

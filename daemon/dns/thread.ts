@@ -21,7 +21,7 @@ export interface ThreadData extends Required<ResolvDirs> {
 export interface ThreadCall {
   readonly method: 'listen' | 'close' | 'drain';
   readonly address: string;
-  /** Gets the text of the error, or undefined. */
+  /** Receives the error's text, or undefined on success. */
   readonly replyTo: MessagePort;
 }
 
@@ -45,7 +45,7 @@ function handle(message: ThreadMessage): void {
   );
 }
 
-/** The daemon confirms a table as soon as it has sent it here, so no query may overtake that message. */
+/** Resolves a name after applying all queued messages. The daemon confirms a table once it is sent here, so no query may overtake it. */
 function resolve(client: string, name: string): ReturnType<typeof source.resolve> {
   for (let next = receiveMessageOnPort(daemon); next; next = receiveMessageOnPort(daemon))
     handle(next.message as ThreadMessage);

@@ -19,7 +19,7 @@ import { compact } from '../../domain/spec/compact.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 
 const limitMs = 10_000;
-/** More than any response that `errorInBody` knows. */
+/** How much of a response body is read. It is more than any body that `errorInBody` recognizes. */
 const bodyBytesMax = 64;
 
 /** The fields of the errors of fetch and nodemailer. */
@@ -38,7 +38,7 @@ interface RecipientError {
   readonly responseCode?: number | undefined;
 }
 
-/** Never rejects. An error has only codes, because messages and responses may quote the URL. */
+/** Sends an alert by mail or HTTP, and never rejects. Errors contain only codes, because messages and responses may quote the URL. */
 export function sendAlert(to: Destination, message: Envelope): Promise<Delivery> {
   return (to.type === 'smtp' ? mail(to, message) : post(to, message)).catch((error: unknown) => {
     const { name, code, originalCode, cause, responseCode, rejectedErrors } = error as SendError;
@@ -51,7 +51,7 @@ export function sendAlert(to: Destination, message: Envelope): Promise<Delivery>
   });
 }
 
-/** The headers of the Standard Webhooks specification. */
+/** Returns the signature headers of the Standard Webhooks specification. */
 function signature(key: string, { id, at }: Envelope, body: string): Record<string, string> {
   const seconds = `${Math.floor(at / 1_000)}`;
   const bytes = key.startsWith('whsec_') ? Buffer.from(key.slice(6), 'base64') : key;
@@ -59,7 +59,7 @@ function signature(key: string, { id, at }: Envelope, body: string): Record<stri
   return { 'webhook-id': id, 'webhook-timestamp': seconds, 'webhook-signature': `v1,${digest}` };
 }
 
-/** @param url becomes the address of the request */
+/** Returns the request body for the destination's type. It also modifies `url` where that service needs another address. */
 function contentFor({ type }: Destination, message: Envelope, url: URL): object {
   if (type === 'slack') return slackBody(message);
   if (type === 'webhook') return webhookBody(message);
@@ -81,7 +81,7 @@ function loginOf(url: URL): { readonly user: string; readonly pass: string } | u
     : undefined;
 }
 
-/** Never rejects, because the status has already said that the message has arrived. */
+/** Returns the start of a response's body. It never rejects, because the status has already confirmed the delivery. */
 async function beginningOf({ body }: Response): Promise<string> {
   let bytes = Buffer.alloc(0);
   try {
@@ -90,7 +90,7 @@ async function beginningOf({ body }: Response): Promise<string> {
       if (bytes.length > bodyBytesMax) break;
     }
   } catch {
-    // what has arrived is judged
+    // Use the bytes that have arrived so far.
   }
   return bytes.toString();
 }
@@ -121,7 +121,7 @@ async function post(to: Destination, message: Envelope): Promise<Delivery> {
   return { error: `it has responded with HTTP status ${response.status}`, retryAfterMs };
 }
 
-/** nodemailer reports an address as it has sent it, for example with its domain in lower case or in Punycode. */
+/** Returns the recipients that the mail server refused. nodemailer reports addresses as sent, with lower-case or Punycode domains. */
 function refusalsIn(
   { to }: Destination,
   errors: readonly RecipientError[] = [],
@@ -135,7 +135,7 @@ function refusalsIn(
   });
 }
 
-/** A password is only sent over TLS, and only to a server with a valid certificate. */
+/** Sends an alert by SMTP. A password is only sent over TLS, and only to a server with a valid certificate. */
 async function mail(destination: Destination, message: Envelope): Promise<Delivery> {
   const { from, to } = destination;
   const recipients = to.filter((one) => message.recipients?.includes(recipientId(one)) ?? true);
