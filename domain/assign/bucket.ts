@@ -4,7 +4,7 @@ export interface Bucket {
   readonly perS: number;
 }
 
-/** The level of a bucket `ms` after it was `level`. */
+/** Returns how many tokens a bucket holds `ms` milliseconds after it held `level`. */
 export const refilled = (level: number, { burst, perS }: Bucket, ms: number): number =>
   Math.min(burst, level + (ms / 1_000) * perS);
 

@@ -26,14 +26,17 @@ export class MessageBudget {
     this.#level = { messages: messageBucket.burst, bytes: byteBucket.burst, at: nowMs };
   }
 
-  /** @param messages how many messages it counts as */
+  /**
+   * Charges a received message to the budget, and returns what to do with it.
+   * @param messages how many messages it counts as
+   */
   spend(messages: number, bytes: number, nowMs: number): BudgetVerdict {
     const level = this.#level;
     const passedMs = nowMs - level.at;
     level.messages = refilled(level.messages, messageBucket, passedMs);
     level.bytes = refilled(level.bytes, byteBucket, passedMs);
     level.at = nowMs;
-    // limited, so that a node that stops sending is admitted again after a fixed time
+    // The debt is capped, so that a node that stops sending is admitted again after a fixed time.
     level.messages = Math.max(-messageBucket.burst, level.messages - messages);
     level.bytes = Math.max(-byteBucket.burst, level.bytes - bytes);
     if (level.messages === -messageBucket.burst || level.bytes === -byteBucket.burst) return 'cut';

@@ -19,7 +19,10 @@ function asClient({ id, meta, spec: { Name } }: Service, labels: Labels): Client
 const isLiveClient = (task: Task | undefined): task is Task =>
   task !== undefined && hasClientLabel(task.serviceLabels) && !isTerminal(task.status.state);
 
-/** A task loses access when its grace period on a node that is down ends, because the node may never report the task's end. */
+/**
+ * Returns the bus client that a task acts as, or undefined if the task has no access. On a node that is down, a task loses access
+ * when its grace period ends, because the node may never report the task's end.
+ */
 function clientOfTask(view: View, task: Task | undefined): Client | undefined {
   if (!isLiveClient(task)) return undefined;
   const node = view.node(task.nodeId);
@@ -30,15 +33,18 @@ function clientOfTask(view: View, task: Task | undefined): Client | undefined {
   return client && barredUntil !== undefined ? { ...client, barredUntil } : client;
 }
 
-/** One for each task that has access. Their permissions differ during an update. */
+/** Returns one client for each task of the service that has bus access. Their permissions differ during an update. */
 export const taskClientsOf = (view: View, serviceId: string): readonly Client[] =>
   [...view.tasksOfService(serviceId)].flatMap((task) => clientOfTask(view, task) ?? []);
 
-/** The client that the name in a certificate stands for; undefined if it has no access. Its `id` owns its consumers and actors. */
+/** Returns the client for the name in a certificate, or undefined if it has no access. Its `id` owns its consumers and actors. */
 export const clientOf = (view: View, certified: string): Client | undefined =>
   view.get('client', certified) ?? clientOfTask(view, view.task(certified));
 
-/** The client with this `id`, as its consumers and actors refer to it. A service whose label was removed counts while tasks have access. */
+/**
+ * Returns the client that owns the consumers and actors with this owner ID. A service whose client label was removed still counts
+ * while some of its tasks have access.
+ */
 export function ownerOf(view: View, id: string): Client | undefined {
   const service = view.service(id);
   if (service === undefined) return view.get('client', id);
@@ -60,8 +66,8 @@ export function hasClients(view: View): boolean {
 }
 
 /**
- * The clients that may have sent a command; undefined if no client did. A command names a service, not the task, so a decision must
- * hold for all of them.
+ * Returns the clients that may have sent a command, or undefined if the sender is not a client. A command names only the service,
+ * not the task, so a decision must hold for all of them.
  */
 export function sendersOf(view: View, sender: string | undefined): readonly Client[] | undefined {
   const name = /^client (.+)/.exec(sender?.toLowerCase() ?? '')?.[1];
@@ -72,7 +78,7 @@ export function sendersOf(view: View, sender: string | undefined): readonly Clie
   return service === undefined ? [] : taskClientsOf(view, service.id);
 }
 
-/** The certificate names of clients that these changes have revoked or blocked. Their connections must be closed. */
+/** Returns the certificate names of the clients that these changes have revoked or blocked. Their connections must be closed. */
 export const revokedBy = (view: View, applied: readonly Applied[]): readonly string[] =>
   applied.flatMap((change) => {
     const { kind, id, before, after } = change;

@@ -7,10 +7,13 @@ export interface Claim {
   readonly addr: string | undefined;
 }
 
-/** Tells a copy of a node, such as a cloned VM, from the node itself after a reboot: only beside a copy does the first session go on. */
+/**
+ * Distinguishes a copy of a node, such as a cloned VM, from the node itself after a reboot. Both connect with a new boot ID, but
+ * only in the case of a copy does the existing session keep sending heartbeats.
+ */
 export class CloneCheck {
   #owner: Claim | undefined;
-  /** When another machine first said hello during the owner's session, ms. */
+  /** The boot ID of another machine that has requested a session during the owner's, and the time of its first request, ms. */
   #challenge: { readonly boot: string; readonly at: number } | undefined;
 
   /**
@@ -34,5 +37,5 @@ export class CloneCheck {
   }
 }
 
-/** A heartbeat may arrive this long after its sender has ended, ms. */
+/** A heartbeat may arrive this long after its sender has stopped, ms. */
 const inFlightMs = 500;

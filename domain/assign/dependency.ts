@@ -47,7 +47,10 @@ export interface DrivenSecret {
   readonly isTemplate?: true;
 }
 
-/** Throws a `Fault` for anything that no task of the node needs now, because nodes must not see other data. */
+/**
+ * Returns what a node has requested for one of its tasks, or what the leader needs to produce it. Throws a `Fault` for anything that
+ * no live task of the node needs, because nodes must not see other data.
+ */
 export function dependencyFor(
   view: View,
   nodeId: string,
@@ -60,7 +63,7 @@ export function dependencyFor(
   return answer;
 }
 
-/** A network of a Docker plugin is made with what the cluster and the plugin have chosen for it. */
+/** Returns the spec from which a node creates a network. A plugin's network gets the options and subnets allocated for it. */
 const specForNode = ({ spec, plugin }: Network): NetworkSpec =>
   plugin === undefined
     ? spec

@@ -20,7 +20,7 @@ export const endedOf = (task: Task): EndedTask => ({
   at: task.status.at,
 });
 
-/** An ended task is sent without its spec, because nothing is started. */
+/** Rebuilds a `Task` from an ended one. Its spec is a placeholder: the real one is not sent, because the node starts nothing. */
 export const endedTaskFrom = ({ state, at, ...task }: EndedTask): Task => ({
   ...task,
   spec: { ContainerSpec: { Image: '' }, ForceUpdate: 0 },
@@ -29,6 +29,9 @@ export const endedTaskFrom = ({ state, at, ...task }: EndedTask): Task => ({
   meta: { version: 0, createdAt: at, updatedAt: at },
 });
 
-/** Ends declared by the manager (`rejected`, `orphaned`) do not mean that the container has stopped. */
+/**
+ * Reports whether the node has reported the task's end. The final states that a manager declares (`rejected`, `orphaned`) do not
+ * count, because they do not mean that the container has stopped.
+ */
 export const hasEndedOnNode = ({ status: { state } }: Pick<Task, 'status'>): boolean =>
   state === 'complete' || state === 'shutdown' || state === 'failed';

@@ -7,7 +7,7 @@ import { isBarred } from './flood.ts';
 import { absentFields, backFields, news, nodeReady } from './node-status.ts';
 import { withOutage } from './outages.ts';
 
-/** Reports that an agent's engine does not respond. */
+/** An agent's report that its Docker Engine does not respond. */
 export interface EngineTrouble {
   readonly error: string;
   /** How long its containers are assumed to run without it, ms. */
@@ -23,7 +23,7 @@ export function nodeHello(
   now: number,
 ): readonly Change[] {
   const node = view.node(nodeId);
-  // sent before its connection was closed
+  // A blocked node may have sent this hello before its connection was closed.
   if (node !== undefined && isBarred(node, now))
     throw new Fault('ResourceExhausted', `this node ${node.status.message}`);
   if (node === undefined || trouble === undefined) return nodeReady(view, nodeId, description, now);
@@ -49,13 +49,16 @@ export function engineHeard(
   return [patchNode(nodeId, fields)];
 }
 
-/** Whether a heartbeat with this state needs a commit. */
+/** Reports whether the engine state in a heartbeat differs from the stored one, and so needs a commit. */
 export const isNews = (node: Node, trouble: EngineTrouble | undefined): boolean =>
   trouble === undefined
     ? node.engineAwaySince !== undefined
     : node.engineAwaySince === undefined && node.status.state === 'ready';
 
-/** The grace period counts from when the node went down, and revives no task that is lost. */
+/**
+ * Returns the fields that mark a node as down because its engine does not respond. The grace period counts from when the node went
+ * down, and does not revive tasks that are already lost.
+ */
 function awayFields(node: Node, { error, graceMs }: EngineTrouble, now: number) {
   const wasDown = node.status.state === 'down';
   const before = absenceOf(node) ?? { since: now, until: now };

@@ -26,6 +26,6 @@ export function nodeFloods(view: View, nodeId: string, now: number): readonly Ch
   ];
 }
 
-/** Whether a node or client is blocked. */
+/** Reports whether a node or a bus client is still blocked for sending too much. */
 export const isBarred = ({ barredUntil }: Pick<Node, 'barredUntil'>, now: number): boolean =>
   barredUntil !== undefined && now < barredUntil;

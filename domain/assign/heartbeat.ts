@@ -20,8 +20,8 @@ const factorMax = 4;
 const roomToQuicken = 0.8;
 
 /**
- * Nodes send five heartbeats per configured period. If the leader would get too many per second, the interval doubles, once or twice
- * (as with Nomad's `max_heartbeats_per_second`).
+ * Returns the heartbeat interval and timeouts for a cluster. Nodes send five heartbeats per configured period. If the leader would
+ * get too many per second, the interval doubles, once or twice (as with Nomad's `max_heartbeats_per_second`).
  * @param period the configured period, ns
  * @param nodes number of nodes in the cluster
  * @param before the last values sent to the nodes; returned if nothing changes
@@ -46,6 +46,7 @@ export function heartbeatPeriodOf(
   return isAsBefore ? before : { everyMs, silenceMs, graceMs };
 }
 
+/** Returns how many nodes may send heartbeats at this interval. The limit is lower if the interval would shrink to it. */
 const nodesMax = (everyMs: number, isQuicker: boolean): number =>
   (limits.heartbeatsPerSMax * everyMs * (isQuicker ? roomToQuicken : 1)) / 1_000;
 
@@ -56,7 +57,7 @@ export interface ReportPace {
   readonly resultMs: number;
 }
 
-/** Where heartbeats are rarer than by default, as in large clusters, reports are, too. */
+/** Returns how long a node batches status reports. They slow down with heartbeats that are rarer than usual, as in large clusters. */
 export function reportPaceOf(heartbeatMs: number): ReportPace {
   const usualMs = periodNsDefault / 1e6 / heartbeatsPerPeriod;
   const beyond = Math.min(factorMax, Math.max(1, heartbeatMs / usualMs)) - 1;

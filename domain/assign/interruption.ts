@@ -1,4 +1,5 @@
-/** Containers that a shutdown or their engine has stopped. They have not finished their work, whatever their exit code is. */
+// Records which containers were stopped by a machine's shutdown or by their engine. Such a container has not finished its work,
+// whatever its exit code is.
 import type { Task } from '../model/objects.ts';
 
 /** `interrupted`: the container ran when its engine or its machine began to stop it. `exited`: it had already exited. */
@@ -25,7 +26,7 @@ export function recordExits(
   });
 }
 
-/** Without the engine, nothing shows which entries are obsolete, so the oldest beyond this number are dropped. */
+/** The most entries to keep. Without the engine, nothing shows which entries are obsolete, so the oldest ones are dropped. */
 const recordedExitsMax = 10_000;
 
 /** Returns the record for containers that are stopped without their engine. Earlier entries stay, as in `recordExits`. */
@@ -39,8 +40,8 @@ export function addInterruptions(
 }
 
 /**
- * Whether an interrupted task is reported as `shutdown`, which leaders of all versions replace like a lost task. A service that is never
- * restarted shows its exit code instead. A job must not, because the code 0 would complete it.
+ * Reports whether an interrupted task gets the state `shutdown`, which leaders of all versions replace like a lost task. A service
+ * that is never restarted shows its exit code instead. A job must not, because the code 0 would complete it.
  */
 export const reportsInterruption = ({ spec, run }: Pick<Task, 'spec' | 'run'>): boolean =>
   run !== undefined || spec.RestartPolicy?.Condition !== 'none';

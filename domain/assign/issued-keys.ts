@@ -1,31 +1,35 @@
-/** The keys for which a node got certificates, and with which it can rejoin (docs/internals/pki.md, "The way back"). */
+// Tracks the public keys for which a node got certificates. A node can prove one of them to rejoin the swarm
+// (docs/internals/pki.md, "The way back").
 import { Fault } from '../errors.ts';
 import { limits } from '../limits.ts';
 import type { IssuedKey } from '../model/issued-key.ts';
 import type { Node } from '../model/objects.ts';
 
-/** For nodes of earlier versions the reported key is valid until the node has used another one. */
+/**
+ * Returns the keys that were issued to a node. Earlier versions recorded none, so the key in the node's description is valid until
+ * the node has used another one.
+ */
 export function issuedKeys({ keys, description }: Pick<Node, 'keys' | 'description'>) {
   const told = description?.tls?.publicKey;
   if (keys !== undefined || told === undefined) return keys ?? [];
   return [{ key: told, seenAt: 0, isTold: true }] satisfies readonly IssuedKey[];
 }
 
-/** Only a key reported to an earlier version is known. */
+/** Reports whether no key was recorded when it was issued. At most one that the node reported to an earlier version is known. */
 export const isKeyUnknown = (node: Pick<Node, 'keys' | 'description'>): boolean =>
   issuedKeys(node).every(({ isTold }) => isTold === true);
 
-/** Keeps a key reported to an earlier version when a hello replaces the description. */
+/** Returns the node fields that preserve a key reported to an earlier version, before a hello replaces the description with it. */
 export const keptKeys = (node: Pick<Node, 'keys' | 'description'>) => {
   const keys = issuedKeys(node);
   return node.keys === undefined && keys.length > 0 ? { keys } : {};
 };
 
 /**
- * The keys after a request for a certificate for `asked`. The response can get lost, so both the present and the new key stay valid;
- * keys of the last minutes stay too, because a late request must not drop a newer one. Returns undefined if nothing changes. Throws
- * if a node requests too many keys.
- * @param held the present key, which the node has proved; undefined if it is `asked`
+ * Returns a node's keys after it has requested a certificate for `requestedKey`, or undefined if nothing changes. The response can
+ * get lost, so both the present and the new key stay valid. Keys of the last minutes stay too, because a late request must not drop
+ * a newer one. Throws if the node requests too many keys.
+ * @param provenKey the present key, which the node has proved; undefined if it is `requestedKey`
  */
 export function keysAfterRenewal(
   node: Node,
@@ -55,9 +59,9 @@ export function keysAfterRenewal(
 }
 
 /**
- * The keys after the node has rejoined with `held` and requested a certificate for `asked`. All others become void. `held` can only
- * be used again for `asked`, if the response was lost. Returns undefined for such a repetition. Throws a Fault for an unknown or
- * used key.
+ * Returns a node's keys after it has rejoined with `provenKey` and requested a certificate for `requestedKey`. All other keys become
+ * invalid. `provenKey` can be used again only for the same request, in case the response was lost; the result is undefined then.
+ * Throws a `Fault` for an unknown or used key.
  */
 export function keysAfterReturn(
   node: Node,
@@ -77,7 +81,7 @@ export function keysAfterReturn(
   ];
 }
 
-/** Handles a repeated request after a lost response. Throws if the node has used a newer key since. */
+/** Checks a request that a node repeats after a lost response. Throws if the node has used a newer key since. */
 export function refuseFormer(node: Node, key: string): void {
   const keys = issuedKeys(node);
   if (keys.length === 0) return;
@@ -91,6 +95,7 @@ export const unknownKey = (): Fault =>
     'this cluster has no such node with this key; leave, and join as a new node',
   );
 
+/** Throws if the request reuses a key with which the node has already rejoined. */
 function refuseSpent(node: Node, asked: string, held: string | undefined): void {
   const isSpent = ({ key, spentOn }: IssuedKey): boolean =>
     spentOn !== undefined && ((key === held && spentOn !== asked) || key === asked);
@@ -101,7 +106,7 @@ function refuseSpent(node: Node, asked: string, held: string | undefined): void 
     );
 }
 
-/** A used key stays used. */
+/** Returns the key's entry with a new timestamp. A key that was used to rejoin stays marked as used. */
 function noted(known: readonly IssuedKey[], key: string, now: number): IssuedKey {
   const spentOn = known.find((one) => one.key === key)?.spentOn;
   return { key, seenAt: now, ...(spentOn !== undefined && { spentOn }) };

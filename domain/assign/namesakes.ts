@@ -4,8 +4,11 @@ import type { Reason } from '../model/reason.ts';
 import { type Change, patchNode } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 
+// Resolves conflicts between "namesakes": nodes that report the same hostname or address. One of them owns the name, and the others
+// list it in `Node.borrowed`.
+
 /**
- * Adds to the changes which node owns which hostname and address afterwards. The first node with a name keeps it, and constraints do not
+ * Returns the changes, extended by updates of name ownership. The first node with a name keeps it, and constraints do not
  * match others by it, so no node gets tasks meant for another one by taking its name. A node that is down loses its names to one that
  * joins, which needs a join token, but not to existing nodes. The names of a removed node go to the oldest other node with them.
  */
@@ -34,7 +37,7 @@ export const namesakeReasons = (view: View, node: Node): readonly Reason[] =>
     holder: new Names(view).holder(node, name)?.id,
   }));
 
-/** The owners of names, with changes that are not written yet. */
+/** Tracks which node owns each name, including changes that are not committed yet. */
 class Names {
   readonly #view: View;
   readonly #borrowed = new Map<string, ReadonlySet<NodeName>>();
@@ -49,7 +52,7 @@ class Names {
       const isSame = nodeNameOf(before, name) === nodeNameOf(after, name);
       if (!isSame) this.#passOn(before, name);
       const holder = this.holder(after, name);
-      // an earlier version gave the name to both
+      // An earlier version may have let both nodes own the name. The older node keeps it.
       const isFirst = isSame && this.#has(before, name) && isOlder(before, holder ?? before);
       const isFree = holder !== undefined && before.description === undefined && isGone(holder);
       this.#note(after, name, holder === undefined || isFirst || isFree);
@@ -69,6 +72,7 @@ class Names {
     if (heir !== undefined) this.#note(heir, name, true);
   }
 
+  /** Returns the other node that owns this node's name, if there is one. */
   holder(node: Node, name: NodeName): Node | undefined {
     for (const other of this.#namesakes(node, name)) if (this.#has(other, name)) return other;
     return undefined;
@@ -84,7 +88,7 @@ class Names {
     });
   }
 
-  /** One after the other: all nodes behind one NAT have the same address, and its holder is mostly the first. */
+  /** Yields the other nodes with this name. It is lazy, because all nodes behind a NAT share an address, and the first usually owns it. */
   *#namesakes(node: Node, name: NodeName): Iterable<Node> {
     const key = nameKey(node, name);
     if (key === undefined) return;
@@ -104,6 +108,6 @@ class Names {
 
 const isOlder = (one: Node, other: Node): boolean => one.meta.createdAt < other.meta.createdAt;
 
-/** The agent does not respond. If only the engine does not, the machine is still up. */
+/** Reports whether the node is down because its agent does not respond. If only its engine does not, the machine is still up. */
 const isGone = ({ status, engineAwaySince }: Partial<Node>): boolean =>
   status?.state === 'down' && engineAwaySince === undefined;

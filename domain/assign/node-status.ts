@@ -13,7 +13,10 @@ import { keptKeys } from './issued-keys.ts';
 import { absenceOf, isGivenUp } from '../model/node-state.ts';
 import { heldUntil, restMs, withOutage } from './outages.ts';
 
-/** Handles a node's hello: it is ready, with this description. Returns no change if nothing is new. */
+// The changes to a stored node when it connects, stops, or misses heartbeats. A "hello" is the message that opens an agent's session.
+// A node that is down keeps its tasks until `heldUntil`; after that it is "given up", and its tasks may be replaced.
+
+/** Handles a node's hello: marks the node as ready and stores its description. Returns no change if nothing is new. */
 export function nodeReady(
   view: View,
   nodeId: string,
@@ -28,10 +31,11 @@ export function nodeReady(
   return describedAt(node, description, heardFields(node, now));
 }
 
+/** Returns the fields that clear `isUnheard`, the mark that a new leader sets until the node has contacted it. */
 const heardFields = ({ isUnheard }: Node, now: number): object =>
   isUnheard ? { isUnheard: undefined, heardAt: now } : {};
 
-/** The description if it has changed. It is large, and every record goes to the disks of all managers. */
+/** Returns the fields that store a description, or none if it is unchanged. It is large, and goes to the disks of all managers. */
 export const news = (node: Node, description: NodeDescription) =>
   sameJson(node.description, description) ? {} : { ...keptKeys(node), description };
 
@@ -60,7 +64,7 @@ export function nodeDescribed(
   return node === undefined ? [] : describedAt(node, description);
 }
 
-/** Takes the reported address if it is valid. Constraints and the API use it. */
+/** Returns the node with its reported address, if that is new and valid. Constraints and the API use this address. */
 function moved(node: Node, { addr }: NodeDescription): Node {
   const { status } = node;
   return addr === undefined || addr === status.addr || parseAddress(addr) === undefined
@@ -68,7 +72,7 @@ function moved(node: Node, { addr }: NodeDescription): Node {
     : { ...node, status: { ...status, addr } };
 }
 
-/** The fields of a node that was down and is ready again. */
+/** Returns the fields that make a node ready again after it was down. A flapping node also gets a cooldown (`restUntil`). */
 export function backFields(node: Node, now: number) {
   const rest = restMs(node.outages ?? [], now);
   const message =
@@ -93,7 +97,7 @@ export function backFields(node: Node, now: number) {
   };
 }
 
-/** The fields of a node that is down. Without `heldUntil` it is given up. */
+/** Returns the fields that record a node's absence. Without `heldUntil`, the node is given up. */
 export const absentFields = (absence: Absence, heldUntil: number | undefined) => ({
   heldUntil,
   absence: compact({
@@ -106,7 +110,7 @@ export const absentFields = (absence: Absence, heldUntil: number | undefined) =>
 /**
  * Declares silent nodes down, and records how long each keeps its tasks at least. A planned stop does not count as an outage.
  * @param isSilent whether another node, which is not down yet, has missed heartbeats, too
- * @param silentMs how long the leader has listened in vain for a node
+ * @param silentMs how long the leader has waited for a node's heartbeat
  */
 export function nodesSilent(
   view: View,
@@ -124,7 +128,7 @@ export function nodesSilent(
     const heardAt = Math.min(now - silentMs(node.id), before?.until ?? now);
     const graceFrom = heardAt + (reason === 'mass-failure' && until ? until - now : 0);
     const absence = { since: now, ...before, reason, until: until ?? now, graceFrom };
-    // the node's plan corrects this time if labels say otherwise
+    // This assumes the default grace period. The node's plan corrects the time if labels set another one.
     return absentFields(absence, until && Math.max(until, graceFrom + limits.outageGraceMs));
   };
   const stopped: Change[] = [];
@@ -140,7 +144,7 @@ export function nodesSilent(
         }),
       );
   }
-  // tasks that were given up with the engine are not held again
+  // Tasks that were already given up while the engine did not respond get no second grace period.
   const silent = new Map(
     lost.map((node) => [node.id, !isGivenUp(node) && hasTasks(view, node.id)]),
   );
@@ -157,7 +161,7 @@ export function nodesSilent(
   return [...stopped, ...failed];
 }
 
-/** The node was already declared silent. If only its engine is away, it can still fall silent. */
+/** Reports whether the node was already declared silent. A node that is down only because of its engine can still fall silent. */
 const isLost = ({ status, engineAwaySince }: Node): boolean =>
   status.state === 'down' && engineAwaySince === undefined;
 
@@ -166,6 +170,7 @@ export const hasTasks = (view: View, nodeId: string): boolean => {
   return false;
 };
 
+/** Marks a node that has left the swarm as down, without a grace period for its tasks. */
 export function nodeLeft(view: View, nodeId: string): readonly Change[] {
   const node = view.node(nodeId);
   if (node === undefined) return [];
@@ -183,7 +188,10 @@ export function nodeGivenUp(node: Node): Change {
 export const nodeRested = ({ id, status }: Node): Change =>
   patchNode(id, { restUntil: undefined, status: { ...status, message: '' } });
 
-/** @param message by default Swarm's words, whatever the reason */
+/**
+ * Returns the fields that mark a node as down.
+ * @param message defaults to Swarm's text, whatever the reason is
+ */
 export const down = ({ status }: Node, message = 'heartbeat failure') => ({
   status: { ...status, state: 'down' as const, message },
   restUntil: undefined,
@@ -196,7 +204,7 @@ const stoppedMessage = 'natswarm was stopped on this node; its containers keep r
 export const nodeStops = (view: View, nodeId: string, now: number): readonly Change[] =>
   view.node(nodeId) === undefined ? [] : [patchNode(nodeId, { stoppedAt: now })];
 
-/** Until when a silent node keeps its tasks because its daemon was stopped; undefined if it was not. */
+/** Returns until when a silent node keeps its tasks because its daemon was stopped, or undefined if no such grace period applies. */
 function stoppedUntil(view: View, node: Node, now: number): number | undefined {
   const { stoppedAt, engineAwaySince } = node;
   if (stoppedAt === undefined || isGivenUp(node)) return undefined;
@@ -212,7 +220,10 @@ function stoppedUntil(view: View, node: Node, now: number): number | undefined {
 export type NodePhase =
   'unknown' | 'ready' | 'silent' | 'down' | 'resting' | 'draining' | 'drained';
 
-/** @param isSilent heartbeats of the node are overdue */
+/**
+ * Returns the node's phase for `natswarm tree`.
+ * @param isSilent whether the node's heartbeats are overdue
+ */
 export function nodePhase(view: View, id: string, isSilent: boolean): NodePhase {
   const node = view.node(id);
   if (node === undefined) return 'unknown';

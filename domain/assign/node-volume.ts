@@ -17,7 +17,7 @@ export interface NodeVolume {
   readonly secrets: Labels;
 }
 
-/** Throws `Unavailable` until the volume's controller has attached it to the node: the node asks again. */
+/** Returns what a node needs to mount a volume. Throws `Unavailable` until the CSI controller has attached it; the node retries. */
 export function nodeVolumeOf(view: View, volume: ClusterVolume, nodeId: string): NodeVolume {
   const { id, spec, info, publications } = volume;
   const publication = publications.find((one) => one.nodeId === nodeId);
@@ -37,7 +37,7 @@ export function nodeVolumeOf(view: View, volume: ClusterVolume, nodeId: string):
   };
 }
 
-/** The secrets of a volume in the clear, by the plugin's names for them. Those with a driver have no content here, as in Swarm. */
+/** Returns a volume's secrets in plain text, by the plugin's names for them. Secrets with a driver are empty here, as in Swarm. */
 export const volumeSecrets = (view: View, { spec }: Pick<ClusterVolume, 'spec'>): Labels =>
   Object.fromEntries(
     (spec.Secrets ?? []).map(({ Key, Secret }) => [

@@ -2,14 +2,17 @@ import { backoffMs } from '../../lib/async.ts';
 import type { Node } from '../model/objects.ts';
 import type { Outage } from '../model/outage.ts';
 
-/** Outages within this time count for the flap cooldown, ms, and at most this many are kept. */
+// Two protections against node outages: a cooldown for flapping nodes, and rate-limited eviction when many nodes fail together.
+
+/** Outages within this time count towards the flap cooldown, ms. */
 const flapWindowMs = 10 * 60_000;
+/** The most outages that are recorded for one node. */
 const outagesKept = 10;
-/** After more outages, the scheduler avoids a node that returns for a while, which doubles each time. */
+/** After more outages than this, the scheduler avoids a returning node for a cooldown, which doubles each time. */
 const outagesTolerated = 2;
 const rest = { firstMs: 15_000, maxMs: 240_000 } as const;
 
-/** Nodes that are lost within this time are lost together, ms. */
+/** Nodes that fail within this time of each other count as one mass failure, ms. */
 const massWindowMs = 60_000;
 const massNodesMin = 2;
 /** Time for another node to take over the tasks of a lost one, ms. */
@@ -18,16 +21,18 @@ const takeOverMs = 10_000;
 export const withOutage = (outages: readonly Outage[], last: Outage): readonly Outage[] =>
   [...outages.filter(({ at }) => at > last.at - flapWindowMs), last].slice(-outagesKept);
 
-/** The flap cooldown: how long the scheduler prefers other nodes to one that returns, ms. */
+/** Returns the flap cooldown, ms: how long the scheduler prefers other nodes to one that has returned. */
 export function restMs(outages: readonly Outage[], now: number): number {
   const recent = outages.filter(({ at }) => at > now - flapWindowMs).length;
   return backoffMs(rest, recent - outagesTolerated);
 }
 
 /**
- * Until when nodes that fall silent at `now` keep their tasks at least: until `now`, as long as most nodes are well. If half of the nodes are
- * lost together, because of a switch or of the leader's own network, they are given up one after the other. Each other node then
- * takes over the tasks of at most one lost node per `takeOverMs`, and nodes that return in time lose nothing.
+ * Returns until when each silent node keeps its tasks at least, or undefined for a node without tasks. That is `now` as long as
+ * most nodes are healthy.
+ *
+ * If half of the nodes fail together, because of a switch or the leader's own network, they are given up one by one. Each other node
+ * then takes over the tasks of at most one lost node per `takeOverMs`, and nodes that return in time lose nothing.
  * @param silent the silent nodes, each with whether it has tasks; the result has their order
  * @param isSilent whether another node, which is not down yet, has missed heartbeats, too
  */

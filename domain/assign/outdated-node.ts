@@ -1,4 +1,5 @@
-/** A node below the floor gets no session. Its containers keep running, so it keeps its tasks like a node whose daemon was stopped. */
+// An outdated node, whose feature level is below the oldest supported one (`floorLevel`), gets no session. Its containers keep
+// running, so it keeps its tasks like a node whose daemon was stopped.
 import { absenceOf, isGivenUp } from '../model/node-state.ts';
 import type { Node, NodeDescription } from '../model/objects.ts';
 import { stopGraceMs } from '../spec/cluster-labels.ts';
@@ -6,7 +7,7 @@ import { type Change, patchNode } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { absentFields, down, news } from './node-status.ts';
 
-/** A refused node repeats its hello within seconds. One of them is recorded in this time, ms. */
+/** A refused node repeats its hello within seconds. At most one hello is recorded in this interval, ms. */
 const recordEveryMs = 60_000;
 /** How long a recorded hello shows that the node is alive, ms. */
 const validMs = 2 * recordEveryMs;
@@ -36,5 +37,5 @@ export function nodeOutdated(
   ];
 }
 
-/** When a refused node that sends no more hellos counts as down like any other, ms. */
+/** Returns when a refused node that sends no more hellos starts to count as down like any other, ms. */
 export const refusalEnd = ({ refusedAt = Infinity }: Node): number => refusedAt + validMs;

@@ -7,7 +7,7 @@ import { type Change, patchOf } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 import { isAdvance, isTerminal, taskStateRank } from '../task-state.ts';
 
-/** The result of a report. `foreign` has its tasks of other nodes. */
+/** The result of a status report. `foreign` lists the reported tasks that belong to other nodes. */
 export interface Reported {
   readonly changes: readonly Change[];
   readonly foreign: readonly string[];
@@ -49,7 +49,10 @@ export function taskReports(
   return { changes, foreign };
 }
 
-/** A reboot ends containers with any exit code, which says nothing about their application. The end of a job is its outcome. */
+/**
+ * Reports whether a task's exit was found shortly after its node returned from an outage. A reboot stops containers with any exit
+ * code, which reveals nothing about the application. A job's task does not count, because its exit is its outcome.
+ */
 function isEndInOutage(view: View, task: Task, status: TaskStatus, now: number): boolean {
   const { state, exitedBeforeShutdown } = status;
   if (exitedBeforeShutdown) return false;
@@ -72,7 +75,7 @@ const accepts = (task: Task, status: TaskStatus): boolean =>
   !isTerminal(task.status.state) &&
   isAdvance(task.status.state, status.state);
 
-/** News of a long preparation. Each costs a record, so a node cannot report them faster than users read them. */
+/** Reports whether a status is new progress of a long preparation. Each costs a log record, so their rate is limited for readers. */
 const isProgress = (task: Task, status: TaskStatus, now: number): boolean =>
   status.state === 'preparing' &&
   task.status.state === 'preparing' &&
@@ -80,8 +83,9 @@ const isProgress = (task: Task, status: TaskStatus, now: number): boolean =>
   now - task.meta.updatedAt >= limits.progressEveryMsMin;
 
 /**
- * A change of a running member's health. Its state stays the same, so the node's times show which report is the newest. A recovery is
- * stored even if the failure before it is unknown, because that report may still arrive.
+ * Reports whether a status updates the health of a running member of a replicated database. The state stays the same, so the node's
+ * timestamps show which report is the newest. A recovery is stored even if the failure before it is unknown, because that report may
+ * still arrive.
  */
 function isHealthNews(view: View, task: Task, status: TaskStatus): boolean {
   if (task.status.state !== 'running' || status.state !== 'running') return false;
@@ -90,7 +94,7 @@ function isHealthNews(view: View, task: Task, status: TaskStatus): boolean {
   return isOfMember && status.at > task.status.at;
 }
 
-/** An upgraded node reports these once for a container that already runs. Nothing else about the task changes. */
+/** Returns the change that adds a container's anonymous volumes. An upgraded node reports them once for a container that already runs. */
 function unnamedVolumeNews({ id, status: known }: Task, status: TaskStatus): readonly Change[] {
   const { unnamedVolumes } = status.container ?? {};
   if (!unnamedVolumes || !known.container || !lacksUnnamedVolumes(known, status)) return [];
@@ -98,7 +102,7 @@ function unnamedVolumeNews({ id, status: known }: Task, status: TaskStatus): rea
   return [patchOf('task', id, { status: { ...known, container } })];
 }
 
-/** Limits the time to the manager's own, because a later one would sort the task after all others. */
+/** Replaces a timestamp that is too far in the future with the manager's time, because it would sort the task after all others. */
 const timely = (status: TaskStatus, now: number): TaskStatus => ({
   ...status,
   at: status.at <= now + limits.reportAheadMsMax ? Math.max(status.at, 0) : now,

@@ -58,7 +58,7 @@ const endpointOf = ({ Mode = 'vip', Ports = [] }: EndpointSpec): object =>
     ),
   });
 
-/** As Go's `omitempty`. */
+/** Removes the fields with empty values, like Go's `omitempty`. */
 const filled = <T extends object>(fields: T): Partial<T> =>
   Object.fromEntries(
     Object.entries(fields).filter(([, value]: [string, unknown]) =>

@@ -1,4 +1,4 @@
-/** A stopped daemon cannot report on its containers, so others check whether they still answer. */
+// A stopped daemon cannot report on its containers, so tasks on other nodes probe whether those containers still respond.
 import { limits } from '../limits.ts';
 import type { Node, Task } from '../model/objects.ts';
 import { proxyId } from '../model/proxy.ts';
@@ -32,7 +32,10 @@ function probeOf(view: View, { addresses = [] }: Task, sibling: Task): readonly 
   });
 }
 
-/** Probes for some tasks of a node that is down, one per service. A task without a replica elsewhere needs none: its clients have no other choice. */
+/**
+ * Returns probes for some tasks of a node that is down, one per service. A task without a replica elsewhere needs none, because its
+ * clients have no other choice.
+ */
 export function taskProbes(view: View, node: Node): readonly TaskProbe[] {
   const probes = new Map<string, TaskProbe>();
   for (const task of isDown(node) ? view.tasksOfNode(node.id) : []) {
@@ -47,7 +50,7 @@ export function taskProbes(view: View, node: Node): readonly TaskProbe[] {
   return [...probes.values()];
 }
 
-/** What the error of a probe says about its target. A refusal is an answer; a probe that could not run says nothing. */
+/** Reports whether the target of a failed probe responded, as with a refused connection. Returns undefined if the probe could not run. */
 export function isAnswer({
   message,
   reason,
@@ -59,7 +62,7 @@ export function isAnswer({
   return reason === 'no-answer' || message.includes('EHOSTUNREACH') ? false : undefined;
 }
 
-/** Records whether a stopped node answers. While it does not, it keeps its tasks, but they get no clients. */
+/** Records whether a stopped node responds to probes. While it does not, it keeps its tasks, but they get no clients. */
 export function nodeAnswered(
   view: View,
   { id, stoppedAt }: Node,

@@ -1,4 +1,5 @@
-/** A server may have failed together with the last leader, so a new leader does not rely on the stored state of members. */
+// A host may have failed together with the last leader. A new leader therefore does not rely on the stored state of a replicated
+// database's members until their nodes have contacted it.
 import { isHere } from '../model/task-phase.ts';
 import { isMemberSpec } from '../spec/quorum-label.ts';
 import { type Change, patchNode } from '../store/changes.ts';

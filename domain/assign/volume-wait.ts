@@ -3,8 +3,8 @@ import { shellWord } from '../shell.ts';
 import type { View } from '../store/view.ts';
 
 /**
- * What a volume waits for, and why, as the rest of a sentence that begins with its name. Undefined if all that is planned for it is
- * done.
+ * Describes what a CSI volume is waiting for, and why, or returns undefined if nothing is pending. The text follows the volume's name
+ * in a sentence, for example "is being created".
  */
 export function volumeWait(
   view: View,

@@ -2,7 +2,7 @@
 export class Incompatible extends Error {
   override readonly name = 'Incompatible';
 
-  /** @param found the data, and what this natswarm supports */
+  /** Creates the error. `found` describes the data that was found, and what this natswarm supports. */
   constructor(found: string) {
     super(`${found}: install a natswarm that is at least as new as the one that wrote it`);
   }
@@ -14,7 +14,7 @@ export interface Format {
   readonly what: string;
   /** The version that this natswarm writes. */
   readonly version: number;
-  /** By older version: the changed fields of the next one. The steps of all released versions must stay. */
+  /** Migration steps by old version. Each returns the fields that change in the next version. Steps of released versions must stay. */
   readonly upgrades: Readonly<Record<number, (old: object) => object>>;
 }
 

@@ -3,7 +3,7 @@ import { kindRow } from './kind.ts';
 
 /** State that the cluster stores for an actor of a client. */
 export interface KeptActor extends Stored {
-  /** `keptActorId`. */
+  /** The client's ID and the actor's name, as `persistedActorId` joins them. */
   readonly id: string;
   readonly client: string;
   /** JSON, as the client sent it. */

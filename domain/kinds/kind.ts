@@ -5,9 +5,9 @@ export type Keys = string | readonly string[] | undefined;
 
 /** Describes a kind of stored object for the store. Each kind has one in `table.ts`. */
 export interface KindRow<T extends Stored, Index extends string> {
-  /** The spec, which users write, has its own version (`Meta.versionOfSpec`), since natswarm changes the other fields. */
+  /** Whether the spec, which users write, has its own version (`Meta.versionOfSpec`), because natswarm changes the other fields. */
   readonly hasVersionOfSpec: boolean;
-  /** By the index's name: the keys of an object. */
+  /** The secondary indexes by name. Each function returns the keys under which an object is found. */
   readonly indexes: Readonly<Record<Index, (object: T) => Keys>>;
 }
 

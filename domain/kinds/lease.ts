@@ -6,9 +6,9 @@ import { kindRow } from './kind.ts';
 export const leasePurposes = ['consumer', 'actor'] as const;
 export type LeasePurpose = (typeof leasePurposes)[number];
 
-/** Says which copy of a program runs a consumer or an actor. An actor's lease exists only while it has a holder. */
+/** Records which instance of a bus client runs an event consumer or an actor. An actor's lease exists only while it has a holder. */
 export interface Lease extends Stored {
-  /** `leaseId`. */
+  /** The client, the purpose and the name, as `leaseId` joins them. */
   readonly id: string;
   readonly client: string;
   readonly purpose: LeasePurpose;
@@ -18,16 +18,16 @@ export interface Lease extends Stored {
 }
 
 export interface LeaseHolder {
-  /** Chosen by the copy. */
+  /** An ID that the client's instance has chosen for itself. */
   readonly id: string;
-  /** The ID of its task, if it is one. */
+  /** The task's ID, if the instance is a task of a service. */
   readonly task?: string;
   readonly leaseMs: number;
-  /** ms. */
+  /** When it acquired the lease, ms. */
   readonly since: number;
 }
 
-/** Times are in ms. */
+/** The progress of an event consumer. Times are in ms. */
 export interface ConsumerState {
   readonly filter: EventFilter;
   /** Every matching event up to here is acknowledged. */
@@ -36,7 +36,7 @@ export interface ConsumerState {
   readonly movedAt: number;
   readonly failure?: { readonly event: string; readonly error: string; readonly attempts: number };
   readonly stalledSince?: number;
-  /** When it last acknowledged a gap. */
+  /** When it last acknowledged a gap event, which reports lost events. */
   readonly gapAt?: number;
 }
 

@@ -8,6 +8,7 @@ import { httpRoutesOf } from '../spec/http-labels.ts';
 import { quorumOf } from '../spec/quorum-label.ts';
 import { kindRow, listIn } from './kind.ts';
 
+/** Describes services for the store. Each index returns the keys under which `view.where('service', index, key)` finds a service. */
 export const serviceKind = kindRow<Service>()({
   hasVersionOfSpec: true,
   indexes: {

@@ -49,7 +49,7 @@ export const table = {
     indexes: {
       anonymousOf: ({ anonymousOf }) => anonymousOf,
       transfer: ({ transfer }) => transfer?.id,
-      /** `new`: a home on which no container has started yet. */
+      /** Lists under `new` the local volumes with a copy on which no container has started yet. */
       stage: ({ copies }) =>
         copies.some(({ firstTasks }) => firstTasks?.length) ? 'new' : undefined,
     },
@@ -60,7 +60,7 @@ export const table = {
     hasVersionOfSpec: false,
     indexes: {
       name: ({ spec }) => spec.Name,
-      /** At most one network has it. */
+      /** Finds the ingress network, of which there is at most one. */
       ingress: ({ spec }) => (spec.Ingress ? 'ingress' : undefined),
     },
   }),

@@ -6,6 +6,7 @@ import { hasClientLabel } from '../spec/client-label.ts';
 import { isTerminal } from '../task-state.ts';
 import { kindRow, listIn } from './kind.ts';
 
+/** Describes tasks for the store. Each index returns the keys under which `view.where('task', index, key)` finds a task. */
 export const taskKind = kindRow<Task>()({
   hasVersionOfSpec: false,
   indexes: {
@@ -17,7 +18,7 @@ export const taskKind = kindRow<Task>()({
     /** The volumes that it uses, until it ends. */
     volume: ({ volumes, status }) =>
       hasEnded(status) ? undefined : listIn<VolumeAttachment>(volumes).map(({ id }) => id),
-    /** Bus clients, until they end. */
+    /** Lists the tasks that are bus clients under one fixed key, until they end. */
     client: ({ serviceLabels, status }) =>
       hasClientLabel(serviceLabels) && !hasEnded(status) ? 'client' : undefined,
     container: ({ status }) => (hasEnded(status) ? undefined : shortIdOf(status?.container?.id)),

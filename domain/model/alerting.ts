@@ -4,17 +4,20 @@ export const alertingId = 'alerting';
 export const targetTypes = ['webhook', 'slack', 'discord', 'ntfy', 'smtp', 'heartbeat'] as const;
 export type TargetType = (typeof targetTypes)[number];
 
-/** The swarm's alerts. There is no queue of messages: each target is told how the open alerts differ from those that it knows. */
+/** The swarm's alerts. There is no message queue: each target is notified of how the open alerts differ from those that it knows. */
 export interface Alerting extends Stored, AlertState {
   readonly silencedUntil?: number | undefined;
   readonly pending?: readonly PendingSubject[] | undefined;
 }
 
-/** A lasting problem that no alert names yet. The tasks that show when it began may be gone before the next leader looks. */
+/**
+ * A lasting problem that has no alert yet. It is stored, because the tasks that show when it began may be pruned before the next
+ * leader checks them.
+ */
 export interface PendingSubject {
   readonly subject: string;
   readonly kind: string;
-  /** ms. */
+  /** When the problem began, ms. */
   readonly since: number;
 }
 
@@ -23,10 +26,10 @@ export interface AlertState {
   readonly targets: readonly AlertTarget[];
 }
 
-/** One cause, as it was described when it became an alert. */
+/** An alert about one cause. Its texts date from when the alert was opened. */
 export interface Alert {
   readonly id: string;
-  /** Those of its problem. Alerts of 0.1 have no severity. */
+  /** The kind and the severity are copied from the problem. Alerts stored by version 0.1 have no severity. */
   readonly kind: string;
   readonly severity?: string;
   readonly title: string;
@@ -35,11 +38,11 @@ export interface Alert {
   readonly next: string;
   /** ms. */
   readonly since: number;
-  /** It is resolved when none of these has a problem. */
+  /** The objects that the alert is about. It is resolved when none of them has a problem. */
   readonly subjects: readonly string[];
   /** Subjects whose problems its text names. They get no alert of their own meanwhile. */
   readonly effects: readonly string[];
-  /** In the message about its end only: why it has ended, unless it works again. */
+  /** Why the alert was resolved, unless its subject simply works again. It is set only in the "resolved" message. */
   readonly ending?: string | undefined;
 }
 
@@ -48,7 +51,7 @@ export interface AlertTarget {
   readonly type: TargetType;
   /** The name of the secret with its URL. */
   readonly secret: string;
-  /** Absent if 0.1 added the target. Its secret then keeps the meaning that it had: a comment is a part of the value before it. */
+  /** The secret's syntax. It is absent if version 0.1 added the target; a comment in the secret is then part of the value before it. */
   readonly syntax?: 'env-file' | undefined;
   /** The alerts that it has received, and whose resolution it has not. */
   readonly told: readonly Alert[];
@@ -58,7 +61,7 @@ export interface AlertTarget {
   readonly deferred?: readonly DeferredMessage[] | undefined;
   /** Why a recipient will not get a message. The next message that all recipients accept clears it. */
   readonly undelivered?: string | undefined;
-  /** It awaits its result while `isDone` is false. */
+  /** A requested test message. Its result is pending while `isDone` is false. */
   readonly test?: { readonly id: string; readonly isDone: boolean; readonly error?: string };
 }
 

@@ -13,7 +13,7 @@ const route = v.object({
   /** Why its requests reach no task, or do not yet. */
   Error: v.exactOptional(v.string()),
   Waiting: v.exactOptional(v.string()),
-  /** The error ends by itself if the application is only slow to start, so a deploy waits for that. */
+  /** Whether the error goes away by itself if the application is only slow to start. A deploy waits for that. */
   MayPass: v.exactOptional(v.boolean()),
 });
 
@@ -29,7 +29,7 @@ export const domainSchema = v.object({
   Secret: v.exactOptional(v.string()),
   /** Absent until there is a certificate. */
   ExpiresAt: v.exactOptional(v.string()),
-  /** It waits for its certificate, a task or a check, and nothing has failed. */
+  /** Whether the domain is waiting for its certificate, a task or a check, while nothing has failed. */
   Pending: v.exactOptional(v.boolean()),
   Error: v.exactOptional(v.string()),
   RetryAt: v.exactOptional(v.string()),

@@ -3,7 +3,7 @@ import type { Node } from './objects.ts';
 
 export const hostnameOf = ({ Description }: ApiNode): string => Description.Hostname;
 
-/** The node's attributes for constraints. */
+/** Converts a node from the API into a `Node` with just enough attributes to evaluate placement constraints. */
 export function asNode({ ID, Spec, Description, Status }: ApiNode): Node {
   const { Architecture = '', OS = '' } = Description.Platform ?? {};
   return {

@@ -1,6 +1,8 @@
 import * as v from 'valibot';
 import type { Frozen } from './frozen.ts';
 
+// Schemas of the API's recovery status: which backups exist, how their tests went, and what is not backed up.
+
 export const optionalText = v.exactOptional(v.string());
 
 export const backupTest = v.object({
@@ -9,7 +11,7 @@ export const backupTest = v.object({
   Level: v.exactOptional(v.picklist(['restore', 'check'])),
   Snapshot: optionalText,
   Node: optionalText,
-  /** Absent if it has passed. */
+  /** Why the test failed; absent if it passed. */
   Error: optionalText,
 });
 
@@ -48,7 +50,7 @@ export const recoveryStatusSchema = v.object({
       Name: v.string(),
       Reason: v.string(),
       Remedy: optionalText,
-      /** A user has accepted that, or it is not an application's data. */
+      /** Whether the missing backup is intended: a user has accepted it, or this is not an application's data. */
       Excluded: v.exactOptional(v.boolean()),
     }),
   ),

@@ -13,10 +13,10 @@ export interface VolumeAttachment {
   readonly target: string;
 }
 
-/** Names of plugins have the tag `latest` if they have none. */
+/** Appends the tag `latest` to a plugin name that has no tag. */
 const withTag = (name: string): string => (/:[^/:]*$/.test(name) ? name : `${name}:latest`);
 
-/** The plugin of a node for a volume's driver. */
+/** Finds the plugin for a volume's driver among a node's CSI plugins. */
 export const csiPluginOf = (
   plugins: readonly NodeCsiInfo[] | undefined,
   driver: string,

@@ -10,6 +10,7 @@ import { limits } from '../limits.ts';
 import { isRecord } from '../same-data.ts';
 import type { JsonSchema } from './json-schema.ts';
 
+/** The state of one decoding run. */
 interface Reading {
   /** Minor number of the client's API version; fields newer than it are dropped after their type check. */
   readonly minor: number;
@@ -28,14 +29,14 @@ export interface GoType<T> {
   read(value: unknown, reading: Reading): T;
 }
 
-/** One field of a struct. With `Kept` it is always in the result. */
+/** One field of a struct. If `IsAlwaysPresent` is true, the field is always in the result. */
 export interface StructField<T, Kept extends boolean = boolean> {
   readonly type: GoType<T>;
   /** `always`: zero value when absent. `given`: a pointer, present when not null. `full`: Go's omitempty. */
   readonly keep: 'always' | 'given' | 'full';
   readonly absent: T | undefined;
   readonly since: number;
-  /** Types only. */
+  /** Carries the type parameter for the compiler. It is never set at run time. */
   readonly kept?: Kept;
 }
 
@@ -62,6 +63,7 @@ class Mismatch extends Error {
   }
 }
 
+/** Prepends a field name or list index to the path of a `Mismatch`, and returns the error for rethrowing. */
 function at(part: string, inList: boolean, error: unknown): unknown {
   if (error instanceof Mismatch) {
     if (error.path.length === 0) error.inList = inList;
@@ -70,6 +72,7 @@ function at(part: string, inList: boolean, error: unknown): unknown {
   return error;
 }
 
+/** Reports whether a value of the wrong type may be skipped instead of failing the run, and counts it if so. */
 function leavesOut(reading: Reading, error: unknown): boolean {
   if (reading.left === undefined || !(error instanceof Mismatch)) return false;
   reading.left += 1;
@@ -79,6 +82,7 @@ function leavesOut(reading: Reading, error: unknown): boolean {
 const bytesPerValue = 8;
 const beyondAscii = /[^\0-\x7f]/;
 
+/** Adds a value to the estimated size, and throws once the object is too large to store. */
 function count(reading: Reading, bytes: number): void {
   reading.bytes += bytes + bytesPerValue;
   if (reading.bytes > limits.specBytesMax)
@@ -101,7 +105,7 @@ function scalar<T>(name: string, zero: T, schema: JsonSchema, read: GoType<T>['r
   return { name, zero, schema, read };
 }
 
-/** A string type, with `name` if Go has a separate name for it. */
+/** Returns a string type. Pass `name` if Go has a separate name for it. */
 export const textType = (name = 'string'): GoType<string> =>
   scalar(name, '', { type: 'string' }, (value, reading) => {
     if (typeof value !== 'string') throw new Mismatch(kindOf(value), name);
@@ -121,8 +125,8 @@ export const boolType: GoType<boolean> = scalar(
 );
 
 /**
- * Integers are doubles here: exact up to 2^53, and for whole seconds in nanoseconds over all of int64. `most` may
- * be one too many, since a client's MaxInt64 arrives as 2^63; it becomes the largest double that fits.
+ * Returns an integer type with this range. Integers are doubles here: exact up to 2^53, and for whole seconds in nanoseconds over all
+ * of int64. `most` may be one too many, since a client's MaxInt64 arrives as 2^63; it becomes the largest double that fits.
  */
 function integer(name: string, least: number, most: number): GoType<number> {
   const largest = most > Number.MAX_SAFE_INTEGER ? most * (1 - 2 ** -53) : most;
@@ -174,7 +178,7 @@ export const base64Bytes: GoType<string> = scalar('[]uint8', '', base64Schema, (
   return plain;
 });
 
-/** A slice. Of pointers (`name` says `[]*`), nulls are dropped; otherwise they are zero values. */
+/** Returns a slice type. Nulls are dropped from a slice of pointers (`name` starts with `[]*`), and otherwise become zero values. */
 export function listType<T>(item: GoType<T>, name = `[]${item.name}`): GoType<readonly T[]> {
   const pointers = name.startsWith('[]*');
   return scalar<readonly T[]>(name, [], { type: 'array', items: item.schema }, (value, reading) => {
@@ -225,13 +229,14 @@ function objectOf(value: unknown, name: string): Readonly<Record<string, unknown
   return value;
 }
 
+/** Declares a field that is always in the result, with its zero value if it was absent. `since` is its first minor API version. */
 export const always = <T>(type: GoType<T>, since = 0): StructField<T, true> => ({
   type,
   keep: 'always',
   absent: type.zero,
   since,
 });
-/** A pointer that Go prints as null. */
+/** Declares a pointer field that Go prints as null if it is absent. */
 export const nullable = <T>(type: GoType<T>): StructField<T | null, true> => ({
   type,
   keep: 'always',
@@ -258,7 +263,7 @@ function isEmpty(value: unknown): boolean {
   return true;
 }
 
-/** A Go struct; `name` with its package, e.g. `swarm.TaskSpec`. */
+/** Returns the type of a Go struct. `name` includes its package, e.g. `swarm.TaskSpec`. */
 export function struct<const F extends Fields>(name: string, fields: F): GoType<Decoded<F>> {
   const slots = Object.entries(fields).map(([key, field]) => ({ key, field }));
   const byName = new Map<string, number>();
@@ -329,7 +334,7 @@ export function decode<T>(type: GoType<T>, input: unknown, apiVersion = ''): T {
   }
 }
 
-/** Reads a stored value without parts of a wrong type. A valid value is returned unchanged, and cached. */
+/** Returns a lenient reader for stored values, which drops the parts of a wrong type. A valid value is returned unchanged, and cached. */
 export function readerOf<T extends object>(type: GoType<T>): (value: unknown) => T {
   const known = new WeakSet<object>();
   return (value) => {
@@ -348,7 +353,7 @@ export function readerOf<T extends object>(type: GoType<T>): (value: unknown) =>
   };
 }
 
-/** Whether the value equals the decoded one: nothing was null, missing or spelled differently. */
+/** Reports whether the value equals the decoded one, which means that nothing was null, missing or spelled differently. */
 function isLike(value: unknown, read: unknown): boolean {
   if (typeof read !== 'object' || read === null) return value === read;
   if (typeof value !== 'object' || value === null) return false;

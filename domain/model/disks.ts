@@ -3,14 +3,14 @@ export interface EngineDisk {
   /** Bytes. */
   readonly free: number;
   readonly size: number;
-  /** Both are 0 on file systems without a fixed number of them. */
+  /** `inodes` and `freeInodes` are 0 on file systems without a fixed number of inodes. */
   readonly inodes: number;
   readonly freeInodes: number;
 }
 
-/** That of the engine's data directory. */
+/** The engine's file systems. The inherited fields describe the one with the engine's data directory. */
 export interface EngineDisks extends EngineDisk {
-  /** That of the containerd image store, if it is another one. It also has the containers' own files. */
+  /** The file system of the containerd image store, if that is a different one. It also holds the containers' own files. */
   readonly imageStore?: EngineDisk;
 }
 
@@ -25,9 +25,9 @@ export interface LowDisk extends EngineDisks {
   readonly usage: DiskUsage;
 }
 
-/** For containers whose logging is not configured otherwise. */
+/** The log rotation for containers whose logging is not configured otherwise. */
 export interface LogLimit {
-  /** Of each file; 0 for no limit. */
+  /** The size of each log file; 0 for no limit. */
   readonly megabytes: number;
   readonly files: number;
 }

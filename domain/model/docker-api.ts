@@ -72,7 +72,7 @@ export interface Spec {
       readonly Image?: string;
       readonly Command?: readonly string[] | null | undefined;
       readonly Labels?: Labels | null;
-      /** ns. */
+      /** `StartPeriod` is in ns. */
       readonly Healthcheck?: { readonly StartPeriod?: number } | null | undefined;
       readonly Mounts?: readonly ApiMount[] | null;
       readonly Secrets?: readonly Reference[] | null | undefined;
@@ -225,6 +225,6 @@ export interface ApiContainer {
   };
 }
 
-/** The path of a list of Docker's API with these filters. */
+/** Appends filters to the path of one of Docker's list endpoints. */
 export const filtered = (path: string, filters: Readonly<Record<string, readonly string[]>>) =>
   `${path}?filters=${encodeURIComponent(JSON.stringify(filters))}`;

@@ -1,6 +1,6 @@
 import type { EngineDisk, EngineDisks } from './disks.ts';
 
-/** Each with its name, and the way to reduce it. */
+/** What uses a node's disk space. Each entry has a name for messages, and the command that frees the space. */
 export const consumers = {
   images: ['images', 'natswarm image prune'],
   buildCache: ['the build cache', 'docker builder prune on that node'],
@@ -12,7 +12,10 @@ export const consumers = {
 /** A disk stops being low only well above its limit. */
 const hysteresis = 1.25;
 
-/** Less than a tenth or 20 GB of the space, whichever is less, or less than a twentieth of the inodes. */
+/**
+ * Returns what a disk is low on, or undefined if it has enough. Space is low below 10% or 20 GB, whichever is less, and inodes are low
+ * below 5%.
+ */
 export function lackOf(
   { free, size, inodes, freeInodes }: EngineDisk,
   wasLow: boolean,
@@ -25,7 +28,7 @@ export function lackOf(
 export const isAnyLow = (disks: EngineDisks, wasLow: boolean): boolean =>
   [disks, disks.imageStore].some((disk) => disk && lackOf(disk, wasLow));
 
-/** Whether a record of low disks still names the right ones, and what they lack. */
+/** Reports whether two samples agree on which disks are low and on what they lack, so that a stored record is still right. */
 export const lacksTheSame = (a: EngineDisks, b: EngineDisks): boolean =>
   lackOf(a, true) === lackOf(b, true) &&
   (a.imageStore && lackOf(a.imageStore, true)) === (b.imageStore && lackOf(b.imageStore, true));

@@ -1,11 +1,14 @@
 import type { RecordPlace } from '../record-place.ts';
 
-/** `GENERATION.INDEX.PART`. A gap's part is `gap`, which stands for the end of that record. */
+/**
+ * An event ID is `GENERATION.INDEX.PART`: the generation of the state log, the index of a record in it, and the event's position in
+ * that record. An event that reports lost events has the part `gap`, which stands for the end of the record.
+ */
 const form = /^\d{1,15}\.(\d{1,15})\.(?:(\d{1,9})|gap)$/;
 
 export const isEventId = (id: string): boolean => form.test(id);
 
-/** The position from which to continue after the event. Undefined if `id` is not an event's ID. */
+/** Returns the position from which to continue after the event, or undefined if `id` is not an event ID. */
 export function placeAfter(id: string): RecordPlace | undefined {
   const [, index, part] = form.exec(id) ?? [];
   if (index === undefined) return undefined;
@@ -15,10 +18,13 @@ export function placeAfter(id: string): RecordPlace | undefined {
 /** The type of the event that reports lost events. */
 export const gap = 'natswarm.gap';
 
-/** 0 if `id` is not an event's ID. */
+/** Returns the log generation in an event ID, or 0 if `id` is not one. */
 export const generationOf = (id: string): number => (isEventId(id) ? Number.parseInt(id, 10) : 0);
 
-/** @param index the last record whose events may be lost */
+/**
+ * Returns the ID of the event that reports lost events.
+ * @param index the last record whose events may be lost
+ */
 export const gapId = (generation: number, index: number): string => `${generation}.${index}.gap`;
 
 const end = Number.POSITIVE_INFINITY;

@@ -1,4 +1,4 @@
-/** `bad`: a function does not work. `unknown`: the check was not possible. */
+/** The outcome of a diagnostic check. `bad`: a feature does not work. `unknown`: the check was not possible. */
 export type FindingLevel = 'ok' | 'warning' | 'bad' | 'unknown';
 
 export interface Check {
@@ -8,8 +8,10 @@ export interface Check {
   readonly of: string;
 }
 
+/** The result of one diagnostic check. */
 export interface Finding extends Check {
   readonly verdict: FindingLevel;
+  /** The message for the user. */
   readonly said: string;
   /** What to do; absent if nothing needs to be done. */
   readonly todo?: string;

@@ -1,6 +1,6 @@
 import type { Stored } from './objects.ts';
 
-/** Where a service's replicas have written to local disks through bind mounts. Like the home of a volume, it outlives the service. */
+/** Where a service's replicas have written to local disks through bind mounts. Like a `VolumeHome`, it outlives the service. */
 export interface HostPaths extends Stored {
   /** The service's name. */
   readonly id: string;
@@ -14,7 +14,7 @@ export interface HostPath {
   readonly slot: number;
   readonly path: string;
   readonly nodeId: string;
-  /** For messages after the node was removed. */
+  /** The node's hostname, which messages need after the node was removed. */
   readonly hostname: string;
   /** The task for which it was recorded, until its container has started. If that never happens, the record is dropped. */
   readonly firstTask?: string | undefined;
@@ -22,6 +22,9 @@ export interface HostPath {
   readonly isAbandoned?: true | undefined;
 }
 
-/** `other`: a network file system, one of an unknown type, a socket or a system directory. `unknown`: the node could not find out. */
+/**
+ * The kinds of storage behind a bind mount. `other`: a network file system, one of an unknown type, a socket or a system directory.
+ * `unknown`: the node could not find out.
+ */
 export const pathStorages = ['local', 'other', 'unknown'] as const;
 export type PathStorage = (typeof pathStorages)[number];

@@ -4,8 +4,8 @@ export interface IssuedKey {
   readonly key: string;
   /** When it was last requested or used, ms. */
   readonly seenAt: number;
-  /** The new key for which the node used this one to rejoin. It is valid for no other. */
+  /** Set once the node has rejoined with this key: the new key that it requested then. This key is valid for no other request. */
   readonly spentOn?: string;
-  /** Reported by the node to an earlier version, not recorded when it was issued. */
+  /** Set if the key is known only because the node reported it to an earlier version, which did not record issued keys. */
   readonly isTold?: true;
 }

@@ -7,19 +7,19 @@ export interface JobDispatch {
   readonly stage: 'queued' | 'active' | 'finished';
   /** Queued jobs start in this order. */
   readonly order: number;
-  /** Applies once the template is gone. */
+  /** The concurrency limit that applies once the template has been removed. */
   readonly concurrency: number;
 }
 
-/** No node has the local build that a template pins. */
+/** Records that no node has the locally built image that a template pins. */
 export interface MissingBuild {
-  /** Its `imageIdentity`. The record applies only while the template has that image. */
+  /** The image's `imageIdentity`. The record applies only while the template has that image. */
   readonly image: string;
   /** ms. */
   readonly since: number;
 }
 
-/** A template's job could not start, and no later one has. It is stored, because jobs are removed after their retention. */
+/** Records that a template's job could not start, and no later one has. It is stored, because jobs are removed after their retention. */
 export interface FailedStart {
   /** ms. */
   readonly since: number;

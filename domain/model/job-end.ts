@@ -1,9 +1,9 @@
 export const jobOutcomes = ['succeeded', 'failed', 'not-started', 'timed-out', 'lost'] as const;
 export type JobOutcome = (typeof jobOutcomes)[number];
 
-/** How a run of a job has ended. It is stored, because tasks are pruned, and a lost node may return with other news. */
+/** How a run of a job has ended. It is stored, because tasks are pruned, and a lost node may return and report another result. */
 export interface JobEnd {
-  /** It applies only while this is the job's present run. */
+  /** The run that has ended. The record applies only while this is the job's present run. */
   readonly run: number;
   /** ms. */
   readonly at: number;

@@ -5,7 +5,7 @@ import { latestTime } from './volume-home.ts';
 
 const name = v.pipe(v.string(), v.maxLength(limits.descriptionNameMax), v.check(isPrintable));
 
-/** Checks a `MoveMark` from a disk or from the bus. Messages print its fields. */
+/** Validates a `MoveMark` from a disk or from the bus. The fields are restricted, because messages print them. */
 export const moveMark = v.object({
   nodeId: name,
   hostname: name,

@@ -8,13 +8,13 @@ export interface Needs {
 
 /** A host-mode port: one task per node may have it on each address. */
 export interface PortNeed {
-  /** `tcp/8080` */
+  /** The protocol and the port, such as `tcp/8080`. */
   readonly key: string;
   /** Empty for all addresses. */
   readonly address: string;
 }
 
-/** What a replica has had on a node before its present task (`domain/schedule/reservation.ts`). */
+/** The resources that a replica had reserved on a node before its present task (`domain/schedule/reservation.ts`). */
 export interface OldReservation {
   readonly nodeId: string;
   readonly needs: Needs;

@@ -2,14 +2,14 @@ import type { OverlayConfig } from './network.ts';
 import type { PortConfig } from './spec.ts';
 
 /*
- * The tables that nodes get of the networks on which they have tasks, as rows with unique keys. The leader derives them from the state,
- * and sends a node the whole table once, and then changes. All nodes get the table of the ingress network.
+ * Each node gets one table for each network on which it has tasks. A table consists of rows with unique keys. The leader derives it
+ * from the state, sends it whole once, and then sends changes. All nodes get the table of the ingress network.
  */
 
-/** A table of no network, with a row for every node. The tunnel takes its peers from it, so that it outlasts the ingress network. */
+/** The ID of an extra table with a row for every node. The tunnel takes its peers from it, so that it outlasts the ingress network. */
 export const nodesTableId = 'nodes';
 
-/** The network itself; one row a table. */
+/** The network itself. Each table has one such row. */
 export interface NetworkRow {
   readonly kind: 'network';
   readonly id: string;
@@ -18,9 +18,9 @@ export interface NetworkRow {
   readonly isInternal: boolean;
   readonly isAttachable: boolean;
   readonly isIngress: boolean;
-  /** By its own option, or because the swarm encrypts all traffic. */
+  /** Whether it is encrypted, either by its own option or because the swarm encrypts all traffic. */
   readonly isEncrypted: boolean;
-  /** It has no names, and only the HTTPS proxy may open connections. */
+  /** Whether it is a proxy network: it has no service discovery, and only the HTTPS proxy may open connections. */
   readonly isProxied?: boolean;
   /** MTU in containers, bytes, if the user has set it. */
   readonly mtu?: number;
@@ -37,7 +37,7 @@ export interface NodeRow {
   /** Whether connections to its tasks should be dropped. */
   readonly isDown?: true;
   readonly wireguardKey?: string;
-  /** Only in the tables that need it. In that of the ingress network, it always has an address. */
+  /** The node's place in the routing mesh, only in the tables that need it. In the ingress network's table, it always has an address. */
   readonly mesh?: { readonly index: number; readonly address?: string };
   /**
    * The swarm encrypts all traffic. This is in the row of every node, because only a changed node row makes an agent derive the
@@ -87,7 +87,7 @@ export interface TaskRow {
   readonly aliases?: readonly string[];
   /** The hostname in its spec. All other names take precedence. */
   readonly hostname?: string;
-  /** An external name takes precedence, too: the hostname is a domain, or that of the node. */
+  /** Set if an external DNS name also takes precedence over `hostname`, because that is a domain or the node's hostname. */
   readonly hostnameYields?: true;
   /** When a user's container was attached, ms since 1970: the first one with a name keeps it. */
   readonly attachedAt?: number;
@@ -101,6 +101,7 @@ export interface TaskRow {
 
 export type TableRow = NetworkRow | NodeRow | ServiceRow | TaskRow;
 
+/** Returns all mesh ports of a service, each with the address or interface that it is bound to, or undefined for all addresses. */
 export const publishedPortsOf = ({
   ports,
   bind,

@@ -31,11 +31,11 @@ export interface SubnetConfig {
   readonly vni: number;
   /** CIDR; no two subnets of the cluster overlap. */
   readonly subnet: string;
-  /** The same on every node, each of which serves its own containers. */
+  /** The gateway's address. It is the same on every node, and each node serves its own containers with it. */
   readonly gateway: string;
   /** The part of the subnet from which addresses are allocated, CIDR; absent for all of it. */
   readonly range?: string;
-  /** Its subnet of IPv6, in which every address has a counterpart (`domain/network/dual-stack.ts`). */
+  /** Its IPv6 subnet, in which every IPv4 address has a counterpart (`domain/network/dual-stack.ts`). */
   readonly ipv6?: Omit<SubnetConfig, 'vni' | 'ipv6'>;
 }
 
@@ -46,20 +46,20 @@ export interface OverlayConfig extends SubnetConfig {
 
 export type AddressRange = Omit<SubnetConfig, 'vni'>;
 
-/** Values for a network that a Docker plugin makes for several nodes. */
+/** The values allocated for a multi-host network whose driver is a Docker plugin. */
 export interface PluginNetwork {
   /** Its subnets, from which the cluster allocates addresses. */
   readonly ranges: readonly AddressRange[];
   /** The options that nodes create it with. Absent until the plugin has given them. */
   readonly options?: Labels;
-  /** Why the plugin has given none yet. */
+  /** Why the plugin has not returned the options yet. */
   readonly error?: string;
 }
 
 export const subnetsOf = (overlay: OverlayConfig): readonly SubnetConfig[] =>
   overlay.more === undefined ? [overlay] : [overlay, ...overlay.more];
 
-/** The subnets from which the cluster allocates addresses. */
+/** Returns the subnets from which the cluster allocates a network's addresses. A network of a local driver has none. */
 export const addressRanges = ({
   overlay,
   plugin,
@@ -75,22 +75,22 @@ export interface NetworkAddress {
   readonly address: string;
 }
 
-/** On a network of a Docker plugin nodes get both addresses, because they have no table of the network. */
+/** An address on a plugin's network. It includes the IPv6 address, because nodes have no table of such a network to derive it from. */
 export interface DualAddress extends NetworkAddress {
   readonly ipv6?: string;
 }
 
 export interface ServiceEndpoint {
-  /** One for each of its networks; none in mode dnsrr, where names resolve to tasks. */
+  /** One virtual IP for each of the service's networks; none in mode dnsrr, where names resolve to tasks. */
   readonly virtualIps: readonly NetworkAddress[];
   /** The ports of its spec, with a published port allocated where the spec has none. */
   readonly ports: readonly PortConfig[];
 }
 
-/** Networks of other drivers are local to a node: its engine creates them and allocates their addresses. */
+/** Reports whether the driver is `overlay`. For a local driver, each node's engine creates the network and allocates its addresses. */
 export const isOverlay = ({ Driver }: Pick<NetworkSpec, 'Driver'>): boolean => Driver === 'overlay';
 
-/** As in Docker, the presence of the option counts: `encrypted=false` is encrypted, too. */
+/** Reports whether a network has the option `encrypted`. As in Docker, its presence counts: `encrypted=false` is encrypted, too. */
 export const isEncrypted = ({ Options }: Pick<NetworkSpec, 'Options'>): boolean =>
   Object.hasOwn(Options, 'encrypted');
 

@@ -2,11 +2,17 @@ import { limits } from '../limits.ts';
 import type { Node, Task } from './objects.ts';
 import type { Absence } from './outage.ts';
 
-/** The grace periods of all of its tasks have ended. */
+// Queries about a node's health. When a node goes down, each of its tasks stays there for a grace period, and is "lost" afterwards.
+// The node is "given up" once all of its tasks are lost.
+
+/** Reports whether the node is down and the grace periods of all its tasks have ended. */
 export const isGivenUp = ({ status, heldUntil }: Node): boolean =>
   status.state === 'down' && heldUntil === undefined;
 
-/** Undefined if the node is not down, has left, is blocked, or was given up by a leader of 0.2. */
+/**
+ * Returns why and since when a node is down. Returns undefined if it is not down, has left the swarm, is blocked, or was given up by a
+ * leader of version 0.2.
+ */
 export function absenceOf({
   status,
   absence,
@@ -18,7 +24,7 @@ export function absenceOf({
   if (status.state !== 'down') return undefined;
   if (absence !== undefined && absence.heldUntil === heldUntil) return absence;
   if (heldUntil === undefined) return undefined;
-  // a leader of 0.2 has begun this hold
+  // A leader of version 0.2 began this grace period without recording an absence, so one is derived from the other fields.
   const reason = engineAwaySince ? 'engine-away' : stoppedAt ? 'daemon-stopped' : 'mass-failure';
   return { reason, since: meta.updatedAt, until: heldUntil };
 }
@@ -30,7 +36,7 @@ export function downSince(node: Node | undefined): number | undefined {
   return Math.min(since, graceFrom);
 }
 
-/** The task's grace period on this node has ended. It may stay there all the same (`holdOf`). */
+/** Reports whether the task's grace period on this node has ended. The task may still stay there (see `holdOf`). */
 export const isLostWith = (node: Node | undefined, { id }: Pick<Task, 'id'>): boolean =>
   node === undefined || isGivenUp(node) || absenceOf(node)?.lost?.includes(id) === true;
 
@@ -39,7 +45,7 @@ export const isNewlyLost = (
   task: Task,
 ): boolean => isLostWith(after, task) && !isLostWith(before, task);
 
-/** Until when other work waits for a node that is down, ms. A long grace period keeps a task, but delays nothing else. */
+/** Returns until when other work waits for a node that is down, ms. A long grace period keeps a task, but delays nothing else. */
 export function expectedUntil(node: Node): number {
   const { until = 0, graceFrom = Number.NEGATIVE_INFINITY } = absenceOf(node) ?? {};
   return isGivenUp(node) ? 0 : Math.max(until, graceFrom + limits.outageGraceMs);
@@ -48,25 +54,25 @@ export function expectedUntil(node: Node): number {
 export const isSchedulable = ({ status, spec }: Node): boolean =>
   status.state === 'ready' && spec.Availability === 'active';
 
-/** Only the daemon has stopped, and its grace period lasts. */
+/** Reports whether only the node's daemon has stopped, and the grace period for such a stop has not ended. */
 export const isInStopGrace = (node: Node): boolean =>
   node.stoppedAt !== undefined && node.engineAwaySince === undefined && !isGivenUp(node);
 
-/** The host or the containers of a stopped daemon do not answer. */
+/** Reports whether the host or the containers of a stopped daemon do not respond to probes. */
 export const isUnanswering = ({ unansweredAt = -Infinity, stoppedAt = Infinity }: Node): boolean =>
   unansweredAt >= stoppedAt;
 
-/** Whether the node is down because its daemon is not heard, rather than because of its engine. */
+/** Reports whether the node is down because its daemon sends no heartbeats, rather than because of its engine. */
 export const isSilent = (node: Node | undefined): boolean =>
   node?.status.state === 'down' && node.engineAwaySince === undefined;
 
-/** Whether no probe reaches the node's host. A leader of an earlier version may have left the verdict of a former outage. */
+/** Reports whether no probe reaches the node's host. It ignores a verdict that an earlier version has left from a former outage. */
 export const isUnreachable = (node: Node | undefined): boolean =>
   node?.unreachableAt !== undefined &&
   isSilent(node) &&
   node.unreachableAt >= (absenceOf(node)?.since ?? 0);
 
-/** Whether clients may be sent to the node's tasks. */
+/** Reports whether clients may be sent to the node's tasks. */
 export const takesClients = (node: Node | undefined): boolean =>
   node !== undefined &&
   (node.status.state !== 'down' || (isInStopGrace(node) && !isUnanswering(node)));
@@ -74,6 +80,6 @@ export const takesClients = (node: Node | undefined): boolean =>
 export const isDown = (node: Node | undefined): boolean =>
   node === undefined || node.status.state === 'down';
 
-/** Whether the node is down only because its natswarm is too old. Its containers run, and its volumes are intact. */
+/** Reports whether the node is down only because its natswarm is too old. Its containers run, and its volumes are intact. */
 export const isOutdated = (node: Node | undefined): boolean =>
   node?.status.state === 'down' && node.refusedAt !== undefined;

@@ -1,18 +1,18 @@
 import { compareText } from '../ids.ts';
 import type { EndpointSpec, PortConfig, ServiceSpec } from './spec.ts';
 
-/** The routing mesh publishes the port on every node. */
+/** Reports whether the routing mesh publishes the port on every node. */
 export const isMeshPort = (port: PortConfig): boolean => port.PublishMode === 'ingress';
 
-/** Tasks of services with such ports are on the ingress network. */
+/** Reports whether a service publishes any port on the routing mesh. Its tasks are then on the ingress network. */
 export const usesMesh = (endpoint: EndpointSpec | undefined): boolean =>
   endpoint?.Ports?.some(isMeshPort) === true;
 
-/** The ports that the engine of a task's node publishes. */
+/** Returns the host-mode ports, which the engine on a task's node publishes. */
 export const hostPorts = (endpoint: EndpointSpec | undefined): readonly PortConfig[] =>
   (endpoint?.Ports ?? []).filter((port) => port.PublishMode === 'host');
 
-/** The spec has no published port, so one is allocated. */
+/** Reports whether the spec leaves the published port unset, so that the swarm allocates one. */
 export const isOpen = (port: PortConfig): boolean => (port.PublishedPort ?? 0) === 0;
 
 export const portKey = ({ Protocol, PublishedPort }: PortConfig): string =>
@@ -21,7 +21,7 @@ export const portKey = ({ Protocol, PublishedPort }: PortConfig): string =>
 const sortKey = (port: PortConfig): string =>
   [portKey(port), port.TargetPort, port.PublishMode, port.Name].join(' ');
 
-/** Ports are compared as a set, because versions of the docker CLI send the same ones in different orders. */
+/** Returns the ports in a fixed order for comparisons, because versions of the docker CLI send the same ports in different orders. */
 export const sortedPorts = (endpoint: EndpointSpec | undefined): readonly PortConfig[] =>
   (endpoint?.Ports ?? []).toSorted((a, b) => compareText(sortKey(a), sortKey(b)));
 

@@ -3,11 +3,11 @@ import type { ServiceSpec } from './spec.ts';
 
 /** The settings of the HTTPS proxy. They outlive its service, so that enabling it again keeps the ACME account. */
 export interface ProxySettings extends Stored {
-  /** Only nodes with a task of this service receive private keys. */
+  /** The proxy's service. Only nodes with one of its tasks receive private keys. */
   readonly serviceId: string;
   readonly spec: AcmeSettings;
   readonly account?: AcmeAccount;
-  /** Without it, proxies have no path for the health checks of load balancers. */
+  /** The path on which proxies respond to the health checks of load balancers; absent if they have none. */
   readonly healthPath?: string;
   /** While the proxy is disabled: the spec that its service had. */
   readonly disabled?: ServiceSpec;
@@ -30,7 +30,7 @@ export interface Registration {
 
 export interface AcmeAccount {
   readonly keyPem: string;
-  /** Of the public key (RFC 7638). It is all that a proxy needs to respond to challenges. */
+  /** The public key's thumbprint (RFC 7638). It is all that a proxy needs to respond to challenges. */
   readonly thumbprint: string;
 }
 
@@ -54,7 +54,7 @@ export interface Domain extends Stored {
     readonly retryAt: number;
     readonly error?: string;
     readonly isRateLimited?: boolean;
-    /** Of the HTTP-01 challenge in progress. */
+    /** The token of the HTTP-01 challenge in progress. */
     readonly token?: string;
   };
   /** The last check of each running proxy, by the ID of its task. */
@@ -63,10 +63,10 @@ export interface Domain extends Stored {
 
 /** What a proxy's node has observed. */
 export interface SiteCheck {
-  /** Of the site that was checked. */
+  /** The digest of the site that was checked. */
   readonly digest: number;
   readonly error?: string;
-  /** The error is that the check could not run. */
+  /** Whether `error` means that the check itself could not run. */
   readonly isUnknown?: boolean;
   /** The route that the error is about; absent if it concerns the whole site. */
   readonly path?: string;
@@ -77,7 +77,7 @@ export interface RouteOptions {
   readonly allow?: readonly string[];
   /** `NAME:HASH`, for basic authentication. */
   readonly users?: readonly string[];
-  /** A hostname. Such a route has no backends. */
+  /** The hostname to which requests are redirected. Such a route has no backends. */
   readonly redirectTo?: string;
   readonly hstsS?: number;
   readonly compresses?: true;
@@ -108,7 +108,7 @@ export interface Site {
   readonly host: string;
   readonly tls?: Pick<SiteCertificate, 'chainPem' | 'keyPem'>;
   readonly routes: readonly SiteRoute[];
-  /** Of the swarm's own challenge in progress. */
+  /** The token of the swarm's own ACME challenge, while one is in progress. */
   readonly token?: string;
   /** Changes with the site. A site without one is not checked. */
   readonly digest?: number;
@@ -124,5 +124,5 @@ export interface FrontSettings {
 /** Agents respond to HTTP-01 challenges on this port of the proxy network's gateway, which only local containers reach. */
 export const challengePort = 7_949;
 
-/** In the proxy's container. */
+/** The location and the owner of the routes file in the proxy's container. */
 export const proxyFiles = { dir: '/run/natswarm', name: 'routes.yml', user: 65_534 } as const;

@@ -1,10 +1,12 @@
 import { shellWord } from '../shell.ts';
 import type { NodeName, Scaling } from './objects.ts';
 
-/** Ends each refusal for the members of a replicated database, and each wait that is not part of a healthy rollout. */
+// Reasons explain why a service, a node or the cluster has not converged, like conditions in Kubernetes.
+
+/** The hint appended to each refusal that protects a replicated database, and to each wait that is not part of a healthy rollout. */
 export const quorumOverride = 'to override this, remove the label natswarm.quorum';
 
-/** Continues an outdated node's name, in place of advice that would give up its data. */
+/** The text that follows an outdated node's name in messages. It replaces advice that would give up the node's data. */
 export const needsUpgrade = 'needs an upgrade: run "natswarm node upgrade"';
 
 /** Explains why a database that has only ever had one replica gets no second one, and the ways out. */
@@ -65,7 +67,7 @@ const texts = {
   'node-blocked': ({ until }: Until) => `blocked until ${date(until)}: rate limit exceeded`,
   'name-taken': ({ name, value, holder }: TakenName) =>
     `the ${name === 'addr' ? 'address' : name} "${value}" is already used by node ${holder ?? '(unknown)'}, so constraints on it do not match this node: change it, or remove the other node if it no longer exists`,
-  // records that are not of their form
+  // malformed records
   'node-unreadable': ({ error }: WithError) => `the node cannot be read: ${error}`,
   'slot-unreadable': ({ node }: OfNode) => `the record of node ${node} cannot be read`,
   'tasks-unreadable': ({ example }: { readonly example: string }) =>
@@ -143,17 +145,17 @@ type ReasonOf<K extends ReasonKind> = { readonly kind: K } & (Texts[K] extends (
   ? Fields
   : unknown);
 
-/** Why something that should be is not there yet. */
+/** Why an object has not reached its desired state. */
 export type Reason = { [K in ReasonKind]: ReasonOf<K> }[ReasonKind] & {
   /** How many tasks, slots or nodes it concerns. */
   readonly count?: number;
 };
 
-/** The reason in words, as the API, the commands and the log show it. */
+/** Returns the reason's text, as the API, the commands and the log show it. */
 export const reasonText = (reason: Reason): string =>
   reason.count === undefined ? uncounted(reason) : `${uncounted(reason)} (${reason.count})`;
 
-/** Whether both say the same, apart from how many they concern. */
+/** Reports whether two reasons have the same text, apart from their counts. */
 export const isSameReason = (a: Reason, b: Reason): boolean => uncounted(a) === uncounted(b);
 
 function uncounted(reason: Reason): string {
@@ -161,7 +163,7 @@ function uncounted(reason: Reason): string {
   return typeof text === 'string' ? text : text(reason);
 }
 
-/** Adds up how many each reason concerns. */
+/** Counts how many tasks, slots or nodes each distinct reason concerns. */
 export class ReasonCounts {
   readonly #counts = new Map<string, { readonly reason: Reason; count: number }>();
 
@@ -188,7 +190,7 @@ function scalingText({ at, from, to, measure, used, share }: Scaling): string {
 
 const percent = (share: number): string => `${Math.round(share * 100)}%`;
 
-/** Stored times are not checked; an invalid one must not throw. */
+/** Formats a time as ISO 8601. Stored times are not validated, so an invalid one must not throw. */
 function date(ms: number): string {
   const time = new Date(ms);
   return Number.isNaN(time.getTime()) ? 'an unknown time' : time.toISOString();

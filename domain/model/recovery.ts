@@ -4,7 +4,7 @@ import type { SwarmRestore } from './swarm-restore.ts';
 /** The swarm's own backups (docs/recovery.md). The record outlives `recovery.disable`, so that recovery files stay valid. */
 export interface Recovery extends Stored {
   readonly settings: RecoverySettings;
-  /** Absent while it is disabled, ms. */
+  /** When recovery was enabled, ms; absent while it is disabled. */
   readonly enabledAt?: number;
   /** It was enabled by a version that tracks directories. */
   readonly coversDirectories?: true;
@@ -67,7 +67,7 @@ export const isRestoring = (view: View): boolean => {
   return restore !== undefined && restore.finishedAt === undefined;
 };
 
-/** Whether backups run by themselves. */
+/** Reports whether automatic backups run: recovery is enabled, and the swarm is neither a restore drill nor being restored. */
 export function isRecoveryOn(view: View): boolean {
   const { enabledAt, restore } = recoveryOf(view) ?? {};
   return enabledAt !== undefined && !restore?.isDrill && !isRestoring(view);

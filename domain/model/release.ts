@@ -2,7 +2,10 @@ import type { DependencyKind } from './dependency.ts';
 import type { Network, Stored } from './objects.ts';
 import type { ServiceSpec } from './spec.ts';
 
-/** `recorded`: it ran before the stack's history began, or as drift. `cancelled`: the stack was removed, or the swarm restored, meanwhile. */
+/**
+ * The states of a release. `recorded`: a snapshot of what ran before the stack's history began, or of changes by other commands (drift).
+ * `cancelled`: the stack was removed, or the swarm was restored, while the release ran.
+ */
 export const outcomes = [
   'running',
   'rolling-back',
@@ -26,7 +29,7 @@ export interface FileVersion {
   readonly kind: DependencyKind;
   readonly name: string;
   readonly id: string;
-  /** Of a config's content, to recognise it under another ID. */
+  /** The digest of a config's content, by which it is recognised under another ID. */
   readonly digest?: number;
 }
 
@@ -34,11 +37,11 @@ export interface FileVersion {
 export interface Release extends Stored {
   readonly stack: string;
   readonly number: number;
-  /** It changes at most the scale of the release with its number, and is not part of the history. */
+  /** It repeats the release with the same number, changing at most replica counts, and is not part of the history. */
   readonly isRepeat?: true;
   /** It has not changed the stack: it is fetching its images, or has ended meanwhile. Nothing can return to it. */
   readonly isUnapplied?: true;
-  /** What is carried out when the images are fetched. */
+  /** The command to carry out once the images are fetched. */
   readonly request?: ReleaseRequest;
   /** Present while nodes fetch its images, or those of its rollback. */
   readonly fetch?: ReleaseFetch;
@@ -46,32 +49,32 @@ export interface Release extends Stored {
   readonly likelyNodes?: readonly ServiceNodes[];
   /** The services whose images come from a registry that it starts. */
   readonly ownRegistries?: readonly OwnRegistry[];
-  /** At most one for each service whose image too few nodes could fetch. */
+  /** Warnings about images that too few nodes could fetch, at most one for each service. */
   readonly warnings?: readonly string[];
   /** The release that a rollback restores. */
   readonly restores?: number;
   /** The release that is current again if this one is rolled back. */
   readonly returnsTo?: number;
-  /** As the client states them. */
+  /** `author`, `commit` and `key` are stated by the client, and are not verified. */
   readonly author?: string;
   readonly commit?: string;
   readonly key?: string;
-  /** As the manager has verified it. */
+  /** The submitter's identity, as the manager has verified it. */
   readonly sender?: string;
   readonly content: StackContent;
   readonly outcome: Outcome;
   readonly failure?: ReleaseFailure;
   /** What the rollback after a failure has done, and what it could not do. */
   readonly undone?: { readonly steps: readonly string[]; readonly errors: readonly string[] };
-  /** It has entered a restart loop after it had succeeded. */
+  /** The service that entered a restart loop after the release had succeeded, and when. */
   readonly loop?: { readonly service: string; readonly at: number };
   /** A service that has crashed soon after its success, and has not recovered yet. Scaling it to 0 removes the tasks that show this. */
   readonly suspect?: string;
   /** On the current release: the last changes by other commands that ran well, the oldest first. */
   readonly drifts?: readonly StackContent[];
-  /** When its submitter last said that it still waits. */
+  /** When its submitter last confirmed that it is still waiting for the outcome. */
   readonly attendedAt?: number;
-  /** Present until it has ended. This is the stack's lock. */
+  /** The state of the running release. It is present until the release has ended, and serves as the stack's lock. */
   readonly work?: ReleaseWork;
   /** When its present phase times out. All times are in ms. */
   readonly deadline?: number;
@@ -81,7 +84,7 @@ export interface Release extends Stored {
   readonly runningSince?: number;
   readonly failingSince?: number;
   readonly endedAt?: number;
-  /** On the newest release or repeat: the deploys that wait, each until it has not asked for a while. */
+  /** On the newest release or repeat: the waiting deploys. Each expires when its client has not polled for a while. */
   readonly queue?: readonly {
     readonly key: string;
     readonly until: number;
@@ -134,25 +137,25 @@ export interface ServiceNodes {
   readonly needed: number;
 }
 
-/** How far one node is with one image. `unknown`: it could not find out, for example because its engine is away. */
+/** One node's progress in fetching one image. `unknown`: the node could not find out, for example because its engine is down. */
 export interface FetchReport {
   readonly state: 'fetching' | 'here' | 'failed' | 'unknown';
-  /** Received from the registry. */
+  /** How many bytes were received from the registry. */
   readonly bytes?: number;
-  /** Received from other nodes. */
+  /** How much of the image was received from other nodes. */
   readonly percent?: number;
   readonly error?: string;
 }
 
 export interface ReleaseFailure {
-  /** Completes a sentence about the services. */
+  /** What went wrong, as the rest of a sentence whose subject is the services. */
   readonly what: string;
   readonly services: readonly {
     readonly name: string;
     readonly text: string;
     /** A task waited for a node with its volume, so the text may advise to give that data up. */
     readonly awaitsVolume?: true;
-    /** How many replicas of an excused service were well at the end. Earlier releases do not record that. */
+    /** How many replicas of an excused service were healthy at the end. Earlier versions do not record that. */
     readonly well?: number;
   }[];
   /** All these services are excused (`domain/stacks/excuses.ts`), so the release has kept its changes. */
@@ -179,10 +182,10 @@ export interface ReleaseWork {
   /** The release's time limit, ms. This and `unchanged` are absent if a leader before 0.6 has begun the release. */
   readonly timeoutMs?: number;
   readonly unchanged?: UnchangedServices;
-  /** Present if a failure is rolled back. */
+  /** Snapshot of the stack before the release. It is present only if a failure is to be rolled back. */
   readonly before?: StackContent;
-  /** Services that did not run before either. That rollback does not wait for them. */
+  /** The services that were already not running before the release. The rollback does not wait for them. */
   readonly broken?: readonly string[];
-  /** That rollback removes them. */
+  /** The secrets, configs and networks that the release has created. The rollback removes them. */
   readonly created: readonly { readonly kind: DependencyKind | 'network'; readonly id: string }[];
 }

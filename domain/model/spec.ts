@@ -59,16 +59,16 @@ export interface ContainerSpec
   readonly Init?: boolean | null;
   /** Registry credentials (base64url JSON of X-Registry-Auth); stored with the spec, never shown by the API. */
   readonly PullOptions?: { readonly RegistryAuth: string };
-  /** What the image's name means if no registry has it, for each platform. Managers find it out; clients cannot set it. */
+  /** The local images that the name resolves to on each platform, if no registry has it. Managers resolve them; clients cannot set them. */
   readonly LocalImages?: readonly LocalImage[];
 }
 
 export interface LocalImage {
-  /** `linux/amd64`. */
+  /** The platform, such as `linux/amd64`. */
   readonly platform: string;
-  /** The same for equal images, whatever the engine's store. */
+  /** A key that is equal for equal images, whichever image store the engine uses. */
   readonly key: string;
-  /** The engine's ID where it was found. */
+  /** The image's ID in the engine on which it was found. */
   readonly id: string;
 }
 
@@ -82,7 +82,7 @@ export interface NetworkAttachmentConfig {
 
 export interface TaskSpec {
   readonly ContainerSpec: ContainerSpec;
-  /** Only with the runtime `plugin`. */
+  /** Present only if `Runtime` is `plugin`. */
   readonly PluginSpec?: PluginSpec;
   readonly Resources?: ResourceRequirements;
   readonly RestartPolicy?: RestartPolicy;
@@ -110,7 +110,7 @@ export interface EndpointSpec {
   readonly Ports?: readonly PortConfig[];
 }
 
-/** Exactly one is set. */
+/** A service's mode. Exactly one of the fields is set. */
 export interface ServiceMode {
   readonly Replicated?: { readonly Replicas: number };
   readonly Global?: Readonly<Record<string, never>>;

@@ -5,17 +5,17 @@ export interface SwarmRestore {
   /** The time of the state's backup, ms. */
   readonly asOf: number;
   readonly isDrill: boolean;
-  /** The first one has received the state. */
+  /** The servers to restore to. The first one has received the swarm's state. */
   readonly servers: readonly RestoreServer[];
   readonly volumes: readonly RestoreVolume[];
-  /** Until then the nodes are paused, and nothing is backed up. */
+  /** When the restore finished, ms. Until then the nodes are paused, and nothing is backed up. */
   readonly finishedAt?: number;
 }
 
 export interface RestoreServer {
   readonly destination: string;
   readonly isManager: boolean;
-  /** The lost nodes that it stands for. */
+  /** The lost nodes that this server replaces. */
   readonly replaces: readonly { readonly hostname: string; readonly addr: string }[];
   readonly labels: Labels;
   readonly availability: Availability;

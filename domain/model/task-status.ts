@@ -11,7 +11,7 @@ export interface ContainerStatus {
   readonly unnamedVolumes?: readonly string[];
 }
 
-/** The last two concern the port of a route. */
+/** The codes for a task's error. `port-awaited` and `dead-route` concern the port of an HTTP route. */
 export const statusReasons = [
   'unhealthy',
   'out-of-memory',
@@ -26,7 +26,7 @@ export interface TaskStatus {
   readonly at: number;
   readonly message: string;
   readonly err?: string;
-  /** What `err` says, for decisions. */
+  /** The code for `err`, so that decisions need not parse its text. */
   readonly reason?: (typeof statusReasons)[number];
   /** A retry of this backup would only repeat its failure. */
   readonly isFinal?: boolean;
@@ -40,18 +40,24 @@ export interface TaskStatus {
 export interface TaskExit extends Pick<TaskStatus, 'state' | 'at' | 'reason'> {
   readonly ranMs: number;
   readonly exitCode?: number;
-  /** When the restart loop, or the job's series of attempts, began that this exit continues, ms. Only its last exits are kept. */
+  /** The start of the restart loop, or the job's series of attempts, that this exit belongs to, ms. Only the last exits are kept. */
   readonly seriesSince?: number;
 }
 
-/** The reason that the API shows. A stranded task looks as if it ran, but its service does not count it. */
+/**
+ * Returns the reason code that the API shows for a task. A "stranded" task stays on a node that is down after its grace period. Its
+ * state suggests that it runs, but its service does not count it.
+ */
 export const reasonOf = (task: {
   readonly status: TaskStatus;
   readonly isStranded?: boolean;
 }): string | undefined =>
   task.isStranded && !isTerminal(task.status?.state) ? 'stranded' : task.status?.reason;
 
-/** A container that has not exited has the code 0 too. That must not make a lost or failed task look like a success. */
+/**
+ * Returns the exit code to display, or undefined if it would mislead. A container that has not exited has the code 0 too, which must
+ * not make a lost or failed task look like a success.
+ */
 export function shownExitCode(
   state: string,
   code: number | undefined,
@@ -62,11 +68,11 @@ export function shownExitCode(
   return isBad && code === 0 && reason !== 'unhealthy' ? undefined : code;
 }
 
-/** Whether the task keeps running although its health check fails. Only members of replicated databases do. */
+/** Reports whether the task keeps running although its health check fails. Only members of replicated databases do. */
 export const isUnhealthy = ({ status }: { readonly status: TaskStatus }): boolean =>
   status.state === 'running' && status.reason === 'unhealthy';
 
-/** Whether the known status of a running task lacks the `unnamedVolumes` that its node has found since. */
+/** Reports whether the known status of a running task lacks the `unnamedVolumes` that its node has found since. */
 export const lacksUnnamedVolumes = (
   known: Omit<TaskStatus, 'at'>,
   found: Pick<TaskStatus, 'container'>,

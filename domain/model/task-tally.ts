@@ -3,7 +3,7 @@ import { isJob, jobRunOf } from './mode.ts';
 import type { Service, Task } from './objects.ts';
 import type { ServiceSpec } from './spec.ts';
 
-/** `ServiceStatus` of Docker's API. For a job, only its last run counts. */
+/** Counts a service's tasks for `ServiceStatus` in Docker's API. For a job, only its last run counts. */
 export function taskTally(
   Mode: ServiceSpec['Mode'],
   service: Service,

@@ -93,7 +93,7 @@ export const secretReferenceType = struct('swarm.SecretReference', {
 });
 export const configReferenceType = struct('swarm.ConfigReference', {
   File: pointer(struct('swarm.ConfigReferenceFileTarget', fileTarget)),
-  /** For credential specs of Windows. */
+  /** The target of a Windows credential spec. */
   Runtime: pointer(struct('swarm.ConfigReferenceRuntimeTarget', {}), 40),
   ConfigID: always(textType()),
   ConfigName: always(textType()),

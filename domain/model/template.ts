@@ -9,6 +9,7 @@ export type OwnPart<T extends Partial<Task> = Task> = Omit<T, (typeof shared)[nu
 export const templateKey = (task: Pick<Task, 'serviceId' | 'specVersion'>): string =>
   `${task.serviceId}.${task.specVersion}`;
 
+/** Extracts the template from a task. */
 export const templateOf = (task: Omit<Task, 'meta'>): Template => ({
   serviceId: task.serviceId,
   specVersion: task.specVersion,
@@ -18,6 +19,7 @@ export const templateOf = (task: Omit<Task, 'meta'>): Template => ({
   ...(task.endpoint !== undefined && { endpoint: task.endpoint }),
 });
 
+/** Builds the template for new tasks of a service's present version. */
 export const templateFrom = ({ id, spec, specVersion }: Omit<Service, 'meta'>): Template => ({
   serviceId: id,
   specVersion,
@@ -27,6 +29,7 @@ export const templateFrom = ({ id, spec, specVersion }: Omit<Service, 'meta'>): 
   ...(spec.EndpointSpec !== undefined && { endpoint: spec.EndpointSpec }),
 });
 
+/** Returns a task without the fields that its template supplies. `taskFrom` joins the two parts again. */
 export function ownPartOf<T extends Omit<Task, 'meta'>>(task: T): OwnPart<T> {
   const { spec: _spec, serviceName: _name, serviceLabels: _labels, endpoint: _end, ...own } = task;
   return own;

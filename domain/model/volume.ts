@@ -26,7 +26,7 @@ export interface VolumeSpec extends Annotations {
 
 /** The volume as its plugin has created it. */
 export interface VolumeInfo {
-  /** The plugin's ID of it. */
+  /** The plugin's ID for the volume. */
   readonly VolumeID: string;
   readonly CapacityBytes?: number;
   readonly VolumeContext?: Labels;
@@ -34,7 +34,7 @@ export interface VolumeInfo {
 }
 
 /**
- * How far a volume is on one node, in this order. `published`: the plugin's controller has attached it, and tasks mount it.
+ * The states of a volume on one node, in order. `published`: the plugin's controller has attached it, and tasks mount it.
  * A volume that no task uses leaves the node first, and then the controller detaches it.
  */
 export type PublishState =
@@ -47,7 +47,7 @@ export interface VolumePublication {
   readonly pluginNode?: string;
   /** Why the last attempt at the next step has failed. */
   readonly error?: string;
-  /** What the controller tells the node's plugin. */
+  /** The publish context, which the controller passes to the node's plugin. */
   readonly context?: Labels;
 }
 

@@ -9,7 +9,7 @@ import { isActive, isPaused } from './update-state.ts';
 
 /** What a task uses: processors, and bytes of memory. */
 export interface TaskUsage extends Readonly<Partial<Record<Measure, number>>> {
-  /** The service's own figure; absent if it is unknown. */
+  /** The service's custom metric; absent if it is unknown. */
   readonly load?: number | undefined;
   readonly loadError?: string | undefined;
 }
@@ -17,7 +17,7 @@ export interface TaskUsage extends Readonly<Partial<Record<Measure, number>>> {
 /** The connections of a service through all nodes. */
 export interface Connections {
   readonly open: number;
-  /** A node that should count them, and does not report. */
+  /** A node that should count connections, but does not report. */
   readonly silent?: string | undefined;
 }
 
@@ -32,9 +32,9 @@ export interface Demand {
   readonly used: number;
 }
 
-/** Between two looks at the load, ms. */
+/** The interval between two samples of the load, ms. */
 export const scaleEveryMs = 10_000;
-/** The own figure counts as unknown after so many looks without it. */
+/** The custom metric counts as unavailable after this many samples without it. */
 export const loadErrorsMin = 3;
 /** A service grows when it needed more tasks for this long, ms, and shrinks when it needed fewer for that long. */
 const growAfterMs = 30_000;
@@ -43,10 +43,10 @@ const shrinkAfterMs = 300_000;
 const tolerance = 1.1;
 /** One step doubles the number of tasks, or adds this many. */
 const stepMin = 4;
-/** A figure that a program has sent counts for this long, ms. */
+/** A metric value that a bus client has pushed is valid for this long, ms. */
 const sentValidMs = 60_000;
 
-/** The last figure that a program has sent, as if each task had reported it. */
+/** Converts the last value that a bus client has pushed into a usage, as if each task had reported it. */
 export const sentUsage = (
   sent: { readonly load: number; readonly at: number } | undefined,
   now: number,
@@ -59,7 +59,8 @@ export const sentUsage = (
       };
 
 /**
- * @param usages of all running tasks; undefined for those that have not reported
+ * Returns how many tasks one sample calls for, by the rule's most demanding target. Returns undefined if no metric is known.
+ * @param usages one entry for each running task; undefined for those that have not reported
  * @param connections undefined for services that do not scale by them
  */
 export function demandOf(
@@ -71,7 +72,7 @@ export function demandOf(
   const demands = targets.flatMap((target) => demandBy(target, usages, at, connections) ?? []);
   const [first, ...others] = demands;
   if (first === undefined) return undefined;
-  // what is unknown may need any number
+  // A target whose metric is unknown may need any number of tasks.
   const isWhole = demands.length === targets.length;
   const most = isWhole ? Math.max(...demands.map((demand) => demand.most)) : Infinity;
   return { ...others.reduce((a, b) => (b.least > a.least ? b : a), first), most };
@@ -89,7 +90,7 @@ function demandBy(
   const known = usages.flatMap((usage) => usage?.[measure] ?? []);
   if (known.length === 0) return undefined;
   const sum = known.reduce((total, value) => total + value, 0) / reserved;
-  // each node has asked for the same figure
+  // For a metric of the whole service, every node has queried the same value, so the values are averaged.
   const total = isOfService ? sum / known.length : sum;
   const tasks = total / share;
   return {
@@ -120,7 +121,7 @@ export const withDemand = (demands: readonly Demand[], next: Demand): readonly D
   next,
 ];
 
-/** The demands of the last `ms`; none if they do not reach back that far, or were unknown for half of the time. */
+/** Returns the demands of the last `ms`. Returns none if they do not reach back that far, or were unknown for half of the time. */
 function lasting(demands: readonly Demand[], ms: number, now: number): readonly Demand[] {
   const first = demands[0];
   if (first === undefined || first.at > now - ms) return [];
@@ -128,14 +129,14 @@ function lasting(demands: readonly Demand[], ms: number, now: number): readonly 
   return recent.length * scaleEveryMs * 2 > ms ? recent : [];
 }
 
-/** The number of tasks that a service with `current` tasks should have. */
+/** Returns the number of tasks that a service with `current` tasks should have. */
 export function replicasFor(
   current: number,
   { min, max }: ScaleRule,
   demands: readonly Demand[],
   now: number,
 ): number {
-  // only a service without connections has none (sleep.ts)
+  // At least one task remains. Only sleep.ts scales a service to zero, when it has no connections.
   const within = (count: number): number => Math.min(max, Math.max(min, count, 1));
   const recent = lasting(demands, growAfterMs, now);
   const growth = Math.min(...recent.map(({ least }) => least));
@@ -175,8 +176,8 @@ export function planScale(
 }
 
 /**
- * Notes why the service's own figure is unknown, until it is known.
- * @param errors of the looks since it was known last; undefined before the first look
+ * Records why the service's custom metric is unavailable, and clears that once the metric is back.
+ * @param errors the errors of the samples since the metric was last known; undefined before the first sample
  */
 export function planLoadError(
   view: View,

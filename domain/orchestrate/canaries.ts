@@ -15,11 +15,14 @@ import { stopUpdate } from './update-failure.ts';
 import { isActive, isPaused, rolloutOf, updateVersionOf } from './update-state.ts';
 import { hasFailedForGood, nodeWaitOf, ranAt } from './update-steps.ts';
 
-/** How many slots may run the new spec before the gates have passed. */
+// Canaries are the first tasks of an update. The other slots keep the previous spec until the update has passed its gates: the
+// pre-update job, the canaries' wait and the URL check (`gates.ts`).
+
+/** Returns how many slots may run the new spec before the gates have passed. */
 function canaryCountOf({ spec, updateProgress }: Service): number {
   const canary = canaryOf(spec.Labels);
   if ((canary ?? updateCheckOf(spec.Labels)) === undefined) return 0;
-  // a second canary would wait for the gates of the cluster's other services, and theirs for these
+  // In a replicated database, a second canary would wait for the gates of its other services, and their canaries for this one's.
   if (isMemberSpec(spec)) return 1;
   return Math.max(1, canary?.countOf(updateProgress?.total ?? 0) ?? 0);
 }
@@ -30,7 +33,7 @@ const isNew = (builder: ServicePlanBuilder, task: Task): boolean =>
 export const canaryIn = (builder: ServicePlanBuilder, slot: Slot): Task | undefined =>
   slot.tasks.find((task) => isWanted(task.desired) && isNew(builder, task));
 
-/** A canary that is still stopping, or has failed, keeps its place. */
+/** Returns the slots that count as canaries. A canary that is still stopping, or has failed, keeps its place. */
 const canarySlots = (builder: ServicePlanBuilder): readonly Slot[] =>
   [...builder.slots.values()].filter(
     (slot) =>
@@ -40,13 +43,13 @@ const canarySlots = (builder: ServicePlanBuilder): readonly Slot[] =>
       ),
   );
 
-/** The template for a new task of the slot if a gate keeps it from the present spec; otherwise undefined. */
+/** Returns the previous version's template if a gate keeps the slot's next task from the present spec, or undefined otherwise. */
 export function heldTemplate(builder: ServicePlanBuilder, slot: Slot): Template | undefined {
   const { service } = builder;
   if (!isGated(service)) return undefined;
   const canaries = canarySlots(builder);
   const count = canaryCountOf(service);
-  // while its node was down, another slot may have taken its place
+  // While this slot's node was down, another slot may have become the canary in its place.
   const keepsPlace = canaryIn(builder, slot) !== undefined || canaries.length <= Math.max(1, count);
   const hasPlace = canaries.includes(slot)
     ? keepsPlace
@@ -95,8 +98,8 @@ export function canariesFirst(
 }
 
 /**
- * Holds an update that has nothing to test. Without tasks, it begins again when the service has some. With tasks that await their node it
- * stays under way, because it would begin again at once, and so in every plan.
+ * Holds an update that has no canary to test. If the service has no tasks, the update is reset, and begins again when it has some. If
+ * its tasks wait for their node, the update stays active, because after a reset it would begin again in every plan.
  */
 function awaitCanary(builder: ServicePlanBuilder, progress: UpdateProgress): void {
   const { check: _, ...rest } = progress;
@@ -108,7 +111,7 @@ function awaitCanary(builder: ServicePlanBuilder, progress: UpdateProgress): voi
   else builder.patchService({ updateStatus: undefined, updateProgress: { ...rest, total: 0 } });
 }
 
-/** Whether every canary runs, and has done so without interruption for the wait. */
+/** Reports whether every canary has run without interruption for the configured wait. If not, it notes the reason in the plan. */
 function haveRun(builder: ServicePlanBuilder, canaries: readonly Slot[], waiting: number): boolean {
   const { service, now } = builder;
   const canary = canaryOf(service.spec.Labels);
@@ -132,7 +135,10 @@ export const awaitsCheck = (service: Service): boolean =>
   service.updateProgress?.check?.passedAt === undefined &&
   updateCheckOf(service.spec.Labels) !== undefined;
 
-/** Starts the check if it is due. The leader sends the requests and records the result (`update-check.ts`). */
+/**
+ * Reports whether the update's URL check has passed or is not needed, and starts it if it is due. The leader sends the requests and
+ * records the result (`update-check.ts`).
+ */
 function isChecked(builder: ServicePlanBuilder, waiting: number): boolean {
   const { service, now } = builder;
   const { updateProgress: progress } = service;

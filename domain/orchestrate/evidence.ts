@@ -53,7 +53,7 @@ export function planEvidence(view: View, { now }: Context): Plan {
   return { changes, ...(Number.isFinite(wakeAt) && { wakeAt }) };
 }
 
-/** When the leader recorded the task's end, ms. The time in its status is that of its node's clock. */
+/** Returns when the leader recorded the task's end, ms. The time in the status is not used, because it is from the node's clock. */
 const endedAt = ({ meta }: Task): number => meta.updatedAt;
 
 const expiryOf = (task: Task): number => endedAt(task) + limits.evidenceKeptMs;
@@ -96,13 +96,16 @@ function seriesOf(task: Task | undefined): NonNullable<Task['exits']> {
   return exits.slice(Math.max(0, start));
 }
 
-/** The first crash counts even after rejected tasks, because those have no log. */
+/** Reports whether the task is the first failure of its series. A crash counts even after rejected tasks, because those have no log. */
 function isFirstFailure(task: Task): boolean {
   const earlier = seriesOf(task).slice(0, -1);
   return !earlier.some(({ state }) => state === 'failed' || state === task.status.state);
 }
 
-/** The later failure wins, except among replicas that begin to fail together: the first of them is the likely cause. */
+/**
+ * Reports whether `task` should replace the kept one. The later failure wins, except among replicas that begin to fail together: the
+ * first of them is the likely cause.
+ */
 function supersedes(service: Service, task: Task, kept: Task): boolean {
   const laterByMs = endedAt(task) - endedAt(kept);
   const isSameIncident =

@@ -6,7 +6,7 @@ import { isFailure } from '../task-state.ts';
 export const lastFailure = (tasks: readonly Task[]): Task | undefined =>
   tasks.findLast(({ status }) => isFailure(status.state));
 
-/** The engine's codes for a container that it could not start. The task's error then has the cause, such as a mount. */
+/** Reports whether this is one of the engine's codes for a container that it could not start. The task's error then has the cause. */
 const isStartError = (code: number): boolean => code >= 126 && code <= 128;
 
 function exitText(task: Task, exit: Omit<TaskExit, 'ranMs'>, error: string | undefined): string {
@@ -22,13 +22,13 @@ function exitText(task: Task, exit: Omit<TaskExit, 'ranMs'>, error: string | und
   return `${name} exited with code ${code}${hint}`;
 }
 
-/** `api.6 exited with code 1`. */
+/** Describes how a task has failed, for example "api.6 exited with code 1". */
 export function failureText(task: Task): string {
   const { container, err, message } = task.status;
   return exitText(task, { ...task.status, exitCode: container?.exitCode ?? 0 }, err ?? message);
 }
 
-/** The same for the slot's last exit, also if the task history has dropped its task. */
+/** Describes the slot's last exit, even if its task has been pruned from the history. Returns undefined if there was none. */
 export function lastExitText(slot: Slot): string | undefined {
   const [current, exit] = [currentIn(slot), exitsIn(slot).at(-1)];
   if (current === undefined || exit === undefined) return undefined;
@@ -38,7 +38,7 @@ export function lastExitText(slot: Slot): string | undefined {
   return task ? failureText(task) : exitText(current, exit, undefined);
 }
 
-/** How often the slot's present spec has ended. */
+/** Returns how many of the slot's tasks with the present spec have exited. */
 export function exitCount(slot: Slot): number {
   const { restarts = 0, status } = currentIn(slot) ?? {};
   return Math.max(exitsIn(slot).length, restarts + (status && isFailure(status.state) ? 1 : 0));

@@ -21,7 +21,7 @@ import { isActive, isPaused, isRollback } from './update-state.ts';
 const hasGates = ({ Labels }: ServiceSpec): boolean =>
   (jobBefore(Labels) ?? canaryOf(Labels) ?? updateCheckOf(Labels)) !== undefined;
 
-/** The service's spec has not passed its gates. Rollbacks and moves of tasks have none. */
+/** Reports whether the service's present spec has yet to pass its gates. Rollbacks and moves of tasks have no gates. */
 export function isGated({ spec, updateStatus, updateProgress, moving }: Service): boolean {
   if (updateProgress === undefined || updateProgress.hasPassed || moving) return false;
   const { state = 'updating' } = updateStatus ?? {};
@@ -31,12 +31,12 @@ export function isGated({ spec, updateStatus, updateProgress, moving }: Service)
 export const stableVersionOf = ({ updateProgress, specVersion }: Service): number =>
   updateProgress?.stableVersion ?? specVersion - 1;
 
-/** The template of a gated service's tasks that are not canaries. */
+/** Returns the template for those tasks of a gated service that are not canaries, which is that of the previous spec. */
 export const stableTemplateOf = (service: Service): Template | undefined =>
   service.previousSpec &&
   templateFrom({ ...service, spec: service.previousSpec, specVersion: stableVersionOf(service) });
 
-/** The specs from which new tasks may be created. */
+/** Returns the specs from which new tasks may be created. */
 export const specsInUse = (service: Service): readonly ServiceSpec[] =>
   isGated(service) && service.previousSpec ? [service.spec, service.previousSpec] : [service.spec];
 
@@ -48,7 +48,10 @@ const isRollingOut = (service: Service): boolean =>
   service.moving === undefined &&
   (isActive(service) || isPaused(service));
 
-/** The fields of a service that an update to `spec` replaces. */
+/**
+ * Returns the service fields that an update to `spec` sets. `previousSpec` stays if the present spec has not passed its gates, or if
+ * the update only continues a rollout. Such an update, like a return to the previous spec, does not pass the gates again.
+ */
 export function updatedTo(service: Service, spec: ServiceSpec) {
   const { updateProgress: progress } = service;
   const isSame = isSameVersion(spec, service.spec);
@@ -72,8 +75,8 @@ export function updatedTo(service: Service, spec: ServiceSpec) {
 }
 
 /**
- * The fields for an update that only scales a service during an update with gates: it neither restarts nor resumes the update, and
- * a rollback keeps the new size. Undefined for other updates.
+ * Returns the service fields for an update that only scales a service during an update with gates, or undefined for any other update.
+ * The scaling neither restarts nor resumes the running update, and a rollback keeps the new size.
  */
 export function scaledDuringRollout(service: Service, spec: ServiceSpec) {
   const { Mode } = spec;
@@ -85,8 +88,9 @@ export function scaledDuringRollout(service: Service, spec: ServiceSpec) {
 }
 
 /**
- * The fields for a change of only the count, which leaves every unfinished update as it is, also one that has yet to begin. It only
- * clears an obsolete pause, because the docker CLI would report the scale as failed.
+ * Returns the service fields for a change of only the replica count during an unfinished update, or undefined if there is no such
+ * update. The update stays as it is, even if it has yet to begin. Only an obsolete pause is cleared, because the docker CLI would
+ * report the scaling as failed.
  */
 export function scaledDuringUpdate(
   view: View,
@@ -103,7 +107,7 @@ export function scaledDuringUpdate(
   return { ...resized(service, Mode), ...(hasObsoletePause(view, service, now) && cleared) };
 }
 
-/** Whether the update is paused although it holds nothing back, and all replicas have been healthy for a minute. */
+/** Reports whether the update is paused although it holds nothing back, and all replicas have been healthy for a minute. */
 function hasObsoletePause(view: View, service: Service, now: number): boolean {
   if (!isPaused(service) || isGated(service)) return false;
   if (outdatedTasksOf(view, service).length > 0) return false;
@@ -117,7 +121,10 @@ const resized = ({ spec, previousSpec }: Service, Mode: ServiceSpec['Mode']) => 
   scaled: undefined,
 });
 
-/** The spec that a rollback restores: the previous version, at the size that autoscaling has reached since, with the newest credential and the present cluster. */
+/**
+ * Returns the spec that a rollback restores. That is the previous version, but with the size that autoscaling has reached since, the
+ * newest registry credential, and the present `natswarm.quorum` label.
+ */
 export function rollbackSpecOf({ spec, previousSpec, scaled }: Service): ServiceSpec | undefined {
   if (previousSpec === undefined) return undefined;
   const sized = { ...previousSpec, Mode: spec.Mode };

@@ -17,7 +17,7 @@ const retentionDefault = 5;
  * be filled again. So does a task whose anonymous volumes a successor has yet to take over.
  */
 export function pruneHistory(builder: ServicePlanBuilder, slot: Slot): void {
-  // in a job's slot the complete task decides that
+  // In a job's slot, the completed task decides whether the slot is filled again, so that one stays.
   const newest = (isJob(builder.service) && completionOf(slot)) || newestOf(slot);
   const donor = retainedDonor(builder.view, builder.service, slot.tasks);
   const isDisposable = (task: Task): boolean =>
@@ -47,7 +47,7 @@ const attemptsOf = (builder: ServicePlanBuilder): number =>
 const countsAsAttempt = (builder: ServicePlanBuilder, task: Task): boolean =>
   attemptsOf(builder) > 0 && builder.isCurrent(task) && endedItself(task);
 
-/** How many tasks of a slot are kept, the current one included. */
+/** Returns how many tasks of a slot are kept, including the current one. */
 function retention(builder: ServicePlanBuilder): number {
   const attempts = attemptsOf(builder);
   return attempts > 0
@@ -55,7 +55,7 @@ function retention(builder: ServicePlanBuilder): number {
     : historyLimit(builder.view);
 }
 
-/** The cluster's limit: how many tasks a slot keeps, and how many runs a job. */
+/** Returns the cluster's history limit: how many tasks a slot keeps, and how many runs a job keeps. */
 export function historyLimit(view: View): number {
   const limit = view.cluster()?.spec.Orchestration.TaskHistoryRetentionLimit ?? retentionDefault;
   const max = limits.taskHistoryPerSlotMax;

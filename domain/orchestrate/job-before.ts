@@ -9,12 +9,14 @@ import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { stopUpdate } from './update-failure.ts';
 import { isActive, rolloutOf } from './update-state.ts';
 
-/** `docker stack deploy` may change the job a moment after the service, ms. */
+// Runs a service's pre-update job, such as a database migration, and holds the update until the job has succeeded.
+
+/** How long an update waits before it runs the job, ms. `docker stack deploy` may change the job a moment after the service. */
 const settleMs = 2_000;
-/** Between two looks at a job that runs, ms: its changes wake its own plan only. */
+/** How often a running job is polled, ms. Its changes wake only its own plan, not that of the waiting service. */
 const lookEveryMs = 1_000;
 
-/** The job that has to run before the service is updated. */
+/** Returns the name of the job that must run before the update, and the job if it exists. Returns undefined if none must run. */
 function jobOf({ view, service }: ServicePlanBuilder) {
   const { Labels } = service.spec;
   const name = jobBefore(Labels);
@@ -23,7 +25,7 @@ function jobOf({ view, service }: ServicePlanBuilder) {
   return { name, job: found !== undefined && isJob(found) ? found : undefined };
 }
 
-/** Whether the job has run that comes before the update. Begins its run when it is due. */
+/** Reports whether the update may proceed because its pre-update job has succeeded, or it has none. Starts the job when it is due. */
 export function isPrepared(builder: ServicePlanBuilder, count: number): boolean {
   const { service, now } = builder;
   const { updateProgress: progress, updateStatus } = service;
@@ -44,17 +46,17 @@ export function isPrepared(builder: ServicePlanBuilder, count: number): boolean 
   return false;
 }
 
-/** The job before an update has not succeeded yet, or has failed. */
+/** Reports whether the update has a pre-update job that has not succeeded yet, or has failed. */
 export const isUnprepared = (builder: ServicePlanBuilder): boolean =>
   builder.service.updateProgress?.job?.isDone !== true && jobOf(builder) !== undefined;
 
-/** Whether the job's present run is the one that the update began, or a later one. */
+/** Reports whether the job's present run is the one that the update began, or a later one. */
 function isBegun({ service }: ServicePlanBuilder, job: Service): boolean {
   const { job: begun } = service.updateProgress ?? {};
   return begun !== undefined && (begun.id !== job.id || jobRunOf(job) >= begun.run);
 }
 
-/** Runs the job again. One that is at work may be the same deploy's, and is left to end. */
+/** Runs the job again. A run that is already in progress may belong to the same deploy, so the update waits for that one instead. */
 function begin(builder: ServicePlanBuilder, job: Service): void {
   const { service, now } = builder;
   const { updateProgress: progress } = service;

@@ -14,7 +14,10 @@ function outdatedTaskOf({ service }: ServicePlanBuilder, slot: Slot): Task | und
   return isOutdated && task.runningAt === undefined ? task : undefined;
 }
 
-/** The task may have started since its last report, so it is replaced only after its node has stopped it without a container. */
+/**
+ * Replaces the slot's task if it waits for the old image. The task may have started since its last report, so it is stopped first, and
+ * replaced only after its node has reported that it had no container.
+ */
 export function changeImage(builder: ServicePlanBuilder, slot: Slot): void {
   const task = outdatedTaskOf(builder, slot);
   if (task === undefined) return;
@@ -27,7 +30,7 @@ export function changeImage(builder: ServicePlanBuilder, slot: Slot): void {
   }
 }
 
-/** Whether the slot waits for that report. */
+/** Reports whether the slot waits for its node to confirm that the task with the old image has stopped. */
 export function isChangingImage(builder: ServicePlanBuilder, slot: Slot): boolean {
   const task = outdatedTaskOf(builder, slot);
   return task !== undefined && !isWanted(task.desired) && builder.mayStillRun(task);

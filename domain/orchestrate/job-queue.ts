@@ -3,7 +3,7 @@ import { concurrencyIn } from '../spec/job-template.ts';
 import { jobTemplateNamed } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 
-/** Returns the IDs of the template's queued jobs for which its concurrency has room. */
+/** Returns the IDs of the template's queued jobs that may start within its concurrency limit. */
 export function nextInQueue(view: View, template: string): readonly string[] {
   const unfinished = [...view.where('service', 'unfinished', template)];
   const active = unfinished.filter(({ dispatch }) => dispatch?.stage === 'active').length;
