@@ -1,11 +1,11 @@
-/** Bytes both ways. Each direction ends by itself. */
+/** A bidirectional byte stream. Each direction can be closed separately. */
 export interface ByteStream {
   /** Yields the other side's bytes until it ends its direction. Throws when the connection is lost. */
   readonly incoming: AsyncIterable<Uint8Array>;
-  /** Resolves when there is room for more. */
+  /** Writes data, and resolves when the stream can accept more. */
   write(data: Uint8Array): Promise<void>;
-  /** Nothing follows. Resolves when that is said. */
+  /** Closes the outgoing direction, and resolves when the end has been sent. */
   end(): Promise<void>;
-  /** Ends both directions at once. */
+  /** Closes both directions at once. */
   close(): void;
 }

@@ -20,7 +20,10 @@ export interface Reach {
   readonly clock: Clock;
 }
 
-/** Sends to the actor, on any node; lost if it does not run. Throws `BusError` for an address without such messages. */
+/**
+ * Sends a one-way message to an actor on any node. The message is lost if the actor is not running. Throws `BusError` if the address
+ * accepts no such messages.
+ */
 export function tell(
   { registry, bus }: Pick<Reach, 'registry' | 'bus'>,
   address: string,

@@ -49,12 +49,12 @@ export interface AgentOptions
     Pick<Runtime, 'wallNow' | 'newId'>,
     Pick<HookPorts, 'fileStore' | 'images' | 'netplane' | 'volumes'> {
   readonly executor: Executor;
-  /** Describes the node; by default as the engine does. */
+  /** Returns the node's description. Defaults to the engine's description. */
   readonly describe?: Executor['describe'];
   readonly epochStore: LeaderTermStore;
-  /** How long the containers here are taken to live without their engine, ms. */
+  /** How long this node's containers are assumed to keep running while the engine is unavailable, ms. */
   readonly engineGraceMs: number;
-  /** Whether the machine is shutting down, and with it its containers. */
+  /** Reports whether the machine is shutting down, which also stops its containers. */
   readonly isShuttingDown?: () => Promise<boolean>;
   /** The highest feature level that this node supports; by default the newest one. */
   readonly featureLevel?: number;
@@ -62,29 +62,29 @@ export interface AgentOptions
   readonly onSession?: (session: string | undefined) => void;
   /** Identifies this machine until it reboots. */
   readonly boot?: string;
-  /** Another machine runs with this node's identity. The agent must be stopped. */
+  /** Called when another machine runs with this node's identity. The caller must then stop the agent. */
   readonly onCloned?: (reason: string) => void;
   /** Receives every newer leader term that the node obeys. */
   readonly onLeaderTerm?: (epoch: LeaderTerm) => void;
   readonly registry: Registry;
-  /** Without it clients of managers cannot reach the containers here. */
+  /** Connects to the engine or to a task's port. If absent, managers' clients cannot reach this node's containers. */
   readonly connect?: Connect;
-  /** Without it services do not scale by their own figures here. */
+  /** Sends an HTTP request to a task. If absent, this node reports no custom metrics for autoscaling. */
   readonly probe?: Probe;
-  /** Without it services do not scale by their connections here. */
+  /** Counts the connections to services. If absent, this node reports none for autoscaling. */
   readonly clients?: ServiceClients;
-  /** Without them other nodes get no images from this one. */
+  /** The actors that serve and watch this node's images. If absent, other nodes cannot fetch images from this one. */
   readonly imageParts?: Readonly<Record<'image-server' | 'image-watcher', Part>> | undefined;
-  /** Loaded when the node gets a task of the HTTPS proxy, or one with routes. */
+  /** Loads the HTTPS proxy's adapter. Called when the node gets a proxy task or a task with routes. */
   readonly proxyHost?: (() => Promise<ProxyHost>) | undefined;
   readonly publishedTask?: (taskId: string) => PublishedTask;
-  /** Without it tasks get no bus credentials. */
+  /** Stores the tasks' bus credentials. If absent, tasks get none. */
   readonly credentialStore?: CredentialStore | undefined;
-  /** The tree gave up: its actors have ended, the containers run on. */
+  /** Called when the supervisor exceeds its restart limit. The agent's actors have exited, and the containers keep running. */
   readonly onEscalate?: (reason: unknown) => void;
 }
 
-/** Time for a regular stop of all containers when the node leaves, and for their removal by force, ms. */
+/** Timeouts when the node leaves the swarm, ms: to stop all containers, to remove them by force, and to unmount volumes. */
 const leaveStopLimitMs = 15_000;
 const leaveForceLimitMs = 15_000;
 const leaveUnmountLimitMs = 15_000;
@@ -113,7 +113,7 @@ const workerLogic = fromCallback<{ readonly type: 'assign'; readonly assign: Ass
   ({ input: worker, receive }) => receive(({ assign }) => worker.apply(assign)),
 );
 
-/** A machine that needs the scope of its current incarnation. Its logic is made earlier. */
+/** Wraps a state machine as a supervised part. Its logic is built once, so it gets a getter for the current incarnation's scope. */
 function scopedPart(logicOf: (scope: () => AbortSignal) => Part['logic']): Part {
   let current = new AbortController().signal;
   const input = (scope: AbortSignal): void => {
@@ -140,6 +140,7 @@ export class Agent {
   readonly #forwards: ForwardsHook | undefined;
   readonly #sockets: SocketsHook | undefined;
   readonly #credentials: CredentialsHook | undefined;
+  /** IDs of the networks whose tables the netplane has. */
   readonly #tablesGiven: Set<string>;
 
   constructor(options: AgentOptions) {
@@ -185,13 +186,13 @@ export class Agent {
       this.#mailboxes.push(receive(this.#options, `agent/${this.#options.nodeId}/${part}`, part));
   }
 
-  /** Ends the agent for good and notifies the leader; containers run on, and the next agent of this node adopts them. */
+  /** Stops the agent and notifies the leader. Containers keep running, and this node's next agent adopts them. */
   async stop(): Promise<void> {
     await this.announceStop();
     await this.#end();
   }
 
-  /** Ends the session and notifies the leader, once. `stop` has to follow. */
+  /** Closes the session and notifies the leader, at most once. The caller must call `stop` afterwards. */
   announceStop(): Promise<void> {
     this.#stopAnnounced ??= this.#announceStop();
     return this.#stopAnnounced;
@@ -203,7 +204,7 @@ export class Agent {
       await notifyStop(this.#options);
   }
 
-  /** The leader must not expect the node back if the machine shuts down and ends its containers. */
+  /** Reports whether the leader should expect this node back. It should not if the machine is shutting down, which stops its containers. */
   async #isToReturn(): Promise<boolean> {
     const { isShuttingDown, log } = this.#options;
     try {
@@ -223,8 +224,8 @@ export class Agent {
   }
 
   /**
-   * For a node that leaves: its tasks are replaced at once, all their containers are removed, if necessary by force, and their volumes
-   * are unmounted.
+   * Cleans up a node that leaves the swarm. The leader replaces its tasks at once. All their containers are removed, by force if
+   * necessary, and their volumes are unmounted.
    */
   async removeAll(): Promise<void> {
     const { clock } = this.#options;
@@ -239,7 +240,7 @@ export class Agent {
     await this.#unmountVolumes();
   }
 
-  /** Otherwise the storage would be detached while it still has data to write. */
+  /** Unmounts all cluster volumes, so that their storage is not detached while it still has data to write. */
   async #unmountVolumes(): Promise<void> {
     const { clock, log, volumes } = this.#options;
     const failed = (await volumes?.unmountAll(timeoutOn(clock, leaveUnmountLimitMs))) ?? {};
@@ -286,7 +287,7 @@ export class Agent {
     this.#credentials?.setMembership(membership);
   }
 
-  /** The docker CLI lists errors only, also those of tasks that have not failed. */
+  /** Reports what a task is waiting for. The text goes into `err`, the only field that the docker CLI lists, even without a failure. */
   readonly #note = (taskId: string, err: string, reason?: 'build-missing'): void => {
     const at = this.#options.wallNow();
     this.#reporter.note(taskId, {
@@ -304,7 +305,7 @@ export class Agent {
       ...this.#options,
       scope,
       onCloned: (reason) => {
-        // the leader would take the notice for the original's
+        // A clone sends no stop notice, because the leader would attribute it to the original node.
         this.#stopAnnounced = Promise.resolve();
         this.#options.onCloned?.(reason);
       },
@@ -380,7 +381,7 @@ export class Agent {
         const isFirst = this.#worker === undefined;
         const worker = new Worker({ ...this.#options, scope, reporter: this.#reporter, hooks });
         this.#worker = worker;
-        // the full set restores what the failed worker knew
+        // After a worker's failure, the full set of assignments restores its state.
         if (!isFirst) this.#supervisor.send('session', { type: 'resync' });
         return worker;
       },

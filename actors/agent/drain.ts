@@ -13,7 +13,7 @@ import { shortErrorText } from './task-status.ts';
 const pace = { firstMs: 250, maxMs: 1_000 } as const;
 const answerMs = 2_000;
 
-/** Undefined while there is no leader. */
+/** Requests a task's drain terms from the leader. Returns undefined if no leader responds. */
 async function termsOf(
   { bus, nodeId }: UplinkPorts,
   taskId: string,
@@ -25,7 +25,7 @@ async function termsOf(
 }
 
 /**
- * Resolves when the proxies have dropped a task and their requests have ended, or at the drain limit.
+ * Waits until the HTTPS proxies have stopped routing to a task and its open requests have finished, or until the drain timeout.
  * @param closesStreams false if the task stays, because only its sidecar stops
  */
 export async function drain(
@@ -39,7 +39,7 @@ export async function drain(
   const began = clock.now();
   let terms: DrainTerms | undefined;
   let sorter: StreamSorter | undefined;
-  // a failure shows nothing about the requests, so the wait continues
+  // After a failure it is unknown whether requests are open, so the wait continues.
   const noteFailure = (error: unknown): 'unknown' => {
     log('sockets_not_read', { task: task.id, error: shortErrorText(error) }, 'warn');
     return 'unknown';

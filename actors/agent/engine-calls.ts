@@ -1,7 +1,7 @@
 import { scopeOver } from '../../lib/clock.ts';
 import { background, type Report } from '../../lib/report.ts';
 
-/** One task's calls to its engine, one at a time. An actor for each would cost as much as the rest of the task. */
+/** Runs one task's engine calls, one at a time. An actor for each call would cost as much as the rest of the task. */
 export class EngineCalls<End> {
   readonly #scope: AbortSignal;
   readonly #report: Report;
@@ -9,14 +9,14 @@ export class EngineCalls<End> {
   /** The call whose result is awaited. */
   #current: object | undefined;
 
-  /** The end of `scope` aborts the current call, and later ones at once. */
+  /** When `scope` is aborted, so is the current call, and later calls are aborted at once. */
   constructor(scope: AbortSignal, report: Report) {
     this.#scope = scope;
     this.#report = report;
     scope.addEventListener('abort', () => this.leave(), { once: true });
   }
 
-  /** Begins a call. `onEnd` receives its result unless `leave` was called before. */
+  /** Begins a call. `onEnd` receives its result unless `abandon` was called before. */
   begin(call: (scope: AbortSignal) => Promise<End>, onEnd: (end: End) => void): void {
     const mine = {};
     this.#current = mine;
@@ -36,7 +36,7 @@ export class EngineCalls<End> {
     this.cut();
   }
 
-  /** Aborts the current call but still awaits its result; the next one has another signal. */
+  /** Aborts the current call but still delivers its result. The next call gets a new signal. */
   cut(): void {
     this.#controller.abort(scopeOver);
     this.#controller = new AbortController();

@@ -5,7 +5,7 @@ import { shortErrorText } from './task-status.ts';
 export interface EnginePorts {
   /** Resolves when the engine responds, rejects with its error. May never settle. */
   readonly check: (signal: AbortSignal) => Promise<void>;
-  /** Receives the error when the engine is considered away, and undefined each time it responds. */
+  /** Receives the error when the engine is considered unavailable, and undefined each time it responds. */
   readonly onState: (error: string | undefined) => void;
 }
 
@@ -14,7 +14,7 @@ const restMs = 2_000;
 const retryMs = 500;
 /** Timeout of a ping, ms. */
 const answerLimitMs = 2_000;
-/** The engine is away after this time without a response, ms: longer than most restarts of an engine take. */
+/** The engine counts as unavailable after this time without a response, ms. Most engine restarts take less. */
 const awayMs = 5_000;
 
 const hangs = `the engine is unavailable: no response to a ping in ${answerLimitMs / 1_000} s`;
@@ -44,7 +44,7 @@ const pinging = {
   },
 } as const;
 
-/** Checks whether the engine responds: one that was killed refuses connections, one that hangs sends nothing. */
+/** Pings the Docker Engine to detect outages. A killed engine refuses connections, and a hung one never responds. */
 export const engineMachine = setup({
   // the error of the last ping
   types: { context: {} as { readonly error: string } },

@@ -13,12 +13,13 @@ interface Opening {
   readonly stream: string;
 }
 
+/** A kind of stream (a "feed") that managers pull from this node: container logs or tunneled connections. */
 export interface FeedKind<Open extends Opening> {
   /** Last part of its actors' addresses. */
   readonly name: string;
-  /** Streams at the same time. */
+  /** Maximum number of concurrent streams. */
   readonly max: number;
-  /** Undefined for a body of another form. */
+  /** Parses a message body. Returns undefined if it is not a request for this kind of stream. */
   readonly askFrom: (body: unknown) => FeedAsk | TunnelWrite | Open | undefined;
   readonly open: (ask: Open, scope: AbortSignal) => Opened;
 }
@@ -29,10 +30,10 @@ type Opened = StreamPorts & {
   readonly whole?: Promise<FeedAnswer | undefined>;
 };
 
-/** A stream that takes longer to end is read piece by piece. */
+/** How long to wait for a whole stream, ms. A stream that takes longer is read piece by piece. */
 const wholeWaitMs = 1_000;
 
-/** Handles managers' requests for streams of this node. A stream that is not requested for a while ends. */
+/** Handles managers' requests for this node's streams. A stream expires if it is not requested for a while. */
 export class FeedHandler<Open extends Opening> {
   readonly #ports: AgentPartPorts;
   readonly #kind: FeedKind<Open>;

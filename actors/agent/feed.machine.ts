@@ -9,7 +9,7 @@ export interface StreamPorts {
   readonly feed: Feed;
   /** Reads into the feed until the end of the stream or of the scope. */
   readonly read: (onFirst: () => void) => void;
-  /** For streams that also have the other direction. */
+  /** Writes data to the stream. Only bidirectional streams have it. */
   readonly write?: (ask: WriteAsk) => void;
 }
 
@@ -32,10 +32,13 @@ export type FeedEvent =
 
 const asked = ({ event }: { event: Extract<FeedEvent, { type: 'next' }> }): NextAsk => event.ask;
 
-/** A manager requests a stream at least this often, with room for two requests that get lost, ms. */
+/** A stream expires after this time without a request, ms. It allows for two lost requests. */
 const leaseMs = 30_000;
 
-/** One stream that is read for one manager, a log or a connection. It ends when it has not been requested for a while. */
+/**
+ * Serves one stream, a log or a connection, to one manager, which long-polls it with numbered requests. The stream expires when it has
+ * not been requested for a while.
+ */
 export const feedMachine = setup({
   types: {
     // how long the current request may wait for data

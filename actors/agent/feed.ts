@@ -18,7 +18,7 @@ export class Feed {
     this.#wallNow = wallNow;
   }
 
-  /** Reads until the end. `onFirst` is called whenever data arrives in an empty buffer. Never rejects. */
+  /** Buffers `pieces` until they end. `onFirst` is called whenever data arrives in an empty buffer, and at the end. Never rejects. */
   async fill(
     pieces: AsyncIterable<Uint8Array>,
     failure: (error: unknown) => Fault,
@@ -54,7 +54,7 @@ export class Feed {
     });
   }
 
-  /** Whether `seq` is the number of the last response. */
+  /** Reports whether `seq` is the sequence number of the last response. */
   isRepeat(seq: number): boolean {
     return seq === this.#seq && this.#last !== undefined;
   }
@@ -69,7 +69,7 @@ export class Feed {
     return this.#last ?? this.#answer(new Uint8Array());
   }
 
-  /** The next response, with at most `bytesMax` bytes or one longer piece. */
+  /** Returns the next response, with at most `bytesMax` bytes or one longer piece. */
   next(bytesMax: number): FeedAnswer {
     this.#seq += 1;
     const frames = this.#take(bytesMax);

@@ -5,7 +5,7 @@ import { compact } from '../../domain/spec/compact.ts';
 import type { AgentPartPorts } from './ports/agent.ts';
 
 export interface HealthGracePorts extends Pick<AgentPartPorts, 'clock' | 'wallNow'> {
-  /** The task's newest assignment, and its furthest status. */
+  /** Returns the task's newest assignment and its most advanced status. */
   readonly current: () => { readonly task: Task; readonly status: TaskStatus };
   readonly report: (status: TaskStatus) => void;
 }
@@ -19,10 +19,10 @@ const unhealthyText = `its health check fails; it gets no clients, and is replac
  */
 export class HealthGrace {
   readonly #ports: HealthGracePorts;
-  /** When the task was first healthy, and since when it is unhealthy, on the clock, ms. */
+  /** When the task first became healthy, and when it became unhealthy, on the monotonic clock, ms. */
   readonly #runningAt: number;
   #unhealthyAt: number | undefined;
-  /** The warning of its start, which it shows again when it has recovered. */
+  /** The warning from the task's start, which is reported again after a recovery. */
   readonly #warning: string | undefined;
 
   /** The task must be running. Its status may be that of an earlier agent, whose grace period then continues. */

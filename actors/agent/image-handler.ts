@@ -13,7 +13,7 @@ import { limits } from '../../domain/limits.ts';
 import type { ImageExchange } from './ports/images.ts';
 
 interface Push {
-  /** As the manager last named them. */
+  /** The source nodes from the manager's latest request. */
   sources: readonly ImageSource[];
   state: PushState;
 }
@@ -25,29 +25,29 @@ const firstOf = (images: ImageList['images'], count: number): ImageList => ({
   left: Math.max(0, images.length - count),
 });
 
-/** Answers managers' requests about the images of this node. */
+/** Handles managers' requests about this node's images. */
 export class ImageHandler {
   readonly #images: ImageExchange;
   readonly #scope: AbortSignal;
-  /** By the name of the image, until a manager knows the end. */
+  /** Incoming transfers by image name. Each is kept until a manager has received its result. */
   readonly #pushes = new Map<string, Push>();
   readonly #notify: () => boolean;
-  /** A manager has asked for the names since the last notice. */
+  /** Whether a manager has requested the image names since the last change notice. */
   #areNamesKnown = false;
 
-  /** @param notify tells managers that the names of the images have changed; returns false without a connection */
+  /** `notify` informs managers that the image names have changed, and returns false if the bus is disconnected. */
   constructor(images: ImageExchange, scope: AbortSignal, notify = (): boolean => true) {
     this.#images = images;
     this.#scope = scope;
     this.#notify = notify;
   }
 
-  /** Called when the engine's images have changed, and after each reconnect. */
+  /** Notifies managers if they have cached the image names. Called when the engine's images have changed, and after each reconnect. */
   changed(): void {
     if (this.#areNamesKnown && this.#notify()) this.#areNamesKnown = false;
   }
 
-  /** Never rejects. */
+  /** Handles one request and replies with the result or the error. Never rejects. */
   answer({ body, reply }: Pick<BusMessage, 'body' | 'reply'>): Promise<void> {
     return respond(reply, () => this.#answer(body));
   }
@@ -68,13 +68,13 @@ export class ImageHandler {
   }
 
   async #names(count: number): Promise<ImageNamesReply> {
-    // before the engine answers: a change meanwhile needs a notice, too
+    // The flag is set before the engine call, because a change during the call also needs a notice.
     this.#areNamesKnown = true;
     const names = await this.#images.names();
     return { names: names.slice(0, count), left: Math.max(0, names.length - count) };
   }
 
-  /** Leaves out those that containers use. */
+  /** Removes images, except those that containers use, and returns the removed ones. */
   async #remove(images: readonly string[], keep: CleanupAsk['keep']): Promise<readonly string[]> {
     const removed: string[] = [];
     for (const image of images)
@@ -97,7 +97,7 @@ export class ImageHandler {
     this.#pushes.delete(ended[0]);
   }
 
-  /** The manager repeats its request until the image is here. */
+  /** Starts fetching an image from other nodes, or returns the transfer's state. The manager polls until the image has arrived. */
   async #push(image: string, sources: readonly ImageSource[]): Promise<PushState> {
     const [source] = sources;
     if (source === undefined) throw new Fault('NotFound', `no node can serve ${image}`);

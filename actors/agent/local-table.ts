@@ -8,7 +8,7 @@ export class LocalTable {
   readonly #put = new Map<string, TableRow>();
   readonly #remove = new Set<string>();
   #isNew = true;
-  /** The log record that it corresponds to; undefined while rows are missing. */
+  /** The index of the state log record that the table corresponds to. Undefined while rows are missing. */
   index: number | undefined;
   /** Resolves when the netplane has applied all changes that it received. */
   applied: Promise<void> = Promise.resolve();
@@ -17,7 +17,7 @@ export class LocalTable {
     return this.#digest.total;
   }
 
-  /** The digests of its buckets; empty for an empty table. */
+  /** Returns the digest of each bucket of rows, or an empty list for an empty table. */
   get digests(): readonly number[] {
     return this.#digest.total === 0 ? [] : this.#digest.sums;
   }
@@ -39,6 +39,7 @@ export class LocalTable {
     }
   }
 
+  /** Replaces all rows in `buckets` with `rows`. */
   replace(buckets: readonly number[], rows: readonly TableRow[]): void {
     const keys = new Set(rows.map(rowKey));
     const held = buckets.flatMap((bucket) => [...this.#digest.keysIn(bucket)]);

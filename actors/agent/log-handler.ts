@@ -10,11 +10,12 @@ import { isRetryable, shortErrorText } from './task-status.ts';
 
 export interface LogHandlerPorts extends AgentPartPorts {
   readonly executor: Pick<Executor, 'logs'>;
-  /** Logs that are read at the same time; `limits.logFeedsMax` when absent. */
+  /** Maximum number of concurrent log streams. Defaults to `limits.logFeedsMax`. */
   readonly feedsMax?: number;
 }
 type Open = Extract<LogAsk, { readonly ask: 'open' }>;
 
+/** Creates the handler that streams this node's container logs to managers. */
 export function logHandler(ports: LogHandlerPorts): FeedHandler<Open> {
   const { executor, feedsMax = limits.logFeedsMax, nodeId, wallNow } = ports;
   return new FeedHandler<Open>(ports, {

@@ -18,7 +18,7 @@ import type { TermGate } from './term-gate.ts';
 export interface NetworkTablesPorts extends UplinkPorts {
   readonly gate: Pick<TermGate, 'isStale'>;
   readonly netplane: Pick<Netplane, 'apply' | 'forget'>;
-  /** Networks whose tables the netplane has. It outlives this incarnation. */
+  /** IDs of the networks whose tables the netplane has. The set survives restarts of this actor. */
   readonly given: Set<string>;
 }
 
@@ -27,7 +27,10 @@ const answerMs = 2_000;
 /** Interval at which the tables are compared with the leader's although nothing seems to be missing, ms. */
 const compareEveryMs = 30_000;
 
-/** Applies the leader's changes to the tables of this node's networks, and passes the tables to the netplane. */
+/**
+ * Keeps this node's copies of the network tables in sync with the leader, and passes them to the netplane, which configures the host.
+ * A table holds one network's rows, such as its nodes and tasks. A digest mismatch reveals missing rows, which are then requested.
+ */
 export class NetworkTables {
   readonly #ports: NetworkTablesPorts;
   readonly #tables = new Map<string, LocalTable>();
@@ -37,7 +40,7 @@ export class NetworkTables {
   #isListDue = false;
   /** Whether a leader responds: there is a session, or a message about a table came since the last one. */
   #isLed = false;
-  /** Until then, this machine may be a clone, which would take the original's traffic with the same WireGuard key. */
+  /** Before its first session, this machine may be a clone, which would take the original's traffic with the same WireGuard key. */
   #hadSession = false;
   /** Runs until the timeout of a request, otherwise until the next comparison. */
   #timer: number | undefined;
@@ -66,7 +69,7 @@ export class NetworkTables {
     }
   }
 
-  /** Begins with a request to the new leader. */
+  /** Records that a session has opened or closed. A new session begins with a request for the list of networks. */
   setSession(isOpen: boolean): void {
     this.#isLed = isOpen;
     this.#hadSession ||= isOpen;
@@ -79,7 +82,7 @@ export class NetworkTables {
     const news = networkNewsFrom(body);
     if (news === undefined) return this.#ports.log('tables_not_understood', {}, 'warn');
     if (!this.#hadSession || this.#ports.gate.isStale(news)) return;
-    // A new session needs the log, tables do not: other nodes wait until this one has them.
+    // Tables are accepted without a session, which needs a state log write, because other nodes wait until this one has them.
     this.#isLed = true;
     switch (news.about) {
       case 'tables':
@@ -126,7 +129,7 @@ export class NetworkTables {
     else this.#want(networkId);
   }
 
-  /** The table is complete and corresponds to the record `index`. */
+  /** Passes a complete table, which corresponds to the record `index`, to the netplane and acknowledges it to the leader. */
   #give(networkId: string, table: LocalTable, index: number): void {
     const { netplane, given, nodeId } = this.#ports;
     table.index = index;

@@ -29,10 +29,10 @@ interface Transfer {
 
 /** A response waits this long for the result, ms. */
 const holdMs = 1_000;
-/** A transfer is cancelled when no leader has asked about it for this long, ms. */
+/** A transfer is cancelled when no leader has polled it for this long, ms. */
 const abandonedMs = 60_000;
 
-/** Gets the image of a release before the node has a task with it. The leader repeats its request until there is a result. */
+/** Fetches an image of a stack release before the node has a task with it. The leader polls until there is a result. */
 export class Prefetcher {
   readonly #ports: PrefetcherPorts;
   readonly #transfers = new Map<string, Transfer>();
@@ -41,7 +41,7 @@ export class Prefetcher {
     this.#ports = ports;
   }
 
-  /** Never rejects. */
+  /** Handles one prefetch request and replies with the transfer's state. Never rejects. */
   answer({ body, reply }: Pick<BusMessage, 'body' | 'reply'>): Promise<void> {
     return respond(reply, async () => ({ fetch: await this.#report(body) }));
   }
@@ -91,7 +91,7 @@ export class Prefetcher {
     ).catch(() => ({ state: 'unknown' }));
   }
 
-  /** Tries the same places as a task. Rejects if the engine is away. */
+  /** Gets the image from the same sources as a task would. Rejects if the engine is unavailable. */
   async #get(transfer: Transfer, scope: AbortSignal): Promise<FetchReport> {
     const { pull } = transfer;
     const { prefetch: image, pins } = transfer.ask;
@@ -109,7 +109,7 @@ export class Prefetcher {
     return { state: 'failed', error: failures.filter(Boolean).join('; ') || 'no such image' };
   }
 
-  /** Resolves with undefined on success, and otherwise with the reason. That is empty if no node offers the image. */
+  /** Fetches the image from other nodes. Resolves with undefined on success, otherwise with the reason, or '' if no node offers it. */
   async #fromPeers(transfer: Transfer, scope: AbortSignal): Promise<string | undefined> {
     const { images } = this.#ports;
     const { prefetch: image, sources: first } = transfer.ask;

@@ -16,12 +16,12 @@ import type { HostListeners, NodeTunnel } from './ports/networks.ts';
 export interface ProbeAnswer {
   readonly status: number;
   readonly text: string;
-  /** Only for the request of a route. */
+  /** Whether the probe got no response (`isSilent`) or was closed (`isClosed`). Only a route's probe sets them. */
   readonly isSilent?: boolean;
   readonly isClosed?: boolean;
 }
 
-/** Requests an HTTP address from the network of a task of this node. Ends by itself within a minute. */
+/** Requests a URL from inside the network namespace of a task on this node. Times out within a minute. */
 export type Probe = (
   taskId: string,
   url: ProbeUrl,
@@ -34,12 +34,12 @@ interface Meter {
 
 const runningMax = { urls: limits.probesMax, routes: limits.routeProbesMax } as const;
 
-/** Answers managers that check an address during an update, ports before they are published, the tunnel, or the tasks' usage. */
+/** Handles managers' checks on this node: a URL during an update, ports before they are published, the tunnel, and task usage. */
 export class ProbeHandler {
   readonly #probe: Probe;
   readonly #host: (HostListeners & NodeTunnel) | undefined;
   readonly #meter: Meter | undefined;
-  /** Counted apart, so that tasks that hang behind the proxy cannot fail the checks of an update. */
+  /** Running probes by kind. They are counted separately, so that tasks that hang behind the proxy cannot fail an update's checks. */
   readonly #running = { urls: 0, routes: 0 };
 
   constructor(probe: Probe, host?: HostListeners & NodeTunnel, meter?: Meter) {
@@ -48,7 +48,7 @@ export class ProbeHandler {
     this.#meter = meter;
   }
 
-  /** Never rejects. */
+  /** Handles one request and replies with the result or the error. Never rejects. */
   answer({ body, reply }: Pick<BusMessage, 'body' | 'reply'>): Promise<void> {
     return respond(reply, async () => {
       const { ports } = portsAskFrom(body) ?? {};

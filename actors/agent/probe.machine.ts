@@ -5,14 +5,14 @@ import type { Clock } from '../../lib/clock.ts';
 
 export interface ProbePorts {
   readonly clock: Pick<Clock, 'now'>;
-  /** Rejects if no proxy has sent the request, which says nothing about the task. */
+  /** Sends one probe through a proxy. Rejects if no proxy has sent it, which reveals nothing about the task. */
   readonly ask: (isMalformed: boolean) => Promise<ProbeResult>;
   readonly onResponse: (response: PortResponse) => void;
 }
 
 interface Context extends ProbePorts, ProbeRecord {
   readonly askedAt: number;
-  /** It doubles, because a slow application still works on each probe that was given up. */
+  /** Timeout of the second, concurrent probe. It doubles each time, because a slow application still works on abandoned probes. */
   readonly secondLimitMs: number;
 }
 type Outcome = { readonly event: { readonly output: ProbeResult } };
@@ -20,7 +20,7 @@ type Outcome = { readonly event: { readonly output: ProbeResult } };
 const secondMs = 5_000;
 const record = { type: 'record', params: ({ event }: Outcome) => event.output } as const;
 
-/** Asks one port of a routed task for a response, through a proxy. `again` asks now. */
+/** Probes one port of a routed task (a backend of the HTTPS proxy) through a proxy. The event `again` triggers a probe at once. */
 export const probeMachine = setup({
   types: {
     context: {} as Context,

@@ -12,7 +12,7 @@ import { refusalOf } from './uplink.ts';
 
 export interface ProxyCheckPorts extends UplinkPorts {
   readonly host: Pick<ProxyHost, 'check' | 'cutLost'>;
-  /** The sites that the proxy was given last, and the signal of their change. */
+  /** Returns the sites in the proxy's latest configuration. `changes` signals when they change. */
   readonly sites: () => readonly Site[];
   readonly changes: ChangeSignal;
 }
@@ -21,7 +21,7 @@ export interface ProxyCheckPorts extends UplinkPorts {
 const pauseMs = { round: 500, failure: 10_000, lost: 10_000 } as const;
 const answerMs = 5_000;
 
-/** Observes a running proxy until the scope ends. Never rejects. */
+/** Checks a running HTTPS proxy's sites, and closes its connections to lost hosts, until the scope is aborted. Never rejects. */
 export async function checkProxy(
   ports: ProxyCheckPorts,
   taskId: string,
@@ -66,6 +66,7 @@ export async function checkProxy(
   await Promise.all([repeat(pauseMs.lost, cutLost), repeat(pauseMs.round, checkSites)]);
 }
 
+/** Sends check results to the leader, and returns whether it has accepted all of them. */
 async function isTaken(
   ports: UplinkPorts,
   taskId: string,

@@ -69,7 +69,7 @@ export class Reporter implements StatusReporter {
     this.#gathering = { timer: clock.setTimeout(() => this.#due(), ms), until };
   }
 
-  /** Notifies it of a new session or of its end. A new leader accepts reports, so the pause ends. */
+  /** Records that a session has opened or closed. A new session ends the retry pause, because its leader accepts reports. */
   setSession(isOpen: boolean, heartbeatMs = 0): void {
     if (this.#closed) return;
     this.#hasSession = isOpen;
@@ -137,7 +137,7 @@ export class Reporter implements StatusReporter {
     );
   }
 
-  /** The oldest statuses that fit into one message. */
+  /** Returns the oldest pending statuses that fit into one message. */
   #batch(): readonly (readonly [string, TaskStatus])[] {
     const batch: (readonly [string, TaskStatus])[] = [];
     let bytes = 0;
@@ -151,6 +151,7 @@ export class Reporter implements StatusReporter {
     return batch;
   }
 
+  /** Sends a batch to the leader, and returns whether it was acknowledged. */
   async #isTaken(batch: readonly (readonly [string, TaskStatus])[]): Promise<boolean> {
     const report: StatusReport = {
       updates: batch.map(([taskId, status]) => ({ taskId, status })),

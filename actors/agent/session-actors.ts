@@ -20,17 +20,20 @@ import type { UplinkPorts } from './ports/agent.ts';
 import { shortErrorText } from './task-status.ts';
 import type { TermGate } from './term-gate.ts';
 
+// The actors that the session machine (session.machine.ts) invokes. A session is the agent's registration with the leader. It opens
+// with a "hello" request, after which the leader sends the full set of assignments and then numbered increments.
+
 export interface SessionPorts extends UplinkPorts, Pick<Runtime, 'newId' | 'wallNow'> {
   readonly describe: (signal: AbortSignal) => Promise<NodeDescription>;
-  /** Why the engine is away; undefined while it responds. */
+  /** Returns why the engine is unavailable, or undefined while it responds. */
   readonly engine: () => EngineTrouble | undefined;
   readonly gate: TermGate;
   readonly boot?: string;
   readonly onCloned?: (reason: string) => void;
   readonly featureLevel: number;
-  /** Keys of the specs that a leader in this generation of the log need not send again. */
+  /** Returns the keys of the cached task templates, which a leader in this generation of the state log need not send again. */
   readonly templates: (generation: number) => readonly string[];
-  /** Ends with the actor's current incarnation. */
+  /** Returns the signal that is aborted when the actor's current incarnation exits. */
   readonly scope: () => AbortSignal;
   /** Receives every assignment of this session, in order and without gaps. */
   readonly onAssign: (assign: Assign) => void;
@@ -43,21 +46,21 @@ export type SessionEvent =
   | { readonly type: 'notice'; readonly epoch: LeaderTerm }
   /** The full set is needed again. */
   | { readonly type: 'resync' }
-  /** The engine went away or is back. */
+  /** The engine has become unavailable or has recovered. */
   | { readonly type: 'engine' }
   /** The node's description may have changed. */
   | { readonly type: 'refresh' };
 
 export interface SessionContext {
   readonly session: string;
-  /** That of the last hello, which is what the leader knows until the next one. */
+  /** The session ID of the last hello, which is the one that the leader knows until the next hello. */
   readonly lastSession: string;
   /** Number of the last assignment; 0 before the full set. */
   readonly seq: number;
   /** Whether parts of the full set are missing. */
   readonly isSetOpen: boolean;
   readonly description: NodeDescription | undefined;
-  /** The hello did not wait for a new description. */
+  /** Whether the hello was sent without waiting for a new description. */
   readonly isOutdated: boolean;
   readonly heartbeatMs: number;
   /** Failures since the session was last steady. */
@@ -66,7 +69,7 @@ export interface SessionContext {
   readonly noticed: LeaderTerm | undefined;
 }
 
-/** Timeout of a hello by the number of earlier failures, ms. */
+/** Returns a hello's timeout, which depends on the number of earlier failures, ms. */
 const helloLimitMs = (failures: number): number =>
   searchMs.hello[Math.min(failures, searchMs.hello.length - 1)] ?? 0;
 /** Share of the interval by which heartbeats are spread, in both directions. */
@@ -74,14 +77,14 @@ const heartbeatJitter = 0.1;
 /** Nodes send their heartbeats at multiples of this time, ms: the leader and its server wake up once for many of them. */
 const heartbeatMomentMs = 250;
 
-/** Time until the heartbeat that is due in `ms`. Short intervals stay as they are. */
+/** Returns the delay `ms`, rounded so that the heartbeat falls on a multiple of `heartbeatMomentMs`. Short delays are not rounded. */
 export function untilHeartbeat(ms: number, wallNow: number): number {
   if (ms < 3 * heartbeatMomentMs) return ms;
   const at = wallNow + ms;
   return Math.round(at / heartbeatMomentMs) * heartbeatMomentMs - wallNow;
 }
 
-/** Calls `end` with the end of the scope, or earlier by the function that it returns: the scope outlives many sessions. */
+/** Calls `end` when the scope is aborted or the returned function is called. That removes the listener, as the scope outlives sessions. */
 function endsWith(scope: AbortSignal, end: () => void): () => void {
   const close = (): void => {
     scope.removeEventListener('abort', close);
@@ -117,7 +120,7 @@ type HeartbeatEvent =
   /** The assignment with this number was applied. */
   { readonly type: 'taken'; readonly seq: number } | { readonly type: 'now' };
 
-/** The engine's state in messages to the leader. */
+/** Returns the `engine` field for messages to the leader. It is set only while the engine is unavailable. */
 const engineIn = ({ engine }: SessionPorts): { readonly engine?: EngineTrouble } => {
   const trouble = engine();
   return trouble === undefined ? {} : { engine: trouble };
@@ -169,7 +172,7 @@ const keepAlive = (ports: SessionPorts) =>
       everyMs > 0 ? repeat(ports, everyMs, () => sendHeartbeat(ports, session(), 0)) : undefined,
   );
 
-/** Describes the node. An engine that is away is not asked again, because it may not respond for long. */
+/** Describes the node. While the engine is unavailable, the last description is reused, because a request may hang for long. */
 const describe = ({ describe: look, engine, scope }: SessionPorts) =>
   fromPromise<NodeDescription, SessionContext>(async ({ input: { description }, signal }) =>
     description !== undefined && engine() !== undefined

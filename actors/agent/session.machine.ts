@@ -19,7 +19,7 @@ const describeEveryMs = 20_000;
 /** Timeouts of a description and of the full set, ms. */
 const describeLimitMs = searchMs.description;
 const fullSetLimitMs = 5_000;
-/** After this time, a hello has the last description, and the new one follows, ms. */
+/** How long a hello waits for a new description, ms. It is then sent with the previous one, and the new one follows. */
 const describePatienceMs = 1_000;
 
 const connection = ({ event }: { event: Extract<SessionEvent, { type: 'bus' }> }) => event;

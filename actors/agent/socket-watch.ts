@@ -17,17 +17,20 @@ import type { RoutedTask } from './ports/proxy.ts';
 import { probeMachine } from './probe.machine.ts';
 import { shortErrorText } from './task-status.ts';
 
-/** Pauses between two looks. They grow while nothing changes. */
+/** Pauses between two checks. They grow while nothing changes. */
 const paces = {
   starting: { firstMs: 200, maxMs: 5_000 },
   ready: { firstMs: 2_000, maxMs: 300_000 },
 } as const;
 const answerMs = 5_000;
-/** A report without news is repeated after this time, because the labels may have changed, ms. */
+/** An unchanged report is repeated after this time, because the labels may have changed, ms. */
 const repeatMs = 5_000;
 const accepted: SocketsVerdict = { isReady: true, mustWait: false };
 
-/** Follows the sockets of one routed task, and reports their changes to the leader. */
+/**
+ * Polls the sockets of one routed task (a backend of the HTTPS proxy), and reports their changes to the leader. The leader's verdict
+ * states whether the task is ready, whether a rollout must wait for it, and which ports to probe.
+ */
 export class SocketWatch {
   readonly task: Task;
   readonly #ports: UplinkPorts;
@@ -36,6 +39,7 @@ export class SocketWatch {
   #routed: RoutedTask | undefined;
   readonly #probes: Supervisor;
   #responses: readonly PortResponse[];
+  /** The probes and the successor flag of the previous verdict, kept to detect changes. */
   #named: unknown;
   #reportedAt = -Infinity;
   readonly #end = new AbortController();
@@ -43,12 +47,12 @@ export class SocketWatch {
   readonly #poked = new ChangeSignal();
   #last: TaskSockets | undefined;
   #changedAt: number;
-  /** The leader's response to `#last`; undefined while it has not taken it. */
+  /** The leader's response to `#last`. Undefined until the leader has accepted that report. */
   #verdict: SocketsVerdict | undefined;
   #wasReady = false;
-  /** By the leader's latest verdict. */
+  /** Whether the leader's latest verdict made the rollout wait for the task. */
   #wasHeld: boolean;
-  /** Of the latest looks. */
+  /** The latest error, and since when the checks have been failing. */
   #failure: { readonly error: string; readonly since: number } | undefined;
   #hasExited = false;
   #closedUntil = -Infinity;
@@ -84,7 +88,7 @@ export class SocketWatch {
         this.#failure = { error, since: this.#failure?.since ?? clock.now() };
       }
       this.#looked.notify();
-      // the verdict tells a silent task about its successor, and about a new label
+      // An unresponsive task polls faster, because only a verdict informs it of its successor or of a new label.
       const isSilent = this.#responses.some(({ state, isNew }) => state !== 'given' && !isNew);
       const { isReady, mustWait } = this.#verdict ?? {};
       const pace = isReady && !mustWait && !isSilent ? paces.ready : paces.starting;
@@ -103,7 +107,7 @@ export class SocketWatch {
 
   /**
    * Resolves when no rollout has to wait for the task, or its container has exited. A task that is not held back yet also ends the
-   * wait if its sockets cannot be listed for `patienceMs`.
+   * wait if its sockets cannot be listed for `timeoutMs`.
    */
   async passed(
     patienceMs: number,
@@ -118,7 +122,7 @@ export class SocketWatch {
     return this.#hasExited ? 'exited' : 'passed';
   }
 
-  /** Looks and reports now. */
+  /** Checks the sockets and reports them at once. */
   refresh(): void {
     this.#verdict = undefined;
     this.#poked.notify();
@@ -128,7 +132,7 @@ export class SocketWatch {
     return this.#ports.clock.now() < this.#closedUntil;
   }
 
-  /** Reports no listeners for this time; 0 ends that. */
+  /** Reports the task as having no listeners for the next `ms`. Passing 0 resumes normal reports. */
   closeFor(ms: number): void {
     this.#closedUntil = this.#ports.clock.now() + ms;
     this.#changedAt = this.#ports.clock.now();

@@ -18,13 +18,16 @@ import {
   type FoundContainer,
 } from './ports/executor.ts';
 
+// A task actor's decisions: how to continue, and what to report (swarm-compat §4.1).
+
+/** The task's desired state, reduced to the three values that matter to its actor. */
 export type Desire = 'ready' | 'running' | 'shutdown';
 export const desireOf = (desired: DesiredState): Desire => {
   if (desired === 'ready') return 'ready';
   return isWanted(desired) ? 'running' : 'shutdown';
 };
 
-/** A task actor's decisions: how to continue, and what to report (swarm-compat §4.1). */
+/** How a task continues after its container was inspected. */
 export type NextStep = 'preparing' | 'starting' | 'running' | 'stopping' | 'ended' | 'gone';
 
 /**
@@ -51,7 +54,7 @@ export interface End {
   readonly exit: ContainerExit | undefined;
   readonly stopped: boolean;
   readonly failure: string | undefined;
-  /** What has ended a start. */
+  /** The error that made the task fail. */
   readonly error?: unknown;
 }
 
@@ -65,7 +68,7 @@ const texts = {
 export type LiveState = keyof typeof texts;
 
 /**
- * The next status of a live task; undefined if it adds nothing to the last one.
+ * Returns the next status of a live task, or undefined if it adds nothing to the last one.
  * @param run the parts of the container to report
  */
 export function liveStatus(
@@ -85,7 +88,7 @@ export function liveStatus(
   };
 }
 
-/** The last status; undefined if the leader already knows of an end. As in Swarm, a failure keeps the last message. */
+/** Returns a task's final status, or undefined if the leader already knows of one. As in Swarm, a failure keeps the last message. */
 export function endStatus(last: Progress, end: End): Progress | undefined {
   const failure = end.failure ?? (end.stopped ? undefined : exitError(end.exit));
   const exit = end.error instanceof EarlyExit ? end.error.exit : end.exit;
@@ -112,7 +115,7 @@ export function endStatus(last: Progress, end: End): Progress | undefined {
 const containerOf = (container: ContainerStatus | undefined): { container?: ContainerStatus } =>
   container === undefined ? {} : { container };
 
-/** A container has ended before its task counted as running. */
+/** The error for a container that exited before its task counted as running. */
 export class EarlyExit extends EngineError {
   readonly exit: ContainerExit;
   constructor(exit: ContainerExit, message = exitError(exit) ?? '') {
@@ -121,7 +124,7 @@ export class EarlyExit extends EngineError {
   }
 }
 
-/** The error of a container that ended by itself; undefined after a success. */
+/** Returns the error message for a container that exited by itself, or undefined if it succeeded. */
 export function exitError(exit: ContainerExit | undefined): string | undefined {
   if (exit === undefined || (exit.container.exitCode === 0 && exit.reason === undefined))
     return undefined;
@@ -130,7 +133,7 @@ export function exitError(exit: ContainerExit | undefined): string | undefined {
   const end = container.exitCode === 0 ? 'exit' : 'non-zero exit';
   return shorten(`task: ${end} (${container.exitCode})${cause === undefined ? '' : `: ${cause}`}`);
 }
-/** The only reason that Swarm has, too, in its words. */
+/** The only exit reason that Swarm also reports, in Swarm's wording. */
 const unhealthy = 'unhealthy container';
 const reasonCodes = new Map<ContainerExit['reason'], TaskStatus['reason']>([
   [unhealthy, 'unhealthy'],

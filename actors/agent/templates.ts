@@ -4,12 +4,12 @@ import { type Template, templateKey } from '../../domain/model/template.ts';
 
 interface Known {
   readonly template: Template;
-  /** The log in which it was sent: in another one the key may have another meaning. */
+  /** The state log generation in which it was sent. In another generation, the key may refer to another template. */
   readonly generation: number;
   users: number;
 }
 
-/** Parts of specs that tasks share, kept as long as a task uses them. */
+/** Caches templates while tasks use them. A template is what all tasks of one service version share; the leader sends it only once. */
 export class TaskTemplates {
   readonly #known = new Map<string, Known>();
 
@@ -19,7 +19,7 @@ export class TaskTemplates {
     this.#known.set(key, { template, generation, users });
   }
 
-  /** Throws if it was not sent. */
+  /** Returns a task's template. Throws if the leader has not sent it. */
   of(task: Pick<Task, 'serviceId' | 'specVersion'>): Template {
     const known = this.#known.get(templateKey(task));
     if (known === undefined) throw new Error(`no spec of ${templateKey(task)} has been sent`);
@@ -39,7 +39,7 @@ export class TaskTemplates {
     if (known.users <= 0) this.#known.delete(key);
   }
 
-  /** Keys that need not be sent again in this generation of the log, up to the limit of a hello. */
+  /** Returns the keys of the templates that need not be sent again in this log generation, as many as fit into a session's hello. */
   keysOf(tasks: Iterable<Task>, generation: number): readonly string[] {
     const keys = new Set<string>();
     for (const task of tasks) {

@@ -4,7 +4,7 @@ import type { Report } from '../../lib/report.ts';
 /** Stores the highest obeyed term across restarts of the daemon. */
 export interface LeaderTermStore {
   load(): LeaderTerm;
-  /** `load` returns the term at once. Heartbeats do not wait until it is on the disk. */
+  /** Stores a term. `load` returns it at once, so that heartbeats need not wait for the disk. */
   save(epoch: LeaderTerm): unknown;
 }
 
@@ -34,7 +34,7 @@ export class TermGate {
     return isNewer(epoch, this.#highest);
   }
 
-  /** If the disk cannot be written, the term is valid until the next restart. */
+  /** Accepts and stores a term if it is newer than the highest one. If the write fails, the term is remembered until the next restart. */
   obey(epoch: LeaderTerm): void {
     if (!this.isNew(epoch)) return;
     const term = { generation: epoch.generation, epoch: epoch.epoch };

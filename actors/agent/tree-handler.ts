@@ -7,7 +7,7 @@ import type { Runtime } from '../../lib/runtime.ts';
 import type { Registry, TreeLine } from '../../supervisors/registry.ts';
 import type { Message } from '../mailboxes.ts';
 
-/** The actors of this node. If there are more than `rowsMax`, failed ones are listed first. */
+/** Lists this node's actors. If there are more than `rowsMax`, those with the most restarts are kept. */
 export function treeOf(registry: Registry, now: number, rowsMax = Infinity): TreeAnswer {
   const lines = registry.tree();
   if (lines.length <= rowsMax) return { rows: lines.map((line) => rowOf(line, now)), left: 0 };
@@ -24,7 +24,7 @@ const rowOf = ({ since, lastError, ...line }: TreeLine, now: number): TreeRow =>
   lastError: printableLine(lastError),
 });
 
-/** Shows managers the actors of this node. */
+/** Responds to managers' requests for this node's actor tree, which `natswarm tree` prints. */
 export const treeHandlerLogic = fromCallback<Message, TreeHandlerInput>(
   ({ input: { registry, clock, wallNow }, receive }) => {
     receive(({ body, reply }) => {

@@ -17,7 +17,7 @@ export interface TunnelHandlerPorts extends AgentPartPorts {
 }
 type Open = Extract<TunnelAsk, { readonly ask: 'open' }>;
 
-/** Connects managers to this node's engine and its tasks' ports: they can already run any container here. */
+/** Tunnels managers to this node's engine and its tasks' ports. That grants nothing new: they can already run any container here. */
 export const tunnelHandler = (ports: TunnelHandlerPorts): FeedHandler<Open> =>
   new FeedHandler(ports, {
     name: 'tunnel',

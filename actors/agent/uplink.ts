@@ -17,6 +17,8 @@ import { abortedError, EngineError } from './ports/executor.ts';
 import type { ChosenEndpoint, ContainerPlace, Netplane } from './ports/networks.ts';
 import { shortErrorText } from './task-status.ts';
 
+// The requests that an agent sends to the leader outside its session, with their timeouts and retries.
+
 export interface RequestPorts {
   readonly nodeId: string;
   readonly bus: Pick<Bus, 'request'>;
@@ -26,18 +28,18 @@ export interface RequestPorts {
 export interface WaitingPorts extends RequestPorts {
   /** Shows what a task waits for. */
   readonly note: (taskId: string, message: string, reason?: 'build-missing') => void;
-  /** Whether a leader can be asked. */
+  /** Reports whether the agent has a session with a leader. */
   readonly hasSession: () => boolean;
 }
 
-/** Swarm's session backoff begins like this (swarm-compat §4.6). */
+/** The retry backoff. Its first delay matches Swarm's session backoff (swarm-compat §4.6). */
 const backoff = { firstMs: 100, maxMs: searchMs.helloPauseMax };
 
-/** Pause before the agent repeats a message to the leader, ms. */
+/** Returns the pause before the agent repeats a message to the leader, ms. */
 export const retryPauseMs = (failures: number, random: number): number =>
   backoffMs(backoff, failures, random);
 
-/** Sends a message to the leader. Returns why it has not accepted it; undefined if it has. Never rejects. */
+/** Sends a message to the leader. Returns undefined if it was accepted, and otherwise the error. Never rejects. */
 export async function refusalOf(
   { bus, nodeId }: RequestPorts,
   verb: AgentVerb,
@@ -58,7 +60,7 @@ export async function refusalOf(
 export const notifyLeave = (ports: UplinkPorts): Promise<void> =>
   say(ports, 'leave', {}, { answerMs: 1_500, wholeMs: 5_000, notTaken: 'leave_not_taken' });
 
-/** For a short time only: a service manager waits for the daemon's end. Never rejects. */
+/** Notifies the leader that the daemon is stopping. It gives up soon, because a service manager waits for the exit. Never rejects. */
 export const notifyStop = (ports: UplinkPorts): Promise<void> =>
   say(ports, 'beat', { session: '', stops: true } satisfies Heartbeat, {
     // a new leader ignores it until it has the lease
@@ -67,7 +69,7 @@ export const notifyStop = (ports: UplinkPorts): Promise<void> =>
     notTaken: 'stop_not_taken',
   });
 
-/** Repeats the message until the leader has recorded it, because there may be no leader for a moment. */
+/** Sends a message until the leader has recorded it or `wholeMs` has passed, because there may be no leader for a moment. */
 async function say(
   ports: UplinkPorts,
   verb: AgentVerb,
@@ -91,8 +93,8 @@ async function say(
 const attachMs = { leader: 15_000, networks: 15_000 } as const;
 
 /**
- * Requests a place on the cluster's networks for a container that is not a task, and makes the networks here. Rejects with a `Fault`.
- * @param makeLocal makes those on which the engine chooses the addresses; resolves with its names for them
+ * Requests addresses on the cluster's networks for a standalone container, and creates the networks on this node. Rejects with a `Fault`.
+ * @param makeLocal creates the networks on which the engine chooses the addresses; resolves with their names in the engine
  */
 export async function requestAttachment(
   { nodeId, bus, clock }: RequestPorts,
@@ -135,7 +137,7 @@ const dependencyMs = { answer: 10_000, retry: 1_000 } as const;
  * Requests an object that a task uses and that its assignment does not contain (`dependencyFor`). Waits for a leader. Rejects with
  * an `EngineError` if the object no longer exists, or its driver does not supply it.
  * @param name shown in that error
- * @param onWait receives why the leader does not give it yet
+ * @param onWait receives the reason why the leader cannot serve it yet
  */
 export async function fetchDependency(
   { bus, nodeId, clock }: RequestPorts,

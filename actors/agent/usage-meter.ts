@@ -10,13 +10,13 @@ import { between } from './usage.ts';
 export interface MeterPorts {
   readonly clock: Clock;
   readonly usage: NonNullable<Executor['usage']>;
-  /** The tasks that may have a running container. */
+  /** Returns the tasks that may have a running container. */
   readonly tasks: () => readonly Task[];
   readonly scope: AbortSignal;
 }
 
 interface Sample {
-  /** On the clock, ms. */
+  /** When it was taken, on the monotonic clock, ms. */
   readonly at: number;
   readonly reading: ContainerUsage;
   /** Absent after the first reading, because CPU usage takes two. */
@@ -25,9 +25,9 @@ interface Sample {
 
 /** Requests within this time share a measurement, which bounds the engine's load, ms. */
 const freshMs = 2_000;
-/** An older sample is neither shown nor compared with, ms. */
+/** Maximum age of a sample that is still shown or compared with, ms. */
 const validMs = 30_000;
-/** Between the first two readings of a task, as in `docker stats`, ms. */
+/** Interval between the first two readings of a task, as in `docker stats`, ms. */
 const firstIntervalMs = 1_000;
 /** How long a request waits for a measurement, ms. Managers wait longer for the response. */
 const waitMs = 4_000;
@@ -46,7 +46,7 @@ export class UsageMeter {
     this.#ports = ports;
   }
 
-  /** Returns the recent measurements, without asking the engine. Tasks whose usage is unknown are left out. */
+  /** Returns the recent measurements, without querying the engine. Tasks whose usage is unknown are left out. */
   latest(): readonly MeasuredTask[] {
     return this.#ports.tasks().flatMap((task) => {
       const used = this.#validSample(task.id)?.used;
@@ -101,7 +101,7 @@ export class UsageMeter {
       const used = last && { cpu: between(last, reading).cpu, memory };
       this.#samples.set(task.id, { at: clock.now(), reading, ...(used && { used }) });
     } catch {
-      // the container is not running, or the engine is away
+      // The container is not running, or the engine is unavailable.
       this.#samples.delete(task.id);
     }
   }

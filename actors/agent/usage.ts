@@ -17,13 +17,13 @@ import type { Probe, ProbeAnswer } from './probe-handler.ts';
 
 export interface UsagePorts extends Pick<UplinkPorts, 'nodeId' | 'bus' | 'clock'> {
   readonly usage: NonNullable<Executor['usage']>;
-  /** Without it services do not scale by their own figures here. */
+  /** Reads a task's custom metric over HTTP. If absent, this node reports no custom metrics. */
   readonly probe?: Probe;
   readonly running: () => readonly Task[];
   readonly clients?: ServiceClients;
 }
 
-/** Reports the load of services that scale by it or are placed by it. Costs nothing without such services. */
+/** Reports to the leader the load of services that are autoscaled or placed by usage. Costs nothing without such services. */
 export async function reportUsage(ports: UsagePorts, scope: AbortSignal): Promise<void> {
   const { nodeId, bus, clients } = ports;
   const publish = (report: UsageReport): void =>
@@ -48,13 +48,13 @@ async function reportEach(
     const [now, loads, counts] = await Promise.all([
       usages(ports, running(), scope),
       loadsOf(ports, running(), scope),
-      // the leader treats a node that cannot count as silent
+      // After a failure no counts are sent, and the leader treats them as missing.
       ports.clients?.connections().catch(() => undefined),
     ]);
     const ids = new Set([...now.keys(), ...loads.keys()]);
     const tasks = [...ids].flatMap((id) => {
       const [last, usage, load] = [before.get(id), now.get(id), loads.get(id)];
-      // the use of processors takes two readings
+      // CPU usage needs two readings.
       if (usage !== undefined && last === undefined) return [];
       const used = usage && last ? between(last, usage) : { cpu: 0, memory: 0 };
       return [{ id, ...used, ...load }];
@@ -66,14 +66,14 @@ async function reportEach(
   }
 }
 
-/** Adds those that had connections the last time: the leader would keep their number for a while. */
+/** Returns the connection counts, with a 0 for services that had connections last time. The leader would otherwise keep the old count. */
 const changed = (
   counts: ReadonlyMap<string, number>,
   before: Iterable<string>,
 ): NonNullable<UsageReport['connections']> =>
   [...new Set([...counts.keys(), ...before])].map((id) => ({ id, open: counts.get(id) ?? 0 }));
 
-/** Parts of bounded size. A report without connections shows that this node counts them. */
+/** Splits a report into parts of bounded size. An empty `connections` list is still sent, to show that this node counts them. */
 function* reportsOf({ tasks, connections }: UsageReport): Generator<UsageReport> {
   const sizes = [limits.taskUsagesSentMax, limits.servicesCountedMax] as const;
   const parts = Math.max(
@@ -89,16 +89,16 @@ function* reportsOf({ tasks, connections }: UsageReport): Generator<UsageReport>
     };
 }
 
-/** Whether managers need to know what the service's tasks use. */
+/** Reports whether managers need the resource usage of the service's tasks. */
 const isRead = (labels: Labels): boolean => isMeasured(labels) || placementOf(labels) === 'use';
 
-/** Processors in use on average between two readings, and memory in use at the second. */
+/** Returns the average number of CPUs in use between two readings, and the memory in use at the second. */
 export const between = (last: ContainerUsage, { at, cpuMs, memoryBytes }: ContainerUsage) => ({
   cpu: at > last.at ? Math.max(0, cpuMs - last.cpuMs) / (at - last.at) : 0,
   memory: memoryBytes,
 });
 
-/** Without those that cannot be read: the leader treats them as silent. */
+/** Reads the usage of tasks, by task ID. Tasks that cannot be read are left out, and the leader treats their usage as missing. */
 async function usages(
   { usage }: UsagePorts,
   tasks: readonly Task[],
@@ -122,7 +122,7 @@ function loadIn({ status, text }: ProbeAnswer, { metric }: LoadSource): Load {
   return { loadError: metric === undefined ? 'not a number' : `no metric ${metric}` };
 }
 
-/** The own figures of services, by task: of each task, or of one where the figure is that of the whole service. */
+/** Reads custom metrics, by task ID. A metric that describes the whole service is read through only one of its tasks. */
 async function loadsOf(
   { probe }: UsagePorts,
   tasks: readonly Task[],

@@ -11,8 +11,8 @@ interface VolumeHandlerPorts {
 }
 
 /**
- * Unmounts a volume when the leader has found no task here that uses it. A task that the leader has given up may still run, and
- * keeps it until its end. Never rejects.
+ * Handles the leader's request to unmount a cluster volume that no task on this node should use. It refuses while a task that the
+ * leader has given up is still running with the volume. Never rejects.
  */
 export const unmountVolume = (
   { volumes, agent }: VolumeHandlerPorts,

@@ -37,22 +37,25 @@ interface Entry {
   readonly controller: Controller;
   readonly drain: TaskEngine['drain'];
   readonly tolerates: TaskEngine['tolerates'];
-  /** Absent until it runs with a health check. */
+  /** The grace period for failing health checks. Absent until the task runs with a health check. */
   grace?: HealthGrace;
   /** The calls of the actor's present incarnation. */
   calls?: TaskEngine['calls'];
   /** Whether it is no longer assigned: its container is removed when it has stopped. */
   leaving: boolean;
   crashed: boolean;
-  /** From the assignment until the task runs or has ended, if that belongs to a trace. */
+  /** The trace span from the assignment until the task runs or has ended. Undefined if the assignment is not traced. */
   span: TraceSpan | undefined;
 }
 
 const removeRetryMs = 1_000;
-/** Pause after the last attempt if the task cannot end otherwise, ms. */
+/** Pause between rounds of attempts to remove the container of a task whose actor has crashed twice, ms. */
 const failRetryMs = 30_000;
 
-/** The tasks assigned to this node: an actor for each live task, and the last status of each ended one. */
+/**
+ * Runs the tasks assigned to this node: an actor for each live task, and the last status of each ended one. In each session, the leader
+ * first sends the "full set" of assignments, in numbered parts, and then increments.
+ */
 export class Worker {
   readonly #ports: WorkerPorts;
   readonly #entries = new Map<string, Entry>();
@@ -124,7 +127,7 @@ export class Worker {
     background(released, log, 'task_hook_failed');
   }
 
-  /** Keys of the specs that a leader in this generation of the log need not send again. */
+  /** Returns the keys of the cached task templates, which a leader in this generation of the state log need not send again. */
   templates(generation: number): readonly string[] {
     const staying = [...this.#entries.values()].filter(
       ({ leaving, isWhole }) => !leaving && isWhole,
@@ -142,7 +145,7 @@ export class Worker {
     }));
   }
 
-  /** The failed tasks that belong to no slot, and whose containers are kept only for their logs. */
+  /** Returns the IDs of the failed tasks that belong to no slot, and whose containers are kept only for their logs. */
   keptTaskIds(): readonly string[] {
     return [...this.#entries.values()].flatMap(({ task }) => (task.isEvidence ? task.id : []));
   }
@@ -151,14 +154,14 @@ export class Worker {
     return this.started().filter(({ status }) => status.state === 'running');
   }
 
-  /** The running tasks, and those that wait for their first health check. */
+  /** Returns the running tasks, and those that wait for their first health check. */
   started(): readonly Task[] {
     return [...this.#entries.values()]
       .filter(isStarted)
       .map(({ task, status }) => ({ ...task, status }));
   }
 
-  /** Whether a task here may still use the volume. Unknown, and therefore true, until the first full set. */
+  /** Reports whether a task on this node may still use the volume. Until the first full set that is unknown, so the result is true. */
   mayUseVolume(id: string): boolean {
     const uses = ({ task }: Entry): boolean =>
       this.#actors.get(task.id) !== undefined &&
@@ -265,7 +268,7 @@ export class Worker {
     else this.#ports.log(hasFailed ? 'task_failed' : event, fields, 'warn');
   }
 
-  /** After a failure of natswarm, a second actor stops the container; if that one fails too, the worker does it. */
+  /** Handles the exit of a task's actor. After a crash, a second actor stops the container. If that crashes too, the worker removes it. */
   #exited(id: string, exit: ChildExit): void {
     const entry = this.#entries.get(id);
     if (entry === undefined) return;
@@ -355,7 +358,7 @@ export class Worker {
     return this.#ready;
   }
 
-  /** Repeats an operation, and waits while the engine is away. Resolves with false after too many other failures. */
+  /** Retries an operation, and waits while the engine is unavailable. Resolves with false after too many other failures. */
   async #insist(
     event: string,
     fields: { readonly task?: string },

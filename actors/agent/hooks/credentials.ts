@@ -54,8 +54,8 @@ export class CredentialsHook implements TaskHook {
   }
 
   /**
-   * Renews the credentials of an adopted task at once: the previous agent may have missed a change, or written half of it. So it does
-   * for a task that has lost its access during an outage.
+   * Renews an adopted task's credentials at once, because the previous agent may have missed a change or written half of it. It also
+   * renews those of a task that lost its access while this node was down (`strandedAt`).
    */
   async assigned({ id, serviceLabels, strandedAt }: Task): Promise<void> {
     const isCurrent = this.#renewals.has(id) && this.#renewals.get(id)?.strandedAt === strandedAt;
@@ -73,7 +73,7 @@ export class CredentialsHook implements TaskHook {
     return { files: [{ source, target }], env: [`NATSWARM_CLIENT=${target}`] };
   }
 
-  /** The files hook deletes the task's directory. */
+  /** Stops renewing the task's credentials. The files hook deletes their directory. */
   async removed(taskId: string): Promise<void> {
     this.#stopRenewing(taskId);
   }
@@ -114,7 +114,7 @@ export class CredentialsHook implements TaskHook {
       }
   }
 
-  /** Waits for a leader. */
+  /** Requests a certificate for the task and stores it. Waits until there is a leader. */
   async #issue(id: string, scope: AbortSignal, onWait: (reason: string) => void): Promise<Issued> {
     const { random, wallNow } = this.#ports;
     const membership = this.#membership;

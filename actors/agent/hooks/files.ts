@@ -17,7 +17,7 @@ export const filesHook = (
   ports: RequestPorts,
   store: FileStore,
 ): Required<Pick<TaskHook, 'prepare' | 'removed'>> => ({
-  /** Waits for a leader. */
+  /** Fetches the task's secrets and configs, and returns them as files and environment variables. Waits until there is a leader. */
   async prepare(task, host, scope) {
     const references = referencesOf(task.spec.ContainerSpec);
     const answers: Answers = new Map(
@@ -47,6 +47,7 @@ export const filesHook = (
   removed: (taskId) => store.remove(taskId),
 });
 
+/** Returns the content of a secret or config, expanded if it is a template. */
 function bytesOf(task: Task, reference: Reference, answers: Answers, node: TemplateNode): Buffer {
   const rawOf = (one: Reference) => Buffer.from(answers.get(keyOf(one))?.data ?? '', 'base64');
   const raw = rawOf(reference);
@@ -64,10 +65,10 @@ function bytesOf(task: Task, reference: Reference, answers: Answers, node: Templ
   }
 }
 
-/** Linux allows 128 KiB with the name. */
+/** Maximum size of an environment variable's value. Linux allows 128 KiB including the name. */
 const variableBytesMax = 127 * 1_024;
 
-/** Drops the final line break of a file. The engine's own errors would quote the value. */
+/** Returns a secret as a variable's value, without its final line break. It is validated here, because engine errors would quote it. */
 function variableFrom(secret: string, data: Buffer): string {
   const text = data.toString();
   if (data.includes(0) || data.length > variableBytesMax || !data.equals(Buffer.from(text)))

@@ -17,7 +17,7 @@ import { shortErrorText } from '../task-status.ts';
 
 type ForwardsPorts = Pick<UplinkPorts, 'clock' | 'log'>;
 
-/** Pauses between two checks of a task, which grow with its age. It is `waiting` while a published port has no listener. */
+/** Pauses between two checks of a task, which grow with its age. `waiting` applies while a published port has no listener. */
 const paces = {
   waiting: { firstMs: 200, maxMs: 60_000 },
   listening: { firstMs: 5_000, maxMs: 300_000 },
@@ -47,12 +47,12 @@ export class ForwardsHook implements TaskHook {
     if (task.status.state === 'running' && !this.#watches.has(task.id)) await this.started(task);
   }
 
-  /** A health check may need the rules, and clients arrive as soon as it passes. */
+  /** Starts watching the task early, because a health check may need the forwarding rules, and clients arrive as soon as it passes. */
   async starting(task: Task): Promise<void> {
     this.#watch(task);
   }
 
-  /** A sidecar listens in its owner's network namespace. */
+  /** Triggers a check of the task, or of its owner if it is a sidecar, because a sidecar listens in its owner's network namespace. */
   async started(task: Task): Promise<void> {
     this.#watch(task);
     const watch = this.#watches.get(task.owner?.id ?? task.id);

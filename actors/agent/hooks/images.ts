@@ -16,15 +16,15 @@ import type { PullingHost, TaskHook } from '../ports/hooks.ts';
 import type { ImageExchange, ImageProgress, LocatedImage } from '../ports/images.ts';
 import type { WaitingPorts } from '../uplink.ts';
 
-/** Timeout of a request to the leader, which asks all nodes, ms. */
+/** Timeout of a request to the leader, which queries all nodes, ms. */
 const answerMs = 10_000;
-/** Each message is a record in the log of the state: shortest time between two, ms. */
+/** Minimum interval between progress reports, ms. Each one becomes a record in the state log. */
 const noteEveryMs = 2_000;
 const retry = { firstMs: 500, maxMs: 5_000 } as const;
-/** For an image that is not pinned. Searches without a leader do not count. */
+/** Maximum number of searches for an image that is not pinned. Searches without a leader do not count. */
 const searchesMax = 4;
 
-/** Gets images that no registry gives from other nodes of the cluster. */
+/** Fetches images that no registry serves from other nodes. A "pin" is the image ID that a service has recorded for a local build. */
 export class ImagesHook implements TaskHook {
   readonly #ports: WaitingPorts;
   readonly #images: ImageExchange;
@@ -73,7 +73,7 @@ export class ImagesHook implements TaskHook {
       const failure = sources.length === 0 ? gone : await this.#fetch(task, sources, scope);
       const fetched = failure === undefined ? await this.#images.locate(image, pins) : undefined;
       if (fetched !== undefined) return fetched;
-      // nodes do not pass on a registry's image
+      // Nodes do not serve images that came from a registry, so the registry may still have this one.
       const refusal = await pull();
       if (refusal === undefined) return undefined;
       const reason = `${failure ?? 'a node sent another image'}; the registry: ${refusal}`;
@@ -100,7 +100,7 @@ export class ImagesHook implements TaskHook {
     };
   }
 
-  /** Resolves with undefined on success, otherwise with the reason. */
+  /** Fetches the task's image from other nodes. Resolves with undefined on success, otherwise with the reason. */
   async #fetch(
     task: Task,
     first: readonly ImageSource[],
@@ -132,7 +132,7 @@ export class ImagesHook implements TaskHook {
     }
   }
 
-  /** Asks the leader for nodes with the task's image; with `pins`, for these builds only. `error` says why they are unknown. */
+  /** Queries the leader for nodes that have the task's image, limited to `pins` if there are any. `error` is set if the query failed. */
   async #search(
     task: Task,
     pins: readonly PinnedImage[],

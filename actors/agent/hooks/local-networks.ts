@@ -5,11 +5,11 @@ import type { ContainerHost, ContainerParts, TaskHook } from '../ports/hooks.ts'
 import type { LocalEndpoint, LocalNetworks } from '../ports/networks.ts';
 import { type RequestPorts, fetchDependency } from '../uplink.ts';
 
-/** Makes networks of other drivers than overlay in the node's engine, as long as tasks here use them. */
+/** Creates non-overlay networks in the node's engine, and removes them when no task on this node uses them. */
 export class LocalNetworksHook implements TaskHook {
   readonly #ports: RequestPorts;
   readonly #engine: LocalNetworks;
-  /** IDs of the networks that a task uses, by its ID: the engine knows only those of running containers. */
+  /** Network IDs by task ID. The engine itself knows only the networks of running containers. */
   readonly #used = new Map<string, readonly string[]>();
   /** Whether the engine may have networks of an earlier agent's tasks. */
   #mayHaveOthers = true;
@@ -35,7 +35,7 @@ export class LocalNetworksHook implements TaskHook {
     return { endpoints: Object.fromEntries(endpoints) as Record<string, LocalEndpoint> };
   }
 
-  /** Makes the task's networks. Waits for a leader. Resolves with the engine's names, in the order of the spec. */
+  /** Creates the task's networks, and resolves with their names in the engine, in the spec's order. Waits until there is a leader. */
   async make(task: Task, scope: AbortSignal): Promise<readonly string[]> {
     const ids = localNetworks(task);
     if (ids.length === 0) return ids;

@@ -39,17 +39,17 @@ export class NetworksHook implements TaskHook {
 
   async assigned(task: Task, scope: AbortSignal): Promise<void> {
     if (!hasAddresses(task)) return;
-    // a version before 0.6 may have started it
+    // A version before 0.6 may have started the task without these routes.
     const routed = task.status.state === 'running' && this.#netplane.routeReplies(task);
     await Promise.all([routed, this.#serveAgain(task, scope)]);
   }
 
-  /** The leader may have lost what it once recorded (after a restore or a forced start). */
+  /** Registers a serving task again if the leader has lost that fact, which happens after a restore or a forced start. */
   async #serveAgain({ id, isServing = false, desired }: Task, scope: AbortSignal): Promise<void> {
     const wasServing = this.#serving.get(id);
     if (wasServing === undefined) this.#serving.set(id, isServing);
     if (wasServing !== true || isServing || !isWanted(desired)) return;
-    // a signal for each task, because many wait at once; it rejects only with the scope, which is the agent's end
+    // Each task gets its own signal, because many wait at once. The call rejects only when the agent stops.
     await inScope([scope], (own) => this.#serve(id, own)).catch(() => undefined);
   }
 
@@ -99,7 +99,7 @@ export class NetworksHook implements TaskHook {
     });
   }
 
-  /** Resolves when all nodes send clients to the task, or when it stops. Waits for a leader. */
+  /** Adds the task to load balancing. Resolves when all nodes send clients to it, or when it stops. Waits until there is a leader. */
   async #serve(taskId: string, scope: AbortSignal): Promise<void> {
     const { clock, hasSession } = this.#ports;
     while (this.#serving.get(taskId) === true) {
@@ -109,7 +109,10 @@ export class NetworksHook implements TaskHook {
     }
   }
 
-  /** Whether a leader has replied. One that does not have the task here has nothing to do for it. Never rejects. */
+  /**
+   * Reports to the leader whether the task serves clients, and returns whether that was acknowledged. `NotFound` counts too, because
+   * the leader then has nothing to do for the task. Never rejects.
+   */
   async #request(taskId: string, serving: boolean, limitMs: number): Promise<boolean> {
     const body: ServeAsk = { taskId, serving };
     const error = await refusalOf(this.#ports, 'serve', body, limitMs);

@@ -25,7 +25,7 @@ export class ProxyHook implements TaskHook {
   readonly #load: () => Promise<ProxyHost>;
   #host: Promise<ProxyHost> | undefined;
   readonly #tasks = new Set<string>();
-  /** Of the proxies that run. */
+  /** The check loops of running proxies, by task ID. */
   readonly #checks = new Map<string, AbortController>();
   readonly #changes = new ChangeSignal();
   readonly #writes = new Rounds(async () => {
@@ -97,7 +97,7 @@ export class ProxyHook implements TaskHook {
     for (const scope of this.#checks.values()) scope.abort();
   }
 
-  /** The agent's part `proxy`. */
+  /** Polls the leader for the proxy's configuration while this node has a proxy task. Runs as the agent's `proxy` actor. */
   async run(scope: AbortSignal): Promise<void> {
     const { clock, log } = this.#ports;
     while (!scope.aborted) {

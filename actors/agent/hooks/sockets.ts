@@ -10,12 +10,15 @@ import type { ProxyHost } from '../ports/proxy.ts';
 import { SocketWatch } from '../socket-watch.ts';
 import { dropMs } from './networks.ts';
 
-/** How long a sidecar's stop is taken to last, unless its replacement starts earlier, ms. */
+/** How long a sidecar's stop is assumed to last, unless its replacement starts earlier, ms. */
 const sidecarStopMs = 15_000;
 /** How long a starting task waits while its sockets cannot be listed. */
 const unlistedMs = { guarded: 30_000, others: 3_000 } as const;
 
-/** Tells the leader where routed tasks listen. During a rollout, a task starts until it responds on the ports of its routes. Drains them. */
+/**
+ * Reports the listening ports of routed tasks (the HTTPS proxy's backends) to the leader, and drains these tasks before they stop.
+ * During a rollout, such a task stays in `starting` until it responds on its routes' ports.
+ */
 export class SocketsHook implements TaskHook {
   readonly #ports: UplinkPorts;
   readonly #host: () => Promise<ProxyHost>;
@@ -27,7 +30,7 @@ export class SocketsHook implements TaskHook {
     this.#host = host;
   }
 
-  /** The leader may have lost what it once recorded. */
+  /** Reports a running task's sockets again, because the leader may have lost them. */
   async assigned(task: Task): Promise<void> {
     const isRunning = task.status.state === 'running' && isWanted(task.desired);
     if (task.proxyRole === 'backend' && isRunning) this.#watchOf(task).refresh();
@@ -50,7 +53,7 @@ export class SocketsHook implements TaskHook {
       );
   }
 
-  /** The listeners of a task may be those of its sidecar. */
+  /** Stops watching the task. For a sidecar, it also takes the owner out of the proxies, because the listeners may be the sidecar's. */
   async stopping({ id, owner }: Task, scope: AbortSignal): Promise<void> {
     this.#watches.get(id)?.stop();
     const ofOwner = this.#watches.get(owner?.id ?? '');

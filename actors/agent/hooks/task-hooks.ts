@@ -20,23 +20,24 @@ import { shutdownHook } from './shutdown.ts';
 import { volumesHook } from './volumes.ts';
 
 export interface HookPorts extends WaitingPorts {
-  /** Without it tasks are on overlay networks only. */
+  /** The hook for non-overlay networks. If absent, tasks can use overlay networks only. */
   readonly localNetworks?: TaskHook | undefined;
   readonly proxy?: TaskHook | undefined;
   readonly sockets?: TaskHook | undefined;
   readonly forwards?: TaskHook | undefined;
   readonly credentials?: TaskHook | undefined;
-  /** Without it tasks are on the engine's own networks only. */
+  /** The node's swarm networking. If absent, tasks can use only the engine's own networks. */
   readonly netplane?: Netplane;
-  /** Without it tasks get no secrets and configs. */
+  /** Stores secrets and configs. If absent, tasks get none. */
   readonly fileStore?: FileStore;
-  /** Without it images come from registries only. */
+  /** Fetches images from other nodes. If absent, images come from registries only. */
   readonly images?: ImageExchange;
-  /** Without it tasks get no volumes of the cluster. */
+  /** Mounts cluster (CSI) volumes. If absent, tasks get none. */
   readonly volumes?: NodeVolumes;
   readonly isShuttingDown?: () => Promise<boolean>;
 }
 
+/** Returns the lifecycle hooks that this node's ports support. */
 export const taskHooks = ({
   netplane,
   fileStore,
@@ -85,7 +86,7 @@ export class TaskHooks implements ControllerHooks {
     };
   }
 
-  /** One hook after the other, until one has brought the image. */
+  /** Tries each hook in turn until one has fetched the image. Returns undefined on success, otherwise the first reason, or ''. */
   async image(task: Task, scope: AbortSignal): Promise<string | undefined> {
     let reason = '';
     for (const hook of this.#hooks) {
@@ -112,12 +113,12 @@ export class TaskHooks implements ControllerHooks {
     await Promise.all(this.#hooks.map(async (hook) => hook.started?.(task, scope)));
   }
 
-  /** Never rejects. */
+  /** Runs the `stopping` step of all hooks and logs their failures. Never rejects. */
   stopping(task: Task, scope: AbortSignal): Promise<void> {
     return this.#settle('stopping', task, scope);
   }
 
-  /** Sends clients elsewhere, and lets their requests end. Never rejects. */
+  /** Sends clients elsewhere, and waits for their open requests to finish. Never rejects. */
   async drain(task: Task, scope: AbortSignal): Promise<void> {
     await this.stopping(task, scope);
     await this.#settle('draining', task, scope);

@@ -11,7 +11,7 @@ import { fetchDependency, type WaitingPorts } from '../uplink.ts';
 
 const backoff = { firstMs: 1_000, maxMs: 15_000 };
 
-/** Mounts volumes of the cluster for tasks. The leader has them unmounted when no task of the node uses them. */
+/** Mounts cluster (CSI) volumes for tasks. The leader requests the unmount when no task on the node uses them. */
 export function volumesHook(
   ports: Omit<WaitingPorts, 'hasSession'>,
   volumes: NodeVolumes,
@@ -27,7 +27,7 @@ export function volumesHook(
     const { data } = await fetchDependency(ports, ask, source, scope, onWait);
     return JSON.parse(data) as NodeVolume;
   };
-  /** A plugin that is away or fails delays the task, as in Swarm. Resolves with the volume's place. */
+  /** Mounts a volume and resolves with its host path. An unavailable or failing plugin only delays the task, as in Swarm. */
   const insist = async (
     task: Task,
     attachment: VolumeAttachment,
@@ -60,7 +60,7 @@ export function volumesHook(
       });
       return { files: await Promise.all(mounted) };
     },
-    /** A restart of the plugin or the machine has unmounted it: the container would write into an empty folder. */
+    /** Mounts the volumes again. After a restart of the plugin or the machine, the container would otherwise write to an empty folder. */
     async starting(task, scope) {
       const mounted = (task.volumes ?? []).map(async (attachment) =>
         volumes.mount(await attached(task, attachment, scope), scope),

@@ -7,7 +7,7 @@ import type { Runtime } from '../../../lib/runtime.ts';
 /** Ports for those parts of an agent that reach the leader. */
 export interface UplinkPorts extends Pick<Runtime, 'clock' | 'random'> {
   readonly nodeId: string;
-  /** May be without a connection. */
+  /** The message bus, which may be disconnected. */
   readonly bus: Bus;
   readonly log: Report;
 }
@@ -17,7 +17,7 @@ export interface AgentPartPorts extends Pick<Runtime, 'clock' | 'wallNow'> {
   readonly nodeId: string;
   readonly log: Report;
   readonly registry?: Registry;
-  /** Ends the part and its actors; containers continue. */
+  /** Aborting it stops the part and its actors. Containers keep running. */
   readonly scope: AbortSignal;
 }
 

@@ -26,7 +26,7 @@ export interface ContainerRun {
 export interface ContainerExit {
   readonly container: ContainerStatus;
   readonly reason?: string;
-  /** Absent unless the node has evidence. */
+  /** How the container exited. Absent unless the node has evidence for it. */
   readonly kind?: ExitKind;
   /** What went wrong although the task is complete. */
   readonly warning?: string;
@@ -47,11 +47,11 @@ export interface Controller {
   prepare(scope: AbortSignal): Promise<ContainerStatus>;
   /** Starts the container and waits until it is healthy if it has a health check. A running container is left unchanged. */
   start(scope: AbortSignal): Promise<ContainerRun>;
-  /** Waits for the end. An unhealthy container is stopped and reported as such, unless `tolerates` keeps it. */
+  /** Waits for the container to exit. An unhealthy container is stopped and reported as such, unless `tolerates` keeps it. */
   wait(scope: AbortSignal, tolerates?: HealthVerdict): Promise<ContainerExit>;
   /** Stops the container with the spec's signal and grace period, if it runs. */
   shutdown(scope: AbortSignal): Promise<ContainerExit | undefined>;
-  /** Ends the container with SIGKILL, and keeps its logs and anonymous volumes. Absent if `remove` loses nothing. */
+  /** Kills the container with SIGKILL, and keeps its logs and anonymous volumes. Absent if `remove` loses nothing. */
   kill?(scope: AbortSignal): Promise<void>;
   /** Removes the container and its anonymous volumes. */
   remove(scope: AbortSignal): Promise<void>;
@@ -77,7 +77,7 @@ export class NoContainer extends EngineError {
 
 /** Created once: each task's stop aborts a call, and a new error costs more than the rest of that step. */
 const abortedCall = new EngineError('aborted', true);
-/** The error of a call whose scope was aborted. It is `retryable`, so that it does not count as the task's failure. */
+/** Returns the error for a call whose scope was aborted. It is `retryable`, so that it does not count as the task's failure. */
 export const abortedError = (): EngineError => abortedCall;
 
 export type LogSubject = Pick<Task, 'id' | 'nodeId'>;
@@ -85,49 +85,53 @@ export type LogSubject = Pick<Task, 'id' | 'nodeId'>;
 export interface ContainerUsage {
   /** When it was read, ms. */
   readonly at: number;
-  /** Time of all processors together since the container's start. */
+  /** CPU time since the container's start, summed over all cores. */
   readonly cpuMs: number;
   readonly memoryBytes: number;
   /** Set where `docker stats` shows another amount than `memoryBytes`, which autoscaling uses. */
   readonly statsMemoryBytes?: number;
 }
 
-/** The steps in which an image is got from its registry. */
+/** The steps of pulling an image from its registry. */
 export interface ImagePull {
-  /** Pulls the newest image behind a tag, unless the registry is known to be silent. Resolves with whether it did. */
+  /** Pulls a tag's newest image, unless the registry is known to be unresponsive. Resolves with whether it did. */
   refresh(scope: AbortSignal): Promise<boolean>;
   isHere(scope: AbortSignal): Promise<boolean>;
-  /** Resolves with undefined if the image is here now, and otherwise with the reason. Rejects if the engine is away. */
+  /** Pulls the image. Resolves with undefined on success, otherwise with the reason. Rejects if the engine is unavailable. */
   fetch(scope: AbortSignal): Promise<string | undefined>;
-  /** How much the running pull has downloaded. */
+  /** Returns how many bytes the running pull has downloaded. */
   bytes(): number;
 }
 
-/** The running containers that this host has under other node IDs than `nodeId`. */
+/** Controls predecessors: containers that still run on this host under an earlier node ID than `nodeId`. */
 export interface PredecessorControl {
-  /** Resolves with the IDs of their services. */
+  /** Resolves with the IDs of the predecessors' services. */
   services(nodeId: string, scope: AbortSignal): Promise<readonly string[]>;
-  /** Resolves when those of these services have exited. */
+  /** Stops the predecessors of the given services, and resolves when they have exited. */
   stop(nodeId: string, stops: readonly PredecessorStop[], scope: AbortSignal): Promise<void>;
 }
 
+/** The agent's port to the container engine. */
 export interface Executor {
-  /** Forgets the results of earlier pulls. The credentials are tried in order. */
+  /** Returns the steps of a new pull, which ignores the results of earlier pulls. The credentials are tried in order. */
   imagePull(image: string, credentials: readonly (string | undefined)[]): ImagePull;
   describe(scope: AbortSignal): Promise<NodeDescription>;
-  /** @param traceparent the span that the task's calls of the engine belong to */
+  /** Returns the controller of a task's container. `traceparent` is the span that its engine calls belong to. */
   controller(task: Task, hooks?: ControllerHooks, traceparent?: string): Controller;
-  /** Without it tasks are on overlay networks only. */
+  /** Creates non-overlay networks. If absent, tasks can use overlay networks only. */
   readonly localNetworks?: LocalNetworks | undefined;
-  /** Absent if no container outlives its node's state. */
+  /** Controls containers of this host's earlier node IDs. Absent if no container outlives its node's state. */
   readonly predecessors?: PredecessorControl | undefined;
-  /** IDs of this node's tasks (label `com.docker.swarm.node.id`) that have containers, running or not. */
+  /** Returns the IDs of this node's tasks (label `com.docker.swarm.node.id`) that have containers, running or not. */
   taskIds(nodeId: string, scope: AbortSignal): Promise<readonly string[]>;
   /** Removes the container of a task that is no longer assigned. */
   removeOrphan(taskId: string, scope: AbortSignal): Promise<void>;
-  /** Yields whole frames (domain/logs/frames.ts). Ends with the log (without `follow`) or at abort. The container must have the task's labels. */
+  /**
+   * Yields a task's log as whole frames (domain/logs/frames.ts), until the log ends (without `follow`) or the scope is aborted.
+   * The container must have the task's labels.
+   */
   logs(task: LogSubject, options: LogQuery, scope: AbortSignal): AsyncIterable<Uint8Array>;
-  /** What a running task has used so far. Without it, services do not scale by the load of their tasks here. */
+  /** Returns a running task's resource usage. If absent, this node reports no CPU and memory usage for autoscaling. */
   usage?(task: Task, scope: AbortSignal): Promise<ContainerUsage>;
   /** Calls `onChange` when the engine's networks, and with them the node's subnets, may have changed. Ends with the scope. */
   watchNetworks?(onChange: () => void, scope: AbortSignal): Promise<void>;

@@ -10,9 +10,9 @@ export interface ContainerFile {
   readonly source: string;
   /** Path in the container, where it is read-only. */
   readonly target: string;
-  /** A mount of the user's at that path replaces it. */
+  /** Whether a user's mount at the same path replaces this file. */
   readonly isDefault?: boolean;
-  /** The container may change it. */
+  /** Whether the container may write to the file. */
   readonly isWritable?: boolean;
 }
 
@@ -24,7 +24,7 @@ export interface FileOwner {
 /** Stores files for tasks' containers, never on a disk. */
 export interface FileStore {
   /**
-   * Resolves with the file's path. Rejects with an `EngineError`.
+   * Writes a file for a task and resolves with its host path. Rejects with an `EngineError`.
    * @param root owner, on this machine, of files that belong to root in the container
    */
   write(
@@ -42,9 +42,9 @@ export interface CredentialStore {
   has(taskId: string): boolean;
   /** Creates the task's directory and key unless they exist. Returns the directory's path. */
   create(taskId: string): string;
-  /** A certificate request for the task's key. */
+  /** Returns a certificate signing request for the task's key. */
   request(taskId: string): string;
-  /** Replaces each file atomically. */
+  /** Writes the task's credentials, replacing each file atomically, and returns the certificate's validity period. */
   write(taskId: string, grant: TaskGrant): Validity;
 }
 
@@ -54,7 +54,7 @@ export interface ContainerParts {
   readonly engineDns?: EngineDns | undefined;
   /** `NAME=VALUE`. */
   readonly env?: readonly string[];
-  /** By the engine's name of the network. The first one is the container's main network. */
+  /** Endpoints by the network's name in the engine. The first one is the container's main network. */
   readonly endpoints?: Readonly<Record<string, ContainerEndpoint | LocalEndpoint>>;
 }
 
@@ -70,17 +70,17 @@ export interface PullingHost extends ContainerHost {
   readonly pull: () => Promise<string | undefined>;
 }
 
-/** Something that tasks need besides their containers. Each step may run again after a restart of the agent. */
+/** Lifecycle callbacks that provide what tasks need besides their containers. Each step may run again after a restart of the agent. */
 export interface TaskHook {
-  /** Runs when the leader's full set names the task: first, and after each hello. Must not reject. */
+  /** Runs when the leader's full set of assignments names the task: initially, and in each new session. Must not reject. */
   assigned?(task: Task, scope: AbortSignal): Promise<void>;
   /** Runs before the container is created. An `EngineError` fails the task, or delays it if it is `retryable`. */
   prepare?(task: Task, host: ContainerHost, scope: AbortSignal): Promise<ContainerParts>;
-  /** Gets an image that no registry has given. Resolves with undefined if it is here now, otherwise with the reason. */
+  /** Fetches an image that no registry has served. Resolves with undefined on success, otherwise with the reason, which may be empty. */
   image?(task: Task, scope: AbortSignal): Promise<string | undefined>;
   /**
-   * Runs when no registry has given the task's image. Waits for the build that the service has pinned, and resolves with it; or with
-   * undefined if the name decides. Rejects with an `EngineError`.
+   * Runs when no registry has served the task's image. Waits for the build that the service has pinned, and resolves with it.
+   * Resolves with undefined if the image should be looked up by its name instead. Rejects with an `EngineError`.
    */
   pinnedImage?(
     task: Task,
@@ -93,7 +93,7 @@ export interface TaskHook {
   started?(task: Task, scope: AbortSignal): Promise<void>;
   /** Runs before the container is stopped. A rejection is logged, and the container is stopped all the same. */
   stopping?(task: Task, scope: AbortSignal): Promise<void>;
-  /** Runs after `stopping` if a routed task or a sidecar stops by plan; `stopping` then runs again. A rejection is logged. */
+  /** Runs after `stopping` in a planned stop of a routed task or a sidecar. `stopping` then runs again. A rejection is logged. */
   draining?(task: Task, scope: AbortSignal): Promise<void>;
   /** Runs when the container is removed, also for tasks of an earlier agent. It is repeated after a rejection. */
   removed?(taskId: string): Promise<void>;

@@ -2,7 +2,7 @@ import type { CleanupAsk, ImageList, ImageNamesReply } from '../../../bus/image-
 import type { ImageOffer, ImageSource, PinnedImage } from '../../../domain/images/offer.ts';
 
 export interface ImageProgress {
-  /** Names of the nodes that it comes from. */
+  /** Names of the nodes that are sending the image. */
   readonly from: readonly string[];
   readonly percent: number;
 }
@@ -12,24 +12,25 @@ export interface LocatedImage {
   readonly hasName: boolean;
 }
 
+/** This node's images, and their transfer between nodes. A "pin" is the image ID that a service has recorded for a local build. */
 export interface ImageExchange {
-  /** The images of this node's engine that have names, or those of the references in `only` that it has. */
+  /** Lists the engine's named images, or with `only`, the images that it has for those references. */
   list(only?: readonly string[]): Promise<ImageList['images']>;
-  /** The names and IDs of those that other nodes can get from here. */
+  /** Lists the names and IDs of the images that other nodes can fetch from this one. */
   names(): Promise<ImageNamesReply['names']>;
-  /** The unused images that natswarm has pulled or fetched, with the space that only they take. */
+  /** Lists the unused images that natswarm has pulled or fetched, each with the disk space that only it takes. */
   fetched(keep: CleanupAsk['keep']): Promise<ImageList['images']>;
-  /** Removes the name of such an image, and the image if it has no other. Rejects if a container uses it. */
+  /** Untags an image that natswarm has pulled or fetched, and removes it if it has no other name. Rejects if a container uses it. */
   remove(image: string, keep: CleanupAsk['keep']): Promise<void>;
-  /** Resolves with the IDs of the removed images. */
+  /** Runs the image cleanup that the leader requests, and resolves with the IDs of the removed images. */
   cleanUp?(ask: CleanupAsk): Promise<readonly string[]>;
-  /** Whether the engine has this very image under the name. */
+  /** Reports whether the name `image` refers to exactly the image `key` in the engine. */
   has(image: string, key: string): Promise<boolean>;
   /** Finds one of the pinned images in the engine, even if another build has taken its name; undefined if it has none. */
   locate(image: string, pins: readonly PinnedImage[]): Promise<LocatedImage | undefined>;
   /**
-   * What this node may give to others, for each platform: a pinned image, or else the one with this name.
-   * @param isForFetch includes an image of unknown origin, whose fetch then says why it is not sent
+   * Returns the images that this node may serve to others, one for each platform: a pinned image, or else the one with this name.
+   * @param isForFetch whether to include an image of unknown origin, whose fetch then reports why it is not sent
    */
   offers(
     image: string,
@@ -37,8 +38,8 @@ export interface ImageExchange {
     isForFetch?: boolean,
   ): Promise<readonly ImageOffer[]>;
   /**
-   * Brings an image from other nodes into the engine. Rejects with an `EngineError`.
-   * @param sources asks again which nodes have it; called from time to time
+   * Fetches an image from other nodes into the engine. Rejects with an `EngineError`.
+   * @param sources returns the nodes that currently have the image; called periodically
    * @param isForced whether it takes the name even from a newer image
    */
   fetch(
@@ -50,7 +51,7 @@ export interface ImageExchange {
   ): Promise<void>;
 }
 
-/** The interface for the node, which also maintains it. */
+/** Adds the lifecycle methods that only the node itself calls. */
 export interface NodeImages extends ImageExchange {
   /** Serves images to other nodes until the scope ends. */
   serve(scope: AbortSignal): Promise<void>;

@@ -6,10 +6,10 @@ import type { TableChange } from '../../../domain/model/network-rows.ts';
 import type { TrafficMode, TunnelReport } from '../../../domain/model/tunnel.ts';
 import type { Clock } from '../../../lib/clock.ts';
 
-/** A container's place on the cluster's networks, for the body that creates it. */
+/** A container's settings for the cluster's networks, as needed in its create request. */
 export interface ContainerNetwork {
   readonly endpoints: Readonly<Record<string, ContainerEndpoint>>;
-  /** The file of this machine for the container's `/etc/resolv.conf`. */
+  /** Host path of the container's `/etc/resolv.conf`. */
   readonly resolvConf: string;
   readonly engineDns: EngineDns;
 }
@@ -29,17 +29,17 @@ export interface ContainerEndpoint {
 /** What the cluster has chosen for a container on a network. */
 export type ChosenEndpoint = Pick<ContainerEndpoint, 'address'> & Partial<ContainerEndpoint>;
 
-/** The place of a user's own container, for the body that creates or connects it. */
+/** The network settings of a standalone container, as needed in its create or connect request. */
 export interface ContainerPlace {
   /** The ID of its attachment. */
   readonly id: string;
-  /** By the engine's name of the network, in the requested order. The engine chooses what is missing. */
+  /** Endpoints by the network's name in the engine, in the requested order. The engine chooses what is missing. */
   readonly endpoints: Readonly<Record<string, ChosenEndpoint | undefined>>;
   /** Absent if the engine resolves all names. */
   readonly engineDns?: EngineDns;
 }
 
-/** A container's place on a network that each engine makes for itself. The engine chooses missing addresses. */
+/** A container's endpoint on a `LocalNetwork`. The engine chooses missing addresses. */
 export interface LocalEndpoint extends Partial<Pick<ContainerEndpoint, 'address' | 'ipv6'>> {
   readonly aliases: readonly string[];
 }
@@ -54,23 +54,23 @@ export interface LocalNetwork {
 export interface LocalNetworks {
   /** Creates missing networks. Resolves with the names that all of them have in the engine. */
   make(networks: readonly LocalNetwork[]): Promise<readonly string[]>;
-  /** The engine's names of those that exist. */
+  /** Returns the engine's names for those of the given networks that exist. */
   named(ids: readonly string[]): Promise<readonly string[]>;
   /** Removes unused networks. Resolves with whether none is left, because containers of an earlier agent may keep some. */
   removeUnused(isUsed: (id: string) => boolean): Promise<boolean>;
 }
 
-/** This node's part of the cluster's networks: overlays, virtual addresses, published ports, names. */
+/** This node's network data plane: overlays, virtual IPs, published ports and DNS. The leader describes each network in a table. */
 export interface Netplane {
-  /** IDs of the networks whose tables are stored here, also by an earlier daemon. */
+  /** Returns the IDs of the networks whose tables this node has, including those stored by an earlier daemon. */
   networks(): Iterable<string>;
-  /** Resolves when packets and names follow the table. Never rejects: failures are logged and retried. */
+  /** Applies a table change, and resolves when routing and DNS reflect it. Never rejects: failures are logged and retried. */
   apply(change: TableChange): Promise<void>;
-  /** The leader no longer sends the network's table. The network stays until the last container has left it. */
+  /** Drops a table that the leader has stopped sending. The network stays until the last container has left it. */
   forget(networkId: string): void;
   /**
-   * Called before a task's container is created. Resolves when the task's networks are ready, which may need tables from the
-   * leader; with undefined for a task without networks of the cluster. Rejects with an `EngineError`.
+   * Prepares a task's networks before its container is created, which may need tables from the leader. Resolves with the container's
+   * network settings, or with undefined for a task without cluster networks. Rejects with an `EngineError`.
    */
   attach(
     task: Pick<Task, 'id' | 'spec' | 'addresses' | 'endpoint'>,
@@ -79,34 +79,34 @@ export interface Netplane {
   ): Promise<ContainerNetwork | undefined>;
   /** Makes the replies of a running task's published ports return through the routing mesh. Never rejects. */
   routeReplies(task: Pick<Task, 'id' | 'spec' | 'addresses' | 'endpoint'>): Promise<void>;
-  /** Takes outbound access from all containers here, until the node leaves its swarm. */
+  /** Blocks outbound traffic of all containers on this node, until the node leaves its swarm. */
   quarantine(): Promise<void>;
-  /** No container of the task is left here. */
+  /** Releases a task's networks after its last container on this node is gone. */
   detach(taskId: string): void;
 }
 
-/** The clients of services that scale by their connections, as far as they come through this node. */
+/** Observes the client connections that pass through this node, for services that autoscale on connections. */
 export interface ServiceClients {
   /**
-   * Open connections by service; 0 after the last one has just closed. Undefined while there are no such services here. Rejects with
-   * the kernel's error.
+   * Counts open connections by service ID. A service has 0 just after its last connection has closed. Resolves with undefined while
+   * this node has no such services. Rejects with the kernel's error.
    */
   connections(): Promise<ReadonlyMap<string, number> | undefined>;
-  /** The listener receives each service that has no task for a waiting client, again while it waits. */
+  /** Calls `listener` with a service's ID when a client waits because the service has no task, and repeatedly while it waits. */
   onHeld(listener: (serviceId: string) => void): Unsubscribe;
 }
 
 /** The programs that listen on this machine. */
 export interface HostListeners {
-  /** Those whose connections these ports would take. Rejects if they cannot be listed. */
+  /** Returns the host listeners whose connections would be taken by publishing `ports`. Rejects if they cannot be listed. */
   heldPorts(ports: readonly MeshPort[]): Promise<readonly HeldPort[]>;
 }
 
 /** This node's WireGuard tunnel. */
 export interface NodeTunnel {
-  /** Applies the tables that the node has, and resolves with the result. */
+  /** Applies the node's network tables, and resolves with the resulting traffic mode. */
   trafficMode(): Promise<TrafficMode>;
-  /** Opens the tunnel to all nodes for a while, and probes these. It changes no network. */
+  /** Opens the tunnel to all nodes for a while, and probes the given peers. It changes no network. */
   probeTunnel(peerIds: readonly string[]): Promise<TunnelReport>;
 }
 
@@ -115,11 +115,11 @@ export type NetworkFaults = Pick<
   'networkError' | 'silentPeers' | 'silentTunnelPeers'
 >;
 
-/** The interface for the node, which also maintains it. */
+/** Adds the lifecycle and status methods that only the node itself calls. */
 export interface NodeNetplane extends Netplane, ServiceClients, HostListeners, NodeTunnel {
-  /** Ports of the routing mesh that are left to programs of this machine, such as `tcp/22`. */
+  /** Returns the routing mesh ports that are left to this machine's own programs, such as `tcp/22`. */
   sparedPorts(): readonly string[];
-  /** What has kept this node's networks from working for some time. */
+  /** Returns the faults that have kept this node's networks from working for some time. */
   faults(): NetworkFaults;
   /** Checks the machine's network at once, and whenever it may have changed, until the scope ends. */
   maintain(clock: Clock, scope: AbortSignal): Promise<void>;
@@ -127,13 +127,13 @@ export interface NodeNetplane extends Netplane, ServiceClients, HostListeners, N
   check(): Promise<void>;
   /** Removes all of the cluster's networks from this machine and disconnects their containers. Rejects with the first error. */
   leave(): Promise<void>;
-  /** The public key with which other nodes encrypt packets to this one; undefined without encryption. */
+  /** Returns the public key with which other nodes encrypt packets to this one, or undefined without encryption. */
   encryptionKey(): Promise<string | undefined>;
-  /** IPv4 ranges (CIDR) of other networks of this machine, which new networks must not use. Never rejects. */
+  /** Returns the IPv4 ranges (CIDR) of this machine's other networks, which new networks must not use. Never rejects. */
   ranges(): Promise<readonly string[]>;
 }
 
-/** The engine's bridge network that stands for a network of the cluster, with the user's name. */
+/** A stand-in: the local bridge network that implements a cluster network in the engine, under the name that the user chose. */
 export interface StandInNetwork {
   /** The ID of the cluster's network, which the engine keeps as a label. */
   readonly id: string;
@@ -142,7 +142,7 @@ export interface StandInNetwork {
   readonly gateway: string;
   readonly ipv6?: { readonly subnet: string; readonly gateway: string };
   readonly bridge: string;
-  /** Largest packet of its containers, bytes. */
+  /** The containers' MTU, bytes. */
   readonly mtu: number;
   /** Its containers reach nothing outside of it. */
   readonly isInternal: boolean;
@@ -153,8 +153,8 @@ export interface StandInNetwork {
 /** The stand-ins in the node's engine. Errors are `EngineError`s. */
 export interface StandInNetworks {
   list(): Promise<readonly StandInNetwork[]>;
-  /** If the name is taken in the engine, the cluster's ID is the name. */
+  /** Creates a stand-in. If its name is taken in the engine, the cluster network's ID becomes the name. */
   create(network: StandInNetwork): Promise<void>;
-  /** Resolves with false if running containers use it. `isForced` disconnects them first. A missing network is not an error. */
+  /** Removes a stand-in, if it exists. Resolves with false if running containers use it, unless `isForced`, which disconnects them. */
   remove(id: string, isForced: boolean): Promise<boolean>;
 }

@@ -10,7 +10,7 @@ export interface ProxyConfig {
   readonly front: FrontSettings;
   /** This node's address on the proxy network. */
   readonly gateway: string;
-  /** Of the swarm's ACME account. */
+  /** The key thumbprint of the swarm's ACME account. */
   readonly thumbprint: string;
 }
 
@@ -28,7 +28,7 @@ export interface ProxyHost {
     sites: readonly Site[],
     scope: AbortSignal,
   ): Promise<readonly CheckedSite[]>;
-  /** Ends a proxy's connections to tasks whose hosts no longer answer. Resolves with their addresses. */
+  /** Closes a proxy's connections to tasks whose hosts have stopped responding. Resolves with their addresses. */
   cutLost(taskId: string, scope: AbortSignal): Promise<readonly string[]>;
   routed(task: Task): RoutedTask;
   close(): void;
@@ -37,7 +37,7 @@ export interface ProxyHost {
 /** The network of a routed task on this node. Listings resolve with undefined once its container has ended. */
 export interface RoutedTask {
   sockets(): Promise<TaskSockets | undefined>;
-  /** Those that come from these addresses. */
+  /** Lists the task's connections that come from the given proxy addresses. */
   connections(proxies: readonly string[]): Promise<readonly Connection[] | undefined>;
   close(connections: readonly Connection[]): Promise<void>;
 }

@@ -16,28 +16,28 @@ export interface JobRun {
 
 /** The local volumes of a node. A `FailedPrecondition` is final; the leader repeats a request after any other error. */
 export interface VolumeStorage {
-  /** The named volumes, each with whether its data is outside of this node, and with its `VolumeBacking`. */
+  /** Lists the named volumes, each with whether its data is outside of this node, and with its `VolumeBacking`. */
   list(): Promise<
     readonly (readonly [name: string, isShared: boolean, device?: string, addr?: string])[]
   >;
-  /** Of the disk on which new volumes are created. */
+  /** Returns the capacity and free space of the disk on which new volumes are created. */
   space(): Promise<EngineDisks>;
-  /** May take long. */
+  /** Measures the node's disk usage, which may take long. */
   usage(): Promise<DiskUsage>;
-  /** Resolves soon, with an earlier size if necessary. The rest is current. */
+  /** Inspects a volume. To resolve quickly it may return a cached size, but all other fields are current. */
   measure(volume: string): Promise<Observation>;
-  /** Unlike `measure`, it leaves no trace of a path that is not tracked. */
+  /** Inspects a host path. Unlike `measure`, it leaves no trace of a path that is not tracked. */
   locate(path: string): Promise<PathFacts>;
-  /** Whether the path of a bind mount leads to files on a local disk. Never rejects. */
+  /** Reports whether a bind mount's path leads to files on a local disk. Never rejects. */
   classify(path: string): Promise<PathStorage>;
-  /** The backups of a volume, including inconsistent ones, the oldest first. `settings` is the text of the secret. */
+  /** Lists a volume's backups, including inconsistent ones, oldest first. `settings` is the text of the repository's secret. */
   snapshots(volume: string, settings: string, scope: AbortSignal): Promise<readonly Snapshot[]>;
-  /** Resolves with the port at which the peer can read. */
+  /** Makes a volume readable for another node, and resolves with the port that it should connect to. */
   offer(offer: VolumeOffer): Promise<number>;
-  /** Marks the source of a move, durably. Refuses if no move has taken the volume's present files. */
+  /** Durably marks a volume as the source of a move. Rejects if no move has copied the volume's current files. */
   mark(volume: string, mark: MoveMark): Promise<void>;
   /** Removes the volume's mark, unless that is of a later move than `movedAt`. */
   unmark(volume: string, movedAt: number): Promise<void>;
-  /** May be repeated after any interruption. What it has written is durable when it resolves. */
+  /** Runs a job on a volume. It may be repeated after any interruption. What it has written is durable when it resolves. */
   run(volume: string, job: VolumeJob, run: JobRun): Promise<JobResult>;
 }

@@ -1,16 +1,16 @@
 import type { NodeVolume } from '../../../domain/assign/node-volume.ts';
 import type { NodeCsiInfo } from '../../../domain/model/csi.ts';
 
-/** What unmounts a volume. */
+/** The fields that are needed to unmount a volume. */
 export type MountedVolume = Pick<NodeVolume, 'id' | 'volumeId' | 'driver'>;
 
 /** The CSI plugins of this node. Every method may be repeated. */
 export interface NodeVolumes {
-  /** Never rejects. */
+  /** Lists the node's CSI plugins. Never rejects. */
   plugins(scope: AbortSignal): Promise<readonly NodeCsiInfo[]>;
-  /** Mounts a volume. Resolves with its place on this machine. Rejects with an `EngineError`. */
+  /** Mounts a volume and resolves with its host path. Rejects with an `EngineError`. */
   mount(volume: NodeVolume, scope: AbortSignal): Promise<string>;
   unmount(volume: MountedVolume, scope: AbortSignal): Promise<void>;
-  /** For a node that leaves. Resolves with the errors, by the volumes' IDs. */
+  /** Unmounts all volumes when the node leaves the swarm. Resolves with the errors by volume ID. */
   unmountAll(scope: AbortSignal): Promise<Readonly<Record<string, string>>>;
 }

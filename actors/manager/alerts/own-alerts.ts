@@ -25,7 +25,7 @@ interface OwnAlertsPorts
 
 const answerMs = 2_000;
 
-/** Sends the problems that the leader cannot know: its own absence, and this manager's disk and certificate. They are kept in memory only. */
+/** Sends alerts that the leader cannot: for its absence, and for this manager's disk and certificate. They are kept in memory only. */
 export class OwnAlerts {
   readonly #ports: OwnAlertsPorts;
   readonly #tracker = new AlertTracker();
@@ -36,7 +36,7 @@ export class OwnAlerts {
     this.#ports = ports;
   }
 
-  /** Until the scope ends. */
+  /** Checks for problems periodically and responds to other managers' presence checks, until the scope is aborted. */
   async run(scope: AbortSignal): Promise<void> {
     const { bus, nodeId, clock, view, report, writeError } = this.#ports;
     const end = bus.subscribe(subjects.manager(nodeId, 'present'), ({ reply }) =>
@@ -44,7 +44,7 @@ export class OwnAlerts {
     );
     try {
       for (; !scope.aborted; await tick(clock, lookEveryMs(view), scope))
-        // nothing else would report a lost quorum, so a failure ends only this look
+        // Nothing else would report a lost quorum, so the loop continues after a failed check.
         await this.#look().catch((error: unknown) =>
           report('alerts_not_watched', { error: errorText(error) }, 'warn'),
         );
@@ -95,7 +95,7 @@ export class OwnAlerts {
       .map((one) => completed(view, one));
   }
 
-  /** Of the managers that reach each other, the one with the lowest ID speaks for all. */
+  /** Reports whether no manager with a lower ID is reachable. Among connected managers, only that one sends swarm-wide alerts. */
   async #isFirst(): Promise<boolean> {
     const { view, bus, nodeId } = this.#ports;
     const asked = managersOf(view)

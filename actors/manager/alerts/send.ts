@@ -16,9 +16,10 @@ import { isDrill } from '../../../domain/store/lookups.ts';
 import type { View } from '../../../domain/store/view.ts';
 import type { ManagerOptions } from '../ports.ts';
 
-/** How often problems are looked for, ms. That costs a pass over all tasks. */
+/** Returns the interval between checks for problems, ms. It grows with the swarm, because each check visits all tasks. */
 export const lookEveryMs = (view: View): number => Math.max(5_000, view.count('task'));
 
+/** Reports whether alerts should be sent: a target is configured, and the swarm is neither a recovery drill nor being restored. */
 export const isAlerting = (view: View): boolean =>
   (alertingOf(view)?.targets.length ?? 0) > 0 && !isDrill(view) && !isRestoring(view);
 

@@ -7,7 +7,7 @@ const checkEveryMs = 15_000;
 const jumpMsMin = 1_000;
 
 export interface ClockWatchPorts extends Pick<Runtime, 'clock' | 'wallNow'> {
-  /** The log's time, ms. */
+  /** Returns the state log's time (see log-clock.ts), ms. */
   readonly now: () => number;
 }
 
@@ -51,7 +51,7 @@ export class ClockWatch {
     this.#hasJumped = true;
   }
 
-  /** Schedules follow the wall clock, but a forward jump counts only when the log's time has followed it. */
+  /** Returns the wall clock's offset from the monotonic clock. A forward jump counts only once the log's time has followed it. */
   #currentOffset(): number {
     const { clock, now, wallNow } = this.#ports;
     return Math.min(now(), wallNow()) - clock.now();

@@ -33,11 +33,11 @@ export interface LeaderCommandsPorts
   extends Pick<TermPorts, 'bus' | 'room' | 'random' | 'report'>,
     Omit<PortCheckPorts, 'bus'> {
   readonly committer: Pick<Committer, 'propose' | 'now' | 'isCertain'>;
-  /** Runs a command as soon as this manager may answer for the cluster; rejects with a Fault. */
+  /** Runs a command as soon as this manager may serve the cluster's requests. Rejects with a Fault. */
   readonly command: (name: string, body: unknown) => Promise<Committed<unknown>>;
   readonly newJoinToken: CommandContext['newJoinToken'];
   readonly newUnlockKey: CommandContext['newUnlockKey'];
-  /** Without it secrets have no drivers. */
+  /** The secret driver plugins. If absent, secrets cannot use drivers. */
   readonly secretDrivers?: SecretDrivers | undefined;
   readonly networkDrivers?: NetworkDrivers | undefined;
   readonly ca: Pick<CaReconciler, 'inquire'> | undefined;
@@ -49,6 +49,7 @@ type DecideCommand = (...args: Parameters<Decide<unknown>>) => Decision;
 
 const caCommands: ReadonlySet<string> = new Set(['cluster.update']);
 
+/** Runs clients' commands on the leader: it gathers what a decision needs from outside the store, and proposes it to the committer. */
 export class LeaderCommands {
   readonly #ports: LeaderCommandsPorts;
 
@@ -61,7 +62,7 @@ export class LeaderCommands {
   }
 
   /**
-   * Runs a command, lease or not: its result needs a record in the log or the lease. Rejects with its Fault.
+   * Runs a command, even without the leader lease, in which case its result needs a record in the log. Rejects with the command's Fault.
    * @param id names the command in its record
    */
   readonly run = async (name: string, body: unknown, id?: string): Promise<Committed<unknown>> => {
@@ -93,7 +94,10 @@ export class LeaderCommands {
     return done;
   };
 
-  /** A renewal writes nothing, so it need not wait for the records of a busy swarm. Undefined if the command has to be decided. */
+  /**
+   * Renews a client's lease without a write, so that it need not wait for the records of a busy swarm. Returns undefined if the command
+   * has to be decided normally.
+   */
   #renew(body: unknown): Committed<unknown> | undefined {
     const lease = this.#ports.leases.renew(body);
     if (lease === undefined) return undefined;
@@ -105,7 +109,7 @@ export class LeaderCommands {
       : undefined;
   }
 
-  /** Asks the nodes before a decision publishes new ports. */
+  /** Proposes a decision. If it would publish new ports, the nodes are first queried for programs that listen on them. */
   async #propose(decide: DecideCommand, origin: Origin): Promise<Committed<unknown>> {
     const { committer } = this.#ports;
     try {
@@ -122,7 +126,7 @@ export class LeaderCommands {
     }
   }
 
-  /** Swarm refuses a secret whose driver the leader does not find. */
+  /** Rejects a new secret whose driver the leader cannot find, as Swarm does. */
   async #findDriver(input: unknown): Promise<void> {
     const { spec, apiVersion } = readBody('secret.create', specFields, input);
     const { Driver } = dependencySpecFrom('secret', spec, apiVersion);
@@ -143,7 +147,7 @@ export class LeaderCommands {
   }
 }
 
-/** The sender that a command names. Managers fill it in for their clients. */
+/** Returns the sender that a command's body names. Managers fill it in for their clients. */
 function senderIn(body: unknown): Pick<Cause, 'by' | 'via'> | undefined {
   const { by, via } = (body ?? {}) as { readonly by?: unknown; readonly via?: unknown };
   if (typeof by !== 'string' || by === '') return undefined;
@@ -152,7 +156,7 @@ function senderIn(body: unknown): Pick<Cause, 'by' | 'via'> | undefined {
   return { ...sender, via: via.slice(0, limits.senderLengthMax) };
 }
 
-/** The span that a command comes from. */
+/** Returns the `traceparent` of the span that a command comes from. */
 function originIn(body: unknown): string | undefined {
   const origin = (body as { readonly traceparent?: unknown } | undefined)?.traceparent;
   return typeof origin === 'string' ? origin : undefined;

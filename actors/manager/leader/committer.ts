@@ -37,13 +37,13 @@ export interface CommitterPorts extends Pick<Runtime, 'clock' | 'wallNow' | 'new
   readonly replica: Replica;
   readonly nodeId: string;
   readonly generation: number;
-  /** No other manager can have written: the state here is the newest. Otherwise a result needs a record to prove that. */
+  /** Reports whether no other manager can have written, so that the local state is the newest. Otherwise only a record can prove that. */
   readonly isNewest: () => boolean;
-  /** How long a record may be in flight before this leader steps down, ms. */
+  /** Returns how long a record may be in flight before this leader steps down, ms. */
   readonly patienceMs: () => number;
-  /** The log has another writer's record in the place of this one's, or takes none: this leader is deposed. */
+  /** Called when this leader is deposed: the log has another writer's record in place of its own, or accepts none. */
   readonly onDeposed: () => void;
-  /** A rule was broken while a record was made or applied: this committer has stopped. */
+  /** Called when an invariant was violated while a record was built or applied. The committer has then stopped. */
   readonly onCrash: (error: unknown) => void;
 }
 
@@ -62,7 +62,7 @@ type Answer =
   | { readonly waiting: Waiting; readonly result: unknown }
   | { readonly waiting: Waiting; readonly error: unknown };
 
-/** The content of one record, and the callers to answer when it is in the log. */
+/** The content of one record, and the results to return to the callers when it is in the log. */
 interface Decided {
   readonly answers: Answer[];
   readonly changes: Change[];
@@ -74,18 +74,19 @@ interface Decided {
 
 /** Proposals older than this are refused with the no-leader text when the log does not take records, ms. */
 const queuePatienceMs = 5_000;
-/** How long after the last record of others a proposal waits for their next one, ms. */
+/** How long after the last regular record a `canWait` proposal waits to share the next one, ms. */
 const ridingMs = 50;
 const retry = { firstMs: 20, maxMs: 250 } as const;
-/** How long a deposed leader looks for the outcome of its last record, ms; and waits until its own copy has it. */
+/** How long a deposed leader tries to learn the outcome of its last record, and waits for its replica to apply it, ms. */
 const aftermathMs = 5_000;
 
-/** Group commit: proposals that arrive while a record is in flight make up the next one. */
+/** Writes the leader's decisions to the state log by group commit: proposals that arrive while a record is in flight form the next one. */
 export class Committer {
   readonly #ports: CommitterPorts;
-  /** The log's time, ms, which decisions use. */
+  /** Returns the log's time, which decisions use, ms. */
   readonly now: () => number;
   #queue: Waiting[] = [];
+  /** Proposals with `canWait` that wait to share a record with other proposals. */
   readonly #riders: Waiting[] = [];
   #busyUntil = 0;
   /** The committed state plus the decisions of the record being written. */
@@ -96,10 +97,10 @@ export class Committer {
   #running = false;
   /** Resolves when no record is in flight any longer. */
   #run: Promise<void> = Promise.resolve();
-  /** Takes no more proposals. */
+  /** Whether new proposals are refused. */
   #isFinishing = false;
   #stopped: Fault | undefined;
-  /** After a deposition the record in flight is looked for until this time, and not written again. */
+  /** Until when a deposed leader searches the log for its record in flight. It does not write the record again. */
   #lookUntil = Number.NEGATIVE_INFINITY;
 
   constructor(ports: CommitterPorts) {
@@ -115,7 +116,7 @@ export class Committer {
     return this.#epoch;
   }
 
-  /** Whether this holds now, whatever becomes of the record in flight. False if only a record could prove that. */
+  /** Reports whether a condition is true whatever becomes of the record in flight. Returns false if only a record could prove that. */
   isCertain(holds: (view: View) => boolean): boolean {
     const { replica, generation, isNewest } = this.#ports;
     if (this.#stopped !== undefined || this.#isFinishing || !isNewest()) return false;
@@ -171,7 +172,7 @@ export class Committer {
     this.#refuseAll();
   }
 
-  /** As `stop`, but the proposals in the record in flight still get their outcome, if it can be found. */
+  /** Stops accepting proposals. Unlike with `stop`, those in the record in flight still get their outcome, if it can be found. */
   retire(): void {
     if (this.#stopped !== undefined) return;
     this.#lookUntil = this.#ports.clock.now() + aftermathMs;
@@ -275,7 +276,7 @@ export class Committer {
       const waiting = this.#queue[0] as Waiting;
       try {
         const decided = waiting.decide(this.#draft, ctx);
-        // whatever decision describes a node: no two nodes get one name
+        // Applied to every decision that may describe a node, so that no two nodes get the same name.
         const kept = withNamesakes(this.#draft, decided.changes);
         const decision = fitted({ ...decided, changes: kept }, waiting.origin, room);
         if (decision === undefined && answers.length > 0) break;
@@ -312,7 +313,7 @@ export class Committer {
     }
   }
 
-  /** Every attempt sends the same record, so the log's record at `index` gives the outcome: ours or another leader's. */
+  /** Appends a record, with retries. Every attempt sends the same bytes, so the log's record at `index` reveals the outcome. */
   async #write(index: number, data: Uint8Array): Promise<Fate> {
     const { stateLog, clock, patienceMs } = this.#ports;
     const began = clock.now();
@@ -333,11 +334,11 @@ export class Committer {
     }
   }
 
-  /** Only a record that was read proves anything; another writer's record only if the log's leader confirms it. */
+  /** Reads the log to learn whether our record is at `index`. Another writer's record counts only if the stream's leader confirms it. */
   async #find(index: number, data: Uint8Array): Promise<Fate> {
     const { stateLog } = this.#ports;
     const isOurs = (record: LogRecord): boolean => Buffer.compare(record.data, data) === 0;
-    // a failed read proves nothing: the outcome stays unknown, and is looked for again
+    // A failed read proves nothing: the outcome stays unknown, and the caller tries again.
     const [record] = await stateLog.read(index, 1).catch(() => []);
     if (record?.seq !== index) return 'unknown';
     if (isOurs(record)) return 'written';
@@ -371,6 +372,7 @@ export class Committer {
   }
 }
 
+/** Returns the results of forwarded commands, which the record carries so that their senders can learn the outcome. */
 function doneIn(answers: readonly Answer[]): { done?: readonly DoneCommand[] } {
   const done = answers.flatMap((answer) =>
     'result' in answer && answer.waiting.origin.id !== undefined

@@ -108,9 +108,9 @@ export class Leader {
   readonly #children: readonly ActorSpec[];
   readonly #parts: Supervisor;
   readonly #subscriptions: Unsubscribe[] = [];
-  /** Ends with the term. */
+  /** Aborted when the term ends. */
   readonly #scope = new AbortController();
-  /** Undefined between two incarnations. */
+  /** The running dispatcher. Undefined while it restarts. */
   #dispatcher: Dispatcher | undefined;
   #isServing = false;
 
@@ -184,7 +184,7 @@ export class Leader {
     });
   }
 
-  /** Starts from the store alone: the first plans find what the last leader left undone. */
+  /** Starts leading, from the store alone. The first plans find what the last leader left undone. */
   start(): void {
     this.#ports.report('leading', { epoch: this.term.epoch, index: this.index() });
     this.#subscriptions.push(
@@ -192,14 +192,14 @@ export class Leader {
       this.commands.subscribe(),
       this.#autoscaler.subscribe(),
     );
-    // the first plans of a large cluster take a while, and clients wait for the lease
+    // The lease starts first, because clients wait for it and the first plans of a large cluster take a while.
     this.lease.start();
     this.#isServing = this.mayServe();
     this.#reconcilers.start();
     this.#parts.startAll(this.#children);
   }
 
-  /** Ends the term: this manager no longer answers as the leader. */
+  /** Ends the term, after which this manager serves no requests as the leader. */
   async end(): Promise<void> {
     const leaseEnded = this.lease.stop();
     this.#scope.abort();
@@ -220,12 +220,12 @@ export class Leader {
       if (id !== nodeId) bus.publish(subjects.manager(id, 'abdicate'), body);
   }
 
-  /** A majority of the managers supports this leader at this moment. */
+  /** Reports whether a majority of the managers supports this leader at this moment. */
   mayServe(): boolean {
     return this.lease.isHeld();
   }
 
-  /** Index of the state, which has all acknowledged writes. */
+  /** Returns the store's index, which covers all acknowledged writes. */
   index(): number {
     return this.#ports.replica.store.index;
   }
@@ -263,7 +263,7 @@ export class Leader {
     };
   }
 
-  /** Each incarnation of the dispatcher begins with the store, so that it misses nothing. */
+  /** Runs a new dispatcher until the scope is aborted. Each one begins with the store, so that it misses nothing. */
   async #dispatch(ports: DispatcherPorts, scope: AbortSignal): Promise<void> {
     const dispatcher = new Dispatcher(ports);
     this.#dispatcher = dispatcher;
@@ -276,7 +276,7 @@ export class Leader {
     }
   }
 
-  /** Supervision for the actors of one kind of object, which always start again from the store. */
+  /** Returns the supervisor options for the actors of one kind of object, which always restart from the store. */
   #supervision(
     kind: string,
     restart: Restarts['restart'],

@@ -8,8 +8,8 @@ const confirmMs = 300_000;
 const slewRate = 0.98;
 
 /**
- * The log's time, whole ms since 1970, in which durations are measured. It advances with the monotonic clock and never goes back. A
- * wall clock that jumps ahead and is soon corrected does not affect it; one that is behind is approached slowly.
+ * Returns a clock for the state log's time, in whole ms since 1970, which measures durations. It advances with the monotonic clock and
+ * never goes back. A wall clock that jumps ahead and is soon corrected does not affect it; one that is behind is approached slowly.
  * @param at time of the newest record, ms
  */
 export function logClock(

@@ -24,10 +24,10 @@ const evaluate: NextRun = ({ pattern, timezone }, after) => {
   return next(needsBothDays(pattern)) ?? next(false);
 };
 
-/** Reads schedules as cron does. */
+/** Returns the time of a schedule's next run. Patterns are interpreted as cron does. */
 export const nextRun: NextRun = cachedRuns(evaluate);
 
-// Cron wants either of day of the month and weekday to match, but both where one of the fields begins with `*`, as a step does.
+/** Reports whether both day of month and weekday must match. In cron, either one suffices, unless one of the fields begins with `*`. */
 function needsBothDays(pattern: string): boolean {
   const fields = pattern.split(/\s+/);
   return [fields.at(-3), fields.at(-1)].some((field) => field?.startsWith('*'));

@@ -14,8 +14,8 @@ export interface TermPorts extends Runtime {
   readonly registry: Registry;
   readonly replica: Pick<Replica, 'store' | 'watch'>;
   readonly committer: Pick<Committer, 'propose' | 'now'>;
-  /** The lease holds: this leader may answer for the cluster. */
+  /** Reports whether this leader holds the lease, and so may serve the cluster's requests. */
   readonly mayServe: () => boolean;
-  /** The space on the managers' disks. */
+  /** Returns the level of free space on the managers' disks. */
   readonly room: () => Room;
 }

@@ -2,10 +2,11 @@ import { packedBytes } from '../../../bus/codec.ts';
 import { type Cause, packChange } from '../../../bus/log-entry.ts';
 import type { Change } from '../../../domain/store/changes.ts';
 
+/** A decision that the leader wants to commit: its changes to the state, and the result for its caller. */
 export interface Proposal<T> {
   readonly changes: readonly Change[];
   readonly result: T;
-  /** For a plan any prefix of whose changes is safe: the result when only the first changes fit into the record. */
+  /** The result if only the first changes fit into the record. Set only if any prefix of the changes is safe to commit. */
   readonly cut?: { readonly result: T };
 }
 
@@ -15,7 +16,7 @@ export interface Origin {
   /** The span that the proposal belongs to. */
   readonly traceparent?: string | undefined;
   readonly cause?: Pick<Cause, 'command' | 'by' | 'via'> | undefined;
-  /** While others write, it waits briefly for their next record. One of its own would delay them. */
+  /** Whether the proposal may wait briefly to share the next record of other writers, which a record of its own would delay. */
   readonly canWait?: boolean;
 }
 
@@ -27,8 +28,8 @@ interface Fitted {
 }
 
 /**
- * As much of a decision as fits into `room` bytes: all of it, the first changes of a plan, or undefined.
- * @param origin is in the record beside the changes
+ * Returns as much of a decision as fits into `freeBytes`: all of it, the first changes of a plan, or undefined.
+ * @param origin is stored in the record too, so it counts towards the size
  */
 export function fitted<T>(
   decision: Proposal<T>,

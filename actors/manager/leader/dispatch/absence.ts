@@ -11,14 +11,15 @@ export interface AbsencePorts {
   readonly view: View;
   readonly nodeId: string;
   readonly probeHost: ProbeHost;
-  /** When the last heartbeat was sent that another manager has acknowledged; undefined for none. */
+  /** Returns when the last heartbeat that a manager has acknowledged was sent, or undefined if there is none. */
   readonly acknowledgedAt: (manager: string) => number | undefined;
 }
 
+/** The closing of a node's bus connection for a reason other than the node's failure, such as a manager's restart. */
 interface Cut {
   readonly cutAt: number;
   readonly graceMs: number;
-  /** Whether another server has been available to the node all the time. */
+  /** Reports whether another nats-server has been available to the node all the time. */
   readonly hadServer: () => boolean;
 }
 
@@ -29,9 +30,9 @@ const managerAwayMs = 2_000;
 const probeEveryMs = 2_000;
 
 /**
- * Waits for a silent node whose connection to this leader was closed at `cutAt` for another reason than a failure of the node. Resolves
- * when the node counts as lost: after `graceMs` if it is connected, otherwise after the time that the switch to another server takes.
- * It gets the time of the longest search if no server was available, or as long as its daemon is seen to run.
+ * Gives a silent node time to reconnect after its connection was closed at `cutAt` through no fault of its own. Resolves when the node
+ * counts as lost: after `graceMs` if it is connected, otherwise after the time that a switch to another server takes. The wait extends
+ * to the longest possible search for a server if none was available, or as long as the node's daemon is seen to run.
  */
 export async function awaitReturn(
   ports: AbsencePorts,
@@ -54,7 +55,7 @@ export async function awaitReturn(
     await pause(clock, probeEveryMs, scope);
 }
 
-/** The agent of another manager uses that manager's server only: without it there is nothing to search for. */
+/** Reports whether the node may be searching for a server. Another manager's agent uses only its own, so it cannot be if that is down. */
 async function mayBeSearching(ports: AbsencePorts, nodeId: string): Promise<boolean> {
   const { bus, clock, view, nodeId: self, acknowledgedAt } = ports;
   const isOtherManager = nodeId !== self && view.node(nodeId)?.role === 'manager';

@@ -9,13 +9,13 @@ import type { SecretDrivers } from '../../ports.ts';
 import type { TermPorts } from '../ports.ts';
 
 export interface DrivenSecretsPorts extends Pick<TermPorts, 'clock' | 'nodeId' | 'replica'> {
-  /** Without it no secret has a driver. */
+  /** The secret driver plugins. If absent, secrets cannot use drivers. */
   readonly secretDrivers?: SecretDrivers | undefined;
 }
 
 /**
- * Contents of secrets from their drivers. Each task has its own, which is kept only until its node has it. A slow driver delays
- * neither other drivers nor the leader: the node asks again, and gets the result of the same call.
+ * Fetches the contents of secrets from their driver plugins. Each task gets its own, which is kept only until its node has it. A slow
+ * driver delays neither other drivers nor the leader: the node repeats its request, and gets the result of the same call.
  */
 export class DrivenSecrets {
   readonly #ports: DrivenSecretsPorts;
@@ -32,7 +32,7 @@ export class DrivenSecrets {
     this.#calls.clear();
   }
 
-  /** Rejects with the reason `driver-failed`, or with `Unavailable` if the node should ask again. */
+  /** Returns a secret's content for one task. Rejects with the reason `driver-failed`, or with `Unavailable` if the node should retry. */
   async contentOf(secret: DrivenSecret): Promise<DependencyAnswer> {
     const { request, isTemplate } = secret;
     const key = `${request.TaskID} ${request.SecretName}`;

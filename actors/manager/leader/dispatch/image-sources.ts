@@ -10,7 +10,7 @@ import { isTerminal } from '../../../../domain/task-state.ts';
 import { ImageSearch } from '../../remote/image-search.ts';
 import type { TermPorts } from '../ports.ts';
 
-/** Names to a node the others that can give it the image of one of its tasks. It learns nothing of other images. */
+/** Responds to a node with the other nodes that can serve the image of one of its tasks. A node learns nothing about other images. */
 export class ImageSources {
   readonly #replica: Pick<TermPorts['replica'], 'store'>;
   readonly #search: ImageSearch;

@@ -13,7 +13,7 @@ const reportEveryMs = 10_000;
 const todo =
   'until then no node is declared down; look for a flood of messages (node_flood_refused), and for other programs that use the CPU';
 
-/** While messages wait for this leader, a node's silence may be the leader's own delay. */
+/** Detects whether the leader has a backlog of bus messages. While it has, a node's silence may be the leader's own delay. */
 export class Inbox {
   readonly #ports: InboxPorts;
   readonly #checks = new Rounds(() => this.#keepsUp());
@@ -45,13 +45,13 @@ export class Inbox {
     this.#isStopped = true;
   }
 
-  /** A late reply proves nothing, so the request is repeated. */
+  /** Reports whether a round trip to the bus server completes in time. A late reply proves nothing, so the caller repeats the check. */
   async #keepsUp(): Promise<boolean> {
     const { bus, clock } = this.#ports;
     const late = new AbortController();
     const began = clock.now();
     const limit = pause(clock, keepsUpMs, late.signal).then(() => false);
-    // disconnected: repeated when there may be another connection
+    // A failed flush means that the bus is disconnected. Waiting for the limit delays the next attempt.
     const flushed = bus.flush().then(
       () => true,
       () => limit,

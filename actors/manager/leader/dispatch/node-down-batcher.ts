@@ -4,7 +4,7 @@ import type { Clock } from '../../../../lib/clock.ts';
 /** Shortest time between two declarations, ms: a single loss does not wait, many are gathered. */
 const gatherMs = 100;
 
-/** Declares silent nodes down together, because each declaration looks at all nodes. */
+/** Declares silent nodes down in batches, because each declaration scans all nodes. */
 export class NodeDownBatcher {
   readonly #clock: Clock;
   readonly #commit: (nodeIds: readonly string[]) => Promise<void>;
@@ -18,7 +18,7 @@ export class NodeDownBatcher {
   }
 
   /**
-   * Resolves when the node is down in the store; rejects as `commit` does.
+   * Adds a node to the next batch. Resolves when the node is down in the store, and rejects as `commit` does.
    * @param scope ends when the node is heard again: a declaration that has not been proposed by then must not follow its hello
    */
   declare(nodeId: string, scope: AbortSignal): Promise<void> {

@@ -32,7 +32,7 @@ export interface NodeMessagesPorts
     DrivenSecretsPorts,
     TaskCertificatesPorts,
     Pick<TermPorts, 'bus' | 'registry' | 'mayServe'> {
-  /** Throws a `Fault` to refuse the hello. */
+  /** Called for each hello, the request that opens a session. Throws a `Fault` to refuse it. */
   readonly onHello: (nodeId: string, hello: Hello) => void;
 }
 
@@ -144,7 +144,7 @@ export class NodeMessages {
     background(answered, this.#ports.report, 'dependency_not_answered');
   }
 
-  /** A heartbeat that is ignored is followed by another one. */
+  /** Handles a heartbeat or a stop notice. Invalid ones are ignored without a reply, because another heartbeat follows. */
   #onHeartbeat({ subject, body, reply }: BusMessage): void {
     const nodeId = subjects.agentOf(subject);
     const heartbeat = heartbeatFrom(body);
@@ -153,7 +153,7 @@ export class NodeMessages {
     else this.#heartbeats.receive(nodeId, heartbeat);
   }
 
-  /** Each notice costs a record, so repeated ones are only acknowledged. */
+  /** Records that a node's daemon is stopping. Each notice costs a record, so repeated ones are only acknowledged. */
   #onStop(member: string, reply: BusMessage['reply']): void {
     const isKnown = this.#ports.replica.store.node(member)?.stoppedAt !== undefined;
     const answered = respond(reply, async () =>
@@ -162,7 +162,7 @@ export class NodeMessages {
     background(answered, this.#ports.report, 'stop_not_answered');
   }
 
-  /** Acknowledged when it is committed, also while the node's actor restarts: until then the agent repeats it. */
+  /** Records that a node leaves, even while its actor restarts. The agent repeats the notice until the commit is acknowledged. */
   #onLeave({ subject, reply }: BusMessage): void {
     const { registry, report } = this.#ports;
     const member = subjects.agentOf(subject);
@@ -176,7 +176,7 @@ export class NodeMessages {
   }
 }
 
-/** Throws a `Fault` for a malformed hello, and for an unknown format version. */
+/** Parses a hello. Throws a `Fault` if it is malformed or has an unknown format version. */
 function checkedHello(body: unknown): Hello {
   const hello = helloFrom(body);
   if (hello === undefined) throw new Fault('InvalidArgument', 'malformed hello');

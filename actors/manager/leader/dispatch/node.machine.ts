@@ -13,22 +13,22 @@ import { AssignmentFeed, type Parts, promptFor } from './assignment-feed.ts';
 export interface SessionPorts {
   readonly term: LeaderTerm;
   readonly clock: Pick<Clock, 'now'>;
-  /** The same object until the period changes. */
+  /** Returns the heartbeat period. It is the same object until the period changes. */
   readonly heartbeatPeriod: () => HeartbeatPeriod;
   /** Takes a token for renewing a session because of its heartbeat period. Returns false without a token. */
   readonly mayRenew: () => boolean;
-  /** Whether this leader is connected and has the lease: only then can a node's silence mean that the node is lost. */
+  /** Reports whether this leader is connected and has the lease. Only then can a node's silence mean that the node is lost. */
   readonly isReceiving: () => boolean;
   /** Commits the hello; resolves when the node is ready in the store. */
   readonly ready: (nodeId: string, hello: Hello) => Promise<void>;
   /** Receives with each heartbeat of the session why the node's engine is down, or undefined. */
   readonly engine: (nodeId: string, trouble: EngineTrouble | undefined) => void;
-  /** Resolves when the node is lost: neither is this leader slow nor does the node search for a server since `cutAt`. */
+  /** Resolves when the node counts as lost: this leader has no backlog, and the node cannot still be reconnecting since `cutAt`. */
   readonly isGone: (nodeId: string, cutAt: number | undefined, scope: AbortSignal) => Promise<void>;
   /** Commits that the node is down, unless it is heard again before that is proposed. */
   readonly silent: (nodeId: string, scope: AbortSignal) => Promise<void>;
   readonly left: (nodeId: string) => Promise<void>;
-  /** The assignments of the session that this hello opens, beginning with the full set. */
+  /** Returns the assignments for the session that this hello opens, beginning with the full set. */
   readonly parts: (nodeId: string, hello: Hello) => Parts;
   readonly send: (nodeId: string, assign: Assign) => void;
 }
@@ -69,7 +69,7 @@ const changed = {
 const lateHeartbeats = 2;
 const noteHeartbeat = { type: 'noteHeartbeat', params: heartbeatOf } as const;
 const noteEngine = { type: 'noteEngine', params: heartbeatOf } as const;
-/** Ends the node's silence. A node that has missed an assignment is asked for a new session. */
+/** The transitions for a heartbeat, which ends the node's silence. A node that has missed an assignment is prompted for a new session. */
 const heartbeat = [
   {
     guard: { type: 'stalledHeartbeat', params: heartbeatOf },
@@ -87,11 +87,11 @@ const heartbeat = [
 /** Transitions of a node with a session, silent or not. */
 const inSession = { heartbeat, changed } as const;
 
-/** Since when the node may be searching for a server. A heartbeat that was sent before the cut does not end that. */
+/** Returns since when the node may be searching for a server, or undefined if a heartbeat that was sent after the cut has arrived. */
 const cutOf = ({ cutAt, lastHeartbeat, period }: NodeContext): number | undefined =>
   lastHeartbeat.at <= cutAt + period.everyMs ? cutAt : undefined;
 
-/** A silent node is lost once its silence has no other reason. */
+/** Waits until a node's silence has no other explanation, and then moves to `lost`. */
 const awaitReturn = {
   src: 'isGone',
   input: ({ context }: { context: NodeContext }) => context,
@@ -101,8 +101,8 @@ const awaitReturn = {
 
 /**
  * One node as the leader sees it: its session (hello, the full set, then numbered increments) and its silence.
- * It lives as long as the leader; a new leader waits `graceMs` for the hello. A node that sends heartbeats without a session is asked
- * for one. No node counts as lost while this leader is disconnected or has received messages to handle, nor while the node may be
+ * It lives as long as the leader; a new leader waits `graceMs` for the hello. A node that sends heartbeats without a session is
+ * prompted for one. No node counts as lost while this leader is disconnected or has a backlog of messages, nor while the node may be
  * searching for a server.
  */
 export const nodeMachine = setup({
@@ -300,7 +300,7 @@ const snapshotOf = (actor: NodeActor) => actor.getSnapshot() as SnapshotFrom<typ
 
 /**
  * Handles a heartbeat. In a steady session it only stores the time, without a transition of the machine, because an idle large cluster
- * does nothing else. A node with an outdated heartbeat period is asked for a new session.
+ * does nothing else. A node with an outdated heartbeat period is prompted for a new session.
  */
 export function handleHeartbeat(
   ports: SessionPorts,
@@ -326,13 +326,13 @@ export function checkHeartbeats({ clock }: SessionPorts, actor: NodeActor): void
     actor.send({ type: 'overdue' });
 }
 
-/** The last heartbeat of a node's session, ms; undefined without a session, and when heartbeats are overdue. */
+/** Returns the time of a node's last heartbeat, ms, or undefined if it has no session or its heartbeats are overdue. */
 export function heardAt(actor: NodeActor | undefined): number | undefined {
   const { value, context } = (actor && snapshotOf(actor)) ?? {};
   return value === 'active' || value === 'registering' ? context?.lastHeartbeat.at : undefined;
 }
 
-/** How long the leader has listened in vain for a node, ms. */
+/** Returns how long a node has been silent while the leader could have heard it, ms. */
 export function silentMs({ clock }: SessionPorts, actor: NodeActor | undefined): number {
   if (actor === undefined) return 0;
   const { lastHeartbeat, cutAt } = snapshotOf(actor).context;
@@ -347,12 +347,12 @@ const undecidedStates: readonly unknown[] = [
   'registering',
 ];
 
-/** Whether a node that is down in the store is opening a session, or has not had the chance with this leader. */
+/** Reports whether a node that is down in the store is opening a session, or has not yet had the chance with this leader. */
 export const mayBeBack = (actor: NodeActor | undefined): boolean =>
   actor === undefined || undecidedStates.includes(snapshotOf(actor).value);
 
 const silentStates: readonly unknown[] = ['unseen', 'unheard', 'late', 'suspect', 'behind', 'lost'];
 
-/** Whether a node is silent, and about to be declared down. */
+/** Reports whether a node is silent, and about to be declared down. */
 export const isSilent = (actor: NodeActor | undefined): boolean =>
   actor !== undefined && silentStates.includes(snapshotOf(actor).value);

@@ -31,7 +31,7 @@ export class AckRounds {
     this.#ports = ports;
   }
 
-  /** These nodes were sent the state `index`. */
+  /** Starts waiting for the nodes that were sent the state `index`, and resends it to those that do not acknowledge it. */
   begin(index: number, nodeIds: Iterable<string>): void {
     const missing = new Set(nodeIds);
     this.last = new Promise((resolve) => {
@@ -57,7 +57,7 @@ export class AckRounds {
     });
   }
 
-  /** The node has applied the state `index`, and with it all before. */
+  /** Records that a node has applied the state `index`, and with it all earlier ones. */
   acknowledged(nodeId: string, index: number): void {
     for (const { index: sent, missing, end } of this.#open)
       if (sent <= index && missing.delete(nodeId) && missing.size === 0) end();

@@ -35,7 +35,10 @@ import { TableFeed } from './table-feed.ts';
 
 export type NetworkFeedPorts = AdmissionPorts & Pick<TermPorts, 'room' | 'term'>;
 
-/** Sends nodes the tables of their networks. Each incarnation begins with the state, and finds out by digests what nodes have. */
+/**
+ * Returns the actor that sends nodes their network tables. A table holds one network's rows, such as its nodes and tasks. After each
+ * restart, the actor begins with the store and learns from digests what the nodes have.
+ */
 export const networkFeedPart = (ports: NetworkFeedPorts): ActorSpec => ({
   id: 'network-feed',
   ...asyncChild((scope) => new NetworkFeed(ports).run(scope)),
@@ -139,7 +142,10 @@ class NetworkFeed {
     this.#feeds.get(applied.networkId)?.acknowledged(nodeId, applied.index);
   }
 
-  /** Acknowledged when all nodes concerned have applied the change: until then the agent neither reports nor stops the task. */
+  /**
+   * Handles an agent's request about a task's traffic: drain terms, a probe, its sockets, or whether it serves clients. The last is
+   * acknowledged when all affected nodes have applied it. Until then, the agent neither reports nor stops the task.
+   */
   async #onServe({ subject, body }: BusMessage): Promise<object | void> {
     const [nodeId, { committer, replica }] = [subjects.agentOf(subject), this.#ports];
     const draining = drainAskFrom(body);
@@ -166,7 +172,7 @@ class NetworkFeed {
     return { task: await createAttachment(this.#ports, subjects.agentOf(subject), ask) };
   }
 
-  /** Throws a `Fault` for a malformed request, and while the disks have no room for its record. */
+  /** Returns a parsed request. Throws a `Fault` if it is malformed, or if the managers' disks have no space for its record. */
   #checked<T>(ask: T | undefined): T {
     if (ask === undefined) throw new Fault('InvalidArgument', 'malformed question');
     if (this.#ports.room() !== 'enough') throw reportsWait();
@@ -176,7 +182,7 @@ class NetworkFeed {
 
 type AttachmentPorts = Pick<TermPorts, 'replica' | 'committer' | 'clock' | 'report'>;
 
-/** Limit for the allocator's and the scheduler's pass, ms. */
+/** How long an attachment waits for the allocator and the scheduler, ms. */
 const patienceMs = 10_000;
 
 /** Creates the task that attaches a container of the node to networks. Rejects with a `Fault`. */

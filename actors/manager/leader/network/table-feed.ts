@@ -17,7 +17,7 @@ type News<About extends TableNews['about']> = Extract<TableNews, { readonly abou
 export interface TableFeedPorts extends Pick<AckRoundsPorts, 'clock' | 'giveUp'> {
   readonly view: View;
   readonly send: (nodeIds: Iterable<string>, news: News<'change'>) => void;
-  /** Whether the node is up, and acknowledged the last state in time. */
+  /** Reports whether the node is up, and acknowledged the last state in time. */
   readonly isAwaited: (nodeId: string) => boolean;
   readonly report: Report;
 }
@@ -37,7 +37,7 @@ export class TableFeed {
   readonly #digest = new TableDigest();
   readonly #nodes = new Set<string>();
   readonly #rounds: AckRounds;
-  /** The record whose state the digest is of. */
+  /** The index of the state log record that the digest corresponds to. */
   #index: number;
   #touched = new Set<string>();
   #timer: number | undefined;
@@ -66,12 +66,13 @@ export class TableFeed {
     return { networkId: this.#networkId, index: this.#index, digest: this.#digest.total };
   }
 
-  /** The network is removed, and its nodes have been notified. */
+  /** Reports whether the network was removed and its nodes have been notified. */
   get isOver(): boolean {
     if (this.#networkId === nodesTableId) return this.#nodes.size === 0;
     return !this.#digest.has(rowKey({ kind: 'network', id: this.#networkId }));
   }
 
+  /** Marks rows as possibly changed, and schedules sending them. */
   touch(keys: Iterable<string>): void {
     let isUrgent = false;
     for (const key of keys) {
@@ -94,7 +95,7 @@ export class TableFeed {
     this.#rounds.acknowledged(nodeId, index);
   }
 
-  /** The next rows for a node whose buckets have these digests; none when the tables are equal. */
+  /** Returns the next rows for a node whose buckets of rows have these digests. There are none if its table is up to date. */
   rowsFor(digests: readonly number[]): News<'rows'> {
     const other = this.#digest.sums.flatMap((sum, i) => (sum === (digests[i] ?? 0) ? [] : i));
     const key = other.join();
@@ -111,7 +112,7 @@ export class TableFeed {
     this.#rounds.stop();
   }
 
-  /** Takes at least one bucket, however large. */
+  /** Returns the rows of as many of the given buckets as fit into one message, but at least one bucket, however large. */
   #partOf(other: readonly number[]): Omit<News<'rows'>, 'networkId' | 'index'> {
     const buckets: number[] = [];
     const rows: TableRow[] = [];
@@ -154,7 +155,7 @@ export class TableFeed {
     background(settled, this.#ports.report, 'tables_not_settled');
   }
 
-  /** Nodes that have just left the network get the change as well. */
+  /** Sends a change to the network's nodes, including those that have just left it. */
   #send(change: RowsChange, isNews: boolean, before: readonly string[]): void {
     const { view, clock, send, isAwaited } = this.#ports;
     const packed = packRows(change);

@@ -13,7 +13,7 @@ interface AlertsPorts extends ReconcilerPorts, Pick<ManagerOptions, 'sendAlert'>
   readonly mayServe: () => boolean;
 }
 
-/** Sends the swarm's problems. A message is recorded after it was sent, so the next leader may repeat one, but loses none. */
+/** Returns the reconciler that sends alerts. A message is recorded after it was sent, so the next leader may repeat one, but loses none. */
 export function alertsOf(ports: AlertsPorts): ClusterReconciler {
   const { view, now, mayServe } = ports;
   const name = 'alerts';
@@ -51,7 +51,7 @@ export function alertsOf(ports: AlertsPorts): ClusterReconciler {
   };
   return {
     name,
-    // its own writes do not wake it, which keeps messages apart
+    // Its own writes do not wake it, which spaces out the messages.
     observe: (applied) =>
       applied.some(
         ({ kind, before, after }) =>
