@@ -9,7 +9,7 @@ import { partsOf, prunedServices, routeTakers } from './parts.ts';
 import { rollBack, type StackBefore, stackBefore, suspend } from './rollback.ts';
 import type { StackApi } from './stack-api.ts';
 
-/** Limit for the way back of a stack that does not run, ms. */
+/** The time limit for rolling back a failed deploy, ms. */
 const waitMs = 600_000;
 
 export interface ApplyOptions {
@@ -25,7 +25,7 @@ interface Applying extends ApplyOptions {
   readonly verify: () => Promise<readonly string[]>;
   /** Removes the files with the contents of secrets. */
   readonly removeFiles: () => void;
-  /** Takes the message for an interruption from now on; `hold` delays it until the next step. */
+  /** Sets the message to print on Ctrl+C. `hold` also defers the interruption until the next step. */
   readonly interruption: Readonly<Record<'hold' | 'enter', (message: string) => void>>;
   readonly say: (line: string) => void;
   readonly warn: (line: string) => void;
@@ -48,7 +48,7 @@ export async function applyStack(
     const secrets = await renewContents(api, content, before !== undefined, warn);
     const prune = (service: ApiService): Promise<void> =>
       before === undefined ? remove(api, service, options) : suspend(api, service);
-    // a route always has a service, but a port cannot have two
+    // Services with routes are pruned last, so that a route always has a service. Those with ports go first, to free the ports.
     const isLast = ({ Spec }: ApiService): boolean =>
       httpRoutesOf(Spec.Labels) !== undefined && !Spec.EndpointSpec?.Ports?.length;
     for (const service of pruned.filter((one) => !isLast(one))) await prune(service);
@@ -85,7 +85,7 @@ async function remove(
   for (const line of reply.Warnings ?? []) warn(`Warning: ${line}`);
 }
 
-/** Resolves with the outcome when the tasks of the failed deploy have stopped. */
+/** Rolls the stack back, waits until the failed deploy's tasks have stopped, and resolves with a description of the outcome. */
 async function undo(api: StackApi, before: StackBefore, { say }: Applying): Promise<string> {
   const failures = await rollBack(api, before, say);
   await converged(api, waitMs, say, { isRollback: true });

@@ -10,7 +10,7 @@ export function createBindSources({ services = {} }: ComposeProject): void {
       try {
         mkdirSync(source, { recursive: true });
       } catch {
-        // it is a file, or the tasks report that it is missing
+        // Either the source is a file, or the tasks will report that it is missing.
       }
     }
 }

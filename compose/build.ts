@@ -42,7 +42,7 @@ export async function buildImages(api: StackApi, input: BuildInput): Promise<rea
   return builds;
 }
 
-/** A Dockerfile names its base by the tag that other deploys move, so this checks afterwards that none has. */
+/** Throws if a base image's tag has moved away from this deploy's build. Dockerfiles use that tag, and another deploy may move it. */
 async function requireOwnBase(
   client: Client,
   base: string,
@@ -56,7 +56,7 @@ async function requireOwnBase(
     );
 }
 
-/** Of services that share a build, selects the one that has built the deployed image. Compose labels an image with that name. */
+/** Returns which of the services that share a build has built the deployed image, because Compose labels an image with that name. */
 async function builderOf(api: StackApi, { services }: BuildTarget): Promise<string> {
   const [first = ''] = services;
   if (services.length === 1) return first;
@@ -128,7 +128,7 @@ async function runBuild(
   const args = envFile.flatMap((one) => ['--env-file', one]);
   args.push('--project-directory', projectDir, '--file', '-', 'build', ...builders);
   const child = startProcess([...compose, ...args], {
-    // with attestations, an image that is built again from the same files is another one
+    // With attestations, a rebuild from the same files would get a different image ID.
     env: { ...process.env, ...dockerAt(host), BUILDX_NO_DEFAULT_ATTESTATIONS: '1' },
     stdio: ['pipe', 'inherit', 'inherit'],
     endsAtExit: true,
@@ -138,7 +138,7 @@ async function runBuild(
   const services = Object.fromEntries(
     builtServices(project).map(([service, { build, image, platform }], i) => {
       const index = builders.indexOf(service);
-      // Compose also builds the others if they are additional contexts, which must not move their tags
+      // Compose also builds other services if they are additional contexts. Those builds must not move the services' tags.
       const [first, ...tags] =
         index < 0
           ? [prefix + (builders.length + i)]
@@ -150,7 +150,7 @@ async function runBuild(
   return code === 0;
 }
 
-/** Resolves with the images that have the names of the project's builds now, for a dry run. */
+/** Returns the images that currently have the project's build tags. A dry run uses them instead of building. */
 export async function latestBuilds(
   client: Client,
   { project }: BuildInput,

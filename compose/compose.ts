@@ -20,7 +20,7 @@ export interface ReadProject {
   readonly warnings: readonly string[];
 }
 
-/** How Docker Compose is started here. */
+/** The command that starts Docker Compose, such as `docker compose`. */
 export type Program = readonly [string, ...string[]];
 const programs: readonly Program[] = [['docker', 'compose'], ['docker-compose']];
 
@@ -46,7 +46,7 @@ function run(
   });
 }
 
-/** Finds the plugin of the docker CLI, or the program by itself. Versions before 2.26 read other files. */
+/** Finds Docker Compose, as a docker CLI plugin or a standalone program. Rejects versions before 2.26, which read files differently. */
 export async function findCompose(): Promise<Program> {
   let found = 'which is not installed';
   for (const program of programs) {
@@ -63,7 +63,7 @@ export async function findCompose(): Promise<Program> {
   );
 }
 
-/** Services of a swarm may have what containers of one machine cannot, such as a container_name and replicas. */
+/** Arguments that print the project. The consistency check is off, because swarm services may combine container_name and replicas. */
 const print = ['config', '--format', 'json', '--no-consistency'];
 
 /** Reads a project with Docker Compose. Rejects with its error, which names the file and the line. */
@@ -116,7 +116,7 @@ export async function readProject(
   return { project, values, projectDir, warnings: lines };
 }
 
-/** A file that is a named pipe may never deliver its content again. */
+/** The timeout for reading the files a second time, ms. A named pipe may never deliver its content again. */
 const rereadTimeoutMs = 10_000;
 
 /** Lists a project's services, including those of inactive profiles. Resolves with undefined if Compose cannot read the files again. */
@@ -139,7 +139,7 @@ export async function serviceNames(
   return code === 0 ? stdout.trim().split('\n') : undefined;
 }
 
-/** Compose allows fewer names than stacks have. */
+/** Converts a stack name to a valid Compose project name, which allows fewer characters. */
 const composeName = (stack: string): string =>
   stack
     .toLowerCase()
@@ -153,14 +153,14 @@ function plainLine(line: string): readonly string[] {
   return plain === '' || plain.includes('`version` is obsolete') ? [] : [plain];
 }
 
-/** Adds what Compose's messages leave open. */
+/** Returns Compose's error message, extended with the searched directory or the offending line. */
 const plainError = (said: string, code: number | null): string =>
   said.replace(
     'no configuration file provided: not found',
     `no compose.yaml in ${process.cwd()} or its parent directories; specify a file with --file`,
   ) + lineIn(said) || `docker compose config exited with code ${code}`;
 
-/** The line that a message is about, with tabs and the like as one can see them. */
+/** Quotes the line that a parse error refers to, with tabs and non-breaking spaces made visible. Returns '' if there is none. */
 function lineIn(said: string): string {
   const file = /failed to parse (\/.+?): /.exec(said)?.[1];
   const number = Number(/ at L(\d+)|line (\d+): (?!line)/.exec(said)?.slice(1).find(Boolean));
@@ -172,7 +172,7 @@ function lineIn(said: string): string {
 
 const usualNames = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
 
-/** The folder of the first file, where Compose also reads `.env`. */
+/** Returns the project directory: that of the first Compose file, where Compose also reads `.env`. */
 function projectDirOf([
   first = process.env['COMPOSE_FILE']?.split(process.env['COMPOSE_PATH_SEPARATOR'] || ':')[0],
 ]: readonly string[]): string {

@@ -1,4 +1,4 @@
-/** The files behind a project's secrets and configs. */
+// Checks the sizes and modes of the files that a project's secrets and configs are read from.
 import { type Stats, statSync } from 'node:fs';
 import type { ApiService } from '../domain/model/docker-api.ts';
 import { bytesMax } from '../domain/spec/dependency.ts';
@@ -8,7 +8,7 @@ import type { ComposeProject } from './stack-file.ts';
 const statsOf = (file: string | undefined): Stats | undefined =>
   file ? statSync(file.replaceAll('$$', '$'), { throwIfNoEntry: false }) : undefined;
 
-/** Throws for a file that the swarm cannot store. Its own refusal would not name the file. */
+/** Throws if a secret's or config's file is empty or too large. The swarm's own error would not name the file. */
 export function requireStorable(project: ComposeProject): void {
   for (const kind of ['secret', 'config'] as const)
     for (const [name, { file }] of Object.entries(project[`${kind}s`] ?? {})) {
@@ -22,7 +22,10 @@ export function requireStorable(project: ComposeProject): void {
 
 const executable = 0o555;
 
-/** Compose mounts the file itself, so a script stays executable. A config that is deployed without that keeps its mode, and its tasks. */
+/**
+ * Makes a service's configs executable if their files are, as under Compose, which mounts the file itself. A config that is already
+ * deployed with another mode keeps it, so that the tasks are not replaced.
+ */
 export function withExecutableConfigs(
   service: ComposeService,
   deployed: ApiService | undefined,

@@ -26,7 +26,7 @@ export async function renewContents(
       const { name = `${api.stack}_${key}`, file } = isRecord(one) ? one : {};
       if (typeof file !== 'string' || !known.has(String(name))) continue;
       const Data = readFileSync(file).toString('base64');
-      // only services of this deploy get it, once, with whatever else changes
+      // With `noRoll`, only this deploy's services get the new content, in one update together with their other changes.
       const request = { spec: { Name: name, Data }, noRoll: true, keep, deploy: true };
       const { Kept } = await api.call(rotations[noun], request);
       if (!Kept) continue;

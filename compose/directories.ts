@@ -23,7 +23,7 @@ const sourceOf = ({ source = '' }: ComposeMount): string => cleanPath(source);
 const pinnedMountsOf = ({ volumes = [] }: ComposeService): readonly ComposeMount[] =>
   volumes.filter((mount) => mount['x-project-path'] !== undefined);
 
-/** The label's own entries. One that is relative to the project means that path of a mount, wherever the pinned node has it. */
+/** Returns the entries that the user put in the label. A project-relative entry is resolved to its path on the pinned node. */
 function ownEntries(service: ComposeService, projectDir: string): readonly ListedDirectory[] {
   return directoriesIn(service.deploy?.labels).map(({ path: given, method }) => {
     const path = resolve(projectDir, given);
@@ -36,6 +36,7 @@ function ownEntries(service: ComposeService, projectDir: string): readonly Liste
   });
 }
 
+/** Adds the project directories that each pinned service mounts to its directories label. */
 export function withDirectoriesListed(
   services: ComposeServices,
   projectDir: string,
@@ -70,7 +71,7 @@ export function withDirectoriesListed(
   });
 }
 
-/** The swarm's refusal advises a label with the path on the node, but a Compose file should not name its checkout. */
+/** Rewrites node paths in a request's error as project-relative paths, because the label that it suggests should not name a checkout. */
 export const withProjectPaths = <T>(request: Promise<T>, services: ComposeServices): Promise<T> =>
   request.catch((error: unknown) => {
     if (!(error instanceof HttpError)) throw error;
@@ -82,7 +83,7 @@ export const withProjectPaths = <T>(request: Promise<T>, services: ComposeServic
     throw error;
   });
 
-/** About data that a service keeps on its node without the swarm's knowledge. */
+/** Returns warnings about bind mounts that a service writes to, but that the swarm does not track or back up. */
 export function untrackedWarnings(
   name: string,
   { volumes = [], deploy }: ComposeService,

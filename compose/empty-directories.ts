@@ -17,15 +17,15 @@ import type { ComposeProject } from './stack-file.ts';
 import { deployedAs } from './stateful.ts';
 
 /*
- * `./data` is another directory in each checkout and on each manager. A deploy is refused if a service would write to one without
+ * `./data` is a different directory in each checkout and on each manager. A deploy is refused if a service would write to one without
  * data, while the directory that it replaces has some. That earlier directory is:
  *
  * 1. the one that the deployed service mounts at the same target; or else
  * 2. a recorded one that the stack's services have used as the same project path; or else
- * 3. the same path on its recorded home, if that is another node.
+ * 3. the same path on its recorded home (the node that holds its data), if that is another node.
  */
 
-/** Whether a directory on this machine has no data, by the same rule as on the nodes, and apart from the ignored files. */
+/** Reports whether a directory on this machine has no data apart from ignored files, by the same rule as the nodes use. */
 export type HoldsNothing = (path: string, isIgnored?: typeof isPlaceholder) => Promise<boolean>;
 
 interface Swarm extends Before, PinTarget {
@@ -63,7 +63,7 @@ export async function refuseEmptyDirectories(
   for (const mount of mounts)
     for (const origin of originsOf(mount, mounts, project, swarm))
       if (await leavesDataBehind(mount, origin, swarm)) suspects.push([mount, origin]);
-  // The nodes can tell about directories that this user cannot read.
+  // The nodes can inspect directories that this user cannot read.
   const surveyed = await api.survey(suspects.flatMap(([, { record }]) => record?.ID ?? []));
   const lines = suspects
     .filter(([, { record }]) => !surveyed.some(({ ID, Absent }) => Absent && ID === record?.ID))
@@ -74,7 +74,7 @@ export async function refuseEmptyDirectories(
     );
 }
 
-/** Whether the mount has no data, while its origin may have some. */
+/** Reports whether the mount has no data while its origin may have some. */
 async function leavesDataBehind(
   { path }: ProjectMount,
   origin: Origin,
@@ -82,7 +82,7 @@ async function leavesDataBehind(
 ): Promise<boolean> {
   if (!(await lacksData(path, swarm, isPlaceholder))) return false;
   if (!origin.isHere) return true;
-  // Both clones have the README of a directory that the service has never written to.
+  // If the mount has only placeholders such as a README, they are ignored in the origin too, because every clone has them.
   const hasPlaceholders = !(await lacksData(path, swarm));
   const isIgnored = hasPlaceholders ? isPlaceholder : undefined;
   return !(await lacksData(swarm.resolve(origin.path), swarm, isIgnored));
@@ -97,7 +97,7 @@ function refusalText({ service, path, inProject }: ProjectMount, origin: Origin)
   return `${service}: ${path} is missing or empty, and the data is in ${origin.path} on node ${hostname}. Deploy from that checkout, or copy the data here while the service is stopped. To start empty, ${startEmpty}.`;
 }
 
-/** Whether the path is absent, an empty file, or a directory without data. What cannot be read may have data. */
+/** Reports whether the path is absent, an empty file, or a directory without data. An unreadable path counts as having data. */
 async function lacksData(
   path: string,
   { holdsNothing }: Swarm,
@@ -112,7 +112,7 @@ async function lacksData(
   }
 }
 
-/** The mounts whose data comes from this machine: those pinned here, and those whose volume this deploy would fill. */
+/** Returns the writable mounts whose data comes from this machine: those pinned here, and those whose volume this deploy would fill. */
 function projectMounts(
   { services = {} }: ComposeProject,
   volumes: readonly DirectoryVolume[],
@@ -146,7 +146,10 @@ function projectMounts(
 const deployedMounts = (service: ApiService | undefined) =>
   service?.Spec.TaskTemplate.ContainerSpec?.Mounts ?? [];
 
-/** A path such as `../data` is outside of the project, but differs between checkouts too: the deployed service has it under another parent. */
+/**
+ * Returns the location of a mount such as `../data` if the deployed service has it under another parent. Such a path is outside the
+ * project, but differs between checkouts too.
+ */
 function besideProject(
   service: string,
   mount: ComposeMount,
@@ -162,6 +165,7 @@ function besideProject(
   return tail !== inProject && change?.from.endsWith(tail) ? { path, inProject } : undefined;
 }
 
+/** Returns the directories that may hold a mount's earlier data, by the rules at the top of this file. */
 function originsOf(
   mount: ProjectMount,
   mounts: readonly ProjectMount[],
@@ -209,7 +213,7 @@ const originAt = (
   isInUse: Users.length > 0,
 });
 
-/** Where the deployed service has this source. Without a record, only this machine can be examined. */
+/** Returns the nodes' directories in which the deployed service has this source. If it is untracked, only this machine is checked. */
 function mountedOrigins(path: string, deployed: ApiService, swarm: Swarm): readonly Origin[] {
   const { tracked, here } = swarm;
   const recorded = tracked
@@ -224,7 +228,7 @@ function mountedOrigins(path: string, deployed: ApiService, swarm: Swarm): reado
   return hasRunElsewhere ? [] : [{ path, hostname: hostnameOf(here), isHere: true, isInUse: true }];
 }
 
-/** Whether the record is this mount's project path in another checkout, which the project no longer mounts. */
+/** Reports whether the tracked directory is this mount's project path in another checkout, which the project no longer mounts. */
 function isEarlierPathOf(
   mount: ProjectMount,
   { Path = '' }: LocalVolume,

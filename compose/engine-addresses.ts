@@ -12,7 +12,7 @@ import type { ComposeService } from './service.ts';
 import type { StackApi } from './stack-api.ts';
 import type { ComposeProject } from './stack-file.ts';
 
-/** A range is published at its first port. */
+/** Converts a Compose port to a swarm port. A range is published at its first port. */
 const configOf = ({
   mode = 'ingress',
   published = '',
@@ -30,7 +30,7 @@ const configOf = ({
 const keyOf = ({ PublishMode, PublishedPort, TargetPort, Protocol }: PortConfig): string =>
   `${PublishMode} ${PublishedPort || `:${TargetPort}`}/${Protocol}`;
 
-/** Whether the labels of a service or of its containers give the port an address. */
+/** Reports whether the labels of a service or of its containers give the port an address. */
 function isBoundByLabel(port: PortConfig, service: Labels = {}, container: Labels = {}): boolean {
   if (port.PublishMode === 'host') return hostAddressesOf(port, container).length > 0;
   const hasOwn = portBindingsIn(service).has(`${port.PublishedPort}/${port.Protocol}`);

@@ -23,11 +23,11 @@ function withSecurityOptions({
   );
 }
 
-/** A range is published at its first port. */
+/** Returns a port's key, `PUBLISHED:TARGET/PROTOCOL`. A range is published at its first port. */
 const keyOf = ({ published = '', target, protocol = 'tcp' }: ComposePort): string =>
   `${Number(published.split('-')[0])}:${target}/${protocol}`;
 
-/** A service lists a port once, however many addresses it is bound to. */
+/** Moves the addresses of host-mode ports into a container label, and lists each port once, however many addresses it has. */
 function withHostPorts(service: ComposeService): ComposeService {
   const { ports = [], network_mode: mode } = service;
   const hostPorts = ports.filter((port) => port.mode === 'host');

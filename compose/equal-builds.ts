@@ -24,7 +24,7 @@ async function variantsOf(client: Reader, name: string): Promise<readonly Inspec
   return distinct.size === platforms.length ? variants : [];
 }
 
-/** Whether the manager has both images, and they give the same containers. */
+/** Reports whether the manager has both images, and they would produce identical containers. */
 export async function areEqualBuilds(client: Reader, a: string, b: string): Promise<boolean> {
   if (a === b) return true;
   return isSameBuild(...(await Promise.all([variantsOf(client, a), variantsOf(client, b)])));

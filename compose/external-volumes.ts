@@ -11,7 +11,10 @@ const mountedBy = (services: Before['services']): readonly string[] =>
     .flatMap(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.Mounts ?? [])
     .flatMap(({ Source }) => Source ?? []);
 
-/** Releases up to 0.7.0 mounted the volume `KEY` in place of an external `STACK_KEY`. Such a stack stays on the volume that has its data. */
+/**
+ * Keeps a deployed stack on the volume `KEY` if it mounts that in place of the external volume `STACK_KEY`. natswarm up to 0.7.0 mounted
+ * it by mistake, so it has the data.
+ */
 export function withDeployedExternals(
   project: ComposeProject,
   { services, warn }: Pick<DeployTarget, 'services' | 'warn'>,

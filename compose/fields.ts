@@ -1,4 +1,4 @@
-/** What becomes of a field of a compose file. */
+/** How a deploy treats a field of a Compose file. */
 export type Field =
   /** `docker stack deploy` applies it. */
   | 'deployed'
@@ -11,13 +11,14 @@ export type Field =
   /** Left out. The text says what happens instead. */
   | { readonly instead: string; readonly kind?: 'remark' };
 
+/** The fields of one section of a Compose file, grouped by their treatment. The strings are space-separated lists of field names. */
 interface Place {
   readonly deployed?: string;
   readonly merged?: string;
   readonly translated?: string;
   readonly idle?: string;
   readonly instead?: Readonly<Record<string, string>>;
-  /** The same for fields whose absence needs no action. */
+  /** Ignored fields that need no action, each with its explanation. */
   readonly remarks?: Readonly<Record<string, string>>;
 }
 
@@ -27,7 +28,7 @@ const noGpu = 'ignored; to use a GPU, allow its devices on the nodes and list th
 const anyAddress =
   'ignored; addresses are assigned dynamically, so connect by service name. A setting that needs the address, such as "dns", will not reach the service';
 
-/** The fields at each place. `*` stands for any name; lists count as their elements. A place that is missing here is taken whole. */
+/** The fields of each section, by its path. `*` stands for any name, and a list counts as its elements. Unlisted sections pass whole. */
 const places: Readonly<Record<string, Place>> = {
   '': {
     deployed: 'services networks volumes secrets configs',
@@ -43,7 +44,7 @@ const places: Readonly<Record<string, Place>> = {
     merged: 'env_file extends label_file profiles',
     translated:
       'build container_name cpus depends_on devices group_add links mem_limit mem_reservation network_mode pids_limit privileged restart scale security_opt shm_size tmpfs volumes_from',
-    // containers reach all ports of each other in networks, and names of services without links
+    // `expose` has no effect, because containers on a network reach all of each other's ports.
     idle: 'attach develop expose',
     instead: {
       annotations: 'ignored; use labels instead',
@@ -175,10 +176,10 @@ const fieldsAt = ({ instead = {}, remarks = {}, ...kinds }: Place): ReadonlyMap<
 
 const table = new Map(Object.entries(places).map(([place, row]) => [place, fieldsAt(row)]));
 
-/** The fields at a place such as `services.*.ports`; undefined for a place that is taken whole. */
+/** Returns the fields of a section such as `services.*.ports`, or undefined if the section is passed on whole. */
 export const fieldsOf = (place: string): ReadonlyMap<string, Field> | undefined => table.get(place);
 
-/** Whether names that users choose follow: those of services, of networks. */
+/** Reports whether the section's keys are user-chosen names, such as those of services or networks. */
 export const hasNames = (place: string): boolean => table.has(below(place, '*'));
 
 export const below = (place: string, name: string): string =>

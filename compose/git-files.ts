@@ -49,14 +49,14 @@ export async function presentIds(dir: string, paths: readonly string[]): Promise
   return ids;
 }
 
-/** Whether the file has the content of the checked-out commit. Rejects if that lacks it, without Git, or outside a repository. */
+/** Reports whether the file matches the checked-out commit. Rejects if the commit lacks it, without Git, or outside a repository. */
 export async function isCommitted(path: string): Promise<boolean> {
   const [dir, name] = [dirname(path), basename(path)];
   const [committed] = await git(dir, ['rev-parse', '--verify', `HEAD:./${name}`], '\n');
   return (await presentIds(dir, [name])).get(name) === committed;
 }
 
-/** Whether the directory is in a clone, but Git is not installed or refuses to read it, as it does if another user owns it. */
+/** Reports whether the directory is in a clone that cannot be read: Git is missing, or refuses it, as when another user owns it. */
 export const isInUnreadableClone = async (dir: string): Promise<boolean> =>
   isInClone(dir) &&
   git(dir, ['rev-parse', '--git-dir']).then(

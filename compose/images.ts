@@ -46,7 +46,7 @@ export async function withBuiltImages(
     if (own === undefined && (await isPinnedTo(api, deployed, build)))
       return [name, service] as const;
     const kept = await keptName(api, deployed, build);
-    // an earlier version has not recorded that it is a build
+    // Tag it again, because an earlier natswarm version may not have recorded it as a build.
     if (kept && !isDryRun) await tagBuild(api, `${kept.repo}:${kept.tag}`, kept, 0);
     const { repo, tag } = kept ?? contentName(build.image, build.id);
     return [name, { ...service, image: `${repo}:${tag}` }] as const;
@@ -54,7 +54,7 @@ export async function withBuiltImages(
   return { ...project, services: Object.fromEntries(await Promise.all(entries)) };
 }
 
-/** Whether a service already runs this build under its plain name, as versions before 0.5 deploy it. Another name would restart it. */
+/** Reports whether a service already runs this build under its plain name, as versions before 0.5 deployed it. A new name restarts it. */
 async function isPinnedTo(
   api: StackApi,
   deployed: DeployedService | undefined,
@@ -81,7 +81,7 @@ async function keptName(
 
 /**
  * Tags an image, and has the node record it as a build of this deploy.
- * @param buildMs how long ago the build began. It is a duration, because the node's clock may differ
+ * @param buildMs How long ago the build began. It is a duration, because the node's clock may differ.
  */
 export async function tagBuild(
   api: StackApi,
@@ -101,7 +101,7 @@ type ImageName = Readonly<Record<'repo' | 'tag', string>>;
 
 const tagLengthMax = 128;
 
-/** `app:1` → `app`, `1-f0e1d2c3b4a5` */
+/** Returns an image's content-based name: `app:1` with ID `f0e1d2c3b4a5…` becomes repo `app` and tag `1-f0e1d2c3b4a5`. */
 export function contentName(image: string, id: string): ImageName {
   const [, repo = image, tag = 'latest'] = /^(.+?)(?::([\w.-]+))?$/.exec(image) ?? [];
   const short = id.replace(/^sha256:/, '').slice(0, 12);

@@ -20,9 +20,9 @@ export const mapped = <T, U>(
   Object.fromEntries(Object.entries(all).map(([name, one]) => [name, map(one, name)]));
 
 /**
- * The fields that `docker stack deploy` applies. Each other one that is not handled elsewhere gets a note.
- * @param place where the value stands, as in the table of fields
- * @param path the same for people, below the object that the note names
+ * Returns the value with only the fields that `docker stack deploy` applies. Calls `note` for each other field that nothing else handles.
+ * @param place The value's section in the table of fields.ts, such as `services.*.ports`.
+ * @param path The value's path as shown to the user, relative to the object that the note names.
  */
 export function keptFields(value: unknown, place: string, note: Note, path = ''): unknown {
   if (Array.isArray(value)) return value.map((one) => keptFields(one, place, note, path));

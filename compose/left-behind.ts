@@ -20,7 +20,7 @@ export interface Before {
   readonly resolve: (source: string) => string;
 }
 
-/** Whether any of these mounts' sources reaches the data. */
+/** Reports whether any of these mount sources gives access to the tracked volume or directory. */
 const isReached = ({ ID, Path }: LocalVolume, sources: readonly string[]): boolean =>
   sources.some((source) =>
     Path === undefined
@@ -36,7 +36,7 @@ const writtenBy = ({ Spec }: ApiService): readonly string[] =>
 const sourceOf = (stack: string, mount: ComposeMount): string =>
   mount.type === 'bind' ? pathOfMount(mount) : `${stack}_${mount.source}`;
 
-/** The bind mounts that lead elsewhere than so far, whether they are tracked or not. */
+/** Returns the bind mounts, tracked or not, whose source differs from that of the deployed service. */
 function changedPaths(
   { volumes = [], deploy }: ComposeService,
   deployed: ApiService | undefined,
@@ -51,7 +51,7 @@ function changedPaths(
     .filter(({ to }) => !excluded.some(({ path }) => isWithin(to, path)));
 }
 
-/** @param place a volume's name or a directory's path */
+/** Returns the warning that a service starts without its earlier data. `place` is a volume's name or a directory's path. */
 export const startsWithoutText = (
   service: string,
   place: string,
@@ -61,8 +61,8 @@ export const startsWithoutText = (
   `Warning: ${service} starts without ${place} on node ${node}, which ${user} has used so far. Any data there is kept, and "natswarm volume export ${shellWord(place)}" reads it.`;
 
 /**
- * Names the project directories, and the volumes in their place, which a service has written to and no longer mounts. That is easy to
- * miss: the same file means another place in another checkout, or over SSH.
+ * Warns about project directories, and the volumes that replace them, which a service has written to and no longer mounts. That is easy
+ * to miss: the same Compose file refers to another location in another checkout, or over SSH.
  */
 export function leftBehindWarnings(
   { services: wanted = {} }: ComposeProject,

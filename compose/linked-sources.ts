@@ -7,8 +7,8 @@ import { pathOfMount, realPath } from './project-path.ts';
 import type { ComposeService } from './service.ts';
 
 /*
- * Each checkout may have its own link to one data directory. A record and its backups are named after a path, so the stack keeps mounting
- * the link that is tracked already. The node remembers where that leads, in case its checkout is deleted.
+ * Each checkout may have its own symbolic link to one data directory. A tracked directory and its backups are named after a path, so the
+ * stack keeps mounting the link that is already tracked. The node remembers the link's target, in case its checkout is deleted.
  */
 
 export interface KnownDirectory {
@@ -16,7 +16,7 @@ export interface KnownDirectory {
   readonly real: string;
 }
 
-/** The stack's directories on this machine, those in use first. */
+/** Returns the stack's tracked directories on this machine, those in use first. */
 export function knownDirectories(
   tracked: readonly LocalVolume[],
   stack: string,
@@ -35,13 +35,14 @@ export function knownDirectories(
     .sort((a, b) => b.users - a.users);
 }
 
-/** Where a path on this machine leads, even if it has yet to be created, or was a tracked link. */
+/** Resolves the symbolic links in a local path, even if the path does not exist yet, or is a tracked link that was deleted. */
 export function resolvedPath(path: string, known: readonly KnownDirectory[]): string {
   if (existsSync(path)) return realPath(path);
   const remembered = known.find((one) => one.path === path)?.real;
   return remembered ?? join(resolvedPath(dirname(path), known), basename(path));
 }
 
+/** Replaces a mount's source with the tracked link, if both are links to the same directory. */
 export function withKnownSources(
   service: ComposeService,
   deployed: ApiService | undefined,
@@ -57,7 +58,7 @@ export function withKnownSources(
     const real = resolvedPath(given, []);
     const same = known.find((one) => isWithin(real, one.real));
     if (same === undefined || isWithin(given, same.path) || present.includes(given)) return mount;
-    // it is no link itself, and the tracked one may come to lead elsewhere
+    // A real path is left alone, because the tracked link may later point elsewhere.
     if (real === given) return mount;
     const source = join(same.path, relative(same.real, real)).replaceAll('$', () => '$$');
     return { ...mount, source, 'x-on-pinned-node': true };

@@ -34,8 +34,8 @@ function bytesIn(size: string): number | undefined {
 }
 
 /**
- * All mounts of a service in the form of stack files.
- * @param kept its volumes, without fields that services lack
+ * Returns all of a service's mounts in stack file format.
+ * @param supportedVolumes The service's volumes, without the fields that swarm services lack.
  */
 export function mountsOf(
   service: ServiceMounts,
@@ -57,7 +57,7 @@ export function mountsOf(
   noteSelinux(service, note);
   noteLostOptions(service, note);
   const all = [...volumes, ...(service.tmpfs ?? []).map(tmpfsMount)];
-  // as in the engine, a mount of its own wins
+  // As in the engine, an explicit mount at /dev/shm overrides shm_size.
   if (service.shm_size !== undefined && !all.some(({ target }) => target === '/dev/shm'))
     all.push(memory('/dev/shm', service.shm_size));
   return all.length === 0 ? undefined : (all as readonly Fields[]);
@@ -66,7 +66,7 @@ export function mountsOf(
 const memory = (target: string, size = ''): Fields =>
   filledOnly({ type: 'tmpfs', target, tmpfs: filledOnly({ size: bytesIn(size) }) });
 
-/** A line such as `/run:size=64m,mode=755`. */
+/** Converts a tmpfs entry such as `/run:size=64m,mode=755` to a mount. Of its options, only the size is carried over. */
 function tmpfsMount(entry: string): Fields {
   const [target, options] = tmpfsParts(entry);
   return memory(target, options.map(sizeIn).find(Boolean));
@@ -74,7 +74,7 @@ function tmpfsMount(entry: string): Fields {
 
 const sizeIn = (option: string): string | undefined => /^size=(.*)/.exec(option)?.[1];
 
-/** The tmpfs mounts that a stack file may not express, as `docker run --tmpfs` takes them. */
+/** Returns the tmpfs mounts whose options a stack file may be unable to express, in the syntax of `docker run --tmpfs`. */
 export const tmpfsEntriesOf = ({ tmpfs = [], volumes = [] }: ServiceMounts): readonly string[] => [
   ...tmpfs,
   ...volumes.flatMap(({ target, read_only: isReadOnly, tmpfs: { size, mode } = {} }) => {

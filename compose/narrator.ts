@@ -1,6 +1,6 @@
 import { type Named, namedLine } from './failure.ts';
 
-/** Pipelines end programs that print nothing for long. */
+/** The longest time without output, ms. CI systems kill jobs that stay silent for long. */
 const silenceMsMax = 30_000;
 
 /** Prints the progress of services when it changes. */
@@ -22,7 +22,7 @@ export class Narrator {
   show(all: readonly Named[]): void {
     for (const [name, { state, text }] of all) {
       const line = namedLine(name, text);
-      // a task that is tried again and again goes through the same states
+      // A task that is retried cycles through the same states, so each waiting line is printed only once.
       const isKnown =
         this.#last.get(name) === line || (state === 'waiting' && this.#said.has(line));
       if (!isKnown) this.#tell(line);

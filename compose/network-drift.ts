@@ -33,7 +33,7 @@ interface Setting {
   readonly field: string;
   readonly declared: string | boolean;
   readonly deployed: string | boolean;
-  /** Its values are free text, which may contain a password. */
+  /** If true, the values are not shown, because they are free text that may contain a password. */
   readonly isPrivate?: boolean;
 }
 
@@ -147,8 +147,8 @@ function canonicalSubnet(subnet: string): string {
 }
 
 /**
- * Returns nothing if a new network could get the deployed subnets. The swarm chooses those that the file leaves open: one for IPv4 if
- * there is none, and as many as it takes to pair IPv4 and IPv6 subnets.
+ * Returns the subnet difference, or nothing if a new network could get the deployed subnets. The swarm chooses the subnets that the file
+ * leaves open: one for IPv4 if there is none, and as many as it takes to pair IPv4 and IPv6 subnets.
  */
 function subnetSettings(
   declared: readonly string[],

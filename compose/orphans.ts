@@ -4,8 +4,8 @@ import { swarmName } from './swarm-names.ts';
 
 /**
  * Returns a warning about the deployed services that the project no longer defines, if there are any.
- * @param prunable full names of the services that `--prune` would remove
- * @param defined the project's service names, including those of inactive profiles
+ * @param prunable The full names of the services that `--prune` would remove.
+ * @param defined The project's service names, including those of inactive profiles.
  */
 export function orphanWarnings(
   stack: string,

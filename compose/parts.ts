@@ -9,9 +9,9 @@ import type { StackApi } from './stack-api.ts';
 const servicesOf = (stack: Fields) => Object.entries(stack['services'] as ComposeServices);
 
 /**
- * The stack in the parts that are deployed one after the other: first the jobs that run before updates. Docker's client writes services
- * in any order, and a service that is written long before its job would be updated after a run of the job's old version.
- * @param takers services that take over a route. They come first too, so that the route always has a service.
+ * Splits a stack into parts that are deployed in order, starting with the jobs that run before updates. The docker CLI writes services in
+ * any order, and a service that is written long before its job would be updated after a run of the job's old version.
+ * @param takers The services that take over a route. They come before the remaining services, so that the route always has a service.
  */
 export function partsOf(stack: Fields, takers: readonly string[] = []): readonly Fields[] {
   const services = servicesOf(stack);
@@ -26,7 +26,7 @@ export function partsOf(stack: Fields, takers: readonly string[] = []): readonly
 const claimsIn = (labels: Labels | null | undefined): readonly string[] =>
   (httpRoutesOf(labels) ?? []).flatMap(({ hosts, path }) => hosts.map((host) => host + path));
 
-/** The services with a route that another service of the stack has now. Throws if two services of the file have one route. */
+/** Returns the services that take over a route from another service of the stack. Throws if two services in the file share a route. */
 export async function routeTakers(api: StackApi, stack: Fields): Promise<readonly string[]> {
   const wanted = new Map<string, string>();
   for (const [name, { deploy }] of servicesOf(stack))
@@ -45,7 +45,7 @@ export async function routeTakers(api: StackApi, stack: Fields): Promise<readonl
   );
 }
 
-/** The services that the stack no longer has. Docker's `--prune` would remove those of the other part, too. */
+/** Returns the deployed services that the stack no longer defines. Docker's `--prune` is not used: it would remove the other parts too. */
 export async function prunedServices(api: StackApi, stack: Fields): Promise<readonly ApiService[]> {
   const kept = new Set(servicesOf(stack).map(([name]) => `${api.stack}_${name}`));
   return (await api.list<ApiService>('services')).filter(({ Spec }) => !kept.has(Spec.Name));

@@ -48,6 +48,7 @@ const constraintsOf = ({ deploy }: ComposeService): readonly string[] =>
 const allows = (service: ComposeService, node: ApiNode | undefined): node is ApiNode =>
   node !== undefined && nodeMatches(parseConstraints(constraintsOf(service)), asNode(node));
 
+/** Returns the service pinned to a node by the rules above, or unchanged if it needs no pin. */
 export function withPin(request: PinRequest, target: PinTarget): ComposeService {
   const { service } = request;
   const { here, nodes, projectDir } = target;
@@ -57,7 +58,7 @@ export function withPin(request: PinRequest, target: PinTarget): ComposeService 
   if (mounts.length === 0 || isSpread) return service;
 
   const [location, ...others] = locationsOf(request, target);
-  // it runs on several nodes, so all of them have the directory
+  // The service runs on several nodes, so all of them have the directory.
   if (others.length > 0) return service;
   if (location !== undefined) {
     // after a restore of the swarm, a new server stands in for the node
@@ -72,7 +73,7 @@ export function withPin(request: PinRequest, target: PinTarget): ComposeService 
   return pinnedTo(here, service, projectDir);
 }
 
-/** Whether a node has the service's project directory already. */
+/** Reports whether a node already has the service's project directory. */
 export const keepsProjectDir = (request: PinRequest, target: PinTarget): boolean =>
   locationsOf(request, target).length > 0;
 
@@ -83,6 +84,7 @@ function requireNewNode({ name, service }: PinRequest, { nodeId, dir }: Location
   );
 }
 
+/** Pins a service to the node that already has its project directory at `dir`, and points its mounts at that directory. */
 function keptOn(
   node: ApiNode,
   dir: string,
@@ -123,6 +125,7 @@ function pinnedTo({ ID }: ApiNode, service: ComposeService, projectDir: string):
   return { ...service, volumes, deploy: { ...service.deploy, placement } };
 }
 
+/** Returns the nodes and paths at which the deployed stack already has this service's project directory. */
 function locationsOf(request: PinRequest, target: PinTarget): readonly Location[] {
   const { service, deployed } = request;
   const dir = deployed && projectDirOf(deployed, request, target);
@@ -140,14 +143,14 @@ function locationsOf(request: PinRequest, target: PinTarget): readonly Location[
   return lastNodesOf(deployed, target).map((nodeId) => ({ nodeId, dir }));
 }
 
-/** The node in a constraint that a deploy has added to those of the file. */
+/** Returns the node ID of the pin that an earlier deploy added, ignoring the Compose file's own constraints. */
 function pinOf({ Spec }: ApiService, own: readonly string[]): string | undefined {
   const added = [...(Spec.TaskTemplate.Placement?.Constraints ?? [])];
   for (const one of own) if (added.includes(one)) added.splice(added.indexOf(one), 1);
   return added.findLast((one) => one.startsWith(pinPrefix))?.slice(pinPrefix.length);
 }
 
-/** The directory from which a deployed service mounts one of the requested project paths. */
+/** Returns the directory from which a deployed service mounts one of the requested project paths. */
 function projectDirOf(
   { Spec }: ApiService,
   { service, hostPaths }: PinRequest,
@@ -168,7 +171,7 @@ function projectDirOf(
   return (matches.find(({ isSameTarget }) => isSameTarget) ?? matches[0])?.dir;
 }
 
-/** The project directory, if the mounted `source` is the project's `path`, a directory above it, or one inside it. */
+/** Returns the project directory, if the mounted `source` is the project's `path`, a directory above it, or one inside it. */
 function dirAbove(path: string, source: string): string | undefined {
   const parts = path.split('/');
   const ancestors = parts.map((_, i) => parts.slice(0, parts.length - i).join('/'));
@@ -177,7 +180,7 @@ function dirAbove(path: string, source: string): string | undefined {
   return end > 0 ? source.slice(0, end) : undefined;
 }
 
-/** The nodes on which a service runs, or else the one on which it last ran. */
+/** Returns the nodes on which a service runs, or else the one on which it last ran. */
 export function lastNodesOf({ ID }: ApiService, { tasks, nodes }: PinTarget): readonly string[] {
   const own = tasks.filter(
     ({ ServiceID, NodeID }) => ServiceID === ID && nodes.some((node) => node.ID === NodeID),

@@ -1,11 +1,11 @@
-/** Fields that are deployed as they are, but have another effect in a swarm. */
+// Notes about Compose fields that are deployed unchanged, but behave differently in a swarm.
 import { isDockerSocket } from '../domain/spec/docker-socket.ts';
 import { httpRoutesOf } from '../domain/spec/http-labels.ts';
 import type { Note } from './kept-fields.ts';
 import type { ComposeService, ComposeServices } from './service.ts';
 
 export function noteDockerSocket({ volumes = [], deploy }: ComposeService, note: Note): void {
-  // a global service is meant to look at its own node
+  // A global service is meant to see only its own node, so it gets just a remark.
   const kind = deploy?.mode?.startsWith('global') ? 'remark' : undefined;
   for (const { type, source = '' } of volumes)
     if (type === 'bind' && isDockerSocket(source))
@@ -16,7 +16,7 @@ export function noteDockerSocket({ volumes = [], deploy }: ComposeService, note:
       );
 }
 
-/** Inside the stack, a name of a service takes precedence over public DNS. */
+/** Notes a service's names that equal a routed domain. Inside the stack, they take precedence over public DNS. */
 export function noteRoutedNames(
   {
     hostname,
@@ -48,7 +48,7 @@ export function noteRoutedNames(
       );
 }
 
-/** The names that the file makes resolvable for a service. */
+/** Returns the names that a service can resolve according to the Compose file. */
 function namesKnownTo(
   service: ComposeService,
   services: ComposeServices,
@@ -72,7 +72,7 @@ function namesKnownTo(
   ];
 }
 
-/** Compose's containers are also known as PROJECT-SERVICE-NUMBER. The project may have had another name than the stack. */
+/** Notes uses of Compose's container names, PROJECT-SERVICE-NUMBER, which do not resolve. PROJECT may differ from the stack's name. */
 export function noteContainerNames(
   service: ComposeService,
   services: ComposeServices,
@@ -120,7 +120,7 @@ export function noteSecretModes({ secrets = [] }: ComposeService, note: Note): v
     );
 }
 
-/** Differences that follow from a field's absence. They apply to nearly every service, so they name none. */
+/** Returns remarks about differences that follow from a field's absence. They apply to nearly every service, so they name none. */
 export function generalRemarks(services: ComposeServices): readonly string[] {
   const all = Object.values(services);
   const remarks = {

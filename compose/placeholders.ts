@@ -3,7 +3,7 @@ import { basename, dirname } from 'node:path';
 import { isCommitted, isInUnreadableClone } from './git-files.ts';
 
 /**
- * Whether the path is a README or a licence as every clone has it, and therefore no data. One that the user has changed, or that
+ * Reports whether the path is a README or a licence that every clone has, and therefore not data. One that the user has changed, or that
  * Git does not track, is data. In a clone that Git cannot read, the name decides, because a database would otherwise start empty.
  */
 export async function isPlaceholder(path: string): Promise<boolean> {

@@ -21,7 +21,7 @@ import type { ComposeProject } from './stack-file.ts';
 import { deployedAs, hostPathsOf, isEverywhere } from './stateful.ts';
 
 /*
- * A remote swarm lacks the project directory. So a writable directory becomes a volume, and what is only read travels with the release.
+ * A remote swarm lacks the project directory, so a writable directory becomes a volume, and read-only files are sent with the release.
  * A service that got such a volume keeps it when the project is deployed on a server. No flag turns a converted mount into a bind mount.
  */
 
@@ -38,7 +38,7 @@ export interface PortableTarget extends PinTarget {
 export interface DirectoryVolume {
   readonly name: string;
   readonly dir: string;
-  /** Services mount these, so they must exist in it. */
+  /** The subdirectories that services mount, which must therefore exist in the volume. */
   readonly subpaths: readonly string[];
   /** A service lists the directory as `./dir=none`. */
   readonly isExcluded?: true;
@@ -49,13 +49,13 @@ export interface DirectoryVolume {
 export interface Portable {
   readonly project: ComposeProject;
   readonly volumes: readonly DirectoryVolume[];
-  /** Why a mount stays, by its source. */
+  /** For each bind mount that could not be converted, the reason, by its source path. */
   readonly obstacles: ReadonlyMap<string, string>;
 }
 
 export const directoryVolumePrefix = 'dir-';
 
-/** `data/db` is `dir-data.db`. */
+/** Returns the volume key for a project path: `data/db` becomes `dir-data.db`. A hash is appended if the mapping loses characters. */
 function volumeKey(inProject: string): string {
   const plain = inProject
     .replaceAll(/[^\w/-]/g, '_')
@@ -68,7 +68,7 @@ function volumeKey(inProject: string): string {
 const isDirectoryOrAbsent = (path: string): boolean =>
   statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? true;
 
-/** Whether the directory's owner and mode let the service's `user` write, who is not root. */
+/** Reports whether the service has a non-root `user` whom the directory's owner and mode allow to write. */
 function isMadeFor(path: string, { user = '' }: ComposeService): boolean {
   const stats = statSync(path, { throwIfNoEntry: false });
   const [uid = '', gid] = user.split(':');
@@ -77,7 +77,7 @@ function isMadeFor(path: string, { user = '' }: ComposeService): boolean {
   return uid === `${stats.uid}` || (stats.mode & writeBit) !== 0;
 }
 
-/** Returns what an earlier deploy has made of this mount, unless that is a bind mount or nothing. */
+/** Returns what an earlier deploy converted this mount to, or undefined if it is a bind mount or is not deployed. */
 function convertedForm(
   deployed: ApiService | undefined,
   mount: ComposeMount,
@@ -96,7 +96,7 @@ interface ProjectMount {
   readonly mount: ComposeMount;
   /** Relative to the project. */
   readonly path: string;
-  /** The service has no bind mount of the project so far. */
+  /** The service is free to run on any node: it is not pinned, and has no deployed bind mount from the project. */
   readonly isFree: boolean;
   readonly deployedForm: ReturnType<typeof convertedForm>;
 }
@@ -126,6 +126,7 @@ function projectMountsOf(
 const mayUseVolume = ({ isFree, deployedForm }: ProjectMount): boolean =>
   isFree || deployedForm === 'volume';
 
+/** Converts a project's bind mounts to volumes, configs and secrets where the nodes lack the project directory. */
 export const withPortableMounts = (project: ComposeProject, target: PortableTarget): Portable =>
   new Conversion(project, target).result();
 
@@ -136,7 +137,7 @@ class Conversion {
   readonly #obstacles = new Map<string, string>();
   readonly #volumes = new Map<string, { readonly subpaths: Set<string>; method?: string }>();
   readonly #sent = new Map<string, number>();
-  /** By the name of their service. */
+  /** The project mounts, by service name. */
   readonly #mounts: Readonly<Record<string, readonly ProjectMount[]>>;
   /** The directories that become volumes, relative to the project. */
   readonly #written: readonly string[];
@@ -203,7 +204,7 @@ class Conversion {
     return this.#mounts[name] ?? [];
   }
 
-  /** Whether the mount must be converted, because the nodes lack its path. */
+  /** Reports whether the mount must be converted, because the nodes lack its path. */
   #cannotBind({ isFree, deployedForm }: ProjectMount): boolean {
     const { isRemote, keepsNewBinds } = this.#target;
     return isRemote && (deployedForm !== undefined || (isFree && !keepsNewBinds));
@@ -294,15 +295,15 @@ class Conversion {
   }
 
   /**
-   * The engine gives an empty volume the owner and mode of the image's directory, unless the mount has `nocopy`. That suits the image's
-   * own user, so it is prevented only for a directory that was made for a service's `user`.
+   * Reports whether the volume needs `nocopy`. Without it, the engine gives an empty volume the owner and mode of the image's directory.
+   * That suits the image's own user, so it is prevented only for a directory that was prepared for a service's `user`.
    */
   #keepsOwner(dir: string): boolean {
     const { projectDir, stack, services } = this.#target;
     const deployed = services
       .flatMap(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.Mounts ?? [])
       .filter(({ Source }) => Source === `${stack}_${volumeKey(dir)}`);
-    // a change would replace the tasks
+    // A deployed mount keeps its setting, because a change would replace the tasks.
     if (deployed.length > 0) return deployed.some(({ VolumeOptions }) => VolumeOptions?.NoCopy);
     const path = join(projectDir, dir);
     return Object.entries(this.#project.services ?? {}).some(
@@ -311,6 +312,7 @@ class Conversion {
     );
   }
 
+  /** Returns the files to send for a mount, or a string with the reason why they cannot be sent. */
   #filesOf(mount: ComposeMount, isFile: boolean): readonly ProjectFile[] | string {
     const { projectDir } = this.#target;
     if (!mount.read_only && !isFile)
@@ -330,7 +332,7 @@ class Conversion {
       : found;
   }
 
-  /** Removes the project's paths that are no bind mounts any more from the label. */
+  /** Removes the project paths that were converted from the service's directories label. */
   #withoutListed(service: ComposeService): ComposeService {
     const { [directoriesLabel]: list, ...labels } = service.deploy?.labels ?? {};
     if (list === undefined) return service;

@@ -10,7 +10,7 @@ export interface ComposePort {
   readonly protocol?: string;
 }
 
-/** Whether the port is published on one address only. */
+/** Reports whether the port is published on one address only. */
 export const isBound = ({ host_ip: ip = '' }: ComposePort): boolean =>
   !['', '0.0.0.0', '::'].includes(ip);
 
@@ -21,7 +21,7 @@ const keyOf = ({
   protocol = 'tcp',
 }: ComposePort): string => `${mode} ${published}:${target}/${protocol}`;
 
-/** The ports in the form of stack files, and the only address at which nodes publish them. */
+/** Returns the ports in stack file format, and in `bind` their common IPv4 address, if they have one. */
 export function portsOf(
   ports: readonly ComposePort[] = [],
   note: Note,
@@ -51,7 +51,7 @@ export function portsOf(
   };
 }
 
-/** Why a port cannot be published on its address beside the service's other ports, and what helps. */
+/** Returns why a port cannot be published on its address next to the service's other ports, and the remedy. */
 function obstacleOf({ host_ip: ip = '', published = '' }: ComposePort): string {
   if (isIPv6(ip))
     return 'the routing mesh cannot bind to an IPv6 address; use the long syntax with "mode: host"';

@@ -14,7 +14,7 @@ export interface ComposeDevice {
   readonly permissions?: string;
 }
 
-/** Quoted modes that are more likely than the unquoted ones that Compose prints as the same number, such as "0400" and 0620. */
+/** Matches numbers that more likely stem from a quoted mode than an unquoted one. For example, both "0400" and 0620 print as 400. */
 const quotedMode = /^(?:4[04]|[1-5]00|111|404|44[04]|5[4-7][0-7]|[67][0-7]{2})$/;
 
 /**
@@ -26,7 +26,7 @@ export function modeBits(mode: string | number): number {
   return typeof mode === 'string' || quotedMode.test(digits) ? Number.parseInt(digits, 8) : mode;
 }
 
-/** Older versions print a device as `SOURCE[:TARGET][:PERMISSIONS]`. */
+/** Normalizes a device, which older Compose versions print as `SOURCE[:TARGET][:PERMISSIONS]`. */
 export function deviceOf(device: ComposeDevice | string): ComposeDevice {
   if (typeof device !== 'string') return device;
   const [source = '', ...rest] = device.split(':');

@@ -9,7 +9,7 @@ import type { ComposeService } from './service.ts';
 /* Project files that a service only reads are sent as configs, so that any node can run it. */
 
 export const fileBytesMax = 256 * 1_024;
-/** For all files of a project that are sent to a remote swarm. A release is one record of the log. */
+/** Limits for all project files that are sent to a remote swarm, because a release is a single record of the state log. */
 export const sentMax = { files: 200, bytes: 1_024 * 1_024 } as const;
 
 export interface ProjectPlace {
@@ -31,7 +31,7 @@ export interface ProjectFile {
 
 export const isPublic = ({ mode }: Stats): boolean => (mode & 0o004) !== 0;
 
-/** Whether the deployed service has this mount as a bind mount. */
+/** Reports whether the deployed service has this mount as a bind mount. */
 export function isBound(
   deployed: ApiService | undefined,
   mount: ComposeMount,
@@ -51,7 +51,7 @@ const portableMode = (mode: number): string => (mode & 0o755).toString(8);
 
 const metadataName = /^(?:\.DS_Store|Thumbs\.db|desktop\.ini)$|:Zone\.Identifier$/i;
 
-/** Whether macOS or Windows has created the file for its own use. `._NAME` counts only beside `NAME`, whose attributes it holds. */
+/** Reports whether macOS or Windows created the file for its own use. `._NAME` counts only next to `NAME`, whose attributes it holds. */
 export function isMetadataFile(path: string, exists: (path: string) => boolean): boolean {
   const name = basename(path);
   const described = name.replace(/^\._/, '');
@@ -59,7 +59,7 @@ export function isMetadataFile(path: string, exists: (path: string) => boolean):
   return described !== name && exists(join(dirname(path), described));
 }
 
-/** Mounts the files in the service. A private one becomes a secret, because the API shows configs. */
+/** Mounts the files in the service as configs. A file that is not world-readable becomes a secret, because the API shows configs. */
 export function withFiles(
   service: ComposeService,
   files: readonly ProjectFile[],
@@ -84,8 +84,8 @@ export function withFiles(
 }
 
 /**
- * The files below a mount's source, without metadata files, or why they cannot be sent.
- * @param skipped directories that are mounted in another way
+ * Returns the files below a mount's source, without metadata files, or a string with the reason why they cannot be sent.
+ * @param skipped The directories that are mounted in another way.
  */
 export function filesOf(
   mount: ComposeMount,

@@ -15,7 +15,7 @@ export function realPath(path: string): string {
   }
 }
 
-/** The source of a bind mount relative to `dir`; undefined if it is outside. Either may be spelled through a symbolic link. */
+/** Returns a bind mount's source relative to `dir`, or undefined if it is outside. Either path may go through a symbolic link. */
 export function pathWithin(dir: string, mount: ComposeMount): string | undefined {
   if (mount.type !== 'bind') return undefined;
   const path = pathOfMount(mount);

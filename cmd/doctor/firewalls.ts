@@ -1,5 +1,5 @@
 // Finds the chains of the host's firewalls that drop the swarm's packets by default, and names the rules that they lack.
-// A `Gate` is one such chain of another firewall.
+// A `Gate` is a firewall chain that the swarm's packets pass through.
 import type { Finding } from '../../domain/model/finding.ts';
 import { sealedPort } from '../../domain/network/swarm-ports.ts';
 import { shellQuoted, shellWords } from '../../domain/shell.ts';

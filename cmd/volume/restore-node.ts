@@ -15,7 +15,10 @@ import { targetsBeside } from '../../workflows/volume/move.ts';
 import { showSnapshot, snapshotText } from './incoming.ts';
 import type { VolumeOptions } from './options.ts';
 
-/** `natswarm volume restore --from NODE`. The volumes of one service get one node. A second run does what the first has left. */
+/**
+ * Runs `natswarm volume restore --from NODE`: restores a lost node's volumes from their backups. The volumes of one service go to the
+ * same node. A second run continues where the first stopped.
+ */
 export async function restoreNode(
   client: Client,
   from: string,
@@ -60,7 +63,7 @@ export async function restoreNode(
     : `Restored all volumes of ${from}.`;
 }
 
-/** Resolves with its failures. */
+/** Restores a group of volumes onto one node, and resolves with a message for each volume that failed. */
 async function restoreGroup(
   client: Client,
   group: readonly LocalVolume[],
@@ -103,7 +106,10 @@ async function restoreGroup(
   return failures;
 }
 
-/** Rejects if there are none. If its tasks have continued elsewhere, the lost data is not the present one. */
+/**
+ * Returns a volume's restorable snapshots, and rejects if there are none. If its tasks have continued elsewhere, the lost data is in an
+ * earlier backup history, not the current one.
+ */
 async function snapshotsOf(
   client: Client,
   { ID, Copies }: LocalVolume,
@@ -128,7 +134,7 @@ async function snapshotsOf(
   );
 }
 
-/** Uses the first target that the swarm accepts, or joins the restore that an interrupted command has begun. */
+/** Starts a restore on the first target that the swarm accepts, or rejoins an interrupted command's restore. Returns the transfer ID. */
 async function begin(
   client: Client,
   volume: LocalVolume,

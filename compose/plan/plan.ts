@@ -32,9 +32,9 @@ export interface PlanFacts {
 const unknownContent = 'unknown whether its content would change';
 
 /**
- * The change by one request; undefined for none.
- * @param found the present object
- * @param networks IDs of the cluster's networks, by name
+ * Returns the plan row for one recorded request of `docker stack deploy`, or undefined if the request changes nothing.
+ * @param found The object as it is currently deployed.
+ * @param networks The IDs of the swarm's networks, by name.
  */
 export function planRow(
   step: RehearsedCall,
@@ -92,7 +92,7 @@ const shownContentChange = (
 ): ContentChange =>
   found?.Spec?.Data === undefined || data === found.Spec.Data ? 'unchanged' : 'changed';
 
-/** The docker CLI refers to a secret's present version, although the deploy would give the service a new one. */
+/** Gives changed secrets a placeholder ID. The docker CLI refers to the current version, but the deploy would use a new one. */
 function withRenewedSecrets(spec: ServiceSpec, secrets: PlanFacts['secrets']): ServiceSpec {
   const { ContainerSpec: container } = spec.TaskTemplate;
   const Secrets = container.Secrets?.map((one) =>
@@ -102,7 +102,7 @@ function withRenewedSecrets(spec: ServiceSpec, secrets: PlanFacts['secrets']): S
   return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec } };
 }
 
-/** The daemon attaches a service with routes to a proxy network. */
+/** Adds the proxy network to the spec of a service with routes, as the daemon would. */
 function withProxyNetwork(
   spec: ServiceSpec,
   before: ServiceSpec,
@@ -118,7 +118,7 @@ function withProxyNetwork(
   return { ...spec, TaskTemplate: { ...spec.TaskTemplate, Networks } };
 }
 
-/** Throws the daemon's error. */
+/** Converts an API spec as the daemon would, and throws the same errors. */
 function specOf(
   spec: unknown,
   apiVersion: string,

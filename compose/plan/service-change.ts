@@ -12,7 +12,7 @@ export interface ServiceChange {
   readonly fields: readonly string[];
 }
 
-/** What a new spec changes in a service; undefined for nothing. */
+/** Returns what a new spec changes in a service, or undefined if it changes nothing. */
 export function serviceChange(
   before: ServiceSpec,
   after: ServiceSpec,
@@ -23,7 +23,7 @@ export function serviceChange(
   return isNothing ? undefined : { effect: effectOf(before, after), fields };
 }
 
-/** As in Swarm, every deploy runs a job again, changed or not, unless it has a schedule or is a template. */
+/** Reports whether every deploy runs this job again, changed or not. As in Swarm, it does, unless the job is scheduled or a template. */
 const runsAnew = (spec: ServiceSpec): boolean =>
   isJob({ spec }) && !isJobTemplate(spec) && scheduleOf(spec) === undefined;
 
