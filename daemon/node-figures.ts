@@ -7,7 +7,7 @@ import { readings } from '../lib/readings.ts';
 import { spaceOf } from '../storage/disk-space.ts';
 import type { NodeFiles } from './node/node-files.ts';
 
-/** Metrics of this node. Missing ones, such as certificates outside of a swarm, are left out. */
+/** Returns this node's metrics. Unavailable ones, such as certificate times outside a swarm, are omitted. */
 export async function nodeFigures(stateDir: string, files: NodeFiles): Promise<NodeFigures> {
   const disk = await spaceOf(stateDir).catch(() => undefined);
   const certificates = certificateTimes(files);
@@ -24,7 +24,7 @@ export async function nodeFigures(stateDir: string, files: NodeFiles): Promise<N
   };
 }
 
-/** Undefined outside of a swarm. */
+/** Returns when the node's certificate and the root expire, and when a renewal is due. Returns undefined outside a swarm. */
 export function certificateTimes(
   files: Pick<NodeFiles, 'certificate'>,
 ): CertificateTimes | undefined {

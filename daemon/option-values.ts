@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from 'commander';
 
-/** For options that can be given several times. */
+/** Collects the values of a command-line option that can be given several times. */
 export const repeatable = (text: string, before: readonly string[] = []): readonly string[] => [
   ...before,
   text,

@@ -13,8 +13,8 @@ import { probeFromProxy } from './proxy/task-probe.ts';
 import { connectFrom, connectToTask } from './task-network.ts';
 
 /**
- * Requests an address from the network of a task of this machine, and follows no redirects. So it reaches what the task itself can reach, and
- * nothing else.
+ * Fetches a URL from inside the network namespace of a local task, without following redirects. It can therefore reach only what the
+ * task itself can reach.
  */
 export async function probeTask(
   engineSocket: string,
@@ -62,7 +62,7 @@ export async function probeTask(
   }
 }
 
-/** Sends one GET request. Reads no more of the answer than may be of use. */
+/** Sends one GET request, and reads at most `limits.probeBytesMax` of the response. */
 async function answerOn(
   socket: Duplex,
   { host, path }: { readonly host: string; readonly path: string },

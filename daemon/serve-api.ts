@@ -48,20 +48,20 @@ export function nodeApi(swarm: LocalSwarm, config: Config, files: NodeFiles, log
   });
 }
 
-/** Serves the API on these Unix sockets, and over TCP where the configuration says. Returns how to end it. */
+/** Serves the API on these Unix sockets and on the configured TCP addresses. Returns a function that stops serving. */
 export async function serveApi(
   api: Api,
   config: Config,
   sockets: readonly ApiSocket[],
   log: Report,
 ): Promise<() => Promise<void>> {
-  // the dashboard and the metrics' listener use it
+  // The dashboard and the metrics listener use this internal socket.
   const socketPath = join(config.runDir, 'api.sock');
   await api.listen(`unix://${socketPath}`, { mode: 0o600, group: 'root' });
   const hangUp = await serveRemotes(api, config, log);
   const endMetrics = await serveMetrics(config.metricsAddr, socketPath);
   const endDashboard = superviseDashboard(config, socketPath, log);
-  // last: a client that gets an answer here may assume that the daemon listens everywhere
+  // These sockets come last, because a client that gets a response on them may assume that the daemon listens everywhere.
   for (const { path, ...options } of sockets) await api.listen(path, options);
   return async () => {
     await api.close(graceMs);

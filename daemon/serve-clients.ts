@@ -33,7 +33,7 @@ export async function openManager(options: ManagerOptions): Promise<Manager> {
   return manager;
 }
 
-/** Answers clients of the bus and sends them events while a manager runs here. Returns how to end that. */
+/** Serves bus clients' requests and sends them events while a manager runs here. Returns a function that stops that. */
 export function clientsOf(
   { api, config, files }: ManagerWiring,
   manager: RunningManager,

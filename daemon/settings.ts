@@ -41,7 +41,7 @@ const hostPort = (text: string): string => {
   if (!/^(\[.+\]|[^:]+):\d{1,5}$/.test(text)) throw refused('ADDRESS:PORT', text);
   return text;
 };
-/** A collector's address, to which OpenTelemetry's specification adds a path for each signal. */
+/** Validates an OpenTelemetry collector's address, and appends the path that the specification defines for traces. */
 export const collector = (text: string): string => {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   const hasPassword = url !== undefined && `${url.username}${url.password}` !== '';

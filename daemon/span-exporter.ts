@@ -35,7 +35,7 @@ const attributesOf = (fields: SpanFields): SpanFields =>
 
 /**
  * Sends spans in OpenTelemetry's protocol (OTLP over HTTP, JSON), in batches from a bounded queue: what does not fit is dropped, so a
- * collector that is slow or away delays nothing. `OTEL_…` variables set the rest, such as headers and sampling.
+ * slow or unreachable collector delays nothing. `OTEL_…` variables set the rest, such as headers and sampling.
  */
 export function spanExporter(options: ExporterOptions): SpanSource & { stop(): Promise<void> } {
   const { url, version, hostname, onError } = options;

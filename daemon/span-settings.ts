@@ -9,7 +9,7 @@ import {
   TraceIdRatioBasedSampler,
 } from '@opentelemetry/sdk-trace';
 
-/** As the specification requires, an unknown sampler or an invalid ratio is ignored. */
+/** Returns the sampler that the variables select. As the specification requires, an unknown sampler or an invalid ratio is ignored. */
 export function samplerFromEnv(): Sampler {
   const name = getStringFromEnv('OTEL_TRACES_SAMPLER')?.toLowerCase() ?? '';
   const ratio = getNumberFromEnv('OTEL_TRACES_SAMPLER_ARG') ?? 1;
@@ -22,7 +22,7 @@ export function samplerFromEnv(): Sampler {
   return roots.has(name) ? root : new ParentBasedSampler({ root });
 }
 
-/** The defaults are those of the specification. */
+/** Returns the batching options from the variables, with the specification's defaults. */
 export const batchingFromEnv = () => ({
   scheduledDelayMillis: getNumberFromEnv('OTEL_BSP_SCHEDULE_DELAY') ?? 5_000,
   exportTimeoutMillis: getNumberFromEnv('OTEL_BSP_EXPORT_TIMEOUT') ?? 30_000,

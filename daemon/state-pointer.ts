@@ -8,12 +8,12 @@ import { settings } from './settings.ts';
 const defaultStateDir = settings.stateDir.fallback;
 const pointer = join(defaultStateDir, 'state-dir');
 
-/** A daemon that was started by hand with its own `--state-dir` is one of several, or a trial, and not the machine's installation. */
+/** Reports whether this daemon is the machine's installation. One started by hand with `--state-dir` is a trial or one of several. */
 const isInstallation = (): boolean =>
   process.env['SYSTEMD_EXEC_PID'] === String(process.pid) ||
   !process.argv.some((word) => word.startsWith('--state-dir'));
 
-/** Tells installers where the state is (`state_obstacle` in deploy/lib.sh). They cannot evaluate every way to configure that. */
+/** Records the state directory for installers (`state_obstacle` in deploy/lib.sh), which cannot evaluate every way to configure it. */
 export function pointToState(stateDir: string, report: Report): void {
   if (!isInstallation()) return;
   try {

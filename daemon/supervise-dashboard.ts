@@ -5,7 +5,7 @@ import type { Config } from './config.ts';
 
 /** Pauses before restarts, ms; the last one is repeated. */
 const pausesMs = [1_000, 5_000, 30_000] as const;
-/** After this time, the pauses start from the first one again, ms. */
+/** A process that has run this long counts as stable, and the restart pauses start from the first one again. */
 const soundMs = 60_000;
 
 export const tokenFileOf = ({ stateDir }: Pick<Config, 'stateDir'>): string =>
@@ -15,7 +15,7 @@ export const tokenFileOf = ({ stateDir }: Pick<Config, 'stateDir'>): string =>
  * Runs a read-only `natswarm dashboard` as a separate process and restarts it, so that its failures do not affect the daemon.
  * @param socketPath where the API listens
  * @param program the file that Node.js runs
- * @returns ends it
+ * @returns a function that stops the dashboard
  */
 export function superviseDashboard(
   config: Pick<Config, 'dashboardAddr' | 'stateDir' | 'tlsDir'>,
@@ -53,7 +53,7 @@ async function keepRunning(
   }
 }
 
-/** Resolves with its error output. Never rejects. */
+/** Runs the dashboard process until it exits, and resolves with its error output. Never rejects. */
 async function runOnce(args: readonly string[], scope: AbortSignal): Promise<string> {
   try {
     const { ended } = startProcess([process.execPath, ...args], {

@@ -12,10 +12,10 @@ export const unitFiles: readonly string[] = [
   'docker.service.d/zz-natswarm-shutdown.conf',
 ];
 
-/** Whether systemd manages this machine, as sd_booted(3) finds out. */
+/** Reports whether systemd manages this machine, using the test of sd_booted(3). */
 export const hasSystemd = (): boolean => existsSync('/run/systemd/system');
 
-/** Whether systemd is shutting this machine down. False without systemd, as in a container, and then no program is started. */
+/** Reports whether systemd is shutting this machine down. Without systemd, as in a container, it returns false and runs nothing. */
 export const isShuttingDown = async ({
   systemctl = 'systemctl',
   isManaged = hasSystemd(),

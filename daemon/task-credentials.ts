@@ -18,7 +18,7 @@ export function taskCredentials(taskDir: (taskId: string) => string): Credential
   const replace = (taskId: string, name: string, text: string): void => {
     const next = pathOf(taskId, `.${name}`);
     writeFileSync(next, text);
-    // regardless of the daemon's umask
+    // Set the mode explicitly, so that the daemon's umask does not apply.
     chmodSync(next, 0o644);
     renameSync(next, pathOf(taskId, name));
   };
@@ -36,7 +36,7 @@ export function taskCredentials(taskDir: (taskId: string) => string): Credential
       createRequest(privateKeyFromPem(readFileSync(pathOf(taskId, 'key.pem'), 'utf8'))),
     write(id, { certificate, roots, servers }) {
       const { notBeforeMs, notAfterMs } = readCertificate(certificate);
-      // the roots first: managers may already have certificates of a new one
+      // The roots are written first, because managers may already have certificates from a new root.
       replace(id, 'ca.pem', roots);
       replace(id, 'cert.pem', certificate);
       const identity = { id, servers, renewedBy: 'node' };

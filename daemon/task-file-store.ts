@@ -4,14 +4,14 @@ import { EngineError } from '../actors/agent/ports/executor.ts';
 import type { FileStore } from '../actors/agent/ports/hooks.ts';
 import { isInMemory } from './node/key-lock.ts';
 
-/** User and group in Docker's form: numbers only. */
+/** Parses the UID or GID of a secret or config. As in Docker, it must be a number; an empty one is 0. */
 function numberOf(what: string, value: string): number {
   if (/^\d{1,10}$/.test(value)) return Number(value);
   if (value === '') return 0;
   throw new EngineError(`${what} "${value}" of a secret or config is not a number`, false);
 }
 
-/** Throws unless the directory is in memory. */
+/** Returns the directory for a task's files. Throws unless the run directory is in memory. */
 export function taskDirIn(runDir: string, taskId: string): string {
   if (!isInMemory(runDir))
     throw new EngineError(
@@ -22,8 +22,7 @@ export function taskDirIn(runDir: string, taskId: string): string {
 }
 
 /**
- * Stores files of tasks in the run directory, which is in memory: their content is lost with the machine's power.
- * @param runDir the daemon's own
+ * Stores the tasks' secrets and configs in the daemon's run directory. It is in memory, so they vanish when the machine loses power.
  */
 export function taskFileStore(runDir: string): FileStore {
   return {

@@ -54,12 +54,12 @@ export class TaskNamespace implements PublishedTask {
     });
   }
 
-  /** Resolves with undefined if the container is not running. */
+  /** Runs `work` with the container's network sandbox. Resolves with undefined if the container is not running. */
   async inside<T>(work: (sandbox: Sandbox) => Promise<T>): Promise<T | undefined> {
     const find = () => taskSandbox(this.#engineSocket, this.#taskId);
     try {
       const sandbox = this.#sandbox ?? (await find());
-      // a process ID may be reused
+      // A path under /proc is not cached, because its process ID may be reused.
       if (!sandbox?.namespace.startsWith('/proc/')) this.#sandbox = sandbox;
       return sandbox && (await work(sandbox));
     } catch (error) {

@@ -29,7 +29,7 @@ export async function connectToTask(
   return socket;
 }
 
-/** Rejects with `ETIMEDOUT` after `timeoutMs`; 0 for no limit. */
+/** Opens a TCP connection. Rejects with `ETIMEDOUT` after `timeoutMs`, where 0 means no limit. */
 export type Dial = (to: HostPort, timeoutMs: number) => Promise<Socket>;
 
 /**
@@ -56,10 +56,10 @@ process.on('message', ({ id, ...to }) => {
 
 type DialFailure = Pick<NodeJS.ErrnoException, 'message' | 'code'>;
 
-/** Its failure says nothing about the address. */
+/** The dialer process itself failed, so nothing is known about the target address. */
 export class DialerError extends Error {}
 
-/** Opens connections from a network namespace until the scope ends, which also closes them unless `areKept`. */
+/** Returns a function that connects from a network namespace until the scope aborts. That also closes the sockets, unless `keepsOpen`. */
 export function dialerIn(
   namespace: string,
   scope: AbortSignal,
@@ -71,7 +71,7 @@ export function dialerIn(
   const node = ['nsenter', `--net=${namespace}`, '--', process.execPath, '--eval', dialer, '--'];
   const stdio = ['ignore', 'ignore', 'pipe', 'ipc'] as const;
   const child = startProcess([...node, ...nameservers], { scope, stdio: [...stdio] });
-  // it ends with this process
+  // The child exits with this process, and must not keep it alive.
   for (const handle of [child, child.channel, child.stderr as Socket]) handle?.unref();
   const ended = child.ended
     .then(failureOf, errorText)
@@ -79,14 +79,14 @@ export function dialerIn(
   const answers: ((socket: Socket | undefined, error?: DialFailure) => void)[] = [];
   const sockets: Socket[] = [];
   child.on('message', ({ id, error }: { id: number; error?: DialFailure }, socket?: Socket) => {
-    // readers and writers receive the error
+    // The 'error' event can be ignored, because reads and writes receive the error.
     if (socket) sockets.push(socket.on('error', () => undefined));
     answers[id]?.(socket, error);
   });
   ended.catch(() => areKept || sockets.forEach((socket) => socket.destroy()));
   return (to, timeout) =>
     new Promise((resolve, reject) => {
-      // its exit explains a broken channel
+      // A send error is ignored, because the child's exit reports the cause.
       child.send({ ...to, timeout, id: answers.length }, () => undefined);
       answers.push((socket, error) =>
         socket ? resolve(socket) : reject(Object.assign(new Error(error?.message), error)),
@@ -121,7 +121,7 @@ export async function connectFrom(
     const socket = await dial({ host: host === 'localhost' ? '127.0.0.1' : host, port }, 0);
     return addAbortSignal(signal, socket);
   } finally {
-    // a connection may stay open for long, and needs no process
+    // Stop the dialer process: the connection may stay open for long, and does not need it.
     end.abort();
   }
 }

@@ -5,8 +5,8 @@ import { version } from './version.ts';
 
 /**
  * Sends traces of commands to a collector from now on. Without one, nothing of OpenTelemetry is loaded.
- * @param url where it takes them; '' for none
- * @returns sends what is left, and ends it
+ * @param url the collector's endpoint, or '' for none
+ * @returns a function that sends the remaining spans and stops tracing
  */
 export async function startTraces(url: string, report: Report): Promise<() => Promise<void>> {
   if (url === '') return async () => undefined;

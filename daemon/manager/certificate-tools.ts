@@ -28,13 +28,13 @@ export interface CertificateToolsOptions {
   readonly onCaFailure: (url: string, error: unknown) => void;
 }
 
-/** Parsed and checked once; only an external CA needs the text. */
+/** A certificate request, parsed and validated once. Only an external CA needs its PEM text. */
 interface Request extends CertificateRequest {
   readonly pem: string;
   readonly publicKey: ReturnType<typeof readRequest>;
 }
 
-/** The cluster's PKI for issuing certificates. */
+/** Returns the PKI operations that the certificate issuer needs: parsing requests, verifying certificates and proofs, and signing. */
 export function certificateTools(options: CertificateToolsOptions): CertificateTools<Request> {
   const { now, connect, onCaFailure } = options;
   const authorityOf = rememberedAuthority();
@@ -76,7 +76,7 @@ export function certificateTools(options: CertificateToolsOptions): CertificateT
   };
 }
 
-/** Reading a root's key takes long compared with signing, so the last one is kept. */
+/** Returns a function that builds the signing authority and caches the last one, because reading a key is slow compared with signing. */
 function rememberedAuthority(): (cluster: Cluster, material: SigningRoot) => Authority {
   let held: { readonly of: Cluster; readonly authority: Authority } | undefined;
   return (cluster, material) => {

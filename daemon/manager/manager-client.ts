@@ -10,8 +10,8 @@ import { type Exchange, exchange, exchangeBytes } from '../node/join-cluster.ts'
 const patienceMs = { offer: 3_000, enroll: 20_000, checkpoint: 300_000 } as const;
 
 /**
- * Other managers' join listeners, over HTTPS.
- * @param own the node's certificate, key and roots
+ * Returns an HTTPS client for the join listeners of other managers.
+ * @param own returns this node's certificate, key and roots
  */
 export function managerClient(own: () => BusTls): ManagerClient {
   const asMember = (how: Exchange): Exchange => {

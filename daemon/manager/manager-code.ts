@@ -1,4 +1,4 @@
-// What only managers run. `wire-manager.ts` loads it on demand.
+// Re-exports the code that only managers run. `wire-manager.ts` loads this module on demand.
 export { openManager } from '../serve-clients.ts';
 export { openAccess } from './answer-auth.ts';
 export { connectManager } from './connect-manager.ts';

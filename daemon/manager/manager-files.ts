@@ -13,6 +13,7 @@ import { applyLock } from '../node/key-lock.ts';
 import type { NodeFiles } from '../node/node-files.ts';
 import { seenFile, startDisk } from '../node/start-files.ts';
 
+/** Implements a manager's `ManagerFiles` port on the node's state directory. */
 export const managerFiles = (files: NodeFiles): ManagerFiles => ({
   starts: startDisk(files),
   seen: seenFile(files),
@@ -25,7 +26,7 @@ export const managerFiles = (files: NodeFiles): ManagerFiles => ({
   isRenewing: () => files.pendingKey() !== undefined,
   applyLock: (lock) => applyLock(files, lock),
   takeBusIssuer(busIssuerSeed) {
-    // a new manager has nothing yet that another key has encrypted
+    // A new manager has no encrypted data yet, so it can generate a new data key.
     const dataKey = files.keys()?.dataKey ?? newKey().toString('hex');
     files.writeKeys({ dataKey, busIssuerSeed });
   },
@@ -35,7 +36,7 @@ export const managerFiles = (files: NodeFiles): ManagerFiles => ({
   keepOnly: (generation) => forgetOtherGenerations(files, generation),
   forgetStore: (generation) => forgetStore(files, generation),
   setAside(generation, isWhole) {
-    // its records may exist on this manager only
+    // The event archive is deleted, because it describes records that may exist only on this manager.
     rmSync(files.path('events'), { recursive: true, force: true });
     const parts = isWhole ? (['store', 'journal'] as const) : (['journal'] as const);
     return setStateAside(files, generation, Date.now(), parts);

@@ -5,7 +5,8 @@ import { defaultPorts } from '../../domain/network/swarm-ports.ts';
 const patienceMs = 1_000;
 
 /**
- * Probes the port of image distribution, which firewalls between nodes must let pass. A connection carries no data.
+ * Returns a probe that tells whether a host's daemon responds, only its kernel, or nothing. It connects, without sending data, to the
+ * image distribution port, which firewalls between nodes must allow.
  * @param ownPort this node's setting, which the others are assumed to share; 0 if it is disabled
  */
 export const hostProber =

@@ -17,7 +17,7 @@ export async function runJoinListener(
   const listener = await listenForJoins({ host, port, tls: tlsOf(files), handler, log });
   const takeCertificate = (): void => listener.setCertificate(tlsOf(files));
   const forget = files.onCertificates(takeCertificate);
-  // it may have changed since the listener began
+  // The certificate may have changed while the listener was starting.
   takeCertificate();
   return {
     close: async () => {

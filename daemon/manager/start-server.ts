@@ -69,7 +69,7 @@ export async function startOwnServer(
   };
 }
 
-/** A new manager refuses a nats-server that is too old; existing ones continue, and their log says what to do. */
+/** Checks nats-server's version. If it is too old, a new manager throws; an existing one continues, and logs what to do. */
 async function checkServer(binary: string, isThere: boolean, report: Report): Promise<void> {
   const fault = await serverFault(binary);
   if (fault === undefined) return;
@@ -82,7 +82,7 @@ const webSocketOf = ({ wsPort: port, tlsDir }: Config): WebSocketOptions => ({
   ...(tlsDir !== '' && { tls: { cert: join(tlsDir, 'cert.pem'), key: join(tlsDir, 'key.pem') } }),
 });
 
-/** Returns how to stop it. */
+/** Reloads the server whenever its certificates or peers change. Returns a function that stops watching. */
 function reloadOnChange(
   wiring: ManagerWiring,
   identity: NodeIdentity,
@@ -107,14 +107,14 @@ function reloadOnChange(
     identity.form === 'several' ? files.onPeers(() => reloads.peersChanged()) : () => undefined,
     () => reloads.end(),
   ];
-  // all of it may have changed while the server started
+  // Certificates and peers may have changed while the server was starting.
   reloads.peersChanged();
   return () => {
     for (const end of ends) end();
   };
 }
 
-/** One of several servers gets the damaged part of its copy from the others; a single one continues with what is intact. */
+/** Checks the store for damage. A clustered server refetches the damaged part from the others; a standalone one keeps what is intact. */
 async function lookAtStore(
   storeDir: string,
   isOneOfSeveral: boolean,
@@ -126,7 +126,7 @@ async function lookAtStore(
   if (isOneOfSeveral) await mistrustStore(storeDir);
 }
 
-/** The group of the log's servers: one name for each generation, so that a server of an older one stays outside. */
+/** Returns the server's cluster options. Each generation of the log has its own cluster name, so servers of older ones cannot join. */
 function clusterOf({ config, files }: ManagerWiring, identity: NodeIdentity): ClusterOptions {
   const peers = files.peers();
   const others = peers.filter(({ nodeId }) => nodeId !== identity.nodeId);
@@ -135,7 +135,7 @@ function clusterOf({ config, files }: ManagerWiring, identity: NodeIdentity): Cl
     host: listenHost(identity.listenAddr),
     port: config.routePort,
     routes: others.map(({ route }) => route),
-    // the server only needs the key in use: a new one that was only requested changes nothing here
+    // Only this server's current key is pinned: a key whose certificate is still pending does not matter here.
     pinnedCerts: [publicKeyPin(files.certificate('node')), ...others.flatMap(({ pins }) => pins)],
   };
 }

@@ -31,7 +31,7 @@ import { recordLevel } from './record-level.ts';
 
 const load = () => import('./manager-code.ts');
 
-/** Provides files, nats-server and network of this machine to the parts of a manager. */
+/** Wires a manager's ports to this machine's files, nats-server and network. */
 export function managerPorts(
   options: Omit<ManagerWiring, 'users'> & { readonly registry: Registry },
   nodeId: string,

@@ -5,7 +5,8 @@ import { type Endpoint, isPort } from '../../domain/endpoint.ts';
 import { joinPort } from '../../domain/members/requests.ts';
 import { addressText } from '../../domain/address.ts';
 
-/** Address rules of `swarm init` with the texts of Docker's daemon (swarm-compat §2.2); all are HTTP 400. */
+/* Resolves the addresses of `swarm init` with the error texts of Docker's daemon (swarm-compat §2.2). All errors are HTTP 400. */
+
 export type Interfaces = Readonly<Record<string, readonly NetworkInterfaceInfo[] | undefined>>;
 
 const invalid = (text: string): Fault => daemonFault('InvalidArgument', text);
@@ -18,7 +19,7 @@ export function splitHostPort(text: string): Endpoint | undefined {
 export const isUnspecified = (ip: string): boolean =>
   /^(0\.0\.0\.0|[0:]*::?)$/.test(ip) && ip !== '';
 
-/** IPv4 first, like Swarm; `undefined` if there is no such interface. */
+/** Returns an interface's only usable address, preferring IPv4 like Swarm, or undefined if there is no such interface. */
 function interfaceAddress(name: string, interfaces: Interfaces): string | undefined {
   const addresses = interfaces[name];
   if (addresses === undefined) return undefined;
@@ -55,7 +56,7 @@ export function resolveListen(specified: string, interfaces: Interfaces): Endpoi
   return { host, port };
 }
 
-/** `specified` may be an address or interface, with or without a port; '' stands for the machine's only address. */
+/** Resolves the advertise address from an address or interface, with or without a port. '' stands for the machine's only address. */
 export function resolveAdvertise(
   specified: string,
   listenPort: string,
@@ -74,7 +75,7 @@ export function resolveAdvertise(
   return { host, port };
 }
 
-/** The address for the traffic of networks; undefined if it is the advertised one. */
+/** Resolves the address for overlay traffic. Returns undefined if none is specified, which means the advertised one. */
 export function resolveDataPath(specified: string, interfaces: Interfaces): string | undefined {
   if (specified === '') return undefined;
   const host = interfaceAddress(specified, interfaces) ?? addressText(specified);
@@ -85,11 +86,11 @@ export function resolveDataPath(specified: string, interfaces: Interfaces): stri
   return host;
 }
 
-/** Whether one of the machine's interfaces has this address. */
+/** Reports whether one of the machine's interfaces has this address. */
 export const isLocal = (ip: string, interfaces: Interfaces): boolean =>
   Object.values(interfaces).some((addresses) => addresses?.some(({ address }) => address === ip));
 
-/** The machine's only global address. The engine's own bridges are ignored. */
+/** Returns the machine's only global address, ignoring the engine's bridges. Throws if there is none, or more than one. */
 function systemAddress(interfaces: Interfaces, engineSubnets: readonly string[]): string {
   const bridges = new BlockList();
   for (const subnet of engineSubnets) {

@@ -4,8 +4,8 @@ import { createRequest, privateKeyFromPem, readCertificate } from '../../pki/mod
 import type { Certificates, NodeFiles } from './node-files.ts';
 
 /**
- * The certificate in the node's files, and its renewal.
- * @param own a certificate that the manager issues itself; undefined if it cannot
+ * Implements the `CertificateDisk` port, which reads and renews the certificate in the node's files.
+ * @param own returns a certificate that this manager issues for itself, or undefined if it cannot
  */
 export const certificateFiles = (
   files: NodeFiles,

@@ -9,7 +9,9 @@ import { beginGeneration, journalOf, statesAside } from './generation.ts';
 import type { NodeFiles } from './node-files.ts';
 import { startsIn } from './start-files.ts';
 
-/** The other managers may have continued with generations and versions that this one does not know. */
+/* Implements `swarm init --force-new-cluster`. A generation is one state log; this command starts a new one. */
+
+/** How far the new log skips ahead, because the other managers may have reached generations and records that this one does not know. */
 const gap = { generations: 1_000, records: 1_000_000 } as const;
 
 /** Begins a generation with this manager only, from its journal. Throws a Fault if it has no state. */
@@ -32,7 +34,7 @@ export async function forceGeneration(
   return { ...rest, generation, form: 'alone', founding: { after: checkpoint.seq } };
 }
 
-/** What this manager knows: of the present state, or of the last that was set aside. Undefined for nothing. */
+/** Returns the newest state that lists this node as a manager: the current journal's, or else an archived one's. Undefined if none does. */
 async function knownState(files: NodeFiles, identity: NodeIdentity): Promise<Replica | undefined> {
   const { generation, nodeId } = identity;
   const aside = statesAside(files).toReversed();
@@ -46,7 +48,7 @@ async function knownState(files: NodeFiles, identity: NodeIdentity): Promise<Rep
   return undefined;
 }
 
-/** Applies the options of `swarm init --force-new-cluster` to the cluster and to this node. */
+/** Returns the changes that apply the options of `swarm init --force-new-cluster` to the cluster and to this node. */
 export function forcedChanges(
   view: View,
   nodeId: string,

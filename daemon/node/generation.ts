@@ -4,10 +4,15 @@ import type { Checkpoint } from '../../bus/ports.ts';
 import { limits } from '../../domain/limits.ts';
 import type { NodeFiles } from './node-files.ts';
 
+/*
+ * Manages a manager's data directories. Each generation (one state log) has nats-server's store and the manager's journal.
+ * Data that is no longer valid but must not be deleted is archived ("set aside") under `aside/`.
+ */
+
 const folders = ['store', 'journal'] as const;
 type Folder = (typeof folders)[number];
 
-/** The journal of one generation of the log on this manager: the current one, or one that was set aside. */
+/** Returns a generation's journal: the current one or, given `archiveName`, an archived one. */
 export const journalOf = (files: NodeFiles, generation: number, aside?: string): FileJournal =>
   new FileJournal({
     dir:
@@ -18,7 +23,7 @@ export const journalOf = (files: NodeFiles, generation: number, aside?: string):
     generation,
   });
 
-/** Begins a generation's journal with a state; removes the rest of an interrupted attempt. */
+/** Starts a generation's journal from a checkpoint, after removing the leftovers of an interrupted attempt. */
 export async function beginJournal(
   files: NodeFiles,
   generation: number,
@@ -31,7 +36,7 @@ export async function beginJournal(
   await journal.close();
 }
 
-/** Begins a new generation; removes the rest of an attempt that was interrupted before anything was written. */
+/** Starts a new generation from a checkpoint. It removes the leftovers of an attempt that was interrupted before any write. */
 export async function beginGeneration(
   files: NodeFiles,
   generation: number,
@@ -46,18 +51,18 @@ export async function beginGeneration(
 export const forgetStore = (files: NodeFiles, generation: number): void =>
   rmSync(files.path('store', String(generation)), { recursive: true, force: true });
 
-/** Removes this manager's data of all generations except `kept`. */
+/** Removes this manager's data of all generations except `current`. */
 export function forgetOtherGenerations(files: NodeFiles, kept: number): void {
   for (const folder of folders)
     for (const name of namesIn(files.path(folder)))
       if (name !== String(kept)) rmSync(files.path(folder, name), { recursive: true, force: true });
 }
 
-/** Names of the states that were set aside, oldest first. */
+/** Returns the names of the archived states, oldest first. */
 export const statesAside = (files: NodeFiles): readonly string[] =>
   [...namesIn(files.path('aside'))].sort();
 
-/** Like `putAside`, up to a limit. Throws beyond it, because nothing is ever removed automatically. */
+/** Archives a generation's data, but throws if too many states are archived already, because none is ever removed automatically. */
 export function setStateAside(
   files: NodeFiles,
   generation: number,
@@ -72,7 +77,7 @@ export function setStateAside(
   return putAside(files, generation, nowMs, parts);
 }
 
-/** Sets the data of an unused generation aside. Returns its place below the state directory. */
+/** Moves an unused generation's data to `aside/`, and returns its new path relative to the state directory. */
 export function putAside(
   files: NodeFiles,
   generation: number,

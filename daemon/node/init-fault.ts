@@ -3,7 +3,7 @@ import { daemonFault } from '../../domain/errors.ts';
 /** The server is started by a shell: its exit codes for a program that cannot run, and for one that does not exist. */
 const notRunnable = /ended \(code 12[67]\): (?:sh: \d+: exec: )?(.*)/s;
 
-/** The error of a failed init for the user, with a solution if one is known. */
+/** Converts the error of a failed `swarm init` to a message for the user, with a solution if one is known. */
 export function asInitFault(error: unknown): unknown {
   const { code, message } = error as { readonly code?: unknown; readonly message?: string };
   const reason = notRunnable.exec(message ?? '')?.[1];

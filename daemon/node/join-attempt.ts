@@ -5,7 +5,7 @@ import type { JoinRequest } from '../../domain/members/requests.ts';
 import { createRequest, generateKeys, privateKeyToPem } from '../../pki/mod.ts';
 import { joinThrough, tokenFrom } from './join-cluster.ts';
 
-/** A join with a newly generated key. Throws Docker's texts for a request that is invalid in any swarm. */
+/** Generates a key, and returns a function that joins through one manager. Throws Docker's error for a malformed token. */
 export function joinAttempt(
   { joinToken, availability }: JoinRequest,
   addr: string,

@@ -26,10 +26,10 @@ import { firstToEnd } from '../../lib/scopes.ts';
 
 /** DNS name in every manager's certificate: at any address, only a manager is accepted as the server. */
 const managerName = 'swarm-manager';
-/** Limits for the root, which is available at once, and for the grant, which waits for a commit, ms. */
+/** Request timeouts. The root certificate is available at once, whereas a grant (the issued certificate) waits for a commit. */
 const patienceMs = { root: 10_000, grant: 600_000, renewal: 30_000 } as const;
 
-/** Throws Docker's text for a malformed token. Undefined without one: a wrong address is reported first. */
+/** Parses a join token, or throws Docker's error. Returns undefined for an empty one, so that a wrong address is reported first. */
 export function tokenFrom(text: string): JoinToken | undefined {
   if (text === '') return undefined;
   const result = parseJoinToken(text);
@@ -76,7 +76,7 @@ async function rootByToken(
   return root;
 }
 
-/** Like `joinThrough`, for a member that returns as the same node. */
+/** Rejoins through one manager under the same node ID, proving ownership of the node's last key. Throws `Fault`. */
 export async function rejoinThrough(
   addr: string,
   token: { readonly token: JoinToken | undefined; readonly text: string },
@@ -102,7 +102,7 @@ export async function rejoinThrough(
   return grant;
 }
 
-/** Requests a certificate with the current one. Throws `Fault`, also for one that is worse than the current one. */
+/** Requests a new certificate, authenticating with the current one. Throws `Fault`, also if it is invalid or for another node. */
 export async function renewThrough(
   addr: string,
   own: { readonly cert: string; readonly key: string; readonly ca: string },
@@ -135,7 +135,7 @@ function rootOf(answer: unknown): string {
   }
 }
 
-/** The manager is trusted at this point, but a node must not store unusable certificates. */
+/** Validates the certificate that a manager issued. The manager is trusted by now, but a node must not store an unusable certificate. */
 function grantFrom(answer: unknown): Issued {
   const { managers, ...told } = plainFields(answer) ?? {};
   const [certificate, roots, clusterId] = [
@@ -172,18 +172,18 @@ export interface Exchange {
   readonly identity?: { readonly cert: string; readonly key: string };
   readonly signal: AbortSignal;
   readonly limitMs: number;
-  /** Largest answer. */
+  /** The maximum size of the response. */
   readonly bytesMax?: number;
 }
 
-/** Like `exchangeBytes`, for an answer in JSON. */
+/** Sends one request to a manager's join listener, and parses the response as JSON. Rejects like `exchangeBytes`. */
 export async function exchange(addr: string, options: Exchange): Promise<unknown> {
   const answer = jsonFrom(await exchangeBytes(addr, options));
   if (answer !== undefined) return answer;
   throw daemonFault('Unavailable', `cannot reach manager ${addr}: unreadable response`);
 }
 
-/** Sends one request to a manager's join listener. Rejects with its `Fault`, or `Unavailable` if it does not answer. */
+/** Sends one request to a manager's join listener. Rejects with its `Fault`, or with `Unavailable` if it does not respond. */
 export function exchangeBytes(addr: string, options: Exchange): Promise<Buffer> {
   const { path, root, body, identity, signal, limitMs } = options;
   const { bytesMax = limits.joinBodyBytesMax } = options;

@@ -8,13 +8,13 @@ const memoryTypes: readonly number[] = [0x0102_1994, 0x8584_58f6];
 
 export const isInMemory = (dir: string): boolean => memoryTypes.includes(statfsSync(dir).type);
 
-/** Why a run directory is unsuitable for locked managers: nats-server's keys are there in the clear. */
+/** Returns why a run directory is unsuitable for autolock, or ''. It must be in memory, as it holds nats-server's plaintext keys. */
 export const runDirComplaint = (runDir: string): string =>
   isInMemory(runDir)
     ? ''
     : `autolock keeps keys off the disk, but the run directory ${runDir} is on one; start the daemon with --run-dir on a tmpfs`;
 
-/** Returns whether anything changed. */
+/** Applies the cluster's autolock setting to the node's keys on disk, and returns whether anything changed. */
 export function applyLock(files: NodeFiles, { unlockKey, version }: KeyLock): boolean {
   const parsed = unlockKey === undefined ? undefined : parseUnlockKey(unlockKey);
   if (parsed?.ok === false) throw new Error('the unlock key of the cluster is malformed');

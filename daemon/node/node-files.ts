@@ -61,7 +61,10 @@ export interface Certificates {
   readonly root: string;
 }
 
-/** Every file is written to a temporary one, synced and renamed; keys are 0600 and directories 0700. */
+/**
+ * Reads and writes the node's state directory: its identity, certificates, keys and known managers. With autolock, the manager's keys are
+ * encrypted ("locked") with the cluster's unlock key. Files are replaced atomically; keys have mode 0600 and directories 0700.
+ */
 export class NodeFiles implements NodeDisk, AgentFiles {
   readonly #dir: string;
   readonly #onCertificates = new Set<() => void>();
@@ -91,11 +94,11 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     return join(this.#dir, ...names);
   }
 
-  /** Undefined outside a swarm. Written last at init, so an interrupted init leaves the node outside. */
+  /** Returns the node's identity, or undefined outside a swarm. Init writes it last, so an interrupted init leaves the node outside. */
   identity(): NodeIdentity | undefined {
     return this.#read<NodeIdentity>('node.json');
   }
-  /** Undefined if there are none yet. Throws while they are locked. */
+  /** Returns the manager's keys, or undefined if there are none yet. Throws while they are locked. */
   keys(): ManagerKeys | undefined {
     if (this.#unwritten !== undefined) return this.#unwritten;
     const stored = this.#read<StoredKeys>('keys.json');
@@ -103,7 +106,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     if (this.#unlockKey === undefined) throw new Error(`${this.path('keys.json')} is locked`);
     return unwrapKeys(stored.locked, this.#unlockKey);
   }
-  /** Throws if there are none, and while they are locked. */
+  /** Returns the manager's keys. Throws if there are none, or while they are locked. */
   mustKeys(): ManagerKeys {
     const keys = this.keys();
     if (keys === undefined) throw new Error(`${this.path('keys.json')} is missing`);
@@ -118,7 +121,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     const { role } = readCertificate(this.certificate('node'));
     return role === 'client' ? undefined : role;
   }
-  /** What the node shows of its certificate and its roots. */
+  /** Returns the TLS info for the node's description: its trusted roots and its certificate's issuer. */
   tls(): NodeTls {
     const info = nodeTlsInfo(this.certificate('node'), this.certificate('root'));
     return {
@@ -127,27 +130,27 @@ export class NodeFiles implements NodeDisk, AgentFiles {
       issuerPublicKey: info.CertIssuerPublicKey,
     };
   }
-  /** The key of the current renewal; undefined if there is none. */
+  /** Returns the key of the renewal in progress, or undefined if there is none. */
   pendingKey(): string | undefined {
     const file = this.certificates.pendingKey();
     return existsSync(file) ? this.#openKey(file) : undefined;
   }
-  /** Kept until there is a certificate: any requested key may become the one in use, and other managers must know it. */
+  /** Returns the renewal's key, generating one if needed. Retries reuse it: any requested key may be certified, and managers must know it. */
   beginRenewal(): string {
     return this.pendingKey() ?? this.#drawPendingKey();
   }
 
-  /** Whether the keys on the disk are encrypted with an unlock key. */
+  /** Reports whether the keys on disk are encrypted with an unlock key that this process has. */
   locks(): boolean {
     return this.#unlockKey !== undefined;
   }
-  /** Nothing of this manager can be read before `unlock`. */
+  /** Reports whether the keys are still locked, so that none of this manager's state can be read before `unlock`. */
   isLocked(): boolean {
     if (this.#unwritten !== undefined) return false;
     const stored = this.#read<StoredKeys>('keys.json');
     return stored !== undefined && isWrapped(stored) && this.#unlockKey === undefined;
   }
-  /** Returns false for a wrong key. */
+  /** Unlocks the manager's keys. Returns false if the unlock key is wrong. */
   unlock(key: Buffer): boolean {
     const stored = this.#read<StoredKeys>('keys.json');
     if (stored === undefined || !isWrapped(stored)) return true;
@@ -193,31 +196,34 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     if (!existsSync(this.path('node.json'))) this.#write('ports.json', []);
     this.#write('node.json', identity);
   }
-  /** For `state_obstacle` in deploy/lib.sh, which cannot decrypt the state. Earlier installers read it, so its fields must stay. */
+  /**
+   * Records the feature level for `state_obstacle` in deploy/lib.sh, which cannot decrypt the state. Earlier installers read this file,
+   * so its fields must stay.
+   */
   writeLevel(featureLevel: number): void {
     this.#write('level.json', { featureLevel, version: ownVersion });
   }
-  /** The managers that a worker knows, kept over restarts. */
+  /** Returns the managers that a worker knows. They are persisted across restarts. */
   managers(): readonly ManagerAddress[] {
     return this.#read<{ managers: readonly ManagerAddress[] }>('managers.json')?.managers ?? [];
   }
-  /** Each session repeats them, and a write would stop the heartbeats while the disk is slow. */
+  /** Saves the managers if they have changed. Every session resends them, and a write to a slow disk would block the heartbeats. */
   writeManagers(managers: readonly ManagerAddress[]): void {
     const file = this.path('managers.json');
     if (existsSync(file) && readFileSync(file, 'utf8') === jsonText({ managers })) return;
     this.#write('managers.json', { managers });
   }
-  /** The managers whose servers may be in the log's cluster, including this one. */
+  /** Returns the managers whose servers may be in the log's cluster, including this one. */
   peers(): readonly RoutePeer[] {
     return this.#read<{ peers: readonly RoutePeer[] }>('peers.json')?.peers ?? [];
   }
-  /** Does nothing if they are unchanged. */
+  /** Saves the peers and notifies the listeners, unless they are unchanged. */
   writePeers(peers: readonly RoutePeer[]): void {
     if (JSON.stringify(peers) === JSON.stringify(this.peers())) return;
     this.#write('peers.json', { peers });
     for (const listener of this.#onPeers) listener();
   }
-  /** Accepts this key of that manager's server, too, until the next list of keys. Returns whether it was refused before. */
+  /** Pins an additional key for a peer's server, until the peers are next replaced. Returns whether the key was added. */
   acceptKey(nodeId: string, pin: string): boolean {
     const peers = this.peers();
     const peer = peers.find((one) => one.nodeId === nodeId);
@@ -230,9 +236,9 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     this.#onPeers.add(listener);
     return () => this.#onPeers.delete(listener);
   }
-  /** Applies the cluster's unlock key: first to the keys, then to the certificate's and the tunnel's keys, which one of them encrypts. */
+  /** Writes the manager's keys, locked if there is an unlock key. Then it seals or unseals the certificate's and the tunnel's keys. */
   writeKeys(keys: ManagerKeys): void {
-    // before the lock: after a crash in between it begins again
+    // Generate the renewal key before writing the lock, so that a crash in between repeats both steps.
     if (this.#isLockNew) this.#drawPendingKey(keys.dataKey);
     this.#isLockNew = false;
     const before = this.#read<StoredKeys>('keys.json')?.version ?? 0;
@@ -244,7 +250,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     this.#write('keys.json', stored);
     this.#sealPrivateKeys();
   }
-  /** No rename replaces both key and certificate, so they are first written to one file, and the next start completes it. */
+  /** Replaces key, certificate and roots. No rename covers them all, so they first go to one file, from which `recover` can finish. */
   writeCertificates(pems: Certificates): void {
     const stored = { ...pems, key: this.#storedKey(pems.key) };
     this.#write('renewal.json', stored);
@@ -262,12 +268,12 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     writeFileAtomic.sync(this.certificates.root(), pem, { mode: 0o644 });
     for (const listener of this.#onCertificates) listener();
   }
-  /** Completes the work that a crash has interrupted. */
+  /** Completes a `writeCertificates` that a crash has interrupted. */
   recover(): void {
     const pems = this.#read<Certificates>('renewal.json');
     if (pems !== undefined) this.#placeCertificates(pems);
   }
-  /** Called after each change of the certificates. */
+  /** Registers a listener for changes of the certificates, and returns a function that removes it. */
   onCertificates(listener: () => void): () => void {
     this.#onCertificates.add(listener);
     return () => this.#onCertificates.delete(listener);
@@ -277,7 +283,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     const pem = readFileSync(file, 'utf8');
     return isSealedPem(pem) ? openKeyPem(pem, this.mustKeys().dataKey) : pem;
   }
-  /** A certificate's key in its form on the disk. */
+  /** Returns a private key as it is stored: encrypted with the data key under autolock, otherwise unchanged. */
   #storedKey(pem: string, dataKey = this.#unlockKey && this.keys()?.dataKey): string {
     return dataKey === undefined ? pem : sealKeyPem(pem, dataKey);
   }
@@ -360,7 +366,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     if (starts !== undefined) this.#write(startsFile, startsOver(starts));
   }
 
-  /** A damaged file counts as empty, and is removed with the manager. */
+  /** Returns the start history. A damaged file counts as missing, so that `wipeManager` removes it. */
   #formerStarts(): KeptStarts | undefined {
     try {
       return this.#read<KeptStarts>(startsFile);

@@ -18,7 +18,7 @@ function cpuTimes(): CpuTimes {
   return { busy, all };
 }
 
-/** What `free` calls available: caches can be given up. */
+/** Returns the used share of memory from /proc/meminfo. As in `free`, reclaimable caches count as available. */
 function memoryIn(text: string): number {
   const [total = 0, available = 0] = ['MemTotal', 'MemAvailable'].map((name) =>
     // oxlint-disable-next-line regex/linear-time -- both names are plain words, and the input is /proc/meminfo
@@ -30,7 +30,7 @@ function memoryIn(text: string): number {
 const shareOf = (used: number, all: number): number =>
   all > 0 ? Math.round(Math.min(1, Math.max(0, used / all)) * 1_000) / 1_000 : 0;
 
-/** Returns what reads this machine's load: of its processors since the call before. */
+/** Returns a function that samples this machine's utilization. The CPU share is averaged since the previous call. */
 export function loadReader(stateDir: string): () => Promise<NodeLoad> {
   let last = cpuTimes();
   return async () => {

@@ -26,7 +26,8 @@ export interface AddressesAsked {
 }
 
 /**
- * The node's addresses: as requested, else as configured, else the one that leads to the manager, else the machine's only address. Throws Docker's texts.
+ * Resolves the node's addresses. The advertised one is, in order of preference: the requested one, the configured one, the one that
+ * routes to the manager, or the machine's only address. Throws Docker's errors.
  * @param engineSubnets ranges of the engine's own networks, CIDR: their addresses are never the node's
  */
 export async function ownAddresses(
@@ -49,7 +50,7 @@ export async function ownAddresses(
     );
   const named = listened === undefined ? wanted : listenAddr.replace(/^tcp:\/\//, '');
   const dataAddr = resolveDataPath(asked.dataPathAddr, interfaces);
-  // by default the node listens there, without IPv6; "everywhere" includes it
+  // The default, 0.0.0.0, excludes IPv6. A node that advertises an IPv6 address listens on `::` instead.
   const isDeaf = listen.host === '0.0.0.0' && isIPv6(advertise.host);
   return {
     listenAddr: joinHostPort(isDeaf ? { ...listen, host: '::' } : listen),
@@ -61,7 +62,7 @@ export async function ownAddresses(
   };
 }
 
-/** The source address of the route to a manager on another machine; otherwise ''. Sends nothing. */
+/** Returns the source address of the route to a manager on another machine, or '' if there is none. It sends no packet. */
 async function addressTowards(manager = ''): Promise<string> {
   const host = splitHostPort(manager)?.host ?? manager;
   if (isIP(host) === 0) return '';
@@ -76,13 +77,13 @@ async function addressTowards(manager = ''): Promise<string> {
   return own === host || own.startsWith('127.') ? '' : own;
 }
 
-/** Limit for remembered addresses. */
+/** How many previously advertised addresses are remembered. */
 const beforeMax = 4;
 
 /**
  * Finds the new addresses of a node whose address has disappeared from this machine: the configured one, that of the named interface, or
- * the machine's only address if none was named. An address that returns is used again, for example that of a VPN. Undefined if the node
- * is reachable as before, and if no new address is known.
+ * the machine's only address if none was named. An earlier address that reappears, for example a VPN's, is used again. Returns undefined
+ * if the node is reachable as before, or if no new address is known.
  */
 export async function movedAddresses(
   { advertiseAddr }: Pick<Config, 'advertiseAddr'>,
@@ -100,12 +101,12 @@ export async function movedAddresses(
       const { host } = resolveAdvertise(specified, advertisePort, interfaces, subnets);
       return isLocal(host, interfaces) ? host : undefined;
     } catch {
-      // there is none, or more than one
+      // There is no such address, or more than one.
       return undefined;
     }
   };
   const names = [advertiseAddr, named].filter((name) => name !== '');
-  // only the engine knows its ranges: the check is repeated
+  // Only the engine knows its subnets. If it does not respond, give up for now: the caller repeats this check.
   const only = (): Promise<string | undefined> =>
     engineSubnets().then(
       (subnets) => hostAt('', subnets),
@@ -129,7 +130,10 @@ export async function movedAddresses(
   };
 }
 
-/** A node that listens on one address only is reachable there only. One that is not this machine's is forwarded. */
+/**
+ * Returns the listen address if it must also be advertised, because a node that listens on one address is reachable only there.
+ * A configured advertise address that is not this machine's still wins, since it is assumed to be forwarded.
+ */
 function listenedTo(
   configured: string,
   asked: AddressesAsked,
@@ -142,6 +146,6 @@ function listenedTo(
   return host !== listen.host && isLocal(host, interfaces) ? listen : undefined;
 }
 
-/** Whether the client requests nothing: the node may keep its addresses. */
+/** Reports whether the request names no addresses, so that the node may keep its current ones. */
 export const asksNothing = ({ listenAddr, advertiseAddr }: AddressesAsked): boolean =>
   advertiseAddr === '' && listenAddr === cliListenAddr;

@@ -12,13 +12,13 @@ import type { Certificates, NodeFiles } from './node-files.ts';
 export const hasExpired = (files: NodeFiles): boolean =>
   readCertificate(files.certificate('node')).notAfterMs < Date.now();
 
-/** How the state identifies a manager that has issued its first certificate itself. */
+/** Returns the `keys` and `pins` by which the state identifies a manager that has issued its first certificate itself. */
 export const keysOfCertificate = (pem: string): Pick<Node, 'keys' | 'pins'> => ({
   keys: [{ key: readCertificate(pem).publicKeyDer.toString('base64'), seenAt: Date.now() }],
   pins: [publicKeyPin(pem)],
 });
 
-/** Issues a certificate of this manager for its current key. Undefined with external CAs. */
+/** Issues a certificate for this manager's current key. Returns undefined with an external CA, or if the node is not a manager. */
 export function ownCertificate(
   view: View,
   { nodeId }: NodeIdentity,

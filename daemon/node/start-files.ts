@@ -15,7 +15,10 @@ import type { NodeFiles } from './node-files.ts';
 export const newStartId = (): string => randomBytes(8).toString('hex');
 export const startsIn = (files: NodeFiles): Starts => new Starts(startDisk(files), newStartId);
 
-/** Counts the starts of this manager's server, in `starts.json` and in each store. */
+/**
+ * Stores the start history of this manager's server, in `starts.json` and in each store. The start check compares it with what the
+ * other managers have seen, to detect a disk that was rolled back.
+ */
 export function startDisk(files: NodeFiles): StartDisk {
   const pathIn = (generation: number, name: string): string =>
     files.path('store', String(generation), name);
@@ -37,7 +40,7 @@ export function startDisk(files: NodeFiles): StartDisk {
   };
 }
 
-/** What this manager has seen of the disks of others, in `seen.json`. */
+/** Stores, in `seen.json`, the newest state of each other manager's disk that this manager has seen. */
 export const seenFile = (files: NodeFiles): SeenDisksFile => ({
   read: () =>
     new Map(Object.entries(readJson<Record<string, DiskMark>>(files.path('seen.json')) ?? {})),
@@ -47,6 +50,6 @@ export const seenFile = (files: NodeFiles): SeenDisksFile => ({
   },
 });
 
-/** Undefined if the file is missing. */
+/** Reads a JSON file, or returns undefined if it is missing. */
 const readJson = <T>(file: string): T | undefined =>
   existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as T) : undefined;

@@ -12,7 +12,7 @@ import { PkiError, unwrap, wrap } from '../../pki/mod.ts';
 /** The part of `NodeFiles` that decides whose keys are stored, and in which form. */
 interface Owner {
   identity(): { readonly nodeId: string } | undefined;
-  /** Throws while they are locked. */
+  /** Returns the manager's keys, if any. Throws while they are locked. */
   keys(): { readonly dataKey: string } | undefined;
   locks(): boolean;
 }
@@ -73,7 +73,7 @@ export class TunnelKeyFile {
     this.#write({ nodeId, keys: isLocked ? { ...keys, renewAt: 0 } : keys }, isLocked);
   }
 
-  /** A damaged file counts as missing, so that the node gets a new key. */
+  /** Reads the file. A damaged one counts as missing, so that the node gets a new key. */
   #read(): { readonly content: Content; readonly isLocked: boolean } | undefined {
     if (!existsSync(this.#file)) return undefined;
     const stored = jsonFrom(readFileSync(this.#file, 'utf8'));
@@ -110,7 +110,7 @@ export class TunnelKeyFile {
   }
 }
 
-/** The file has the used key, and during a renewal the next one on a second line. */
+/** Reads the key file of releases before 0.7. It has the current key and, during a renewal, the next one on a second line. */
 function keysInRunFile(file: string): StoredTunnelKeys | undefined {
   if (!existsSync(file)) return undefined;
   const [used, next] = readFileSync(file, 'utf8').split('\n');

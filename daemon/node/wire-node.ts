@@ -49,7 +49,7 @@ export interface NodeWiring extends Omit<ManagerWiring, 'users'> {
   readonly nameServer: NameServer;
 }
 
-/** Provides this machine to the node's life in a swarm. */
+/** Wires the ports of the node's membership, agent and manager actors to this machine's files, engine and network. */
 export function nodePorts(wiring: NodeWiring): NodePorts {
   const { config, files, logger, registry } = wiring;
   return {
@@ -64,7 +64,7 @@ export function nodePorts(wiring: NodeWiring): NodePorts {
       }),
     renew: (addr, request, scope) => renewThrough(addr, tlsOf(files), request, scope),
     complaint: () => (files.locks() ? runDirComplaint(config.runDir) : ''),
-    // uncaught, so that the daemon logs it and ends; its service manager starts the next one
+    // Rethrow it as an uncaught error, so that the daemon logs it and exits. Its service manager then restarts it.
     fail: (error) => {
       setImmediate(() => {
         throw error;
@@ -79,6 +79,7 @@ export function nodePorts(wiring: NodeWiring): NodePorts {
   };
 }
 
+/** Returns the operations by which a node enters a swarm: init, join, rejoin, unlock and a forced new cluster. */
 function entrances({ config, files, executor, engineSubnets }: NodeWiring): SwarmEntrances {
   return {
     addresses: async (asked, before) =>
@@ -106,7 +107,7 @@ function entrances({ config, files, executor, engineSubnets }: NodeWiring): Swar
     rejoin: (identity, request, scope) => rejoin(files, identity, request, scope),
   };
 }
-/** Limit for the engine at init, ms. */
+/** How long the engine may take to describe itself during `swarm init`. */
 const describeLimitMs = 10_000;
 
 function agentPorts(wiring: NodeWiring): AgentPorts {
@@ -159,7 +160,7 @@ function agentPorts(wiring: NodeWiring): AgentPorts {
         const { TraefikHost } = await import('../proxy/proxy-host.ts');
         return new TraefikHost((taskId) => taskDirIn(config.runDir, taskId), config.engineSocket);
       },
-      // nodes in containers share the kernel's ID
+      // Nodes in containers share the kernel's boot ID, so the network namespace is added.
       boot: `${readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()} ${readlinkSync('/proc/self/ns/net')}`,
     },
   };

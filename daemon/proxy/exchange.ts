@@ -1,11 +1,11 @@
-/** Single requests on connections that are open already. */
+/** Helpers for the proxy's probes, which send single raw HTTP requests on connections that are already open. */
 import { once } from 'node:events';
 import type { Duplex } from 'node:stream';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
 
 export const http2Preface = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0';
 
-/** Applications rely on what Traefik adds to each request. @param from the proxy's address */
+/** Returns the headers that Traefik adds to each request, which applications rely on. `from` is the proxy's address. */
 export const proxyHeaders = (host: string, from = ''): Readonly<Record<string, string>> => ({
   'User-Agent': 'natswarm',
   Accept: '*/*',
@@ -23,11 +23,11 @@ export const requestText = (start: string, headers: object): string =>
     '\r\n',
   );
 
-/** Servers refuse a request without a Host header before the application sees it. */
+/** Returns a request without a Host header, which servers reject before the application sees it. */
 export const malformed = (host: string, from?: string): string =>
   requestText('OPTIONS *', proxyHeaders(host, from));
 
-/** The first bytes of the response: '' if the peer closes the connection, undefined if it is silent until the scope ends. */
+/** Sends a request and returns the response's first bytes: '' if the peer closes, undefined if it is silent until the scope aborts. */
 export function responseTo(
   socket: Duplex,
   request: string,
@@ -40,7 +40,7 @@ export function responseTo(
   }).finally(() => socket.destroy());
 }
 
-/** The caller compares the certificate itself. */
+/** Starts TLS on a connection without verifying the certificate. A caller that cares compares it itself. */
 export async function handshake(
   plain: Duplex,
   servername: string,

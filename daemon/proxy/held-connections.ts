@@ -1,7 +1,7 @@
 /** Lets a proxy's connection attempts wait for a task, for the routes on which Traefik must not retry. */
 import { runIn } from './run-in.ts';
 
-/** The refusal of a connection attempt has the sequence number 0. Without it, the kernel repeats the attempt. */
+/** Returns rules that drop the backends' connection refusals (resets with sequence number 0), so that the kernel keeps retrying. */
 const rulesFor = (backends: readonly string[]): string => `
 table ip held
 flush table ip held
@@ -12,10 +12,10 @@ table ip held {
   }
 }`;
 
-/** @param backends `ADDRESS:PORT`; they replace those of the last call */
+/** Makes connection attempts to these backends (`ADDRESS:PORT`) wait instead of failing. The list replaces that of the last call. */
 export async function holdIn(namespace: string, backends: readonly string[]): Promise<void> {
   await runIn(namespace, ['nft', '-f', '-'], rulesFor(backends));
-  // one attempt a second; before Linux 6.5, the pauses double
+  // Retry once per second. Before Linux 6.5 this setting is missing, and the pauses double.
   const evenly = ['sysctl', '-qw', 'net.ipv4.tcp_syn_linear_timeouts=127'];
   if (backends.length > 0) await runIn(namespace, evenly).catch(() => undefined);
 }

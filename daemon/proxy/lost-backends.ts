@@ -1,20 +1,23 @@
-/** Traefik would wait minutes for the response of a host that is unplugged, and has no setting for that. */
+/** Closes a proxy's connections to dead hosts. Traefik would wait minutes for an unplugged host, and has no setting for that. */
 import { probePort } from '../../domain/network/swarm-ports.ts';
 import { type Dial, dialerIn, type HostPort } from '../task-network.ts';
 import { placeOf, reasonOf } from './site-probe.ts';
 import { runIn } from './run-in.ts';
 
-/** A host must be silent for both, ms. Together they outlast the default grace period of its tasks. */
+/** A host counts as lost after both probes time out. Together they outlast the default grace period of its tasks. */
 const patienceMs = { kernel: 8_000, application: 8_000 } as const;
 
-/** The `ADDRESS:PORT` of the peers that a proxy has connected to. */
+/** Returns the `ADDRESS:PORT` of the peers that a proxy has connected to. */
 export async function peersIn(namespace: string): Promise<ReadonlySet<string>> {
   const filter = ['state', 'established', '( sport != :80 and sport != :443 )'];
   const listing = await runIn(namespace, ['ss', '-Hnt4', ...filter]);
   return new Set(listing.match(/(?<![\d.])[\d.]+:\d+(?= *$)/gm));
 }
 
-/** A kernel refuses a connection to a closed port however busy the application is. A container's own firewall may drop it. */
+/**
+ * Reports whether a backend's host is alive. It first tries a closed port, which a kernel refuses however busy the application is.
+ * A container's own firewall may drop that attempt, so it then tries the application's port.
+ */
 async function answers(dial: Dial, { host, port }: HostPort): Promise<boolean> {
   const at = (to: HostPort, ms: number): Promise<boolean> =>
     dial(to, ms).then(
@@ -27,7 +30,7 @@ async function answers(dial: Dial, { host, port }: HostPort): Promise<boolean> {
   );
 }
 
-/** Closes the connections to those of the peers that do not answer, and resolves with them. */
+/** Closes the connections to the peers that do not respond, and resolves with those peers. */
 export async function cutSilent(
   namespace: string,
   peers: readonly string[],

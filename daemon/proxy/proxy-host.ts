@@ -26,20 +26,21 @@ const idleMs = 5_000;
 export class TraefikHost implements ProxyHost {
   readonly #dirOf: (taskId: string) => string;
   readonly #engineSocket: string;
-  /** It keeps rising across restarts of the daemon. */
+  /** The configuration's version. It starts at the current time, so that it keeps rising across restarts of the daemon. */
   #version = Date.now();
   /** The tasks that are backends, and former ones that may still have connections. Probing a virtual IP would count as traffic. */
   #backends: ReadonlySet<string> = new Set();
   #former = new Set<string>();
-  /** The backends that connection attempts should wait for, and those that they do wait for in each proxy. */
+  /** The backends that connection attempts should wait for. `#held` has those that are applied in each proxy task. */
   #awaited: readonly string[] = [];
   readonly #held = new Map<string, readonly string[]>();
+  /** The URLs of the backends whose protocol was verified. */
   readonly #speaking = new Set<string>();
   #responder:
     | { readonly key: string; readonly server: Server; readonly ready: Promise<unknown> }
     | undefined;
 
-  /** @param taskDir a task's directory in memory, which is removed with the task */
+  /** Creates the host. `taskDir` returns a task's in-memory directory, which is removed with the task. */
   constructor(taskDir: (taskId: string) => string, engineSocket: string) {
     this.#engineSocket = engineSocket;
     this.#dirOf = (taskId) => join(taskDir(taskId), 'proxy');
@@ -62,7 +63,7 @@ export class TraefikHost implements ProxyHost {
     this.#awaited = awaitedBackends(sites);
     for (const id of this.#held.keys()) if (!taskIds.includes(id)) this.#held.delete(id);
     for (const id of taskIds) {
-      // the routes must be written even if the engine is away; the next check repeats this
+      // The routes must be written even if the engine is unreachable. The next check retries the hold rules.
       await this.#hold(id).catch(() => undefined);
       await replaceIn(this.#dirOf(id), text).catch(ifMissing(undefined));
     }
@@ -136,7 +137,7 @@ async function replaceIn(dir: string, text: string): Promise<void> {
   });
 }
 
-/** Traefik decides which tokens arrive here. The response is valid only for orders of the swarm's own account. */
+/** Creates the ACME HTTP-01 responder. It accepts any token that Traefik forwards, as responses are valid only for the swarm's account. */
 function challengeServer(thumbprint: string): Server {
   const server = createServer({ requestTimeout: idleMs }, ({ url = '' }, res) => {
     // oxlint-disable-next-line regex/linear-time -- the pattern is anchored, and its only quantifier is bounded

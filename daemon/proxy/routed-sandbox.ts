@@ -12,12 +12,12 @@ import { connectToTask } from '../task-network.ts';
 import { runIn } from './run-in.ts';
 import { closeIn, connectionsFrom, noteUpgrades } from './task-connections.ts';
 
-/** The kernel lists no listener for a port that the container redirects, or that a sandboxed runtime serves. Such ports are tried. */
+/** When to try connecting to unlisted ports. The kernel lists no listener for a port that is redirected or served by a sandboxed runtime. */
 const trial = { afterLooks: 10, everyLooks: 5, portsMax: 4, limitMs: 500 } as const;
 
 const rulesText = (forwards: readonly string[]): string => forwardsTable('listeners', forwards);
 
-/** The network namespace of one routed task. It forwards connections to listeners on a single address. */
+/** The network namespace of a task that the HTTPS proxy routes to. It forwards connections to listeners that bind a single address. */
 export class RoutedSandbox implements RoutedTask {
   readonly #engineSocket: string;
   readonly #task: Task;

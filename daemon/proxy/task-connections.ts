@@ -1,4 +1,4 @@
-/** The proxies' connections in the network namespace of a routed task. */
+/** Lists and closes the HTTPS proxies' connections inside the network namespace of a task that they route to. */
 import type { Connection } from '../../domain/proxy/streams.ts';
 import { runIn } from './run-in.ts';
 
@@ -31,7 +31,7 @@ export async function noteUpgrades(namespace: string): Promise<void> {
 const openStates = ['established', 'syn-recv', 'fin-wait-1'].flatMap((one) => ['state', one]);
 const socketLine = /^\S+ +\d+ +(\d+) +\S+:(\d+) +(?:\[::ffff:)?([\d.]+)\]?:(\d+)\b(.*)$/gm;
 
-/** @param listing of `ss --info --oneline`, which omits values of 0 */
+/** Parses the output of `ss --info --oneline`, which omits values of 0. `upgrades` is nft's listing of the upgraded connections. */
 export function connectionsIn(listing: string, upgrades: string): readonly Connection[] {
   // oxlint-disable-next-line regex/linear-time -- nft prints addresses of at most 15 characters
   const upgraded = new Set(upgrades.match(/[\d.]+ \. \d+ \. \d+/g));
