@@ -7,8 +7,8 @@ export function decodedText(bytes: Uint8Array): string {
 }
 
 /**
- * Says what is wrong with a decoded file that has NUL characters, as UTF-16 without a byte order mark does.
- * @param name begins the message
+ * Returns an error message if a decoded file has NUL characters, as UTF-16 without a byte order mark does.
+ * @param name The file's description, with which the message begins.
  */
 export const encodingError = (text: string, name: string): string | undefined =>
   text.includes('\0')

@@ -2,7 +2,10 @@ import { Fault } from './errors.ts';
 import { limits } from './limits.ts';
 import { majorityOf } from './majority.ts';
 
-/** How much a manager's disk can still take: nothing but removals; commands, but no reports of nodes; everything. */
+/**
+ * The free-space levels of a manager's state disk. At `none`, commands that add to the state are refused.
+ * At `low`, commands are accepted, but nodes' status reports are delayed. At `enough`, everything is written.
+ */
 export const rooms = ['none', 'low', 'enough'] as const;
 export type Room = (typeof rooms)[number];
 
@@ -14,11 +17,11 @@ export interface DiskSpace {
 
 /** Hysteresis: a refusal ends only well above its limit, so that single records do not toggle it. */
 const hysteresis = 1.25;
-/** Limits are fractions of a small disk. */
+/** Returns a free-space threshold: `bytes`, or on a small disk the fraction `part` of its size. */
 const floorOf = (bytes: number, part: number, { size }: DiskSpace): number =>
   Math.min(bytes, size * part);
 
-/** Reports of nodes have the higher limit: they can wait, and must not use the space that commands need. */
+/** Returns a disk's free-space level. Status reports have the higher threshold: they can wait, and must leave space for commands. */
 export function roomOf(disk: DiskSpace, before: Room): Room {
   const isBelow = (floor: number, wasBelow: boolean): boolean =>
     disk.free < floor * (wasBelow ? hysteresis : 1);
@@ -28,7 +31,7 @@ export function roomOf(disk: DiskSpace, before: Room): Room {
   return isBelow(reports, before !== 'enough') ? 'low' : 'enough';
 }
 
-/** The log needs a majority of the managers' disks, so its room is the smallest one within the best majority. */
+/** Returns the cluster's free-space level. The log needs a majority of the managers' disks, so it is the worst level of the best majority. */
 export function roomOfMajority(all: readonly Room[]): Room {
   const best = all.toSorted((a, b) => rooms.indexOf(b) - rooms.indexOf(a));
   return best[majorityOf(all.length) - 1] ?? 'enough';
@@ -54,11 +57,11 @@ const fullText =
   'the state disks of most managers are almost full, so nothing can be added: free some space there ' +
   '(the daemons log how much as disk_room), or remove services and nodes that are not needed';
 
-/** Returns the fault for a command that is refused now; undefined if it is allowed. */
+/** Returns the fault for a command that is refused at this free-space level, or undefined if it is allowed. */
 export const refusedFor = (command: string, room: Room): Fault | undefined =>
   room === 'none' && growing.has(command) ? new Fault('ResourceExhausted', fullText) : undefined;
 
-/** The fault for reports of nodes that are not written now. */
+/** Returns the fault for nodes' status reports that are delayed for lack of disk space. */
 export const reportsWait = (): Fault =>
   new Fault(
     'ResourceExhausted',

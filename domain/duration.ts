@@ -22,7 +22,7 @@ export function durationIn(text: string): number | undefined {
   return end > 0 && end === plain.length && Number.isFinite(ms) ? Math.round(ms) : undefined;
 }
 
-/** The same, and undefined for a duration outside of the bounds, ms. */
+/** Parses a duration to milliseconds. Returns undefined if it is invalid, or not between `least` and `most` ms. */
 export function durationWithin(text: string, least: number, most: number): number | undefined {
   const ms = durationIn(text);
   return ms !== undefined && ms >= least && ms <= most ? ms : undefined;

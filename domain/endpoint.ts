@@ -5,7 +5,7 @@ export interface Endpoint {
   readonly port: string;
 }
 
-/** `host:port`, with an IPv6 address in brackets. */
+/** Formats an endpoint as `host:port`, with an IPv6 address in brackets. */
 export const joinHostPort = ({ host, port }: Endpoint): string =>
   host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 
@@ -13,10 +13,10 @@ const given = /^(?:tcp:\/\/)?(?:\[(?<ipv6>[^\]]*)\]|(?<host>[^:[\]]*))(?::(?<por
 const hostName = /^[a-z0-9_](?:[\w.-]*\w)?\.?$/i;
 const portMax = 65_535;
 
-/** Whether other nodes can connect to this port. */
+/** Reports whether the text is a port to which other nodes can connect, which excludes 0. */
 export const isPort = (port: string): boolean => Number(port) > 0 && Number(port) <= portMax;
 
-/** Host name or address, with or without a port; IPv6 with a port needs brackets. Undefined if it is invalid. */
+/** Parses a hostname or address with an optional port, or returns undefined if it is invalid. IPv6 with a port needs brackets. */
 export function endpointFrom(text: string, defaultPort: string): Endpoint | undefined {
   const isIpv6 = (host: string): boolean => host.includes(':') && parseAddress(host) !== undefined;
   if (isIpv6(text)) return { host: text, port: defaultPort };

@@ -63,11 +63,11 @@ export class Fault extends Error {
   }
 }
 
-/** A fault whose text comes from the daemon, without the gRPC wrapper. */
+/** Creates a fault that clients see as an error of Docker's daemon, without the gRPC prefix. */
 export const daemonFault = (code: FaultCode, message: string, reason?: FaultReason): Fault =>
   new Fault(code, message, 'daemon', reason);
 
-/** The message of anything that was thrown. */
+/** Returns the message of anything that was thrown. */
 export const errorText = (error: unknown): string =>
   error instanceof Error ? error.message : String(error);
 

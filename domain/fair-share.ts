@@ -6,7 +6,7 @@ export interface Unauthenticated {
   readonly address: string;
 }
 
-/** Limits for all of them together, and the share that each address keeps in any case. */
+/** The limit for all unauthenticated connections together, and the share that each address keeps in any case. */
 export interface Shares {
   readonly max: number;
   readonly perAddressMin: number;
@@ -37,7 +37,7 @@ export function loser<S extends Pick<Unauthenticated, 'address'>>(
   return most[0];
 }
 
-/** The largest share per address with which all together have at most `max`. */
+/** Returns the largest share per address with which all addresses together have at most `max` connections. */
 function shareOf(counts: readonly number[], { max, perAddressMin }: Shares): number {
   const ascending = [...counts].sort((a, b) => a - b);
   let room = max;
@@ -49,7 +49,7 @@ function shareOf(counts: readonly number[], { max, perAddressMin }: Shares): num
   return max;
 }
 
-/** IPv6 clients usually have a whole /64, so that counts as one address. */
+/** Returns the key by which connections are grouped. IPv6 clients usually have a whole /64, so that counts as one address. */
 function holderOf(address: string): string {
   const bytes = address.includes(':') ? parseAddress(address) : undefined;
   return bytes === undefined || isMapped(bytes) ? address : bytes.slice(0, 8).join('.');

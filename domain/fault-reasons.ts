@@ -1,6 +1,6 @@
 import { errorText, type FaultReason, lostLeadershipText, noLeaderText } from './errors.ts';
 
-/** The reasons of errors that arrive with only a text, as those of 0.1 do during `node upgrade` and `natswarm backup`. */
+/** Maps error texts to reasons, for errors without a `reason`. natswarm 0.1 sends those during `node upgrade` and `natswarm backup`. */
 const earlierTexts: readonly (readonly [FaultReason, string | RegExp])[] = [
   ['no-leader', noLeaderText],
   ['lost-leadership', lostLeadershipText],
@@ -23,16 +23,16 @@ export function reasonByText(message: string): FaultReason | undefined {
   )?.[0];
 }
 
-/** Whether an error of the leader, the HTTP API or the bus has one of these reasons. */
+/** Reports whether an error from the leader, the HTTP API or the bus has one of these reasons. */
 export function hasReason(error: unknown, ...reasons: readonly FaultReason[]): boolean {
   const { reason = reasonByText(errorText(error)) } = (error ?? {}) as { readonly reason?: string };
   return reasons.some((one) => one === reason);
 }
 
-/** The leader was lost while it had the request, which may or may not have been applied. */
+/** Reports whether the leader was lost while it had the request, which therefore may or may not have been applied. */
 export const isUndecided = (error: unknown): boolean =>
   hasReason(error, 'lost-leadership', 'no-answer');
 
-/** A manager has responded, but no leader has. These errors have Swarm's codes, which are not `Unavailable`. */
+/** Reports whether a manager has responded, but no leader has. These errors have Swarm's codes, which are not `Unavailable`. */
 export const isLeaderless = (error: unknown): boolean =>
   hasReason(error, 'no-leader') || isUndecided(error);

@@ -20,7 +20,7 @@ export class Heap<T> {
     this.#sink(0);
   }
 
-  /** Restores the order after the item on top has grown. */
+  /** Restores the heap order after the top item's sort key has increased. */
   grown(): void {
     this.#sink(0);
   }

@@ -10,5 +10,5 @@ export function idFromBytes(bytes: Uint8Array): string {
 
 export const isId = (text: string): boolean => /^[0-9a-z]{25}$/.test(text);
 
-/** The order of all lists and tie-breaks, for ASCII strings. */
+/** Compares ASCII strings, independent of the locale. All lists and tie-breaks use this order. */
 export const compareText = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);

@@ -1,7 +1,7 @@
 import { type Address, addressText, parseAddress, parseNetwork } from './address.ts';
 import { ipv4Text } from './ipv4.ts';
 
-/* Addresses of both families as whole numbers: those of IPv4 in their IPv6-mapped form, so that no block has both. */
+/* IPv4 and IPv6 addresses as integers. IPv4 addresses are in their IPv6-mapped form, so that no block spans both families. */
 
 export interface IpBlock {
   readonly first: bigint;
@@ -11,7 +11,7 @@ export interface IpBlock {
 const numberOf = (address: Address): bigint =>
   address.reduce((number, byte) => number * 256n + BigInt(byte), 0n);
 
-/** Returns undefined for an invalid address. */
+/** Parses an address to an integer, or returns undefined if it is invalid. */
 export function ipNumber(text: string): bigint | undefined {
   const address = parseAddress(text);
   return address && numberOf(address);
@@ -26,7 +26,7 @@ export function ipText(number: bigint): string {
   return addressText(digits.replace(/(.{4})(?!$)/g, '$1:'));
 }
 
-/** The whole range of a CIDR. Returns undefined for an invalid one. */
+/** Returns the whole address range of a CIDR, or undefined if it is invalid. */
 export function ipBlock(cidr: string): IpBlock | undefined {
   const network = parseNetwork(cidr);
   if (network === undefined) return undefined;

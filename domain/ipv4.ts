@@ -2,7 +2,7 @@ import { parseAddress, parseNetwork } from './address.ts';
 
 /* IPv4 addresses as whole numbers, for calculations. */
 
-/** A range of addresses, with the first and the last. */
+/** An inclusive range of addresses. */
 export interface Range {
   readonly first: number;
   readonly last: number;
@@ -19,7 +19,7 @@ export function ipv4Number(text: string): number | undefined {
 export const ipv4Text = (number: number): string =>
   [24, 16, 8, 0].map((bits) => Math.floor(number / 2 ** bits) % 256).join('.');
 
-/** The whole range of a CIDR, whose address may be any within it. Returns undefined for an invalid IPv4 CIDR. */
+/** Returns the whole range of an IPv4 CIDR, whose address may be any within it, or undefined if it is invalid. */
 export function ipv4Block(cidr: string): Range | undefined {
   const network = cidr.includes(':') ? undefined : parseNetwork(cidr);
   if (network === undefined) return undefined;
@@ -31,7 +31,7 @@ export function ipv4Block(cidr: string): Range | undefined {
 
 export const sizeOf = ({ first, last }: Range): number => last - first + 1;
 
-/** The CIDR of a range that is a block. */
+/** Formats a range as a CIDR. The range must be a whole subnet. */
 export const cidrText = (block: Range): string =>
   `${ipv4Text(block.first)}/${32 - Math.log2(sizeOf(block))}`;
 
@@ -40,7 +40,7 @@ export const overlap = (a: Range, b: Range): boolean => a.first <= b.last && b.f
 export const isIn = ({ first, last }: Range, number: number): boolean =>
   first <= number && number <= last;
 
-/** Whether an address is in a subnet; false if either is not valid IPv4. */
+/** Reports whether an address is in a subnet. Returns false if either is not valid IPv4. */
 export function isInSubnet(cidr: string, address: string): boolean {
   const block = ipv4Block(cidr);
   return block !== undefined && isIn(block, ipv4Number(address) ?? -1);

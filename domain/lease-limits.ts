@@ -4,8 +4,9 @@ export const leaseLimits = {
   actorsKeptMax: 100,
   /** Pending requests of a manager to actors of clients; with more, the oldest fails. */
   actorQuestionsMax: 16_384,
-  /** Consumers of one client, each of which keeps a request open, and its leases in all. */
+  /** Event consumers of one client, each of which keeps a request open. */
   consumersMax: 24,
+  /** All leases of one client, for consumers and actors together. */
   leasesMax: 100,
   /** How long a lease outlives its last renewal, ms. */
   leaseMsDefault: 3_000,

@@ -2,7 +2,8 @@ import { leaseLimits } from './lease-limits.ts';
 import { shortenedInTests } from './test-waits.ts';
 import { volumeLimits } from './volume-limits.ts';
 
-/** All limits of natswarm. Names end in their unit. */
+/** The limits that several modules share. The names of sizes and durations state their unit. */
+
 const KiB = 1024;
 const MiB = 1024 * KiB;
 export const limits = {
@@ -10,7 +11,7 @@ export const limits = {
   requestBodyBytesMax: 4 * MiB,
   /** Bodies of all requests that are being received, bytes: two of the largest. */
   requestBodiesBytesMax: 8 * MiB,
-  /** Bytes beyond the first ones of each body: burst, and rate of all bodies together. */
+  /** The part of each request body that is not rate-limited. The rest counts towards the burst and rate of all large bodies. */
   requestBodySmallBytes: 64 * KiB,
   largeBodiesBurstBytes: 16 * MiB,
   largeBodiesBytesPerS: 4 * MiB,
@@ -19,7 +20,7 @@ export const limits = {
   discardBytesPerS: 4 * MiB,
   /** Longer lists are sent in chunks of about this length, characters. */
   listChunkLength: 256 * KiB,
-  /** How long such a body may take to arrive, ms. */
+  /** How long a request body may take to arrive, ms. */
   requestBodyMs: 30_000,
   /** Head of a request; `docker build` sends all registry credentials in one header. */
   requestHeaderBytesMax: MiB,
@@ -38,9 +39,9 @@ export const limits = {
   serverPayloadBytesMax: 4 * MiB,
   /** Changes of one plan in one transaction; the rest follows in the next. Each costs a message to its nodes. */
   planChangesMax: 5_000,
-  /** Ended tasks kept of one slot, whatever the history's retention limit and `MaxAttempts` say. */
+  /** Ended tasks that are retained for one slot, regardless of the history's retention limit and `MaxAttempts`. */
   taskHistoryPerSlotMax: 1_000,
-  /** How long after its failure a service's one task is kept beyond the history. */
+  /** How long a service retains one failed task beyond its task history, from the time of the failure. */
   evidenceKeptMs: 7 * 24 * 3_600_000,
   /** A slot gets a new task at most this often because the last one ended, even with a restart delay of 0. */
   restartIntervalMsMin: 1_000,
@@ -48,15 +49,18 @@ export const limits = {
   taskStopWaitMs: 60_000,
   /** How long the tasks of a drained node stay because others of their service find no node. */
   drainWaitMs: 30_000,
-  /** How long a backup, or the last step of a volume's move, waits for a member of a replicated database. A move waits as long for room on its target. */
+  /**
+   * How long a backup, or the last step of a volume's move, waits for a member of a replicated database.
+   * A move waits as long for capacity on its target.
+   */
   memberWaitMs: 300_000,
-  /** How long such a member keeps running while its health check fails. */
+  /** How long a member of a replicated database keeps running while its health check fails. */
   unhealthyGraceMs: 300_000,
   /** A node that returns reports within this time what has become of its containers. */
   findingMs: 10_000,
-  /** By then the leader has found out when the window of an update opens that has begun. */
+  /** The time within which the leader determines when the update window opens, after an update has begun. */
   windowKnownMs: 1_000,
-  /** Nodes where tasks could make room among which the best are chosen, for one waiting group of tasks. */
+  /** Candidate nodes that preemption compares for one group of pending tasks. */
   roomOffersMax: 256,
   /** Failures of one service on one node that the scheduler remembers, and the number of such services. */
   nodeFailuresKept: 100,
@@ -78,7 +82,7 @@ export const limits = {
   /** Waiting changes of a node's membership: requests of clients, and as many of the node itself. */
   membershipChangesWaitingMax: 64,
   managersKnownMax: 1_000,
-  /** Old states of a manager that are kept. When there are more, an operator must remove some first. */
+  /** Archived states of a manager. When there are more, an operator must remove some first. */
   statesAsideMax: 8,
   /** Nodes on the ingress network, because packets are marked with their numbers in 12 bits. */
   meshNodesMax: 4_095,
@@ -96,7 +100,7 @@ export const limits = {
   /** Tasks of one service that can move to other nodes at the same time. */
   movesMax: 1_000,
   nameLengthMax: 63,
-  /** Of the sender of a command: a fingerprint and a name. */
+  /** The description of a command's sender, which may have a fingerprint and a name, characters. */
   senderLengthMax: 160,
   clientRightsMax: 64,
   ...leaseLimits,
@@ -107,7 +111,7 @@ export const limits = {
   clientMessagesBurst: 10_000,
   clientBytesPerS: 4 * MiB,
   clientBytesBurst: 16 * MiB,
-  /** Rate and burst of such refusals. A client that causes more is blocked for this time, ms. */
+  /** Rate and burst of a client's refused messages. A client that causes more is blocked for `clientBarredMs`. */
   clientRefusalsPerS: 100,
   clientRefusalsBurst: 2_000,
   clientBarredMs: 60_000,
@@ -118,7 +122,7 @@ export const limits = {
   /** Events that a manager keeps for clients, and returns in one response. */
   clientEventsKept: 10_000,
   clientEventsAnswered: 500,
-  /** The text of an error in such an event, characters. */
+  /** The text of an error in an event for clients, characters. */
   clientEventTextMax: 1_000,
   /** Requests with an idempotency key that the cluster keeps, and how long. */
   requestsRememberedMax: 10_000,
@@ -150,13 +154,13 @@ export const limits = {
   volumeStepMs: 15_000,
   /** How long a Docker plugin may take to allocate or free a network, ms. */
   networkPluginMs: 15_000,
-  /** How long a node's plugin may take to mount one, ms: it may have to make a file system first. */
+  /** How long a node's CSI plugin may take to mount a volume, ms. It may have to create a file system first. */
   volumeMountMs: 120_000,
   /** How long the description of a node waits for its CSI plugins, ms. */
   csiInfoMs: 1_000,
   /** All templates of one container spec, characters. */
   templateTextMax: 128 * KiB,
-  /** Evaluation steps of all these templates; 64 characters of output count as one step. */
+  /** Evaluation steps of all Go templates of one container spec; 64 characters of output count as one step. */
   templateStepsMax: 100_000,
   /** Width and precision in a template's `printf`, characters, as in Go. */
   templatePaddingMax: 1_000_000,
@@ -168,7 +172,7 @@ export const limits = {
   filterMatchedLengthMax: 128,
   /** Swarm-scoped events kept for `since`, as in Docker's daemon. */
   eventsKept: 256,
-  /** The same for tasks, which have many more. */
+  /** Task events that are retained for `since`. Tasks have many more events than other objects. */
   taskEventsKept: 4_096,
   /** Buffered events for one slow client of /events; with more, it is disconnected. */
   eventsQueuedMax: 4_096,
@@ -215,19 +219,21 @@ export const limits = {
   /** Faster failures of a registry do not count as delays. */
   pullQuickMs: 1_000,
   registriesRememberedMax: 100,
-  /** HTTP addresses that nodes request for services: characters of one, requests of one node at the same time, time and answer of each. */
+  /** The URL of an HTTP probe that a node sends for a service, characters. */
   probeUrlLengthMax: 1_024,
+  /** HTTP probes that one node runs at the same time. */
   probesMax: 32,
   /** Tasks of one stopped node that are probed. Each probe starts a process. */
   stoppedTaskProbesMax: 4,
-  /** Of a program that listens on a port. */
+  /** The name of a program that listens on a port, characters. */
   programNameMax: 32,
   probeErrorLengthMax: 200,
+  /** The timeout and the largest response of one HTTP probe. */
   probeMs: 5_000,
   probeBytesMax: MiB,
   /** Time for a routed task to respond to a probe. */
   routeProbeMs: shortenedInTests(60_000),
-  /** Such requests that one proxy has open. A task that hangs keeps two, and must leave room for the version that mends it. */
+  /** Route probes that one proxy has open. A task that hangs occupies two, and must leave capacity for the version that fixes it. */
   routeProbesMax: 3_000,
   /** Pairs of a hostname and a path in the HTTPS proxy. */
   routesMax: 2_000,
@@ -242,7 +248,7 @@ export const limits = {
   /** Sites in one message to a node; one more may follow. */
   sitePageBytes: 512 * KiB,
   registryLoginsMax: 100,
-  /** Images travel between nodes in pieces of this size, bytes, and larger ones if a layer had more pieces than this. */
+  /** Images are transferred between nodes in pieces of this size, bytes. Pieces grow if a layer would have more than `imagePiecesMax`. */
   imagePieceBytes: 512 * KiB,
   imagePiecesMax: 4_096,
   /** The size of the largest pieces and requests, bytes. */
@@ -253,10 +259,10 @@ export const limits = {
   imageManifestBytesMax: 4 * MiB,
   imageBlobsMax: 1_024,
   imageBlobBytesMax: 256 * 1_024 * MiB,
-  /** Pieces that one node sends at the same time; more are refused, and the others ask again. Connections for them. */
+  /** Pieces that one node sends at the same time, and the connections for them. Further requests are refused, and retried. */
   imageSendsMax: 16,
   imageConnectionsMax: 256,
-  /** Requests of a node for one layer at the same time, and nodes that it asks for an image. */
+  /** A node's concurrent requests for one layer, and the nodes from which it fetches one image. */
   imageFetchesMax: 8,
   imagePeersMax: 32,
   /** How long layers stay on the disk for other nodes after their last use, ms, and the space that stays free there, bytes. */
@@ -264,20 +270,20 @@ export const limits = {
   imageDiskFreeBytes: 1_024 * MiB,
   /** Images whose passwords a node remembers. */
   imageTicketsMax: 1_000,
-  /** Nodes that the leader asks for one image at the same time, and that it names to one node. */
+  /** Nodes that the leader queries for one image at the same time, and sources that it reports to one node. */
   imageNodesAskedMax: 64,
   imageSourcesMax: 16,
   /** Platforms of one image that nodes exchange. */
   imagePlatformsMax: 16,
-  /** How long the answer of all nodes may take, and for how long other nodes get the same one, ms. */
+  /** How long the search for an image on all nodes may take, and how long its result is cached, ms. */
   imageSearchMs: 4_000,
   imageSourcesKnownMs: 2_000,
   imagesSoughtMax: 256,
-  /** Images whose transfer managers have asked for, and of which a node remembers how far it is. */
+  /** Image transfers that managers have requested, and whose progress a node remembers. */
   imagePushesMax: 64,
   /** Images of which a node remembers that it has pulled or fetched them. */
   imagesFetchedKept: 1_000,
-  /** Images that one node lists; those that it names to managers, and how long managers use that, ms. */
+  /** Images that one node lists; those whose names it reports to managers; and how long managers cache these names, ms. */
   imagesListedMax: 1_000,
   imagesNamedMax: 200,
   imageNamesKnownMs: 60_000,
@@ -285,7 +291,7 @@ export const limits = {
   assignPartBytesMax: 512 * KiB,
   /** Cached parts of one network's table, since many nodes usually need the same rows. */
   tablePartsKept: 16,
-  /** An unpacked part or change of such a table, bytes. */
+  /** An unpacked part or change of a network's table, bytes. */
   tableBytesMax: 64 * MiB,
   /** Messages and bytes that one node may send to the leader, as rate and burst; a hello counts as several messages. */
   nodeMessagesPerS: 1_000,
@@ -293,7 +299,7 @@ export const limits = {
   nodeBytesPerS: 2 * MiB,
   nodeBytesBurst: 16 * MiB,
   nodeHelloMessages: 50,
-  /** Tasks in one report of what they use. */
+  /** Tasks in one resource usage report. */
   taskUsagesSentMax: 256,
   /** Tasks in a node's response to `natswarm top`; the usage of further ones is unknown. */
   taskUsagesAnsweredMax: 5_000,
@@ -311,7 +317,7 @@ export const limits = {
   /** Subnets of one network: nodes have a bridge for each, and rules for each pair. */
   subnetsPerNetworkMax: 16,
   attachedNamesMax: 32,
-  /** How long a node that sends more is blocked from the bus, ms. */
+  /** How long a node that exceeds its message rate is blocked from the bus, ms. */
   nodeBarredMs: 60_000,
   /** Heartbeats that a leader receives per second; with more nodes, each sends them less often. */
   heartbeatsPerSMax: 400,
@@ -390,7 +396,7 @@ export const limits = {
   joinConnectionsMax: 1_024,
   /** Connections to one manager's bus: all nodes of the largest cluster, and clients. */
   busConnectionsMax: 16_384,
-  /** Unauthenticated connections among these; and how many of them each address may have in any case. */
+  /** Unauthenticated connections to one manager's bus, and how many of them each address may have in any case. */
   busStrangersMax: 1_024,
   busStrangersPerAddressMin: 16,
   /** Connections of one worker to the bus of one manager; its agent has one. */

@@ -1,4 +1,4 @@
-/** The Levenshtein distance of two words. */
+/** Returns the Levenshtein distance of two words. */
 function distance(a: string, b: string): number {
   let row = Array.from({ length: b.length + 1 }, (_, i) => i);
   for (let i = 1; i <= a.length; i++) {
@@ -33,6 +33,6 @@ export function didYouMean(word: string, words: readonly string[]): string {
   return near === undefined ? '' : `; did you mean ${near}?`;
 }
 
-/** As above, or lists all valid words if none is similar. */
+/** Returns a suffix for an error about an unknown word: the word that was probably meant, or all valid words if none is similar. */
 export const meant = (word: string, words: readonly string[]): string =>
   didYouMean(word, words) || `; there are: ${words.join(', ')}`;

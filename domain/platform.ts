@@ -4,7 +4,7 @@ const architectures: ReadonlyMap<string, string> = new Map([
   ['aarch64', 'arm64'],
 ]);
 
-/** A platform in the names of image indexes; engines describe themselves in the kernel's. */
+/** Converts a platform to the names that image indexes use. Engines describe themselves with the kernel's names. */
 export const normalizedPlatform = (
   os = '',
   architecture = '',

@@ -12,7 +12,7 @@ const sequences = /\u001b(?:\[[0-?]{0,64}[@-~]|\][^\u0007\u001b]*(?:\u0007|\u001
 /** Removes colors, cursor movements, titles and links. Node's `stripVTControlCharacters` takes quadratic time for some lines. */
 export const withoutEscapes = (text: string): string => text.replace(sequences, '');
 
-/** Cleans a text of several lines. */
+/** Replaces control characters with U+FFFD, except for line breaks and tabs. */
 export const printableText = (text: string): string =>
   text.replace(everywhere, (char) => (char === '\n' || char === '\t' ? char : '\ufffd'));
 
@@ -20,7 +20,7 @@ export const printableLine = (text: string): string => text.replace(everywhere, 
 
 export const isPrintable = (name: string): boolean => !controls.test(name);
 
-/** JSON on one line, in which these characters are escaped too. */
+/** Escapes the control characters that remain in a JSON text, except for line breaks. */
 export const printableJson = (json: string): string =>
   json.replace(everywhere, (char) =>
     char === '\n' ? char : `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,

@@ -80,6 +80,7 @@ export const nodeUpdate: Command = command(
   },
 );
 
+/** Lets the replicas that host paths pin to a paused or drained node run elsewhere, without their files. */
 export const nodeAbandon: Command = command(
   'node.abandon',
   { id: field.id },

@@ -3,7 +3,7 @@ import { didYouMean } from '../nearest.ts';
 import { gap } from '../model/event-id.ts';
 import { type EventKind, eventKinds, type EventType, eventTypes } from './schemas.ts';
 
-/** What `types` may list. */
+/** An entry of a filter's `types`: an event type, all types of one kind, or the gap event, which stands for lost events. */
 export type TypeSelector = EventType | `natswarm.${EventKind}.*` | typeof gap;
 
 const selectors: readonly string[] = [
@@ -40,7 +40,7 @@ export function matchesFilter({ types, services, stacks }: EventFilter, event: F
   );
 }
 
-/** Why the filter could never match as its author means it; undefined if it is valid. */
+/** Returns why the filter could never match as its author intends, or undefined if it is valid. */
 export function filterError(filter: EventFilter): string | undefined {
   for (const key of ['types', 'services', 'stacks'] as const) {
     const list: unknown = filter[key];
@@ -66,7 +66,10 @@ function mismatchIn({ types = [], services, stacks }: EventFilter): string | und
   return type && `no event of the type ${type} matches "${services ? 'services' : 'stacks'}"`;
 }
 
-/** The part of a filter for which a client receives no events, so that it would wait for ever. Undefined if there is none. */
+/**
+ * Returns an error message if the filter selects events that the client may not receive, because it would wait for them forever.
+ * @param permitted The patterns of the events that the client may receive.
+ */
 export function unheardIn(
   { types = [], services = [], stacks = [] }: EventFilter,
   heard: readonly { readonly kind: string; readonly stack: string; readonly name: string }[],

@@ -25,11 +25,11 @@ export const stepsText = (ids: readonly string[]): string => ids.map(shortId).jo
 const isRecordedStep = (records: readonly ImageRecord[], id: string): boolean =>
   records.some(({ steps }) => steps?.includes(shortId(id)));
 
-/** Whether an image has neither a tag nor a registry's digest. */
+/** Reports whether an image has neither a tag nor a registry's digest. */
 export const isNameless = (image: EngineImage): boolean =>
   tagsOf(image).length === 0 && (image.RepoDigests ?? []).every((one) => one.startsWith('<none>'));
 
-/** Whether an ancestor of a build was created by that build, or by an earlier one of natswarm's whose cache it has used. */
+/** Reports whether an ancestor of a build was created by that build, or by an earlier natswarm build whose cache it has used. */
 export function isOwnStep(
   records: readonly ImageRecord[],
   ancestor: InspectedImage,

@@ -1,4 +1,4 @@
-// Which credential an image is pulled with. A credential belongs to one registry and is never used for another.
+// Chooses the credential with which an image is pulled. A credential belongs to one registry and is never used for another.
 
 import type { Task } from '../model/objects.ts';
 import type { ServiceSpec, TaskSpec } from '../model/spec.ts';
@@ -6,13 +6,13 @@ import { plainFields } from '../same-data.ts';
 import { isImageReference, registryHostOf } from '../spec/image.ts';
 import type { View } from '../store/view.ts';
 
-/** The swarm's login for the image's registry. */
+/** Returns the swarm-wide login (`natswarm registry login`) for the image's registry, if there is one. */
 export const loginFor = (view: View, image: string): string | undefined =>
   view.count('registry') > 0 && isImageReference(image)
     ? view.get('registry', registryHostOf(image))?.auth
     : undefined;
 
-/** Registry credentials are part of the spec, so that nodes can pull images. */
+/** Returns the spec with this registry credential, if there is one. Credentials are part of the spec, so that nodes can pull images. */
 export function withAuth(spec: ServiceSpec, registryAuth: string | undefined): ServiceSpec {
   if (!registryAuth) return spec;
   const ContainerSpec = {
@@ -25,7 +25,7 @@ export function withAuth(spec: ServiceSpec, registryAuth: string | undefined): S
 const authOf = ({ ContainerSpec }: TaskSpec): string | undefined =>
   ContainerSpec.PullOptions?.RegistryAuth;
 
-/** The credential of the first of these specs whose image is in the same registry. */
+/** Returns the credential of the first of these specs whose image is in the same registry as the template's. */
 export function storedAuth(
   template: TaskSpec,
   newestFirst: readonly (ServiceSpec | undefined)[],
@@ -52,7 +52,7 @@ export function isAnonymous(auth: string): boolean {
   }
 }
 
-/** The credential that replaces an older spec's own, if any. */
+/** Returns the credential from newer specs that replaces an older spec's own, if there is one. */
 function newerAuth(
   older: TaskSpec,
   newestFirst: readonly (ServiceSpec | undefined)[],
@@ -61,11 +61,11 @@ function newerAuth(
   return auth === undefined || auth === authOf(older) || isAnonymous(auth) ? undefined : auth;
 }
 
-/** An older spec with the credential of a newer one for the same registry: its own may have expired. */
+/** Returns an older spec with a newer spec's credential for the same registry, because its own may have expired. */
 export const withNewerAuth = (older: ServiceSpec, newer: ServiceSpec): ServiceSpec =>
   withAuth(older, newerAuth(older.TaskTemplate, [newer]));
 
-/** The credentials that a task's node needs besides the one in the task's spec. */
+/** Returns the credentials that a task's node needs besides the one in the task's spec. */
 export function credentialsFor(view: View, task: Task): Pick<Task, 'registryAuth' | 'serviceAuth'> {
   const service = view.service(task.serviceId);
   const registryAuth = loginFor(view, task.spec.ContainerSpec.Image);

@@ -11,7 +11,7 @@ export const imageIdentity = ({ Image, LocalImages = [] }: ContainerSpec): strin
 export const imageOfService = ({ spec }: { readonly spec: ServiceSpec }): string =>
   imageIdentity(spec.TaskTemplate.ContainerSpec);
 
-/** What services run, or would run after a rollback. */
+/** Returns the container specs that services and tasks run, or would run after a rollback. */
 function containersIn(view: Pick<View, 'list'>): readonly ContainerSpec[] {
   const templates = new Set([
     ...[...view.list('service')].flatMap(({ spec, previousSpec }) => [
@@ -28,7 +28,7 @@ function containersIn(view: Pick<View, 'list'>): readonly ContainerSpec[] {
   );
 }
 
-/** Their images, by the names that engines show. */
+/** Returns the images that services and tasks run, or would run after a rollback, by the names that engines show. */
 export const imagesInUse = (view: Pick<View, 'list'>): ReadonlySet<string> =>
   new Set(
     containersIn(view)
@@ -39,7 +39,7 @@ export const imagesInUse = (view: Pick<View, 'list'>): ReadonlySet<string> =>
       .map(shortImageName),
   );
 
-/** The same as references for an engine, and the keys of pinned local builds, which may have lost their names. */
+/** Returns the images that a prune must keep: their references, and the keys of pinned local builds, which may have lost their names. */
 export function imagesToKeep(view: Pick<View, 'list'>): Record<'references' | 'keys', string[]> {
   const containers = containersIn(view);
   return {

@@ -1,6 +1,6 @@
 import { plainFields } from '../same-data.ts';
 
-/** The image as the stack file names it. */
+/** The label in which `docker stack deploy` records the image as the stack file names it. */
 const stackImageLabel = 'com.docker.stack.image';
 
 const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> => plainFields(value) ?? {};

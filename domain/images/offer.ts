@@ -5,7 +5,7 @@ import { normalizedPlatform } from '../platform.ts';
 export interface ImageOffer {
   /** The engine's ID of the image, `sha256:…`. Engines with another image store have other IDs for the same image. */
   readonly id: string;
-  /** The same for equal images, whatever the store. */
+  /** A key that is equal for equal images, whatever the image store. */
   readonly key: string;
   readonly platform: { readonly architecture: string; readonly os: string };
   /** When it was built, ms. */
@@ -13,7 +13,7 @@ export interface ImageOffer {
   /** Where the node serves it, and the password for it. */
   readonly port: number;
   readonly ticket: string;
-  /** The node is still fetching it, and gives what it has. */
+  /** The node is still fetching the image, and serves the pieces that it has. */
   readonly isPart?: boolean;
 }
 
@@ -38,7 +38,7 @@ export interface InspectedImage {
   readonly Size: number;
   readonly RootFS?: { readonly Layers?: readonly string[] };
   readonly Config?: Readonly<Record<string, unknown>> | null;
-  /** Of the containerd store only. */
+  /** Only engines with the containerd store report this. */
   readonly Manifests?: readonly {
     readonly Available: boolean;
     readonly ImageData?: { readonly Platform: object };
@@ -47,21 +47,21 @@ export interface InspectedImage {
 
 export type PinnedImage = Pick<LocalImage, 'id' | 'key'>;
 
-/** Without pins, all sources. */
+/** Returns the sources that offer one of the pinned builds, or all sources if none is pinned. */
 export const onlyPinned = (
   sources: readonly ImageSource[],
   pins: readonly PinnedImage[],
 ): readonly ImageSource[] =>
   sources.filter(({ key }) => pins.length === 0 || pins.some((pin) => pin.key === key));
 
-/** The tag of a pinned image on a node where a newer build has its name. */
+/** Returns the tag that a pinned build gets on a node where a newer build has its name. */
 export const aliasOf = (name: string, key: string): string =>
   `${name.replace(/(?<![^/])([^/:]*):[^/]*$/, '$1')}:natswarm-${key.slice(0, 12)}`;
 
 /** Fields of an image's configuration that every store shows in the same way. */
 const configFields = ['Cmd', 'Entrypoint', 'Env', 'Labels', 'User', 'WorkingDir'] as const;
 
-/** Text that is equal for equal images: their layers, and how they start. */
+/** Returns a text that is equal for equal images. It covers their layers, and how they start. */
 export const likeness = ({ Architecture, Os, Created, RootFS, Config }: InspectedImage): string =>
   JSON.stringify([
     Architecture,
@@ -78,8 +78,8 @@ function sorted(value: unknown): unknown {
 }
 
 /**
- * Whether a node may give the image to others: not if a registry has it, which decides who gets it by the credentials of the service. Engines
- * with the containerd store have a digest for every image; what they export shows more (`mayBeOfRegistry`).
+ * Reports whether a node may serve the image to others. It may not if a registry has the image, because the registry decides who gets it,
+ * by the service's credentials. The containerd store has a digest for every image, so its exports are checked too (`mayBeOfRegistry`).
  */
 export const mayBeGiven = ({
   Id,
@@ -90,8 +90,8 @@ export const mayBeGiven = ({
 const origin = 'containerd.io/distribution.source.';
 
 /**
- * Whether an exported image may be a registry's. The engine marks pulled and pushed images, but also the local base of a build. Nodes get
- * images from each other by way of 127.0.0.1.
+ * Reports whether an exported image may come from a registry. The engine marks pulled and pushed images, but also the local base of a
+ * build. The mark for 127.0.0.1 does not count, because nodes pull each other's images through that address.
  */
 export const mayBeOfRegistry = (annotations: Readonly<Record<string, string>>): boolean =>
   Object.keys(annotations).some((name) => name.startsWith(origin) && name !== `${origin}127.0.0.1`);
@@ -100,8 +100,8 @@ export const platformName = ({ os, architecture }: ImageOffer['platform']): stri
   Object.values(normalizedPlatform(os, architecture)).join('/');
 
 /**
- * The sources of one image. The nodes may have different ones under the same name: then the one that the service means counts, or else the
- * newest. Nodes that have it whole come first.
+ * Returns the sources that offer one and the same image. Nodes may have different images under the same name: then the one that the
+ * service has pinned is chosen, or else the newest. Nodes that have the whole image come first.
  */
 export function sourcesOfOne(
   sources: readonly ImageSource[],
@@ -123,7 +123,7 @@ export function sourcesOfOne(
     .toSorted((a, b) => Number(a.isPart ?? false) - Number(b.isPart ?? false));
 }
 
-/** What a name means at this time: the newest image of each platform. */
+/** Returns the images to which a name currently resolves: the newest one of each platform. */
 export function imagesMeant(sources: readonly ImageSource[]): readonly LocalImage[] {
   const byPlatform = new Map(sources.map(({ platform }) => [platformName(platform), platform]));
   return [...byPlatform]

@@ -1,7 +1,7 @@
 import { shortImageName } from '../spec/image.ts';
 import type { ImageRecord } from './removable.ts';
 
-/** Versions before 0.6 record no origin for a deploy's build, but its tag ends with the start of its ID. */
+/** Returns an image's origin. Versions before 0.6 record none for a deploy's build, but its tag ends with the start of its ID. */
 const originOf = ({ origin, name, id }: ImageRecord): ImageRecord['origin'] =>
   origin ?? (name.endsWith(id.replace('sha256:', '').slice(0, 12)) ? 'swarm' : undefined);
 
@@ -16,14 +16,14 @@ export class ImageOrigins {
     this.#records = records;
   }
 
-  /** Whether a task has pulled the image that has this name now. */
+  /** Reports whether a task has pulled the image that currently has this name. */
   wasPulled(id: string, name: string): boolean {
     return this.#has('registry', id, name);
   }
 
   /**
-   * Whether a deploy has built the image, or another node has sent it.
-   * @param name requires that natswarm gave it this tag. Its other tags may be a registry's, if it was pushed
+   * Reports whether a deploy has built the image, or another node has sent it.
+   * @param name If given, natswarm must have created this tag. The image's other tags may be a registry's, if it was pushed.
    */
   isOfSwarm(id: string, name?: string): boolean {
     return this.#has('swarm', id, name);

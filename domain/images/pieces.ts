@@ -1,9 +1,12 @@
 import { limits } from '../limits.ts';
 
-/** What a node has of a layer is text with one character for each piece. */
+/**
+ * Nodes exchange image layers in pieces, as in BitTorrent.
+ * A node's progress with a layer is a string that has one of these characters for each piece.
+ */
 export const pieceStates = { missing: '0', here: '1', arriving: '2' } as const;
 
-/** Pieces in a row. */
+/** A range of consecutive pieces. */
 export interface PieceRun {
   readonly first: number;
   readonly count: number;
@@ -12,15 +15,15 @@ export interface PieceRun {
 /** Another node that has pieces of a layer. */
 export interface Holder {
   readonly pieces: string;
-  /** It may get another request now. */
+  /** Whether the node may be sent another request. */
   readonly isFree: boolean;
-  /** Requests to it that have not ended. */
+  /** The number of pending requests to the node. */
   readonly running: number;
-  /** Pieces that one request to it may ask for. */
+  /** The most pieces that one request to the node may cover. */
   readonly runMax: number;
 }
 
-/** The size of the pieces of a layer: small, but not so small that the text about them is long. */
+/** Returns the piece size for a layer: small, but not so small that the string of piece states gets long. */
 export function pieceBytesOf(size: number): number {
   let bytes: number = limits.imagePieceBytes;
   while (bytes < limits.imageChunkBytes && size > bytes * limits.imagePiecesMax) bytes *= 2;
@@ -29,18 +32,18 @@ export function pieceBytesOf(size: number): number {
 
 /** How nodes that fetch a layer at the same time divide it. */
 export interface PieceShare {
-  /** The place of this node among them, from 0. */
+  /** This node's position among the `of` fetching nodes, starting at 0. */
   readonly index: number;
   readonly of: number;
-  /** In [0, 1): where nodes do not know of each other, they should choose different pieces. */
+  /** A random number in [0, 1), so that nodes that do not know of each other choose different pieces. */
   readonly random: number;
 }
 
-/** Pieces in a row that one node of several fetches from the source. */
+/** The number of consecutive pieces that are assigned to one of several fetching nodes. */
 const blockPieces = 8;
-/** The next pieces: they come roughly in their order, so that what is here can be hashed meanwhile. */
+/** How many of the next pieces are candidates. Pieces arrive roughly in order, so that the layer can be hashed meanwhile. */
 const windowPieces = 64;
-/** Above the number of requests to one node. */
+/** A rank penalty that puts nodes with the whole layer last. It exceeds the number of requests to one node. */
 const wholeLast = 1_000;
 
 /**
@@ -82,7 +85,7 @@ export function choosePieces<H extends Holder>(
   return { holder, run: { first, count } };
 }
 
-/** How many of these nodes have each piece, or are getting it. */
+/** Counts for each piece how many of these nodes have it, or are fetching it. */
 function copiesIn(length: number, holders: readonly Holder[]): readonly number[] {
   const copies = Array.from({ length }, () => 0);
   for (const { pieces } of holders)
@@ -94,7 +97,7 @@ function copiesIn(length: number, holders: readonly Holder[]): readonly number[]
 const oneOf = (pieces: readonly number[], random: number): number | undefined =>
   pieces[Math.floor(random * pieces.length)];
 
-/** The first one of this node's share; when that is done, one of the next. */
+/** Returns the first piece of this node's share or, when that share is done, a random one of the next pieces. */
 const ofShare = (
   pieces: readonly number[],
   { index, of, random }: PieceShare,
@@ -102,7 +105,7 @@ const ofShare = (
   (of > 1 ? pieces.find((piece) => Math.floor(piece / blockPieces) % of === index) : undefined) ??
   oneOf(pieces.slice(0, windowPieces), random);
 
-/** One of the next pieces that the fewest nodes have. */
+/** Returns one of the next pieces that the fewest nodes have. */
 function rarest(
   pieces: readonly number[],
   copies: readonly number[],

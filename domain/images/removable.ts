@@ -26,11 +26,14 @@ export interface ImageRecord {
 
 export type EngineImage = Pick<InspectedImage, 'Id' | 'RepoTags' | 'RepoDigests'>;
 
-/** The containerd store lists references by digest among the tags. */
+/** Returns an image's real tags. The containerd store also lists references by digest among them. */
 export const tagsOf = ({ RepoTags }: EngineImage): readonly string[] =>
   (RepoTags ?? []).filter((name) => !/[@<]/.test(name));
 
-/** @param replacedId the image that had the name before. A user's tag remains the user's when natswarm moves it. */
+/**
+ * Returns the records with one for a newly arrived image. A user's tag remains the user's when natswarm moves it.
+ * @param replacedId The image that had the name before.
+ */
 export function withRecord(
   records: readonly ImageRecord[],
   added: ImageRecord,
@@ -46,7 +49,7 @@ export function withRecord(
   return [...others, isOwnTag ? added : { ...added, name: '' }].slice(-limits.imagesFetchedKept);
 }
 
-/** An unchanged build may have been recorded without its origin, by a version before 0.6. */
+/** Records the origin of an unchanged build, which a version before 0.6 may have recorded without one. */
 function withSwarmOrigin(
   records: readonly ImageRecord[],
   added: ImageRecord,
@@ -58,7 +61,10 @@ function withSwarmOrigin(
   return [...records, { ...added, name: '' }].slice(-limits.imagesFetchedKept);
 }
 
-/** The record as far as it is still true: a tag that has been removed or moved may be the user's when it returns. */
+/**
+ * Returns the record as far as it is still true, or an empty list if the image is gone.
+ * It forgets a tag that has been removed or moved, because that may be the user's when it returns.
+ */
 export function currentRecord(
   record: ImageRecord,
   image: EngineImage | undefined,
@@ -67,7 +73,7 @@ export function currentRecord(
   return [tagsOf(image).includes(record.name) ? record : { ...record, name: '' }];
 }
 
-/** The references by which natswarm may remove an unused image: its own tags, or the ID. */
+/** Returns the references by which natswarm may remove an unused image: its own tags, or the ID. */
 export function ownReferences(
   records: readonly ImageRecord[],
   image: EngineImage,

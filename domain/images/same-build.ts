@@ -11,8 +11,8 @@ const contentOf = ({ Architecture, Os, RootFS, Config }: Variant): unknown => [
 ];
 
 /**
- * Whether two builds give the same containers: their layers and their whole configuration are equal on each platform. Their IDs may still
- * differ, by an attestation or by the media type of the manifest. Both must be inspected by the same engine.
+ * Reports whether two builds result in the same containers: their layers and their whole configuration are equal on each platform. Their
+ * IDs may still differ, by an attestation or by the media type of the manifest. Both must be inspected by the same engine.
  */
 export const isSameBuild = (a: readonly Variant[], b: readonly Variant[]): boolean =>
   a.length > 0 && sameData(a.map(contentOf), b.map(contentOf));

@@ -4,7 +4,10 @@ import type { Plan } from '../orchestrate/plan.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 
-/** Throws with the reason `not-holder` for every copy but the holder, so that one which was cut off changes nothing. */
+/**
+ * Returns the lease if `holder` holds it. A lease lets one instance of a bus client run an actor or a consumer.
+ * Other instances get a fault with the reason `not-holder`, so that one which was cut off changes nothing.
+ */
 export function leaseHeldBy(
   view: View,
   client: string,
@@ -22,7 +25,7 @@ export function leaseHeldBy(
   );
 }
 
-/** A consumer keeps its position without a holder. */
+/** Returns the change that releases a lease. A consumer's lease stays without a holder, to keep its position; others are deleted. */
 export const released = ({ id, consumer }: Lease): Change =>
   consumer ? patchOf('lease', id, { holder: undefined }) : { op: 'delete', kind: 'lease', id };
 

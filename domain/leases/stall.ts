@@ -2,8 +2,8 @@ import type { ConsumerState } from '../kinds/lease.ts';
 import { limits } from '../limits.ts';
 
 /**
- * Since when a consumer has been stalled, ms; undefined if it is not. One that works through a backlog is not stalled, however old
- * its events are, and neither is one without a holder for which no event waits.
+ * Returns since when an event consumer has been stalled, in ms, or undefined if it is not. One that works through a backlog is not
+ * stalled, however old its events are, and neither is one without a holder for which no event waits.
  * @param waitingSince the time of its oldest event that is not acknowledged
  */
 export function stalledSince(

@@ -1,4 +1,4 @@
-/** Which tasks the arguments of `natswarm logs` select. */
+/** Decides which tasks the arguments of `natswarm logs` select. */
 import type { ApiService, ApiTask } from '../model/docker-api.ts';
 import { dispatchLabels } from '../spec/job-template.ts';
 import { stackOf } from '../spec/stack-label.ts';
@@ -28,7 +28,7 @@ export const scopeOf = ({ Spec: { Name, Labels } }: ApiService): ServiceScope =>
   template: Labels?.[dispatchLabels.template],
 });
 
-/** Whether the target has tasks of this service. A job template stands for its jobs. */
+/** Reports whether the target selects tasks of this service. A job template stands for its jobs. */
 export const coversService = ({ stack, service }: LogTarget, scope: ServiceScope): boolean =>
   stack === undefined
     ? service === scope.service || service === scope.template
@@ -45,7 +45,7 @@ export const coversTask = (
 export const slotOf = ({ Slot, NodeID = '' }: Pick<ApiTask, 'Slot' | 'NodeID'>): string =>
   Slot ? String(Slot) : NodeID;
 
-/** The targets that a word names exactly. A stack and a service may have the same name, which then selects both. */
+/** Returns the targets with exactly this name. A stack and a service may have the same name, which then selects both. */
 export function targetsNamed(word: string, services: readonly ApiService[]): readonly LogTarget[] {
   const scopes = services.map(scopeOf);
   return [{ stack: word }, { service: word }].filter((target) =>

@@ -1,4 +1,4 @@
-/** An engine that has had less than this to send at once has kept up with the task. */
+/** The amount of unread output from which the engine's reader counts as being behind the task. */
 const behindBytes = 64 * 1_024;
 /** No engine fills a log file of 1 MB in less time, ms. */
 const fileMsMin = 5;
@@ -20,7 +20,7 @@ export interface Delivery {
 export class Backlog {
   #lastTime = Number.NEGATIVE_INFINITY;
   #lastSentAt = Number.NEGATIVE_INFINITY;
-  /** The output that was written, but unread, at this time. */
+  /** How many bytes the task had written by the time `at` that were not read yet. */
   #unread = { at: Number.NEGATIVE_INFINITY, bytes: 0 };
   #previousBytes = 0;
   #sample: { readonly since: number; bytes: number } | undefined;
@@ -48,7 +48,7 @@ export class Backlog {
     this.#lastSentAt = sentAt;
   }
 
-  /** Whether the engine may have skipped files between the last line and the next, which has this time. */
+  /** Reports whether the engine may have skipped files between the last line and the next, which has this time. */
   maySkipTo(time: number, { openedAt }: Delivery): boolean {
     const isBehind = Math.max(this.#unread.bytes, this.#previousBytes) >= behindBytes;
     const isPause = time - this.#lastTime >= fileMsMin;

@@ -30,7 +30,7 @@ export class DeletedSpan {
 
   /**
    * Returns the pause that probably is a gap.
-   * @param isStillBehind the lines after the span are deleted too. The reader is then slower than the task.
+   * @param isStillBehind Whether the lines after the span are deleted too, which means that the reader is slower than the task.
    */
   likelyGap(isStillBehind: boolean): Pause | undefined {
     const [first, , third] = this.#longest;

@@ -1,4 +1,4 @@
-/** Line counts: what is read of a log, its end that is always shown, and the most that is added for an error message. */
+/** How many lines of a log are read, how many at its end are always shown, and how many may be added for an error message. */
 export const excerptLines = { read: 200, tail: 10, message: 10 } as const;
 /** An error's properties and a package manager's report may follow a stack trace. After more lines, the trace is taken as unrelated. */
 const linesAfterTraceMax = 50;

@@ -8,7 +8,7 @@ export interface LogChunk {
 export type FrameKind = 1 | 2 | 3;
 export const frameHeaderBytes = 8;
 
-/** One frame of Docker's multiplexed streams: type, three zeros, length in 4 bytes, data. */
+/** Encodes one frame of Docker's multiplexed streams: the type, three zeros, the length in 4 bytes, and the data. */
 export function frame(kind: FrameKind, data: Uint8Array): Uint8Array {
   const out = toFrames([{ stream: 'stdout', data }]);
   out[0] = kind;

@@ -5,10 +5,10 @@ import { logNanosOf } from './place.ts';
 export interface TaskLine {
   /** The task's ID. */
   readonly task: string;
-  /** By the node's clock, in the format of `lineTime`, which sorts as text. */
+  /** The line's time by the node's clock, in the format of `lineTime`, which sorts as text. */
   readonly time: string;
   readonly stream: 'stdout' | 'stderr' | 'healthcheck';
-  /** Without the line break. */
+  /** The line's text, without the line break. */
   readonly text: string;
   /** The line has not ended: it is too long, or its rest has not arrived. */
   readonly isPartial?: true;

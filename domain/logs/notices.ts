@@ -1,4 +1,4 @@
-/** What Docker's log streams say about missing lines. They have no fields for that, so their readers share these texts. */
+/** The texts with which log streams report missing lines. Docker's streams have no fields for that, so writers and readers share these. */
 
 /** Precedes the reasons at the end of an incomplete log. The text is Swarm's. */
 export const incompleteLogPrefix =

@@ -6,7 +6,7 @@ export interface ReadLine extends LogChunk {
   /** Time with nanoseconds. */
   readonly time: string;
   readonly bytes: number;
-  /** Of its time and text. Few lines need one, so it is computed on demand. */
+  /** Returns a digest of the line's time and text. Few lines need one, so it is computed on demand. */
   readonly digest: () => string;
 }
 
@@ -23,7 +23,7 @@ export interface LogPlace {
   readonly counts?: ReadonlyMap<string, number>;
 }
 
-/** A search reads the earlier pieces of a long line again. This many are 4 MiB. */
+/** The most pieces of one long line that a search reads again. This many are 4 MiB. */
 export const piecesMax = 256;
 
 /** Collects one page of a task's log, from the lines that the engine sends for a place. */
@@ -39,8 +39,9 @@ export class LogPage {
   #isTooLong = false;
 
   /**
-   * @param room in bytes; the first line always fits
-   * @param earlier the lines before the reader's tail
+   * Starts a page at the reader's place.
+   * @param maxBytes The size of the page. The first line always fits.
+   * @param earlier The lines before the tail that the reader has requested.
    */
   constructor(from: LogPlace | undefined, room: number, earlier: readonly ReadLine[] = []) {
     this.#read = [...earlier];
@@ -67,7 +68,7 @@ export class LogPage {
     return this.#end !== undefined;
   }
 
-  /** Whether it has only full pieces of one long line. */
+  /** Reports whether the page has only full pieces of one long line. */
   get isWithinLine(): boolean {
     const own = this.#read.slice(this.#start, this.#end);
     return (
@@ -75,12 +76,13 @@ export class LogPage {
     );
   }
 
-  /** Why the reader's last line was not found. Logs lose their oldest lines, so if it is gone, all lines that remain are new. */
+  /** Returns why the reader's last line was not found. Logs lose their oldest lines, so if it is gone, all lines that remain are new. */
   get gap(): 'gone' | 'too-long' | undefined {
     if (this.#isTooLong) return 'too-long';
     return this.#isSearching && this.#read.length > 0 ? 'gone' : undefined;
   }
 
+  /** Returns the place at which the next page begins. */
   get next(): LogPlace | undefined {
     if (this.#from && this.#isTooLong) return { time: this.#from.time, mark: undefined };
     const known = this.#read.slice(0, this.#end);
@@ -93,7 +95,7 @@ export class LogPage {
     return placeAfter(known.slice(newest), time, new Map());
   }
 
-  /** Returns whether the page needs more lines. */
+  /** Adds a line from the engine, and returns whether the page needs more. */
   add(line: ReadLine): boolean {
     if (this.#isSearching && this.#markOf(line) === this.#from?.mark) {
       this.#start = this.#read.push(line);
@@ -114,7 +116,7 @@ export class LogPage {
     return !this.#isTooLong;
   }
 
-  /** The log has failed. An unfinished search does not show which lines are new. */
+  /** Handles a failed read. It discards the lines of an unfinished search, because it is unknown which of them are new. */
   interrupt(): void {
     if (!this.#isSearching) return;
     this.#read = [];
@@ -134,7 +136,7 @@ function placeAfter(
   return { time, mark: lines.map(marker(counts)).at(-1), counts };
 }
 
-/** Gives each line of a sequence its mark. Pieces of a long line may be equal, so these are numbered. */
+/** Returns a function that gives each line of a sequence its mark: its digest and a counter, because pieces of a long line may be equal. */
 function marker(counts = new Map<string, number>()): (line: ReadLine) => string {
   return (line) => {
     const digest = line.digest();
@@ -144,6 +146,6 @@ function marker(counts = new Map<string, number>()): (line: ReadLine) => string 
   };
 }
 
-/** Index of the first line with the newest time, which need not be the last line. */
+/** Returns the index of the first line with the newest time, which need not be the last line. */
 const newestIn = (lines: readonly ReadLine[]): number =>
   lines.reduce((newest, { time }, n) => (time > (lines[newest]?.time ?? '') ? n : newest), 0);

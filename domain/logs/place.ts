@@ -21,7 +21,7 @@ const timeLengthMax = 35;
  */
 export class LogPosition {
   readonly #asked: LogQuery;
-  /** The container has a terminal, so its output has no frames. */
+  /** The last line that was read from each stream. */
   readonly #last = new Map<LogChunk['stream'], Last>();
   /** Lines to skip after an interruption; undefined when there are none. */
   #repeated: { readonly lasts: Map<LogChunk['stream'], Last>; readonly until: bigint } | undefined;
@@ -62,7 +62,7 @@ export class LogPosition {
     return { ...this.#asked, timestamps: true, tail: 'all', since };
   }
 
-  /** Whether a response that begins with this line leaves out no unread one. */
+  /** Reports whether a response that begins with this line skips no unread line. */
   isReachedFrom({ data }: LogChunk): boolean {
     return logNanosOf(timeOf(data) ?? '') <= newestOf(this.#lastTimes);
   }
@@ -115,9 +115,9 @@ const newestOf = (times: readonly bigint[]): bigint => times.reduce((a, b) => (a
 /** The engine splits long lines into pieces of this size, each with a timestamp. */
 export const pieceBytes = 16_384;
 
-/** The timestamp of a line; undefined if there is none. */
+/** Returns the timestamp at the start of a line, or undefined if there is none. */
 export function timeOf(data: Uint8Array): string | undefined {
-  // runs for every line: views and iterators of bytes would take most of a manager's time
+  // This runs for every line. Views and iterators of bytes would take most of a manager's time.
   const codes: number[] = [];
   for (let at = 0; data[at] !== space; at++) {
     if (at === timeLengthMax || at === data.length) return undefined;
@@ -136,7 +136,7 @@ export function logNanosOf(time: string): bigint {
   return BigInt(seconds) * 1_000_000_000n + BigInt((match[2] ?? '').padEnd(9, '0'));
 }
 
-/** The later of the requested time and `nanos`, in the engine's format. */
+/** Returns the later of the requested time and `nanos`, in the engine's format. */
 function latest(since: string, nanos: bigint): string {
   const [, seconds = '0', decimals = ''] = /^\+?(\d+)(?:\.(\d{1,9}))?$/.exec(since) ?? [];
   const asked = BigInt(seconds) * 1_000_000_000n + BigInt(decimals.padEnd(9, '0'));

@@ -1,12 +1,13 @@
 import { LogPage, piecesMax, type ReadLine } from './page.ts';
 import { pieceBytes } from './place.ts';
 
-/** The pieces before the tail, with a margin for their timestamps. */
+/** The most bytes that the pieces before the tail can have, with a margin for their timestamps. */
 const earlierBytesMax = (piecesMax + 2) * pieceBytes;
 
 /**
- * Collects a tail that may begin within a long line. A mark numbers equal pieces from the start of their line, so the pieces before the
- * tail are read too. Only the end of the log shows how many those are.
+ * Collects the last lines of a log, which may begin within a long line that the engine has split into pieces. A reader's mark (see
+ * `LogPlace`) numbers equal pieces from the start of their line, so the pieces before the tail are read too. Only the end of the log
+ * shows how many those are.
  */
 export class LogTail {
   readonly #tail: number;
@@ -20,11 +21,12 @@ export class LogTail {
     this.#room = room;
   }
 
-  /** How many lines the engine is to send at most. */
+  /** Returns the number of lines to request from the engine. */
   get searched(): number {
     return this.#tail + piecesMax;
   }
 
+  /** Adds a line from the engine, and returns whether more may follow. */
   add(line: ReadLine): boolean {
     if (this.#bytes <= earlierBytesMax + this.#room) this.#first.push(line);
     this.#bytes += line.bytes;

@@ -17,11 +17,12 @@ import { unnamedProblem } from '../volumes/kept-paths.ts';
 import { mountsOf } from '../volumes/mounts.ts';
 import { holdsData } from '../volumes/notices.ts';
 
-/** What depends on one node. */
+/** Finds the services and the data that depend on one node, before it is rebooted or retired. */
 
+/** A service that runs on the node, or that its constraints confine to it. */
 export interface Tenant {
   readonly service: Service;
-  /** Those that run on the node. */
+  /** The service's tasks that run on the node. */
   readonly tasks: readonly Task[];
   /** `stateless` tasks can move. `pinned` ones follow their volumes. `confined` ones fit no other node, and `global` ones include jobs. */
   readonly kind: 'stateless' | 'pinned' | 'confined' | 'global';
@@ -30,7 +31,7 @@ export interface Tenant {
 const isAllowedOn = ({ spec }: Pick<Service, 'spec'>, node: Node): boolean =>
   nodeMatches(parseConstraints(spec.TaskTemplate.Placement?.Constraints ?? []), node);
 
-/** By its constraints, even if it cannot run there now. */
+/** Reports whether the service's constraints allow only this node, even if it cannot run there at the moment. */
 const isConfinedTo = (view: View, service: Service, nodeId: string): boolean =>
   (service.spec.Mode.Replicated?.Replicas ?? 0) > 0 &&
   [...view.list('node')].every((node) => isAllowedOn(service, node) === (node.id === nodeId));
@@ -53,21 +54,21 @@ export function tenantsOf(view: View, nodeId: string): readonly Tenant[] {
   });
 }
 
-/** The tracked volumes whose home it is. */
+/** Returns the names of the tracked local volumes whose live data is on this node. */
 export const volumesOn = (view: View, nodeId: string): readonly string[] =>
   [...view.list('home')]
     .filter((home) => !isOrphanedVolume(view, home) && !isDirectory(home.id))
     .filter((home) => homesOf(home).some((copy) => copy.nodeId === nodeId && copy.state === 'live'))
     .map(({ id }) => id);
 
-/** The bind mounts on its local disks that keep a replica there. */
+/** Returns the bind-mounted paths on the node's local disks that keep a replica there. */
 export const pinnedPathsOn = (view: View, nodeId: string): readonly string[] =>
   [...view.list('service')]
     .flatMap((service) => pinnedPathsOfService(view, service))
     .flatMap((pin) => (pin.nodeId === nodeId ? pin.path : []));
 
 /**
- * The data on a node that no move takes along, by its path or volume name.
+ * Returns the data on a node that no volume move takes along, by its path or volume name.
  * @param present the node's named volumes, and whether each is on shared storage
  */
 export function unmovableData(
@@ -76,7 +77,7 @@ export function unmovableData(
   present: ReadonlyMap<string, boolean>,
 ): readonly { readonly name: string; readonly reason: string }[] {
   const node = view.node(nodeId) as Node;
-  // one without tasks may have run wherever its constraints allow
+  // A service without tasks may have run wherever its constraints allow.
   const services = [...view.list('service')].filter((service) => {
     if (pinnedPathsOfService(view, service).some((pin) => pin.nodeId === nodeId)) return true;
     const tasks = [...view.tasksOfService(service.id)];

@@ -11,9 +11,9 @@ import { hasBoundData } from '../volumes/bound-data.ts';
 import { type Tenant, tenantsOf } from './dependents.ts';
 import { isRebooting } from '../spec/reboot-labels.ts';
 
-/** How far the move of a node's tasks is. */
+/** The progress of moving a node's tasks to other nodes. */
 export interface Evacuation {
-  /** Those whose tasks have yet to leave. */
+  /** The services whose tasks have yet to leave. */
   readonly leaving: readonly Tenant[];
   /** The services with an unfinished move from this node. */
   readonly moving: readonly Service[];
@@ -28,7 +28,7 @@ export function evacuationOf(view: View, nodeId: string, now: number): Evacuatio
   const leaving = tenants.filter(
     ({ kind, service }) => kind === 'stateless' && !staysWithData(service),
   );
-  // a slot that fails again and again soon forgets the task that has left
+  // A slot in a restart loop soon drops the moved task from its history, so an unknown task counts as this node's.
   const moving = [...view.list('service')].filter(
     (service) =>
       (isActive(service) || isPaused(service) || service.updateStatus === undefined) &&
@@ -45,11 +45,11 @@ function failedMove(view: View, service: Service, now: number): string | undefin
   const moved = [...view.tasksOfService(service.id)].filter(
     ({ specVersion }) => specVersion === service.specVersion,
   );
-  // another replica may have been in a restart loop before. A slot that has forgotten its moved task may be any
+  // Only moved slots count, because another may have been in a restart loop before. If a moved task is unknown, any slot may be its.
   const movedSlots = new Set(service.moving?.map((id) => view.task(id)?.slot));
   const isMoved = ({ key }: Slot): boolean =>
     movedSlots.has(Number(key)) || movedSlots.has(undefined);
-  // with the failure action `continue`, it is never paused
+  // With the failure action `continue`, the move is never paused, so restart loops count as failures too.
   const isLooping = [...slotsOf(service, moved).values()].some(
     (slot) => isMoved(slot) && loopIn(view, slot, now).length > 0,
   );
@@ -61,7 +61,7 @@ function failedMove(view: View, service: Service, now: number): string | undefin
 export const pausedUpdateAmong = (view: View, tenants: readonly Tenant[]): string | undefined =>
   tenants.map((tenant) => pausedUpdate(view, tenant)).find(Boolean);
 
-/** Its old tasks run, but their replacements would get the spec that has failed. */
+/** Returns an obstacle if the service's update is paused: its old tasks run, but their replacements would get the spec that has failed. */
 function pausedUpdate(view: View, { service, tasks }: Tenant): string | undefined {
   if (!isPaused(service) || service.moving || isGated(service) || isJob(service)) return undefined;
   if (keepsOldVersions(service)) return undefined;

@@ -1,4 +1,7 @@
-/** What reboots, retirements and moves need to know about the members of replicated databases. */
+/**
+ * Checks of replicated databases for node reboots, retirements and moves.
+ * A member is a replica of a service with the label `natswarm.quorum`, and may stop only while all other members are up.
+ */
 import type { ApiServiceStatus } from '../model/api-service.ts';
 import type { Service } from '../model/objects.ts';
 import { absenceText, isUp, membersOf, quorumsOn, stopObstacle } from '../replicas/quorum.ts';

@@ -1,35 +1,41 @@
 /**
- * When a manager may force an election of the state log's leader. A forced election deposes the leader, and restarts the servers' own
- * timers. Candidates stand within 700 ms of each other, so with slow disks or links each votes for itself, and nobody wins.
- * All times are in ms.
+ * Decides when a manager may force an election of the state log's leader, during a stall (a period in which commits do not complete).
+ * A forced election deposes the leader, and restarts the nats-servers' own timers. Candidates start within 700 ms of each other, so with
+ * slow disks or links each votes for itself, and nobody wins. All times are in ms.
  */
 
 export interface ElectionBackoff {
-  /** Elections that were forced since the log was last calm. */
+  /** Elections that were forced since the log last worked for a while without a stall. */
   readonly attempts: number;
   readonly notBefore: number;
   /** When the last stall ended. */
   readonly calmSince: number;
-  /** The current stall: no election was forced yet, one was, or the servers are left to themselves. */
+  /** The current stall. `new`: no election was forced yet. `forced`: one was. `slow`: the servers are too slow, so none will be. */
   readonly stall: 'new' | 'forced' | 'slow';
 }
 
 export const noBackoff: ElectionBackoff = { attempts: 0, notBefore: 0, calmSince: 0, stall: 'new' };
 
-/** A commit takes two flushes, and so does storing a term. Beyond 75 ms a flush, most forced elections fail. */
+/**
+ * The response time from which servers count as slow.
+ * A commit takes two flushes, and so does storing a term. Beyond 75 ms per flush, most forced elections fail.
+ */
 const slowMs = 150;
-/** Enough for an election of the servers' own, which begins after 4 s to 9 s. */
+/** Enough time for the servers' own election, which begins after 4 s to 9 s. */
 const ownElectionMs = 15_000;
 const pausesMs = [0, 300, 1_000, ownElectionMs];
 const pauseMsMax = 60_000;
-/** Attempts are forgotten when the log has been calm for so much longer than their pause. */
+/** Attempts are forgotten when the log has had no stall for this much longer than their pause. */
 const calmMs = 3_000;
 /** A slow server is given this multiple of its response time to finish its work. */
 const patienceFactor = 5;
 
 const pauseAfter = (attempts: number): number => pausesMs[attempts] ?? pauseMsMax;
 
-/** @param commitMs how long commits took before the stall; 0 if unknown */
+/**
+ * Returns the back-off state at the start of a stall.
+ * @param commitMs How long commits took before the stall; 0 if unknown.
+ */
 export function stallBegan(
   backoff: ElectionBackoff,
   commitMs: number,
@@ -52,7 +58,7 @@ export function electionForced(backoff: ElectionBackoff, now: number): ElectionB
   return { ...backoff, attempts, notBefore: now + pauseAfter(attempts), stall: 'forced' };
 }
 
-/** A slow response postpones the first election. After one, it shows that another would fail too. */
+/** Records a server's response time. A slow response postpones the first election. After one, it shows that another would fail too. */
 export function serverResponded(
   backoff: ElectionBackoff,
   tookMs: number,
@@ -66,7 +72,7 @@ export function serverResponded(
   };
 }
 
-/** Why no election may be forced now; undefined if one may. */
+/** Returns why no election may be forced now, or undefined if one may. */
 export function reasonToWait(
   { stall, notBefore }: ElectionBackoff,
   now: number,

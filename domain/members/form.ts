@@ -3,7 +3,12 @@ import type { NodeSpec } from '../model/spec.ts';
 import { type Change, patchNode } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 
-/** The log of a cluster whose state does not name one. */
+/**
+ * The topology of the state log, and the managers that take part in it. The log is standalone (`alone`) with one manager, and clustered
+ * (`several`) with more. nats-server cannot convert between the two, so each change closes the log and starts a new generation.
+ */
+
+/** The log's generation and topology if the cluster's state records none. */
 export const firstForm: LogForm = { generation: 1, form: 'alone' };
 
 export const formOf = (view: View): LogForm & { readonly closed: boolean } => {
@@ -11,11 +16,11 @@ export const formOf = (view: View): LogForm & { readonly closed: boolean } => {
   return { generation: log.generation, form: log.form, closed: 'next' in log };
 };
 
-/** Whether the log of `generation` is closed, so that nothing more is written to it. */
+/** Reports whether the log of `generation` is closed, so that nothing more is written to it. */
 export const isClosed = (view: View, generation: number): boolean =>
   (view.cluster()?.log?.next?.generation ?? 0) > generation;
 
-/** The present clustered generation, or the one that will begin with a second manager. */
+/** Returns the present clustered generation, or the one that will begin with a second manager. */
 export function upcoming(view: View): LogForm {
   const next = view.cluster()?.log?.next;
   const { generation, form } = next ?? formOf(view);
@@ -28,7 +33,7 @@ interface Told {
   readonly index: number;
 }
 
-/** The best informed first, since a manager that was left behind reports an old generation. */
+/** Sorts managers' reports, the newest generation and record first, because a manager that was left behind reports an old generation. */
 export const bestInformedFirst = <T extends { readonly offer: Told }>(
   found: readonly T[],
 ): readonly T[] =>
@@ -37,19 +42,19 @@ export const bestInformedFirst = <T extends { readonly offer: Told }>(
 export type PlacedManager = Node & { readonly manager: ManagerPlace };
 const isPlaced = (node: Node): node is PlacedManager => node.manager !== undefined;
 
-/** Managers that have reported their addresses, including those that are joining or leaving. */
+/** Returns the managers that have reported their addresses, including those that are joining or leaving. */
 export const placedManagers = (view: View): readonly PlacedManager[] =>
   [...view.managers()].filter(isPlaced);
 
-/** Whether the manager's log membership ends. Once begun, this completes, and a node that is promoted again gets a new membership. */
+/** Reports whether the manager is leaving the log. Once begun, this completes, and a node that is promoted again gets a new membership. */
 export const isGoing = ({ spec, manager }: PlacedManager): boolean =>
   spec.Role === 'worker' || manager.leaving === true;
 
-/** Whether the node counts for majorities. */
+/** Reports whether the node counts for majorities. */
 export const isVoter = (node: Node): boolean =>
   node.manager !== undefined && node.manager.joining !== true;
 
-/** Whether this manager leaves and another voter stays, which should then lead. */
+/** Reports whether this manager is leaving while another voter stays, which should then take over as the leader. */
 export const leavesLead = (view: View, self: string): boolean => {
   const placed = placedManagers(view);
   const isToGo = placed.some((node) => node.id === self && isGoing(node));
@@ -66,7 +71,7 @@ export interface RoutePeer {
   readonly pins: readonly string[];
 }
 
-/** The servers that may be part of the log's group, by node ID. */
+/** Returns the nats-servers that may be part of the log's group, one for each manager. */
 export const routePeers = (view: View): readonly RoutePeer[] =>
   placedManagers(view).map(({ id, pins = [], manager: { addr, bus, route } }) => ({
     nodeId: id,
@@ -76,7 +81,7 @@ export const routePeers = (view: View): readonly RoutePeer[] =>
     pins,
   }));
 
-/** In a standalone generation the other managers become workers, and can rejoin as such. */
+/** Returns the changes that start a generation of the log. In a standalone one, the other managers become workers, and can rejoin as such. */
 export function enterGeneration(view: View, self: string, form: LogForm): readonly Change[] {
   const cluster = view.cluster();
   const now = cluster?.log ?? firstForm;
@@ -90,7 +95,10 @@ export function enterGeneration(view: View, self: string, form: LogForm): readon
 
 const worker = { Role: 'worker' } as const;
 
-/** A manager that was joining, or is wanted again, requests a new membership when it knows this generation. */
+/**
+ * Reports whether the node keeps its role in a standalone generation, because it was joining, or was promoted again while it left.
+ * It requests a new membership once it knows this generation.
+ */
 const staysManager = ({ spec, manager }: PlacedManager): boolean =>
   spec.Role === 'manager' && (manager.leaving === true || manager.joining === true);
 
@@ -107,6 +115,6 @@ export const membershipEnded = ({ id, spec }: Node, as: Pick<NodeSpec, 'Role'> =
     pinsSeenAt: undefined,
   });
 
-/** Whether a manager can help to commit a record, as far as the leader knows. */
+/** Reports whether a manager can help to commit a record, as far as the leader knows. */
 export const countsForQuorum = ({ manager }: Node): boolean =>
   manager?.reachability === 'reachable' && manager.stall === undefined;

@@ -3,7 +3,7 @@ export interface LocalState {
   readonly state: 'inactive' | 'pending' | 'active' | 'error' | 'locked';
   readonly nodeId: string;
   readonly nodeAddr: string;
-  /** Set while state is active and this node is a manager. */
+  /** True while the state is `active` and this node is a manager. */
   readonly manager: boolean;
   readonly error: string;
   /** Whether tasks on encrypted networks can run here. */

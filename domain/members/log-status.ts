@@ -10,7 +10,7 @@ export interface LogStatus extends LogForm {
   readonly index: number;
   /** The cluster's feature level. */
   readonly featureLevel: number;
-  /** Its servers; absent for a standalone log. */
+  /** The status of the log's nats-servers; absent for a standalone log. */
   readonly survey?: LogSurvey;
 }
 

@@ -1,13 +1,13 @@
 import { limits } from '../limits.ts';
 import type { Node } from '../model/objects.ts';
 
-/** The keys that a manager's server may use with other servers. */
+/** The pins (digests of public keys) with which a manager's nats-server may connect to the other managers' servers. */
 export type PinnedKeys = Pick<Node, 'pins' | 'pinsSeenAt'>;
 
 /**
- * The pinned keys after a request for a certificate for `asked`, the newest last. The key in use always stays. Earlier keys stay for a
- * while, because connections made with a key close when it is no longer pinned. Returns undefined if nothing changes.
- * @param held the key in use, which the node has proved; undefined if it is `asked`
+ * Returns the pinned keys after a certificate request for the key `requested`, the newest last, or undefined if nothing changes.
+ * The key in use always stays. Earlier keys stay for a while, because connections made with a key are closed when it loses its pin.
+ * @param held The key in use, which the node has proved to own; undefined if it is `requested`.
  */
 export function pinsAfter(
   { pins = [], pinsSeenAt = {} }: PinnedKeys,

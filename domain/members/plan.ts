@@ -11,10 +11,13 @@ import {
   placedManagers,
 } from './form.ts';
 
+/** Plans which managers' nats-servers hold a replica of the state log, as managers are promoted, demoted or lose their disks. */
+
+/** One nats-server in the JetStream cluster that stores the state log. */
 export interface LogServer {
   /** Its ID in JetStream. A manager that has lost its disk returns with another one. */
   readonly peer: string;
-  /** '' if the server has been silent since the present leader of the servers was elected. */
+  /** The ID of its node, or '' if the server has been silent since the present leader of the servers was elected. */
   readonly nodeId: string;
   readonly online: boolean;
   /** Its copy of the log; `behind` while it is incomplete. */
@@ -32,7 +35,7 @@ export interface LogSurvey {
   readonly leader: string;
   /** Describes what is not settled; absent when all servers are up, current and agree. */
   readonly unsettled?: string;
-  /** The same without servers that are offline. While it is set, nothing may be changed. */
+  /** Describes what is not settled among the online servers. While it is set, nothing may be changed. */
   readonly unsettledUp?: string;
 }
 
@@ -83,6 +86,7 @@ export function planMembers(view: View, self: string, survey: LogSurvey | undefi
     : planSeveral(view, self, staying, leaving, survey);
 }
 
+/** Plans the next step for a standalone log. */
 function planAlone(
   self: string,
   staying: readonly PlacedManager[],
@@ -92,6 +96,7 @@ function planAlone(
   return staying.some(({ id }) => id !== self) ? { step: 'close', form: 'several' } : none;
 }
 
+/** Plans the next step for a clustered log: first it removes unknown servers and leaving managers, then it adjusts the replicas. */
 function planSeveral(
   view: View,
   self: string,
@@ -166,7 +171,7 @@ function inOrder(going: readonly PlacedManager[], survey: LogSurvey): readonly P
   return [...going].sort((a, b) => rank(a) - rank(b));
 }
 
-/** Whether its server has left the group. It still counts as a member until it is released. */
+/** Reports whether the manager's server has left the group. The manager still counts as a member until the `release` step. */
 const hasLeft = ({ id }: PlacedManager, { servers }: LogSurvey): boolean =>
   servers.every(({ nodeId }) => nodeId !== '' && nodeId !== id);
 
@@ -184,7 +189,7 @@ export function lacksCopy(survey: LogSurvey, nodeId: string): string {
 
 const isGone = (view: View, nodeId: string): boolean => view.node(nodeId)?.manager === undefined;
 
-/** The server belongs to no manager, or its manager has returned with another one. */
+/** Reports whether an offline server belongs to no manager, or its manager has returned with another server. */
 function isUnknownServer(view: View, server: LogServer, all: readonly LogServer[]): boolean {
   if (server.online) return false;
   // its owner is unknown, but it has none if every manager has a known server

@@ -28,7 +28,7 @@ export interface JoinRequest
   readonly joinToken: string;
 }
 
-/** Completes the addresses to `host:port`. Throws Docker's texts for invalid requests. */
+/** Validates a join request, and completes its addresses to `host:port`. Throws faults with Docker's texts. */
 export function checkedJoin(request: JoinRequest): JoinRequest {
   const { listenAddr, remoteAddrs, availability } = request;
   const invalid = (text: string): Error => daemonFault('InvalidArgument', text);

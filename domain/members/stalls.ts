@@ -3,7 +3,7 @@ import { compact } from '../spec/compact.ts';
 import type { PlacedManager } from './form.ts';
 import type { LogSurvey } from './plan.ts';
 
-/** How long a replica may stand still before that is a problem, ms. */
+/** How long a manager's replica of the state log may make no progress before that is a problem, ms. */
 export const stalledAfterMs = 60_000;
 
 export interface ReplicaSample {
@@ -14,8 +14,8 @@ export interface ReplicaSample {
 }
 
 /**
- * Since when a manager's replica stands still; undefined if it is current or advancing. The distance does not matter: a broken
- * replica of an idle log lacks one record, and a healthy one that catches up may lack thousands.
+ * Returns since when a manager's replica has made no progress, or undefined if it is current or advancing. The size of the lag does not
+ * matter: a broken replica of an idle log lacks one record, and a healthy one that catches up may lack thousands.
  * @param before the result for the previous sample
  */
 export function nextStall(
@@ -38,7 +38,7 @@ export function nextStall(
   return { since: before?.lastRecord === lastRecord ? before.since : now, lastRecord };
 }
 
-/** A write error is a fact at once, whereas lag has to last. */
+/** Reports whether a stall is certain. A write error confirms it at once, whereas lag has to last for `stalledAfterMs`. */
 export const isConfirmed = ({ since, error }: ReplicaStall, now: number): boolean =>
   error !== undefined || now - since >= stalledAfterMs;
 

@@ -1,15 +1,20 @@
 import type { Start } from '../model/objects.ts';
 
+/**
+ * Detects that a manager's disk was rolled back, for example to a VM snapshot. Each start of its nats-server gets a number and an ID,
+ * which the disk stores and the other managers remember. A disk that lacks what they have seen is an older copy.
+ */
+
 export type { Start };
 
-/** What other managers have seen of a manager's disk: its last start, and the last record in its journal. */
+/** What other managers have seen of a manager's disk: its last start, and in `kept` the last record in its journal. */
 export interface DiskMark extends Start {
   readonly kept: number;
   /** The log's generation to which `kept` belongs. Absent if only the start is known, and in data of older versions. */
   readonly generation?: number;
 }
 
-/** The same, as stored on the disk itself. */
+/** The start history and the journal position, as a manager's own disk has them. */
 export interface OwnDisk {
   readonly generation: number;
   /** Recent starts, oldest first; the last one is the present one. */
@@ -24,7 +29,7 @@ export const startsKept = 64;
 export const isStart = ({ number, id }: { number?: unknown; id?: unknown }): boolean =>
   Number.isSafeInteger(number) && (number as number) > 0 && /^[0-9a-f]{1,64}$/.test(String(id));
 
-/** Why the disk was rolled back: others have seen a newer state of it. Undefined if that cannot be proved. */
+/** Returns the evidence that the disk was rolled back, because others have seen a newer state of it, or undefined if there is none. */
 export function whyOlder(own: OwnDisk, seen: DiskMark | undefined): string | undefined {
   const last = own.starts.at(-1);
   if (seen === undefined || last === undefined) return undefined;
@@ -40,7 +45,10 @@ export function whyOlder(own: OwnDisk, seen: DiskMark | undefined): string | und
   return undefined;
 }
 
-/** A manager that joins a generation has an empty journal there, and a disk in a later generation is not older. */
+/**
+ * Reports whether the disk is in a later generation of the log than others have seen.
+ * Its journal may then be shorter without being older, because a manager that joins a generation starts with an empty one.
+ */
 const hasGoneOver = ({ generation }: OwnDisk, seen: DiskMark): boolean =>
   seen.generation !== undefined && generation > seen.generation;
 

@@ -22,7 +22,7 @@ const client = v.object({
   ID: v.string(),
   CreatedAt: v.string(),
   Spec: spec,
-  /** It is a service whose tasks have credentials. */
+  /** The client is a service whose tasks have credentials. */
   IsService: v.exactOptional(v.boolean()),
 });
 const grant = v.object({
@@ -35,7 +35,7 @@ const keyRequest = 'a certificate request (PKCS#10, PEM) for its key';
 const onSocket = lenientFor('socket');
 const own = { ...lenientFor('any'), effect: 'read' } as const;
 
-/** The management of bus clients, and what each client may ask about itself. */
+/** Operations that manage bus clients, and those that each client may call about itself. */
 export const clientOperations = {
   'client.list': {
     ...onSocket,

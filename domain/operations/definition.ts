@@ -3,7 +3,7 @@ import type { FieldSchemas } from '../read-fields.ts';
 import { isRecord } from '../same-data.ts';
 import { timestampIn } from '../timestamp.ts';
 
-/** Everything that routes, bus handlers, permission checks, clients and the manual know about an operation. */
+/** The definition of an API operation. HTTP routes, bus handlers, permission checks, clients and the manual are derived from it. */
 export interface Definition {
   readonly summary: string;
   /**
@@ -15,11 +15,11 @@ export interface Definition {
    * - `socket`: no client at all; it is not on the bus.
    */
   readonly permission: 'read' | 'service' | 'logs' | 'admin' | 'any' | 'socket';
-  /** The permission for one of these operations includes it. */
+  /** Other operations whose permission also allows this one. */
   readonly partOf?: readonly string[];
   /** A client that may dispatch a template may also call it for that template's jobs. */
   readonly isForDispatchers?: true;
-  /** It lets a client run its own programs, or promote a node. */
+  /** The operation is root-equivalent: it lets a client run its own programs, or promote a node. */
   readonly isRoot?: true;
   /** `destroy` is a change that can delete or replace data or tasks. */
   readonly effect: 'read' | 'change' | 'destroy';
@@ -27,17 +27,17 @@ export interface Definition {
   /** At least one of these optional fields is required. */
   readonly needsOneOf?: readonly string[];
   readonly response: v.GenericSchema;
-  /** It takes Docker's filters, and returns objects by ID in pages. */
+  /** The operation takes Docker's filters, and returns objects by ID in pages. */
   readonly isList?: true;
   readonly http?: HttpBinding;
-  /** Where earlier versions ignored its unknown fields. Elsewhere they are refused. */
+  /** The transports on which unknown fields are ignored, because earlier versions ignored them. Elsewhere they are refused. */
   readonly ignoresUnknown?: 'everywhere' | 'http';
-  /** The feature level that it needs, and the feature's name in the plural. */
+  /** The feature level that the operation needs, and the feature's name in the plural. */
   readonly feature?: readonly [level: number, name: string];
 }
 export type Definitions = Readonly<Record<string, Definition>>;
 
-/** `{id}` in the route is the field `id`. The other fields are the JSON body of a POST, or else the query. */
+/** An operation's HTTP route. `{id}` in it is the field `id`. The other fields are the JSON body of a POST, or else the query. */
 export interface HttpBinding {
   readonly route: `${'GET' | 'POST' | 'DELETE'} /natswarm/${string}`;
   /** This field is the whole body. */
@@ -47,14 +47,14 @@ export interface HttpBinding {
   readonly status?: 201 | 204;
 }
 
-/** For the operations of earlier versions. */
+/** Returns the definition fields for an operation of earlier versions, which ignores unknown request fields. */
 export const lenientFor = <Permission extends Definition['permission']>(permission: Permission) =>
   ({ ignoresUnknown: 'everywhere', permission }) as const;
 
-/** A required field of a request. */
+/** Declares a required field of a request, with its description. */
 export const needs = <Schema extends v.GenericSchema>(schema: Schema, description: string) =>
   v.pipe(schema, v.description(description));
-/** An optional one. */
+/** Declares an optional field of a request, with its description. */
 export const takes = <Schema extends v.GenericSchema>(schema: Schema, description: string) =>
   v.optional(needs(schema, description));
 
@@ -66,7 +66,7 @@ export const whole = v.pipe(
   v.safeInteger('integer'),
   v.minValue(0, 'integer'),
 );
-/** A JSON object whose content is checked where it is used. */
+/** Returns the schema of a JSON object whose content is validated where it is used. */
 export const objectOf = <T extends object = object>() =>
   v.pipe(v.custom<T>(isRecord, 'object'), v.metadata({ type: 'object' }));
 export const time = v.pipe(

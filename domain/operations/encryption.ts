@@ -2,7 +2,7 @@ import * as v from 'valibot';
 import { trafficModes } from '../model/tunnel.ts';
 import { type Definitions, flag, takes, text } from './definition.ts';
 
-/** The encryption of all overlay traffic (docs/encryption.md). */
+/** Operations on the encryption of all overlay traffic (docs/encryption.md). */
 export const encryptionOperations = {
   'encryption.set': {
     summary:
@@ -21,7 +21,7 @@ export const encryptionOperations = {
     request: {},
     response: v.object({
       Encrypted: v.boolean(),
-      /** Whether the setting is stored. It is not in a plain swarm of an earlier release, until `encryption.set`. Absent before 0.7. */
+      /** Whether the setting is stored. An unencrypted swarm of an earlier version lacks it until `encryption.set`. Absent before 0.7. */
       Chosen: v.optional(v.boolean()),
       /** Whether no node is too old for this release. Absent before 0.7. */
       AllUpgraded: v.optional(v.boolean()),
@@ -29,7 +29,7 @@ export const encryptionOperations = {
         v.object({
           NodeID: v.string(),
           Hostname: v.string(),
-          /** `unknown`: it did not respond. */
+          /** The node's traffic mode; `unknown` if it did not respond. */
           Mode: v.picklist([...trafficModes, 'down', 'unknown']),
         }),
       ),

@@ -6,14 +6,14 @@ export type LocalVolumeCopy = LocalVolume['Copies'][number];
 /** A complete backup of a volume. */
 export type VolumeSnapshot = ResponseOf<'volume.snapshots'>[number];
 
-/** Whether the volume has a recorded home, even if its data is missing there. */
+/** Reports whether a node is recorded as the volume's home (the place of its data), even if the data is missing there. */
 export const hasHome = (tracked: readonly LocalVolume[], name: string): boolean =>
   tracked.some(
     ({ ID, Copies }) =>
       ID === name && Copies.some(({ State }) => State === 'live' || State === 'missing'),
   );
 
-/** Whether a transfer has succeeded; false while it runs. Throws if it has failed, or if a later one has replaced its result. */
+/** Returns true if the transfer has succeeded, and false while it runs. Throws if it has failed, or a later one has replaced its result. */
 export function hasTransferEnded(
   { ID, Transfer, LastTransfer }: LocalVolume,
   transferId: string,
@@ -26,7 +26,7 @@ export function hasTransferEnded(
   return true;
 }
 
-/** The result of a verification that has passed; undefined while it runs. Throws if it has failed or was cancelled. */
+/** Returns the result of a backup verification that has passed, or undefined while it runs. Throws if it has failed or was cancelled. */
 export function passedVerification(
   { ID, Verification, LastVerification: last }: LocalVolume,
   id: string,

@@ -54,7 +54,7 @@ export type Call<Names extends OperationName> = <Name extends Names>(
 export const definitionOf = (name: OperationName): Definition => operations[name];
 export const operationNames = Object.keys(operations) as readonly OperationName[];
 
-/** A map, because clients send the names. */
+/** The operations that are served on the bus. It is a `Map`, because the names that are looked up come from clients. */
 export const busOperations: ReadonlyMap<string, Definition> = new Map(
   Object.entries<Definition>(operations).filter(([, { permission }]) => permission !== 'socket'),
 );

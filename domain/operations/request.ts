@@ -16,11 +16,11 @@ const idempotencyKey = takes(
   'a request with the same key and the same other fields is carried out once a day',
 );
 
-/** Whether it changes the swarm, and not only the calling client's own data. */
+/** Reports whether the operation changes the swarm, and not only the calling client's own data. */
 export const changesSwarm = ({ effect, permission }: Definition): boolean =>
   effect !== 'read' && permission !== 'any';
 
-/** Over HTTP, the idempotency key is a header. */
+/** Returns the operation's request fields. On the bus, a change also takes `idempotencyKey`, which is a header over HTTP. */
 export const fieldsOn = (transport: Transport, definition: Definition): FieldSchemas =>
   transport === 'bus' && changesSwarm(definition)
     ? { ...definition.request, idempotencyKey }
@@ -35,7 +35,7 @@ export const unwrapped = (schema: v.GenericSchema): v.GenericSchema =>
   'wrapped' in schema ? (schema.wrapped as v.GenericSchema) : schema;
 
 /**
- * Returns the operation's fields, and warnings about others. Throws `InvalidArgument`.
+ * Validates a request, and returns its fields and warnings about unknown ones. Throws `InvalidArgument`.
  * @param inQuery the query parameters of a route whose fields are in the body
  */
 export function readRequest(
@@ -50,7 +50,7 @@ export function readRequest(
   const values: Record<string, unknown> = {};
   for (const [field, schema] of Object.entries(schemas)) {
     const value = given[sentAs(field)];
-    // clients in Go send null for what is not set, but it must not widen a deletion
+    // Go clients send null for an unset field. A destructive operation refuses that, because an omitted field could widen a deletion.
     const mayBeNull = definition.effect !== 'destroy' || unwrapped(schema).type === 'boolean';
     if (value !== null || !mayBeNull) values[field] = value;
   }
@@ -70,6 +70,7 @@ export function readRequest(
   return { request, warnings };
 }
 
+/** Returns warnings about the request's unknown fields. Throws instead if the operation is strict, or a typo could destroy other data. */
 function unknownFields(
   name: string,
   definition: Definition,
@@ -110,7 +111,7 @@ function unknownFields(
   return warnings.slice(0, warningsMax);
 }
 
-/** A field with another case, one typo or a suffix, such as `Node` or `snapshotId`. */
+/** Finds the field that an unknown name probably means: with another case, one typo or a suffix, such as `Node` or `snapshotId`. */
 const fieldMeant = (name: string, fields: readonly string[]): string | undefined =>
   nearest(name, fields, 1) ??
   fields.find((one) => one.length > 3 && name.toLowerCase().startsWith(one.toLowerCase()));

@@ -10,21 +10,21 @@ import { conditionOf, onNode } from '../volumes/notices.ts';
 import { volumeSubject } from './problem.ts';
 
 export interface AwaitedVolume {
-  /** Continues "waiting for". */
+  /** The words that follow "waiting for" in a message. */
   readonly text: string;
-  /** Of the volume's problem, if it is out of reach. */
+  /** The subject of the volume's own problem, if the volume is unavailable. */
   readonly subject?: string;
   readonly nodeId?: string;
 }
 
-/** Whether the volume or its node has returned since the task got its error, which then still advises to replace the data. */
+/** Reports whether the volume or its node has returned since the task got its error, which then still advises to replace the data. */
 const isBackFor = (view: View, home: Home, { meta }: Task): boolean =>
   homesOf(home).some(
     ({ nodeId, confirmedAt = 0 }) =>
       Math.max(confirmedAt, view.node(nodeId)?.backAt ?? 0) > meta.updatedAt,
   );
 
-/** The volume or host path that keeps a task from running, if it has any. */
+/** Returns the volume or host path that keeps a task from running, if there is one. */
 export function awaitedVolume(view: View, task: Task): AwaitedVolume | undefined {
   const { volume } = backupPlanOf(task.spec) ?? {};
   const homes = (volume ? [volume] : claimsOf(view, task).map(({ name }) => name)).flatMap(
@@ -50,7 +50,7 @@ export function awaitedVolume(view: View, task: Task): AwaitedVolume | undefined
     if (condition === undefined) continue;
     return { text: `${pin.path} ${onNode(hostOfCopy(view, pin), condition)}`, nodeId: pin.nodeId };
   }
-  // the task's error says why no node does, but may also advise to delete a copy
+  // The task's own error is not quoted in these cases: it explains why no node fits, but may also advise to delete a copy.
   const unclear = homes.find(
     (home) => home.copies.length !== 1 || homesOf(home).length !== 1 || isBackFor(view, home, task),
   );

@@ -7,10 +7,10 @@ import type { CertificateTimes, KnownState, Found } from './problem.ts';
 import { ownReplicaProblems } from './replicas.ts';
 
 const swarmName = 'The swarm';
-/** Every manager sees such a problem alike. */
+/** Reports whether the problem concerns the whole swarm, so that every manager sees it alike. */
 export const isOfSwarm = ({ name }: Found): boolean => name === swarmName;
 
-/** What is wrong with the cluster itself, and with this manager. */
+/** Finds the problems of the cluster itself, and of this manager. */
 export function clusterProblems(
   { view, isLocked = false, leaderLostAt: since, disk, certificates, writeError }: KnownState,
   now: number,
@@ -66,7 +66,7 @@ function ending({ endsAt, renewBy, rootEndsAt }: CertificateTimes, now: number):
   return problems;
 }
 
-/** `expires in 3 days`. */
+/** Describes a certificate's expiry, such as `expires in 3 days`. */
 export function endText(endsAt: number, now: number): string {
   const hours = Math.floor((endsAt - now) / 3_600_000);
   if (endsAt <= now) return 'has expired';

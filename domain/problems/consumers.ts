@@ -5,7 +5,7 @@ import type { View } from '../store/view.ts';
 import { counted } from '../words.ts';
 import type { Found } from './problem.ts';
 
-/** The handler's error is left out, because alerts contain no output of programs. */
+/** Explains why a bus client's event consumer is stalled. The handler's error is left out, because alerts contain no program output. */
 function causeOf({ holder, consumer, name }: Lease, client: string): string {
   if (holder === undefined)
     return `No copy of its program is running. Start one, or remove the consumer with natswarm client rm-consumer ${shellWord(client)} ${shellWord(name)}.`;

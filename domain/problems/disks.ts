@@ -34,7 +34,7 @@ function roomText(name: string, { free, size, inodes, freeInodes }: EngineDisk):
   return `${name} has ${sizeText(free)} of ${sizeText(size)} free${files}.`;
 }
 
-/** Each disk with what can be removed from it. */
+/** Returns each of the engine's disks, with the usage of what can be removed from it. */
 function disksIn({ imageStore, usage, ...data }: LowDisk): readonly NamedDisk[] {
   const name = "The engine's data directory";
   if (imageStore === undefined) return [{ name, disk: data, usage }];

@@ -12,7 +12,10 @@ import type { Found } from './problem.ts';
 const remedy = `If it needs services, tasks or nodes, run "sudo ${takeSocketCommand}" there.`;
 const namesMax = 20;
 
-/** Names the nodes that the service may run on, because its tasks can move at any time. */
+/**
+ * Describes a service that mounts the Docker socket on nodes where that reaches only Docker Engine, and not natswarm.
+ * It names all such nodes that the service may run on, because its tasks can move at any time.
+ */
 function engineMountText(view: View, { TaskTemplate }: ServiceSpec): string | undefined {
   if (!mountsDockerSocket(TaskTemplate.ContainerSpec)) return undefined;
   const constraints = parseConstraints(TaskTemplate.Placement?.Constraints ?? []);
@@ -33,7 +36,7 @@ export function dockerSocketWarnings(view: View, spec: ServiceSpec): readonly st
   return what === undefined ? [] : [`service ${spec.Name} ${what}. ${remedy}`];
 }
 
-/** Only notices, because log shippers and build agents need no more than the engine. */
+/** Finds a Docker socket mount that cannot reach the swarm. It is only a notice, because log shippers and builders need just the engine. */
 export function dockerSocketNotices(view: View, service: Service): readonly Found[] {
   const { spec, jobDigest } = service;
   // there may be thousands of one-off jobs, and their callers were warned

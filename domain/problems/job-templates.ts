@@ -19,7 +19,7 @@ const stuckMs = { unassigned: 60_000, assigned: 300_000 } as const;
 type Finding = Pick<Found, 'what' | 'why' | 'since' | 'next' | 'missing'>;
 const cannotStart = 'cannot start its jobs';
 
-/** A template has at most one problem, with its most specific cause. A job's own exit code is its caller's business. */
+/** Returns at most one problem of a job template, with its most specific cause. A job's exit code concerns only its caller. */
 export function templateProblems(
   view: View,
   template: Service,

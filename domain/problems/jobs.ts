@@ -13,7 +13,7 @@ import { patienceMs, type Found } from './problem.ts';
 /** A job's first failure is reported after this time, even if the attempts since are too slow for a restart loop, ms. */
 const retriedMs = 180_000;
 
-/** The default restart policy retries a job for ever, so it never counts as failed. */
+/** Finds a job that keeps failing. The default restart policy retries it forever, so it would never count as failed. */
 export function retriedJobProblems(view: View, job: Service, now: number): readonly Found[] {
   const sinceIn = (slot: Slot): number => job.failingSince ?? seriesStartOf(exitsIn(slot)) ?? now;
   const failing = presentSlots(view, job).filter((slot) => {

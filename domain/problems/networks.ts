@@ -11,7 +11,7 @@ import { type Found, namesMax } from './problem.ts';
 
 type Pair = readonly [string, string];
 
-/** Whether the node's last report is current. */
+/** Reports whether the node's last description is current. */
 const isReporting = (node: Node | undefined): node is Node =>
   node?.status.state === 'ready' && node.stoppedAt === undefined && !isRebooting(node);
 
@@ -75,10 +75,13 @@ export function networkProblems(view: View): readonly Found[] {
   ];
 }
 
-/** @param path the ID in a subject of `data-path-blocked` */
+/** Returns the IDs of the two nodes in `port/node/node`, which is the ID in a `data-path-blocked` subject. */
 export const endsOfPath = (path: string): readonly string[] => path.split('/').slice(1);
 
-/** Whether one end is away, or still reports the other. After a restart, a daemon needs a minute to report a path again. */
+/**
+ * Reports whether it is too early to call a blocked path recovered: one end is away, or still reports the other as silent.
+ * After a restart, a daemon needs a minute to report a path again.
+ */
 export function isPathUndecided(view: View, path: string): boolean {
   const ends = endsOfPath(path);
   const nodes = ends.flatMap((id) => view.node(id) ?? []);

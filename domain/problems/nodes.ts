@@ -23,7 +23,7 @@ interface Lost {
   readonly node: Node;
 }
 
-/** Finds nodes that are lost, unknown or resting. A drained node was taken out on purpose, unless it is a manager or is being rebooted. */
+/** Finds nodes that are down, unknown or flapping. A drained node was taken out on purpose, unless it is a manager or is being rebooted. */
 export function nodeProblems(view: View, now: number): readonly Found[] {
   const lost = [...view.list('node')].flatMap((node): Lost[] => {
     const kind = kindOf(node, now);
@@ -89,7 +89,10 @@ function problemOf(view: View, group: readonly [Lost, ...Lost[]]): Found {
 const upgradeAdvice = (isOne: boolean): string =>
   `natswarm there is too old for the managers. Containers keep running, but are not updated or restarted. Run natswarm node upgrade, or upgrade ${isOne ? 'this node' : 'these nodes'} by hand.`;
 
-/** @param first stands for all of `nodes`, which were lost together */
+/**
+ * Returns the cause and the remedy for nodes that were lost together.
+ * @param first The node whose state stands for all of `nodes`.
+ */
 function whyOf(view: View, kind: Kind, nodes: readonly Node[], first: Node): string {
   if (kind === 'manager-unreachable') {
     const voters = placedManagers(view).filter(isVoter);
@@ -119,7 +122,7 @@ function whyOf(view: View, kind: Kind, nodes: readonly Node[], first: Node): str
     : `Start ${it} again, or remove ${it} with docker node rm --force.${tasks}`;
 }
 
-/** Its volumes, and the bind mounts of the tasks that it had. */
+/** Describes the data on a node: its volumes, and the bind mounts of the tasks that it had. */
 function dataOn(view: View, nodeId: string): readonly string[] {
   const volumes = [...view.list('home')]
     .filter((home) => home.copies.some((copy) => copy.nodeId === nodeId && isHome(copy)))
@@ -128,7 +131,7 @@ function dataOn(view: View, nodeId: string): readonly string[] {
   return [...new Set([...volumes, ...paths.map((path) => `the files in ${path}`)])];
 }
 
-/** Tasks that the node had, and whose slots run on other nodes now. */
+/** Counts the node's tasks whose slots run on other nodes now. */
 function replacedOn(view: View, { id }: Node): number {
   const hasMoved = ({ desired, status, serviceId, slot }: Task): boolean =>
     slot > 0 &&

@@ -11,9 +11,12 @@ import { reviewVolumes } from '../tracking/review.ts';
 import { volumeWarnings } from '../tracking/warnings.ts';
 import { type Found, volumeSubject } from './problem.ts';
 
-/** What still works, but will be missed one day. */
+/** Finds conditions that cause no outage yet, but may later: leftover volumes, missing backups and outdated proxy settings. */
 
-/** @param others what they say already is not repeated */
+/**
+ * Returns notices and warnings about local volumes.
+ * @param others The problems found so far. A volume that they already report is not repeated.
+ */
 export function volumeNotices(view: View, others: readonly Found[]): readonly Found[] {
   const isReported = (volume: string, jobId?: string): boolean =>
     others
@@ -55,7 +58,7 @@ function gapProblem({ name, reason, remedy, formerNames = [] }: Gap): Found {
   if (remedy !== undefined) return { ...found, alertText: `To back it up, ${remedy}.` };
   // natswarm could not back it up, so its owner probably does
   if (formerNames.length === 0) return { ...found, severity: 'notice' };
-  // the alerts about its mounts stay open. They are never sent again, so its own subject brings the next step to the targets
+  // The former names keep the alerts about its mounts open. Those are never sent again, so its own subject raises one with the next step.
   return {
     ...found,
     subjects: [...new Set([name, ...formerNames])].map((one) => `${kind}/${one}`),
@@ -63,7 +66,7 @@ function gapProblem({ name, reason, remedy, formerNames = [] }: Gap): Found {
   };
 }
 
-/** A swarm without recovery may have other backups. */
+/** Finds what recovery does not back up, and its warnings. A swarm without recovery gets none, because it may have other backups. */
 export function recoveryNotices(view: View, now: number, nextRun: NextRun): readonly Found[] {
   if (!isRecoveryOn(view) || isDrill(view)) return [];
   const gaps = recoveryGaps(view, now, nextRun)

@@ -18,7 +18,10 @@ import { Interim } from '../../stacks/interim.ts';
 import { type Draft, inAnyOrder } from './draft.ts';
 import { nearData, stillTracked } from './near-data.ts';
 
-/** The version that stands for a recorded one. A secret that was rotated or created again keeps its present value. */
+/**
+ * Returns the secret or config version to use for a recorded one, or undefined if it is gone.
+ * A secret that was rotated or created again keeps its present value.
+ */
 function successorOf(view: View, { kind, name, id, digest }: FileVersion): Dependency | undefined {
   const [own, newest] = [view.get(kind, id), newestOf(view, kind, name)];
   if (kind === 'secret') return own && !own.isWithdrawn ? own : newest;
@@ -28,8 +31,8 @@ function successorOf(view: View, { kind, name, id, digest }: FileVersion): Depen
 const modeOf = ({ Mode }: ServiceSpec): string => Object.keys(Mode).join();
 
 /**
- * The restored spec with the service's forced updates, and with a scale that it has got since.
- * @param deployed the service in the current release
+ * Returns the restored spec with the service's present `ForceUpdate`, and with its present replica count if it was scaled since the deploy.
+ * @param deployed The service's spec in the current release.
  */
 function withScale(
   spec: ServiceSpec,
@@ -57,7 +60,8 @@ export class Restore {
   readonly #ids = new Map<string, string>();
 
   /**
-   * @param current with it, services keep the scale that they got since, and those with data stay with it
+   * Performs the whole restore on the draft.
+   * @param current the current release's content. With it, services keep a scale that was set since, and stay on the nodes with their data
    * @param fetched the release that has fetched the images for this rollback
    */
   constructor(
