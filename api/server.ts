@@ -44,17 +44,17 @@ export interface ApiOptions
   readonly engineSocket: string;
   readonly tlsInfo: ReadTlsInfo;
   readonly metrics?: MetricsPorts;
-  /** Limit of connections, for each socket. */
+  /** The maximum number of connections on each socket. */
   readonly connectionsMax?: number;
 }
 
-/** The Docker Engine API: answers requests about the swarm and forwards the rest to the engine. */
+/** The Docker Engine API. It handles requests about the swarm, and forwards the rest to the engine. */
 export interface Api {
-  /** For clients of the bus, whose requests call the functions of the routes. */
+  /** The routes' dependencies, exposed because the requests of bus clients call the same functions. */
   readonly deps: Deps;
   /** Listens on another Unix socket, `unix:///path`. Rejects if it is taken. */
   listen(address: string, options?: SocketOptions): Promise<void>;
-  /** Listens on a private socket for connections that come over TCP; after `listen`. */
+  /** Listens on a private socket for connections that are forwarded from TCP. Call `listen` first. */
   listenRelay(path: string): Promise<void>;
   /** Ends streams and accepts no more requests; requests that still run after `graceMs` are interrupted. */
   close(graceMs: number): Promise<void>;
@@ -65,7 +65,9 @@ const headMs = 60_000;
 /** How long an idle connection is kept, ms: some clients cannot retry on a closed one. */
 const idleMs = 600_000;
 
-/** Reading a log costs its node and that node's engine more than this manager. */
+/**
+ * Opening a log is followed by a pause of this many times its duration, because it costs the task's node and engine more than this manager.
+ */
 const logRest = 9;
 
 const engineAt = (path: string): EngineClient =>
@@ -131,7 +133,7 @@ export function createApi(options: ApiOptions): Api {
   };
 }
 
-/** Routes whose reads fall back to the last known state. */
+/** Returns the routes whose reads fall back to the last known state when there is no leader. */
 const readsOf = (deps: Deps): Routes => ({
   ...nodeRoutes(deps),
   ...serviceRoutes(deps),
@@ -184,7 +186,10 @@ function frontServer(
     socket.on('close', () => sockets.delete(socket));
   });
   const unanswered = new WeakMap<Socket, number>();
-  /** Node's server continues to read while requests wait for answers, and each request takes memory. */
+  /**
+   * Routes a request, or closes a connection with too many pipelined ones. Node keeps reading while responses are pending, and each request
+   * takes memory.
+   */
   const take = (req: IncomingMessage, res: ServerResponse, wantsContinue: boolean): void => {
     const { socket } = req;
     const count = (unanswered.get(socket) ?? 0) + 1;
@@ -213,12 +218,12 @@ interface Parsed {
   readonly parser?: { onIncoming: (req: IncomingMessage, keepAlive: boolean) => number };
 }
 
-/** Node.js reads the body of an upgrade itself, but hijacked connections need it unread. */
+/** Stops Node's parser after the head of an upgrade request. Node would read the body itself, but a hijacked connection needs it unread. */
 function leaveBodiesOfUpgrades(socket: Socket): void {
   const { parser } = socket as unknown as Parsed;
   if (parser === undefined) return;
   const { onIncoming } = parser;
-  // 2: the parser ignores the following bytes
+  // Returning 2 makes the parser ignore the following bytes.
   parser.onIncoming = (req, keepAlive) => {
     const next = onIncoming(req, keepAlive);
     return (req as FrontRequest).upgrade ? 2 : next;

@@ -4,9 +4,9 @@ interface Waiting {
 }
 
 /**
- * Starts expensive requests one in each turn of the event loop, so that other messages, above all commands, are handled in between. A
- * pause of `rest` times the duration follows each, which limits their share of a busy process. A client that sends a thousand at once
- * waits longer itself.
+ * A queue that starts one expensive request per turn of the event loop, so that other messages, above all commands, are handled in between.
+ * Each is followed by a pause of `pauseFactor` times its duration, which limits their share of a busy process. A client that sends a
+ * thousand at once waits longer itself.
  */
 export class Turns {
   readonly #rest: number;

@@ -37,11 +37,11 @@ interface Run extends RunOptions<AnyActorLogic> {
   readonly kept?: KeptState | undefined;
 }
 
-/** Names of actors and, except for dots, of programs: one token of a subject each. */
+/** The valid names of actors. Each is one token of a subject, as are client names, apart from their dots. */
 const actorName = /^[\w-]{1,63}$/;
 const rowsMax = 1_000;
 
-/** Notifies of each incarnation and of its end. */
+/** A registry that reports every snapshot of each actor instance, and its end. */
 class ToldRegistry extends Registry {
   readonly #onChange: (address: string, actor: ChildActor) => void;
 
@@ -57,7 +57,7 @@ class ToldRegistry extends Registry {
   }
 }
 
-/** An actor that runs only while this copy holds its lease. */
+/** An actor that runs only while this copy of the program holds its lease. */
 interface Standby {
   readonly end: AbortController;
   readonly ended: Promise<void>;
@@ -70,7 +70,7 @@ export class OwnActors {
   readonly #copy: string;
   readonly #options = new Map<string, Run>();
   readonly #standbys = new Map<string, Standby>();
-  /** Their stored states are being fetched. */
+  /** The actors whose persisted state is being fetched. */
   readonly #beginning = new Set<string>();
   readonly #registry = new ToldRegistry((name, actor) => this.#tell(name, actor));
   readonly #supervisor: Supervisor;
@@ -105,7 +105,7 @@ export class OwnActors {
     link.subscribe(subjectOf(program, '*', 'started'), (message) =>
       this.#noteTwin(message.subject.split('.')[4] ?? '', message.json()),
     );
-    // messages were lost meanwhile
+    // Publish all states again, because messages were lost while the connection was down.
     link.onReturn(() => {
       for (const [name, actor] of this.#supervisor.list()) this.#tell(name, actor);
     });
@@ -160,7 +160,7 @@ export class OwnActors {
     if (this.#options.get(name) === run) this.#options.delete(name);
   }
 
-  /** Resolves when the actor runs here, or another copy is known to have it. */
+  /** Competes for an actor's lease. Resolves when the actor runs here, or another copy of the program is known to hold the lease. */
   #standBy(name: string, logic: AnyActorLogic, run: Run): Promise<void> {
     const lease = new Lease(this.#link, 'actor', { id: name, leaseMs: run.leaseMs });
     const end = new AbortController();
@@ -216,7 +216,10 @@ export class OwnActors {
     });
   }
 
-  /** Another copy has started an actor, or replies that it runs it too. Two that have the lease in turn are no twins. */
+  /**
+   * Handles another copy's announcement of an actor, and warns if it also runs here. Two standbys that take the lease in turn are no
+   * duplicates.
+   */
   #noteTwin(name: string, { copy, standby, isReply }: Readonly<Record<string, unknown>>): void {
     if (copy === this.#copy || !this.#supervisor.has(name)) return;
     if (standby === true && this.#standbys.has(name)) return;
@@ -249,7 +252,10 @@ export class OwnActors {
     return { status, ...(value !== undefined && { value }), ...(shown !== undefined && { shown }) };
   }
 
-  /** The program has to fix a view that throws or is not JSON. */
+  /**
+   * Persists and publishes an actor's state. If `keep` or `show` throws or does not return JSON, `onFailure` is called: the program has to
+   * fix that.
+   */
   #tell(name: string, actor: ChildActor): void {
     try {
       const snapshot = actor.getSnapshot();
@@ -261,7 +267,7 @@ export class OwnActors {
     }
   }
 
-  /** Answers managers like the agents of nodes do (`natswarm tree`). */
+  /** Returns the actor tree for `natswarm tree`, in the same form as the agents of nodes do. */
   #tree(): object {
     const lines = this.#registry.tree();
     const rows = lines.slice(0, rowsMax).map(({ since, ...line }) => ({

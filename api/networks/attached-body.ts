@@ -6,6 +6,10 @@ import { fieldsByName } from '../http/body.ts';
 import type { KnownNetwork } from './known-networks.ts';
 import { isBefore } from '../http/version.ts';
 
+/**
+ * Reads and rewrites the bodies of container create and network connect requests, for standalone containers on attachable swarm networks.
+ */
+
 /** The fields of a JSON object with lower-case names, because Go matches names case-insensitively. */
 type Fields = Readonly<Record<string, unknown>>;
 const lowered = (json: unknown): Fields => Object.fromEntries(fieldsByName(json));

@@ -13,7 +13,7 @@ export interface RootInfo {
 /** Reads a root certificate (PEM). */
 export type ReadTlsInfo = (certPem: string) => RootInfo;
 
-/** The spec as Docker shows it: without the signing key, whatever is stored. */
+/** Returns the cluster spec as Docker shows it. The CA's signing key is never included, even if one is stored. */
 function specView(spec: ClusterSpec) {
   const { Raft, CAConfig } = spec;
   return {
@@ -38,13 +38,16 @@ function specView(spec: ClusterSpec) {
   };
 }
 
-/** `docker swarm ca --rotate` counts nodes with certificates of the issuer, then those that trust the new root. */
+/**
+ * Returns the cluster's TLSInfo. During a rotation the issuer is already the new root, because `docker swarm ca --rotate` first counts the
+ * nodes with certificates from that issuer, and then those that trust the new root.
+ */
 const tlsInfoOf = (cluster: Cluster, readTlsInfo: ReadTlsInfo): RootInfo => ({
   ...issuerOf(cluster, readTlsInfo),
   TrustRoot: textOf(fieldsOrNone(cluster.rootCa)['certPem']),
 });
 
-/** A certificate that cannot be parsed has no issuer. */
+/** Returns the issuer fields of the desired root certificate. They are empty if it cannot be parsed. */
 function issuerOf(cluster: Cluster, readTlsInfo: ReadTlsInfo): Omit<RootInfo, 'TrustRoot'> {
   try {
     return readTlsInfo(wantedRootPem(cluster));
@@ -58,7 +61,7 @@ function poolView(stored: unknown): readonly string[] | null {
   return pool.length === 0 ? null : pool;
 }
 
-/** ClusterInfo of Docker's API (swarm-compat §2.5), as /info shows it: without join tokens. */
+/** Returns Docker's ClusterInfo (swarm-compat §2.5) as /info shows it, without join tokens. */
 export const clusterView = (cluster: Cluster, readTlsInfo: ReadTlsInfo) => ({
   ...metaOf(cluster),
   Spec: specView(readClusterSpec(cluster.spec)),
@@ -70,7 +73,7 @@ export const clusterView = (cluster: Cluster, readTlsInfo: ReadTlsInfo) => ({
   ...(cluster.encryptsTraffic === true && { TrafficEncrypted: true }),
 });
 
-/** Swarm of Docker's API: GET /swarm. */
+/** Returns Docker's Swarm object, the response to `GET /swarm`. */
 export const swarmView = (cluster: Cluster, readTlsInfo: ReadTlsInfo) => ({
   ...clusterView(cluster, readTlsInfo),
   JoinTokens: tokensView(fieldsOrNone(fieldsOrNone(cluster.rootCa)['tokens'])),

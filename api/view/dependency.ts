@@ -3,7 +3,7 @@ import type { Labels } from '../../domain/model/spec.ts';
 import { metaOf, sorted } from './meta.ts';
 import { fieldsOrNone, textOf } from './readable.ts';
 
-/** Secret or Config of Docker's API (swarm-compat §2.5). A secret's data is never returned. */
+/** Returns Docker's Secret or Config object (swarm-compat §2.5). A secret's data is never included. */
 export function dependencyView(kind: DependencyKind, dependency: Dependency) {
   const { Name, Labels, Data, Driver, Templating } = fieldsOrNone(dependency.spec);
   return {

@@ -9,13 +9,13 @@ const twoManagersWarning = `WARNING: Running Swarm in a two-manager configuratio
          Refer to https://docs.docker.com/engine/swarm/admin_guide/ to configure the
          Swarm for fault-tolerance.`;
 
-/** Value of the `Swarm` header (swarm-compat §1.1). */
+/** Returns the value of the `Swarm` header (swarm-compat §1.1). */
 export function swarmHeader({ state, manager }: LocalState): string {
   if (state !== 'active') return state;
   return manager ? 'active/manager' : 'active/worker';
 }
 
-/** `.Swarm` of /info (swarm-compat §2.10). `view` is the state, or why it is not available; it is used on active managers only. */
+/** Returns the `Swarm` field of /info (swarm-compat §2.10). `view` is the state or why it is unavailable, on active managers only. */
 export function swarmInfo(
   local: LocalState,
   view: View | { readonly error: string } | undefined,
@@ -58,7 +58,7 @@ const openWarning = (
          Access to the remote API is equivalent to root access on the host: give the
          daemon --tls-dir instead of --insecure-tcp.`;
 
-/** A list of the engine's /info with more items; nothing without any, so that the engine's own field stays. */
+/** Returns one of the engine's /info lists with items appended, or `{}` if there are none, so that the engine's own field stays. */
 function extended(
   info: Readonly<Record<string, unknown>>,
   key: string,
@@ -69,7 +69,7 @@ function extended(
 }
 
 /**
- * The engine's /info with natswarm's swarm.
+ * Merges natswarm's swarm info, version label and warnings into the engine's /info.
  * @param open addresses where the API is served without certificates
  */
 export function mergeInfo(

@@ -16,12 +16,13 @@ import { pathOfDirectory } from '../../domain/volumes/directories.ts';
 import { isOutdatedCopy, outdatedProblem } from '../../domain/volumes/marks.ts';
 import { goTime } from './meta.ts';
 
+/** Returns the API view of a local volume: its copies on the nodes, and its backups and transfers. `home` is the volume's stored record. */
 export function localVolumeView(view: View, home: VolumeHome): LocalVolume {
   const { id, copies, transfer, lastTransfer, verification: { request, last } = {} } = home;
   const verifier = verifierOf(view, home);
   const lastBackupAt = lastBackupOf(home);
   const outdated = homesOf(home).filter(isOutdatedCopy);
-  // nobody needs to know of a spare that is about to go, and holds nothing of value
+  // A spare is a second Docker volume with incoming or replaced data. Hide those that are about to be deleted and hold nothing of value.
   const shown = copies.filter(({ volume, proof }) => !volume || proof !== 'none');
   return compact({
     ID: id,
@@ -79,6 +80,7 @@ function usersOf(
   return { Users, ...(former.length > 0 && { FormerUsers: [...new Set(former)] }) };
 }
 
+/** Returns the local volumes that lists show: those that are not shared and have a copy or a transfer. */
 export const listedHomes = (view: View): readonly VolumeHome[] =>
   [...view.list('home')].filter(
     ({ isShared, copies, transfer }) => !isShared && (copies.length > 0 || transfer),

@@ -8,11 +8,11 @@ const noTime = '0001-01-01T00:00:00Z';
 const firstMs = Date.parse(noTime);
 const lastMs = Date.UTC(9999, 11, 31);
 
-/** Caches the last text, because objects that were written together have the same times. */
+/** A cache of formatted times, because objects that were written together have the same times. */
 const texts = new Map<number, string>();
 const textsMax = 1_000;
 
-/** RFC 3339 in UTC without trailing zeros, as Go prints times. */
+/** Formats a time as Go does: RFC 3339 in UTC, without trailing zeros. */
 export function goTime(ms: unknown): string {
   if (typeof ms !== 'number' || !(ms >= firstMs && ms <= lastMs)) return noTime;
   const known = texts.get(ms);
@@ -24,7 +24,7 @@ export function goTime(ms: unknown): string {
   return text;
 }
 
-/** The fields that every object begins with. */
+/** Returns the fields that every API object begins with: ID, version and times. */
 export function metaOf({ id, meta }: Stored) {
   const { version, createdAt, updatedAt } = fieldsOrNone(meta);
   return {
@@ -35,7 +35,7 @@ export function metaOf({ id, meta }: Stored) {
   };
 }
 
-/** Go's `omitempty`. */
+/** Returns `{ [key]: value }`, or `{}` if the value is empty or zero, like Go's `omitempty`. */
 export const filled = <K extends string, V extends string | number | object>(
   key: K,
   value: V | undefined,
@@ -52,7 +52,7 @@ export const sorted = (labels: Labels): Labels =>
       .map((key) => [key, labels[key] ?? '']),
   );
 
-/** An unreadable record is shown as far as possible, with that as its reason. */
+/** Formats an object's reasons. If computing them throws, the error becomes the reason, so that an unreadable record is still shown. */
 export function reasonsOr(reasons: () => readonly Reason[]): readonly string[] {
   try {
     return reasons().map(reasonText);

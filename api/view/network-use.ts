@@ -7,14 +7,14 @@ import { filled } from './meta.ts';
 import { networkView } from './network.ts';
 import { readNetworkSpec } from './readable.ts';
 
-/** A network of the cluster on a node without the state: what its engine knows. */
+/** Returns a swarm network's view on a node without the cluster state, from its stand-in (the local network that implements it). */
 export function standInView(network: NetworkResource): NetworkResource {
   const { [standInLabel]: id = network.Id, [localLabel]: local, ...Labels } = network.Labels ?? {};
   const Driver = local === undefined ? 'overlay' : network.Driver;
   return { ...network, Id: networkOfStandIn(id), Scope: 'swarm', Driver, Options: {}, Labels };
 }
 
-/** With its containers on this node, its nodes and, on request, the services that use it. */
+/** Returns a network's inspect view, with its containers on this node, its peer nodes and, if verbose, the services that use it. */
 export function inspectedNetwork(
   network: Network,
   here: NetworkResource | undefined,
@@ -34,7 +34,7 @@ export function inspectedNetwork(
   };
 }
 
-/** Services by name, with the tasks that their clients reach. */
+/** Returns the network's services by name, each with the tasks that receive traffic. */
 function servicesOf(rows: readonly TableRow[], nodes: readonly NodeRow[]) {
   const addrs = new Map(nodes.map(({ id, addr }) => [id, addr]));
   const services = rows.filter((row): row is ServiceRow => row.kind === 'service');
@@ -48,7 +48,7 @@ function servicesOf(rows: readonly TableRow[], nodes: readonly NodeRow[]) {
     services.map(({ id, name, virtualIp, ports }) => [
       name,
       {
-        // as Engine 29; CLI 29 cannot parse the `<nil>` of earlier engines
+        // A missing VIP is '', as in Engine 29. CLI 29 cannot parse the `<nil>` of earlier engines.
         VIP: virtualIp ?? '',
         Ports: ports.map(portText),
         LocalLBIndex: 0,

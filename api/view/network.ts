@@ -44,7 +44,7 @@ const bare = {
 const nullIfEmpty = <T extends object>(map: T): T | null =>
   Object.keys(map).length === 0 ? null : map;
 
-/** A network that every engine has, as Swarm shows it to services: its ID is its name. Undefined for other names. */
+/** Returns a predefined network, such as `host`, as Swarm shows it: its ID is its name. Returns undefined for other names. */
 export function predefinedNetworkView(name: string, createdAt: number) {
   const driver = predefinedNetworks.get(name);
   if (driver === undefined) return undefined;
@@ -52,7 +52,7 @@ export function predefinedNetworkView(name: string, createdAt: number) {
   return { ...bare, Name: name, Id: name, Created: goTime(createdAt), Driver: driver, Labels };
 }
 
-/** A network of the cluster in Docker's API (swarm-compat §2.5). */
+/** Returns a swarm network as Docker's Network object (swarm-compat §2.5). */
 export function networkView({ id, meta, spec, overlay, plugin }: Network) {
   const { Name, Labels, Driver, Internal, Attachable, Ingress, ...more } = readNetworkSpec(spec);
   return {
@@ -87,7 +87,7 @@ export function networkView({ id, meta, spec, overlay, plugin }: Network) {
   };
 }
 
-/** The subnets of a plugin's network, in the form of an overlay network. */
+/** Returns the subnets of a plugin's network in the form that overlay networks use. */
 function asOverlay(plugin: unknown): object {
   const [first, ...more] = readPluginNetwork(plugin).ranges;
   return { ...first, more };
@@ -95,11 +95,11 @@ function asOverlay(plugin: unknown): object {
 const allocated = ({ overlay, plugin }: Network): unknown =>
   plugin === undefined ? overlay : asOverlay(plugin);
 
-/** Swarm adds this option. */
+/** Returns the IPAM options with the one that Swarm adds, or null if there are none. */
 const ipamOptions = (options: Labels): Labels | null =>
   nullIfEmpty(options) && sorted({ ...options, 'com.docker.network.ipam.serial': 'true' });
 
-/** Docker has two names for the part of the subnet from which addresses are given. */
+/** Returns the subnets of a network. `rangeKey` names the allocation range, for which Docker has two field names. */
 function rangeViews(overlay: unknown, rangeKey: 'IPRange' | 'Range') {
   const subnets = readSubnets(overlay);
   const ranges = [...subnets, ...subnets.flatMap(({ ipv6 }) => ipv6 ?? [])];
@@ -113,7 +113,7 @@ function rangeViews(overlay: unknown, rangeKey: 'IPRange' | 'Range') {
 const driverOptions = (options: Labels, overlay: unknown): Labels =>
   sorted({ ...options, [vniOption]: String(readSubnets(overlay).map(({ vni }) => vni)) });
 
-/** The network as a part of its tasks, where Docker has another form. */
+/** Returns a network in the form that Docker uses inside a task's attachments. */
 function attachedNetworkView(network: Network) {
   const { Name, Labels, Driver, Options, Internal, Attachable, Ingress, IPAM } = readNetworkSpec(
     network.spec,
@@ -148,7 +148,10 @@ function attachedNetworkView(network: Network) {
   };
 }
 
-/** The ingress network first, as in Swarm. Invalid addresses are left out: clients would refuse the whole answer. */
+/**
+ * Returns stored addresses with their networks, the ingress network first, as in Swarm. Invalid addresses are left out, because clients
+ * would refuse the whole response.
+ */
 export function attachmentsOf(stored: unknown, networks: Networks) {
   const places = readAddresses(stored).flatMap(({ networkId, address }) => {
     const network = networks.get('network', networkId);
@@ -162,7 +165,7 @@ export function attachmentsOf(stored: unknown, networks: Networks) {
   return [...places.filter(isIngress), ...places.filter((place) => !isIngress(place))];
 }
 
-/** The network's subnet with the address, or its first one. */
+/** Returns the network's subnet that contains the address, or else its first one. */
 function subnetOf(address: string, overlay: unknown): ReturnType<typeof readSubnets>[0] {
   const [first, ...more] = readSubnets(overlay);
   const number = ipv4Number(address) ?? -1;
@@ -174,7 +177,7 @@ function subnetOf(address: string, overlay: unknown): ReturnType<typeof readSubn
 }
 const prefixLength = /\/([12]?\d|3[0-2])$/;
 
-/** The IPv6 address that belongs to an address with its prefix length; Swarm shows only those of IPv4. */
+/** Returns the IPv6 address, if any, that belongs to an IPv4 address in CIDR form. Swarm itself shows only IPv4 addresses. */
 function ipv6View(network: Network, addressWithLength: string): readonly string[] {
   const address = addressWithLength.replace(/\/.*/, '');
   const subnet = subnetOf(address, allocated(network)) as OverlayConfig;
@@ -182,7 +185,7 @@ function ipv6View(network: Network, addressWithLength: string): readonly string[
   return ipv6 === undefined ? [] : [`${ipv6}/${subnet.ipv6?.subnet.replace(/^.*\//m, '')}`];
 }
 
-/** `NetworksAttachments` of a task. */
+/** Returns a task's `NetworksAttachments`. */
 export const attachmentsView = (addresses: unknown, networks: Networks) =>
   attachmentsOf(addresses, networks).map(({ network, address }) => ({
     Network: attachedNetworkView(network),

@@ -48,7 +48,7 @@ function stallMessage(stored: unknown): string | undefined {
   return `its state log replica is stalled: ${stallCause({ error: textOf(fieldsOrNone(stored)['error']) })}`;
 }
 
-/** Node of Docker's API (swarm-compat §2.5). */
+/** Returns Docker's Node object (swarm-compat §2.5). */
 export function nodeView(node: Node, leaderId: string) {
   const status = fieldsOrNone(node.status);
   const manager = typeof node.manager === 'object' ? fieldsOrNone(node.manager) : undefined;
@@ -65,7 +65,7 @@ export function nodeView(node: Node, leaderId: string) {
     ...(manager && {
       ManagerStatus: {
         ...(node.id === leaderId ? { Leader: true } : {}),
-        // as in Swarm, so that clients of any version leave it out of the quorum
+        // A stalled manager is reported as unreachable, as in Swarm, so that clients of any version leave it out of the quorum.
         Reachability: stall ? 'unreachable' : textOf(manager['reachability']),
         Addr: textOf(manager['addr']),
       },
@@ -73,7 +73,7 @@ export function nodeView(node: Node, leaderId: string) {
   };
 }
 
-/** With the reasons why the node gets no tasks; the CLI shows them as its message if there is no other. */
+/** Adds the reasons why the node gets no tasks. They also become its status message, which the CLI shows, unless it has one. */
 export function explainedNode(shown: ReturnType<typeof nodeView>, reasons: readonly string[]) {
   const { Status } = shown;
   return {

@@ -1,4 +1,6 @@
-/** Leaves out stored fields of a wrong type, because Docker's clients refuse a whole list for one such field. */
+/**
+ * Tolerant readers for stored objects. They drop fields of the wrong type, because Docker's clients refuse a whole list for one such field.
+ */
 import type { ClusterSpec, ServiceSpec, TaskSpec } from '../../domain/model/spec.ts';
 import { clusterType } from '../../domain/spec/cluster.ts';
 import {
@@ -26,7 +28,7 @@ export const fieldsOrNone = (value: unknown): Readonly<Record<string, unknown>> 
 export const textOf = (value: unknown): string => (typeof value === 'string' ? value : '');
 export const integerOf = (value: unknown): number =>
   Number.isSafeInteger(value) ? Number(value) : 0;
-/** For what Go reads as an unsigned number. */
+/** Returns a non-negative integer, for fields that Go reads as unsigned. */
 export const unsignedOf = (value: unknown): number => Math.max(0, integerOf(value));
 
 export const readDescription = readerOf(
@@ -139,7 +141,7 @@ const readAddressList = readerOf(
 export const readAddresses = (addresses: unknown) => readAddressList({ addresses }).addresses;
 
 const readPortList = readerOf(struct('status', { ports: omitEmpty(listType(portType)) }));
-// most tasks of a long list have neither
+// The reader is skipped for absent ports and generic resources, because most tasks of a long list have neither.
 export const readPorts = (ports: unknown) =>
   ports === undefined ? undefined : readPortList({ ports }).ports;
 
@@ -152,7 +154,7 @@ export const readGenerics = (generic: unknown) =>
 const readTask = readerOf(taskType);
 const readService = readerOf(serviceType);
 
-/** Clients access the container's part without a check. */
+/** Reads a task spec, and adds an empty `ContainerSpec` if it has none, because clients access that without a check. */
 export function readTaskSpec(value: unknown): TaskSpec {
   const spec = readTask(value);
   return (
@@ -160,7 +162,7 @@ export function readTaskSpec(value: unknown): TaskSpec {
   ) as TaskSpec;
 }
 
-/** One replica if their number is unreadable, like the plan of such a service. */
+/** Reads a service spec. If its mode is unreadable, the service gets one replica, as it does in the orchestrator's plan. */
 export function readServiceSpec(value: unknown): ServiceSpec {
   const spec = readService(value);
   const { Name, Mode, TaskTemplate } = spec;

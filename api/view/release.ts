@@ -11,6 +11,7 @@ type Service = StackContent['services'][number];
 const timeOf = (at: number): string => new Date(at).toISOString();
 const imageOf = ({ spec }: Service): string => spec.TaskTemplate.ContainerSpec.Image;
 
+/** Returns the API view of a release, which is one deploy or rollback of a stack. */
 export function releaseView(release: Release) {
   const { id, number, outcome, sender, commit, restores, meta, endedAt, content, failure, loop } =
     release;
@@ -36,6 +37,7 @@ export function releaseView(release: Release) {
   });
 }
 
+/** Lists the differences between two versions of a stack: added (`+`), changed (`~`) and removed (`-`) objects. */
 export function changesBetween(from: StackContent, to: StackContent): Changes {
   const namesake = (content: StackContent, { spec }: Service): Service | undefined =>
     content.services.find((one) => one.spec.Name === spec.Name);

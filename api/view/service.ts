@@ -19,7 +19,7 @@ import {
 
 type Hidden = 'PullOptions' | 'LocalImages';
 
-/** The stored spec without the credentials in it, and without what managers have added. */
+/** Returns the container spec without its registry credentials and the local images that managers have added. */
 function containerView(spec: ContainerSpec): Omit<ContainerSpec, Hidden> {
   if (spec.PullOptions === undefined && spec.LocalImages === undefined) return spec;
   const { PullOptions: _options, LocalImages: _images, ...shown } = spec;
@@ -45,7 +45,7 @@ const specView = (spec: ServiceSpec) => ({
   },
 });
 
-/** The published ports. Swarm fills it only for services that have ports or networks. */
+/** Returns the `Endpoint`, with published ports and virtual IPs. Swarm fills it only for services that have ports or networks. */
 function endpointView(
   { EndpointSpec, TaskTemplate }: ServiceSpec,
   stored: unknown,
@@ -83,7 +83,7 @@ function updateStatusView(stored: unknown) {
   };
 }
 
-/** Service of Docker's API (swarm-compat §2.5). `withDefaults`: swarm-compat §3.2. */
+/** Returns Docker's Service object (swarm-compat §2.5). `withDefaults` inserts the spec's default values (swarm-compat §3.2). */
 export function serviceView(
   service: Service,
   withDefaults = false,
@@ -111,7 +111,7 @@ export function serviceView(
   };
 }
 
-/** With the reasons why the service differs from its spec; the CLI shows those of an update in its message. */
+/** Adds the reasons why the service differs from its spec. During an update they are also added to its message, which the CLI shows. */
 export function explainedService(
   shown: ReturnType<typeof serviceView>,
   reasons: readonly string[],
@@ -127,7 +127,7 @@ export function explainedService(
   };
 }
 
-/** The images that the service means if no registry has them; natswarm's own field. */
+/** Returns natswarm's own `LocalImages` field: the builds that the service runs if its image comes from no registry. */
 export function localImagesView({ spec }: Service) {
   const { ContainerSpec } = fieldsOrNone(fieldsOrNone(spec)['TaskTemplate']);
   const { LocalImages: images } = fieldsOrNone(ContainerSpec);
@@ -138,14 +138,14 @@ export function localImagesView({ spec }: Service) {
   return filled('LocalImages', shown);
 }
 
-/** The iteration of a job or of its task; the first one has no number. */
+/** Returns the `JobIteration` of a job or of its task. The first iteration has no index. */
 export const iterationView = (run: number) => filled('Index', unsignedOf(run - 1));
 
-/** ServiceStatus, for lists with `status=true`. */
+/** Returns a service's task counts (`ServiceStatus`), for lists with `status=true`. */
 export const serviceStatus = (service: Service, tasks: Iterable<Task>) =>
   taskTally(readServiceSpec(service.spec).Mode, service, tasks);
 
-/** The value for the filter `mode`. */
+/** Returns the service's mode as the `mode` filter names it. */
 export function modeOf(service: Service): string {
   const { Mode } = readServiceSpec(service.spec);
   if (Mode.ReplicatedJob !== undefined) return 'replicated-job';

@@ -5,11 +5,11 @@ import { printableLine } from '../../domain/printable.ts';
 
 const endings = { CREATE: 'is new', CHANGE: 'changes', REMOVE: 'is removed' } as const;
 
-/** Compose puts the values of variables into any text, so only the text of these fields is shown. */
+/** The fields whose text may be shown. Any other may hold a secret, because Compose interpolates variables into any text. */
 const harmless =
   /^(?:Mode|EndpointSpec|(?:Update|Rollback)Config|Labels\.natswarm\.(?!update\.check|scale\.url|backup\.)|Labels\.com\.docker\.stack\.)|^TaskTemplate\.(?:Placement|Resources|RestartPolicy|Networks\.[^.]+$|ContainerSpec\.(?:Image|Secrets|Configs|Mounts\.\d+\.(?:Type|Source|Target)$))/;
 
-/** Whether a field's values may contain a secret, which must not appear in the log of a pipeline. */
+/** Reports whether a field's values may contain a secret, which must not appear in a CI log. */
 const isMasked = (path: readonly (string | number)[], values: readonly unknown[]): boolean =>
   path.includes('Env') ||
   (!harmless.test(path.join('.')) &&
@@ -17,7 +17,7 @@ const isMasked = (path: readonly (string | number)[], values: readonly unknown[]
 
 interface Showing {
   readonly valueLengthMax: number;
-  /** By their IDs. */
+  /** The names of networks, by ID. */
   readonly networkNames?: ReadonlyMap<string, string>;
 }
 
@@ -52,7 +52,7 @@ export function changedFields(
 const withoutIds = (key: string, value: unknown): unknown =>
   key === 'SecretID' || key === 'ConfigID' ? undefined : value;
 
-/** One secret or config may be mounted twice. */
+/** Turns a list into an object keyed by name. A repeated name gets a `+` appended, because a secret or config may be mounted twice. */
 function keyed<T extends object>(
   list: readonly T[] | undefined,
   nameOf: (one: T) => string,
@@ -67,7 +67,10 @@ function keyed<T extends object>(
   return Object.fromEntries(named);
 }
 
-/** Variables, secrets, configs and networks by name: in a list, all would differ behind a new one, and IDs mean nothing to a reader. */
+/**
+ * Returns the spec with variables, secrets, configs and networks keyed by name. In a list, an insertion would make all later entries
+ * differ, and IDs mean nothing to a reader.
+ */
 function byName(spec: ServiceSpec, networkNames: Showing['networkNames']): object {
   const { ContainerSpec: container, Networks } = spec.TaskTemplate;
   const ContainerSpec = {

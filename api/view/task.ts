@@ -16,7 +16,7 @@ import { iterationView, taskSpecView } from './service.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Agents report a container from `starting` on, even without one (swarm-compat §2.5). */
+/** Returns a task's `ContainerStatus`. As in Swarm, it is present from `starting` on, even without a container (swarm-compat §2.5). */
 function containerStatus(state: string, stored: unknown) {
   const rank = Object.hasOwn(taskStateRank, state)
     ? taskStateRank[state as Task['status']['state']]
@@ -26,7 +26,7 @@ function containerStatus(state: string, stored: unknown) {
   return { ContainerID: textOf(id), PID: integerOf(pid), ExitCode: integerOf(exitCode) };
 }
 
-/** An unreadable record may have any value there. */
+/** Reports whether the task runs a plugin. It tolerates any value as the spec, which an unreadable record may have. */
 const isPlugin = ({ spec }: Pick<Task, 'spec'>): boolean => runsPlugin(fieldsOrNone(spec));
 
 function statusView({ at, state, message, err, container, ports }: Fields, task: Task) {
@@ -41,13 +41,15 @@ function statusView({ at, state, message, err, container, ports }: Fields, task:
   };
 }
 
-/** Go's `omitempty`: undefined fields are left out of the JSON. Spreading objects is too slow for thousands of tasks. */
+/**
+ * Returns undefined for an empty list, so that JSON omits it, like Go's `omitempty`. Spreading objects is too slow for thousands of tasks.
+ */
 const orAbsent = <T>(list: readonly T[] | undefined): readonly T[] | undefined =>
   list === undefined || list.length === 0 ? undefined : list;
 
 type TaskSpecView = Omit<ReturnType<typeof taskSpecView>, 'Runtime'>;
 
-/** The tasks of a service share one spec. */
+/** A cache of spec views, because the tasks of a service share one spec. */
 const specViews = new WeakMap<object, TaskSpecView>();
 function specView(spec: Task['spec']): TaskSpecView {
   const known = specViews.get(spec);
@@ -65,7 +67,7 @@ function allAttachments({ addresses, pluginAddresses }: Task, networks: Networks
     : [...ofCluster, ...attachmentsView(pluginAddresses, networks)];
 }
 
-/** Task of Docker's API (swarm-compat §2.5). */
+/** Returns Docker's Task object (swarm-compat §2.5). */
 export function taskView(task: Task, networks: Networks = noNetworks) {
   const { ID, Version, CreatedAt, UpdatedAt } = metaOf(task);
   return {

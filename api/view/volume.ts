@@ -10,7 +10,7 @@ import type { Labels } from '../../domain/model/spec.ts';
 
 const readSpec = readerOf(clusterVolumeType);
 
-/** Volume of Docker's API, for one of the cluster. `Status`, which drivers may fill, says what it waits for. */
+/** Returns a cluster (CSI) volume as Docker's Volume object. `Status`, a field meant for drivers, reports what the volume waits for. */
 export function volumeView(volume: ClusterVolume, view: View) {
   const waits = volumeWait(view, volume);
   const { Name, Labels, Driver } = fieldsOrNone(volume.spec);
@@ -41,7 +41,9 @@ const statusView = ({ nodeId, state, context }: VolumePublication) => ({
   ...(context && { PublishContext: context }),
 });
 
-/** As in `volumeView`, for `docker volume ls --cluster`, which has no other column that can say what a volume waits for. */
+/**
+ * Returns `volumeView` with what the volume waits for appended to `Availability`. `docker volume ls --cluster` has no other column for it.
+ */
 export function listedForCli(volume: ClusterVolume, view: View) {
   const shown = volumeView(volume, view);
   if (shown.Status === undefined) return shown;

@@ -1,8 +1,8 @@
-/** Responses of the live page's routes, except `GET /natswarm/watch`. */
+/** The responses of the dashboard's routes, except `GET /natswarm/watch`. */
 
 /** Why a task has no node. */
 export interface Why {
-  /** `shop_search.10` */
+  /** The task's name, such as `shop_search.10`. */
   readonly task: string;
   /** The scheduler's text. */
   readonly message: string;
@@ -25,7 +25,7 @@ export interface Why {
 
 interface Lists {
   readonly created: readonly PlannedTask[];
-  /** Ended, without a successor. */
+  /** The tasks that would stop without a replacement. */
   readonly removed: readonly PlannedTask[];
   readonly replaced: readonly PlannedTask[];
   /** The new tasks for which there would be no node. They are in no other list. */
@@ -40,7 +40,7 @@ export interface Outcome extends Lists {
 }
 
 export interface PlannedTask {
-  /** `shop_web.3` */
+  /** The task's name, such as `shop_web.3`. */
   readonly name: string;
   /** IDs of the present and the future node. */
   readonly from?: string;

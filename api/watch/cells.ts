@@ -9,27 +9,27 @@ import type { View } from '../../domain/store/view.ts';
 import { isTerminal, isWanted } from '../../domain/task-state.ts';
 import { type CellState, cellState } from './rows.ts';
 
-/** A cell of the map: a slot of a service, or its former task on a node that is down. */
+/** A cell of the dashboard's map: a slot of a service, or the slot's former task on a node that is down. */
 export interface Cell {
   /** As in Docker: 0 for a global service, and for the first task of a job. */
   readonly slot: number;
-  /** '' for none. */
+  /** The ID of the task's node, or '' if it has none. */
   readonly nodeId: string;
   readonly state: CellState;
-  /** ms */
+  /** When the cell entered its state, ms since 1970. */
   readonly since: number;
 }
 
 const hasFailed = ({ status: { state } }: Task): boolean =>
   state === 'failed' || state === 'rejected';
 
-/** The keys under which `slotsOf` may have a task; which one depends on its service. */
+/** Returns the keys under which `slotsOf` may list a task. Which one applies depends on its service's mode. */
 export const placesOf = ({ slot, nodeId }: Task): readonly SlotKey[] =>
   slot === 0 ? [slot, nodeId] : [slot];
 
 /**
- * The cells of the slots of a service: first the current one, if present, then those on nodes that are down. A restart changes a cell and
- * does not add one.
+ * Returns the cells of each slot of a service: first the current task's, if any, then those of tasks on nodes that are down. A restart
+ * changes a cell and does not add one.
  * @param places only these slots; undefined: all
  */
 export function cellsOf(
@@ -61,7 +61,7 @@ export function cellsOf(
   return cells;
 }
 
-/** The task that represents the slot: the newest wanted one, or else one that failed and is not replaced. */
+/** Returns the task that represents the slot: the newest wanted one, or else one that failed and was not replaced. */
 function shownTask(slot: Slot, replicas: number): Task | undefined {
   const wanted = slot.tasks.findLast(({ desired }) => isWanted(desired));
   if (wanted !== undefined) return wanted;
@@ -77,7 +77,7 @@ function versionCheck(service: Service): (task: Task, node: Node | undefined) =>
   return (task, node) => (check.isDirty(task, node) ? cellState.last : cellState.next);
 }
 
-/** Undefined for a completed task. */
+/** Returns the cell state of a task and when it began, or undefined for a completed task. */
 function stateOf(
   task: Task,
   slot: Slot,
@@ -93,20 +93,20 @@ function stateOf(
   if (status.state === 'running')
     return { state: isOnNext(task, node), since: runningAt ?? status.at };
   const before = slot.tasks[slot.tasks.indexOf(task) - 1];
-  // its successor is held back by the restart delay
+  // A task that waits out the restart delay shows the failure of its predecessor.
   if (desired === 'ready' && before !== undefined && endedItself(before) && hasFailed(before))
     return { state: cellState.failed, since: before.status.at };
   const hasNoNode = status.state === 'new' || status.state === 'pending';
   return { state: hasNoNode ? cellState.waits : cellState.starts, since: status.at };
 }
 
-/** The node that is down, if the task was on it and has been replaced. */
+/** Returns the task's node if it is down and the unfinished task is meant to stop, as it is once it has been replaced. */
 function lostWith({ status, desired, nodeId }: Task, view: Pick<View, 'node'>): Node | undefined {
   if (desired !== 'shutdown' || isTerminal(status.state)) return undefined;
   const node = view.node(nodeId);
   return node?.status.state === 'down' ? node : undefined;
 }
 
-/** When the node was declared down; undefined if unknown. */
+/** Returns when the node was declared down, or undefined if it is not down or the time is unknown. */
 export const downSince = ({ outages, status }: Node): number | undefined =>
   status.state === 'down' ? outages?.at(-1)?.at : undefined;

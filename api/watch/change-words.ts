@@ -48,7 +48,7 @@ function specParts(data: EventData): readonly string[] {
 const exitWords = ({ exitCode }: EventData): string =>
   exitCode ? ` with exit code ${exitCode}` : '';
 
-/** The progress of a job's run, or of an update. */
+/** Describes the progress of a job's run, or of an update. */
 function progressParts(data: EventData): readonly string[] {
   const { run, update, by } = data;
   if (run !== undefined) return [`run ${run.replace('-', ' ')}${exitWords(data)}`];

@@ -19,7 +19,7 @@ const lookMs = 1_000;
 /** How long a session continues without readers, ms: some reconnect. */
 const lingerMs = 30_000;
 
-/** Sends the state and its changes to any number of readers, all with the same lines. Without readers nothing is computed. */
+/** Streams the dashboard's state and its changes to any number of readers, all with the same lines. Without readers nothing is computed. */
 export class WatchFeed {
   readonly #ports: FeedPorts;
   readonly #readers = new Set<Reader>();
@@ -32,7 +32,9 @@ export class WatchFeed {
     this.#ports = ports;
   }
 
-  /** Sends the whole state, or the changes after `from` if they are known, and then all changes. Returns how to end that. */
+  /**
+   * Sends the whole state, or the changes after `from` if they are known, and then all further changes. Returns an unsubscribe function.
+   */
   open(reader: Reader, from?: Place): () => void {
     this.#newcomers.set(reader, from);
     this.#wake();
@@ -92,7 +94,7 @@ export class WatchFeed {
     }
   }
 
-  /** Ends early when the state changes, or a reader connects. */
+  /** Sleeps for `pollMs`, or until the state changes or a reader connects. */
   async #sleep(): Promise<void> {
     if (this.#newcomers.size > 0) return;
     const scope = new AbortController();

@@ -4,16 +4,16 @@ import type { LoadRow } from './rows.ts';
 
 /** The interval at which nodes publish their load, ms. */
 const everyMs = 10_000;
-/** The manager's connection may have been replaced. */
+/** How often the subscription is renewed, ms, because the manager's bus connection may have been replaced. */
 const renewMs = 60_000;
 
-/** The nodes' reports of their load, while there are readers. */
+/** Collects the nodes' load reports while the dashboard stream has readers. */
 export class LoadWatch {
   readonly #swarm: Pick<LocalSwarm, 'watchLoad'>;
   readonly #now: () => number;
   readonly #known = new Map<string, NodeLoad>();
   readonly #news = new Set<string>();
-  /** A node's first report is not held back, because a reader that prints once waits for only one interval. */
+  /** Nodes whose first report has just arrived. It is sent at once, because a reader that prints only once waits for just one interval. */
   readonly #firsts = new Set<string>();
   #end: () => void = () => undefined;
   #begunAt = Number.NEGATIVE_INFINITY;
@@ -29,7 +29,7 @@ export class LoadWatch {
     return this.#rowsOf(this.#known.keys(), numberOf);
   }
 
-  /** Rows of the nodes with new reports since the last call; undefined if it is too early, or there are none. */
+  /** Returns the rows of the nodes with new reports since the last call, or undefined if it is too early or there are none. */
   take(numberOf: (id: string) => number | undefined): readonly LoadRow[] | undefined {
     this.#listen();
     const hasFirst = [...this.#firsts].some((id) => numberOf(id) !== undefined);

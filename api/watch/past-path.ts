@@ -17,7 +17,7 @@ export function pastPath({ since, after = {}, only = '' }: PastQuery): string {
   return `/natswarm/events?${query.toString()}`;
 }
 
-/** Requests one page after the other, until the newest event. */
+/** Requests the pages of past events one after the other, up to the newest event. */
 export async function* pastPages(
   get: (path: string) => Promise<PastPage>,
   query: PastQuery,

@@ -1,7 +1,7 @@
 import type { RecordPlace } from '../../domain/record-place.ts';
 import type { PlacedEvent, ToldEvent } from '../clients/event-feed.ts';
 
-/** Changes of the past, the oldest first. */
+/** One page of past events, oldest first. */
 export interface PastPage {
   readonly events: readonly ToldEvent[];
   /** Where to continue. */
@@ -12,7 +12,7 @@ export interface PastPage {
 }
 
 export interface PastQuestion {
-  /** ms; used without `after`. */
+  /** The time to start from, ms since 1970. It applies if `after` is absent. */
   readonly since: number;
   readonly after?: RecordPlace;
   readonly isWanted: (kind: string, action: string, event: PlacedEvent) => boolean;
@@ -24,13 +24,13 @@ let current: Reader | undefined;
 
 /** Gives the API access to the events of this node's manager, while it runs: a process has at most one. */
 export const past = {
-  /** Returns how to end that. */
+  /** Registers the manager's reader of past events. Returns a function that unregisters it. */
   open(reader: Reader): () => void {
     current = reader;
     return () => {
       if (current === reader) current = undefined;
     };
   },
-  /** Undefined without a manager. */
+  /** Reads one page of past events, or returns undefined if no manager is running. */
   read: (question: PastQuestion): Promise<PastPage> | undefined => current?.(question),
 };

@@ -11,7 +11,7 @@ export interface FeedPorts {
   readonly wallNow: () => number;
   /** Returns a unique name for a stream. */
   readonly newStream: () => string;
-  /** What is known of this manager's machine. Never rejects. */
+  /** Returns the metrics of this manager's machine. Never rejects. */
   readonly figures: () => Promise<NodeFigures>;
   readonly log: Report;
   /** Aborts when the API closes. */

@@ -30,11 +30,11 @@ const rehearsed: ReadonlySet<string> = new Set([
   'node.update',
   'node.remove',
 ]);
-/** One plan follows another: tasks stop, others are assigned, and start. */
+/** The maximum number of planning rounds. A change takes several: tasks stop, and others are assigned and then start. */
 const roundsMax = 100;
 /** An update keeps its parallelism for so many rounds, which shows where it stalls. Then all other tasks follow at once. */
 const pacedRounds = 80;
-/** A preview stops beyond this: it must be fast and must not delay commands. */
+/** A preview stops after this many changes, because it must be fast and must not delay commands. */
 const changesMax = 4_000;
 
 export interface RehearsalPorts extends Pick<CommandContext, 'now' | 'random'> {
@@ -43,7 +43,7 @@ export interface RehearsalPorts extends Pick<CommandContext, 'now' | 'random'> {
   readonly rest: () => Promise<void>;
 }
 
-/** Carries out a command on a copy of the state, with the manager's own decisions and plans. Rejects with the command's `Fault`. */
+/** Previews a command: runs it on a copy of the state, with the manager's own decisions and plans. Rejects with the command's `Fault`. */
 export async function rehearse(
   view: View,
   name: string,
@@ -72,7 +72,7 @@ export async function rehearse(
   rehearsal.apply(command.decide(rehearsal.state, context, body).changes);
   await rehearsal.run(rest);
   if (!name.startsWith('node.')) return rehearsal.outcome();
-  // the node's services may have updates and problems of their own
+  // The node's services may have updates and problems of their own. A control run without the command separates those out.
   const control = new Rehearsal(view, now, realUse, rehearsal.services);
   await control.run(rest);
   return rehearsal.outcome(control);
@@ -82,6 +82,7 @@ type ServiceReason = Reason & { readonly serviceId: string };
 
 const topicOf = ({ serviceId, kind }: ServiceReason): string => `${serviceId} ${kind}`;
 
+/** A simulation of the orchestrator, the scheduler and the nodes on a copy of the state. */
 class Rehearsal {
   readonly state: Store;
   readonly #before: View;
@@ -140,7 +141,10 @@ class Rehearsal {
     }
   }
 
-  /** @param control a rehearsal without the command; its changes and reasons are omitted */
+  /**
+   * Returns how the tasks differ from the original state, and why work remains.
+   * @param control a rehearsal without the command; its changes and reasons are omitted
+   */
   outcome(control?: Rehearsal): Outcome {
     const anyway = new Set(control && control.#reasons.map(topicOf));
     const reasons =
@@ -214,7 +218,10 @@ class Rehearsal {
     );
   }
 
-  /** @param control the state that would result without the command; its changes are omitted */
+  /**
+   * Compares the wanted task of each slot before and after the simulation.
+   * @param control the state that would result without the command; its changes are omitted
+   */
   #compare(control = this.#before): Omit<Outcome, 'reasons'> {
     const created: PlannedTask[] = [];
     const removed: PlannedTask[] = [];
@@ -253,7 +260,10 @@ class Rehearsal {
     };
   }
 
-  /** Whether the slot also gets a new task without the command, which neither evicts the last one nor makes the next one wait. */
+  /**
+   * Reports whether the slot would also get a new task without the command, which then neither evicts the last task nor makes the next one
+   * wait.
+   */
   #changesAnyway(last: Task | undefined, next: Task, anyway: Task | undefined): boolean {
     if (anyway === undefined || anyway.id === last?.id) return false;
     if (next.status.state === 'pending') return anyway.status.state === 'pending';
@@ -261,7 +271,7 @@ class Rehearsal {
   }
 }
 
-/** Whether a pending task starts, which it would not do without the command. */
+/** Reports whether a pending task starts only because of the command. */
 const stopsWaiting = (last: Task | undefined, next: Task, anyway: Task | undefined): boolean =>
   last?.id === next.id && anyway?.status.state === 'pending' && next.status.state !== 'pending';
 
@@ -274,7 +284,7 @@ function plannedTask(before: Task | undefined, after: Task | undefined): Planned
   };
 }
 
-/** The wanted task of each slot, unless it has ended, like that of a finished job. */
+/** Returns the wanted task of each slot, except tasks that have ended, like those of a finished job. */
 function wantedIn(view: View, id: string): ReadonlyMap<SlotKey, Task> {
   const service = view.service(id);
   if (service === undefined) return new Map();

@@ -1,4 +1,4 @@
-/** Limit for the kept lines, characters. Beyond it, the whole state is shorter. */
+/** The maximum length of the buffered lines, in characters. Beyond it, sending the whole state is shorter. */
 const lengthMax = 1024 * 1024;
 
 export interface Place {
@@ -30,7 +30,10 @@ export class RecentLines {
     }
   }
 
-  /** Undefined if some are no longer known. A reader may receive a line twice, which is harmless: rows are whole. */
+  /**
+   * Returns the lines from a position on, or undefined if some were dropped. A line may be sent twice, which is harmless: rows are
+   * complete.
+   */
   after({ stream, index }: Place): string | undefined {
     if (stream !== this.#stream || index < this.#from) return undefined;
     return this.#lines

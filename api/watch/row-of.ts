@@ -23,16 +23,21 @@ import { modeOf, serviceStatus } from '../view/service.ts';
 import { downSince } from './cells.ts';
 import type { PageNetwork, PageNode, PageService, UpdateRow } from './rows.ts';
 
-/** The image without its digest: `nginx:1.27` for `nginx:1.27@sha256:…`. */
+/** Converts nodes, services and networks to the rows that the dashboard stream sends. */
+
+/** Returns the image without its digest: `nginx:1.27` for `nginx:1.27@sha256:…`. */
 export const imageName = (image: string): string => image.replace(/@sha256:.*/s, '');
 
 export const nodeName = ({ id, description }: Node): string => textOf(description?.hostname) || id;
 
-/** The first task of a job has slot 0, so Docker names it after its node. Until it has one, it has the name of its service. */
+/**
+ * Returns a task's display name. A job's first task has slot 0, so Docker names it after its node; until it has one, the service's name is
+ * used.
+ */
 export const shownTaskName = (task: Task): string =>
   task.slot === 0 && task.nodeId === '' ? task.serviceName : taskName(task);
 
-/** Whether the row of a service may change with its tasks. */
+/** Reports whether a service's row may change with its tasks. */
 export const countsTasks = ({ spec }: Service): boolean => spec.Mode.Replicated === undefined;
 
 export function nodeRow(node: Node, view: Pick<View, 'tasksOfNode'>): PageNode {
@@ -92,7 +97,9 @@ export function serviceRow(
   };
 }
 
-/** Earlier releases record only when an update began. */
+/**
+ * Returns when the service last changed. It also considers the start of an update, which is all that earlier natswarm versions recorded.
+ */
 const changedAt = ({ meta, changedAt: recorded = 0, updateStatus }: Service): number =>
   Math.max(meta.createdAt, recorded, updateStatus?.startedAt ?? 0);
 

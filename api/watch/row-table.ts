@@ -1,9 +1,10 @@
 import { sameData } from '../../domain/same-data.ts';
 import { Numbers } from './numbers.ts';
 
-/** A number without a row: the row was removed. */
+/** A changed row. A number without a row means that the row was removed. */
 export type RowChange<Row> = readonly [number: number, row?: Row];
 
+/** The rows of one kind of object in the dashboard stream. Each has a small number, which is reused after its removal. */
 export class RowTable<Row extends { readonly id: string }> {
   readonly #numbers = new Numbers();
   readonly #places = new Map<string, number>();
@@ -17,7 +18,7 @@ export class RowTable<Row extends { readonly id: string }> {
     return this.#places.get(id);
   }
 
-  /** Undefined if the row is unchanged. */
+  /** Adds or replaces a row. Returns the change, or undefined if the row is unchanged. */
   put(row: Row, key: string = row.id): RowChange<Row> | undefined {
     const known = this.#places.get(key);
     if (known !== undefined && sameData(this.#rows[known], row)) return undefined;
@@ -27,7 +28,7 @@ export class RowTable<Row extends { readonly id: string }> {
     return [number, row];
   }
 
-  /** Undefined for an unknown object. */
+  /** Removes a row. Returns the change, or undefined for an unknown object. */
   remove(id: string): readonly [number: number] | undefined {
     const number = this.#places.get(id);
     if (number === undefined) return undefined;

@@ -32,7 +32,7 @@ export interface Whole {
   readonly swarm: SwarmRow;
   /** By the node's number; null for a removed node. */
   readonly nodes: readonly (PageNode | null)[];
-  /** By the service's number. */
+  /** Indexed by the service's number; null for a removed service. */
   readonly services: readonly (PageService | null)[];
   readonly networks: readonly PageNetwork[];
   readonly cells: CellColumns;
@@ -59,10 +59,10 @@ export interface Changes {
   readonly swarm?: SwarmRow;
   readonly nodes?: readonly (readonly [node: number, row?: PageNode])[];
   readonly services?: readonly (readonly [service: number, row?: PageService])[];
-  /** All of them. */
+  /** The complete list, if any network has changed. */
   readonly networks?: readonly PageNetwork[];
   readonly cells?: readonly (CellRow | readonly [cell: number])[];
-  /** All of them. */
+  /** The complete lists, if a problem or notice has changed. */
   readonly troubles?: readonly TroubleRow[];
   readonly notices?: readonly TroubleRow[];
   readonly load?: readonly LoadRow[];
@@ -96,7 +96,7 @@ export interface PageNode {
   readonly availability?: 'pause' | 'drain';
   /** Its label `natswarm.zone`: nodes of a zone are neighbours on the map. */
   readonly zone?: string;
-  /** How many of its tasks were told to stop, and have not stopped yet. They have no cells. Absent for none. */
+  /** How many of its tasks are meant to stop and have not stopped yet. They have no cells. Absent for none. */
   readonly stopping?: number;
 }
 
@@ -115,11 +115,11 @@ export interface PageService {
   /** When its spec last changed or an update began, or when it was created. */
   readonly changedAt: number;
   readonly update?: UpdateRow;
-  /** IDs. */
+  /** The IDs of its networks. */
   readonly networks?: readonly string[];
   /** As `docker service ls` has them: `*:8080->80/tcp`. */
   readonly ports?: string;
-  /** For each task. */
+  /** The resources that each task reserves. */
   readonly reservedCpus?: number;
   readonly reservedMemory?: number;
   /** For jobs: when the last run began, and when the next one is due. */
@@ -177,11 +177,11 @@ export const loopKeyPrefix = 'loop/';
 
 /** A problem. Lists begin with the most urgent one. */
 export interface TroubleRow extends Pick<Problem, 'stack' | 'volume' | 'remedy'> {
-  /** Identifies the trouble until it changes, for "Mute". */
+  /** Identifies the problem until it changes, for "Mute". */
   readonly key: string;
   /** `service-short`, `node-down` … (`domain/problems/problem.ts`) */
   readonly kind: string;
-  /** Numbers of the affected objects. Neither is present for troubles of the cluster or of this manager. */
+  /** Numbers of the affected objects. Neither is present for problems of the cluster or of this manager. */
   readonly services?: readonly number[];
   readonly nodes?: readonly number[];
   /** The affected objects: `search`, `6 nodes`. */
@@ -197,5 +197,5 @@ export interface TroubleRow extends Pick<Problem, 'stack' | 'volume' | 'remedy'>
   readonly next?: string;
 }
 
-/** Shares from 0 to 1. */
+/** A node's load. Each value is a fraction from 0 to 1. */
 export type LoadRow = readonly [node: number, cpu: number, memory: number, disk: number];

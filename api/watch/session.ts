@@ -17,7 +17,7 @@ const silenceMsMax = 3_000;
 /** How long an update may block the event loop, ms. */
 const turnMs = 5;
 
-/** Creates the lines for all readers. Numbers of nodes, services and cells are valid for its lifetime. */
+/** Produces the lines of the dashboard stream for all readers. The numbers of nodes, services and cells are valid for its lifetime. */
 export class WatchSession {
   readonly #ports: FeedPorts;
   readonly #stream: string;
@@ -52,7 +52,7 @@ export class WatchSession {
     this.#picture.note(changes);
   }
 
-  /** The next line for connected readers; undefined without changes. Rejects if this node no longer has the state. */
+  /** Returns the next line for connected readers, or undefined if there is nothing to send. Rejects if this node has lost the state. */
   async next(hasNewReader = false): Promise<string | undefined> {
     const { swarm, clock, wallNow } = this.#ports;
     if (!swarm.local().manager) throw new Error('this node is no longer a manager');
@@ -77,7 +77,7 @@ export class WatchSession {
     return text;
   }
 
-  /** The first line of a new reader, with everything that it lacks. */
+  /** Returns the first text for a new reader: the lines that it missed since `from`, or else the whole state. */
   begin(from: Place | undefined): string {
     const { index } = this.#view;
     const at = this.#ports.wallNow();
@@ -137,6 +137,7 @@ export class WatchSession {
     return { swarm: row };
   }
 
+  /** Returns a function that yields to other work whenever an update has run for `turnMs`. */
   #rest(): () => Promise<void> | undefined {
     const { clock, turns } = this.#ports;
     let end = clock.now() + turnMs;

@@ -20,7 +20,10 @@ interface TemplateDrawing {
   readonly cells: ReadonlyMap<string, readonly Cell[]>;
 }
 
-/** Returns undefined once the template and all of its jobs are gone. Queued and finished jobs are only counted, which is cheap. */
+/**
+ * Returns the row and cells of a job template, or undefined once it and all of its jobs are gone. Queued and finished jobs are only
+ * counted, which is cheap.
+ */
 export function templateDrawing(view: View, name: string): TemplateDrawing | undefined {
   const jobs = { queued: 0, running: 0, succeeded: 0, failed: 0, cancelled: 0 };
   const cells = new Map<string, readonly Cell[]>();
@@ -55,7 +58,7 @@ function stateOf(job: Service): keyof JobCounts {
   return end.outcome === 'succeeded' ? 'succeeded' : 'failed';
 }
 
-/** Every job has the same slots, so its number in the queue identifies its cells instead. */
+/** Returns a job's cells. Its number in the queue replaces their slot, because every job has the same slots. */
 function cellsOfJob(job: Service, view: View): readonly Cell[] {
   const slot = job.dispatch?.order ?? 0;
   return [...cellsOf(job, view).values()].flat().map((cell) => ({ ...cell, slot }));

@@ -8,7 +8,7 @@ import { loopKeyPrefix, type TroubleRow } from './rows.ts';
 
 /** Minimum pause between two checks, ms. */
 const everyMs = 1_000;
-/** The pause without changes, ms: some troubles only depend on time. */
+/** The pause between two checks if the state has not changed, ms. Some problems depend only on time. */
 const calmMs = 5_000;
 /** Limit for the share of CPU time. */
 const shareMax = 0.005;
@@ -22,7 +22,7 @@ export interface Numbered {
 
 type ProblemRows = Record<'troubles' | 'notices', readonly TroubleRow[]>;
 
-/** Finds troubles, as often as its share of CPU time allows. */
+/** Finds the swarm's problems for the dashboard stream, as often as its share of CPU time allows. */
 export class TroubleWatch {
   readonly #now: () => number;
   #rows: ProblemRows = { troubles: [], notices: [] };
@@ -44,7 +44,10 @@ export class TroubleWatch {
     this.#isOld = true;
   }
 
-  /** @param hasNewReader `doctor` reads only one line, which must not show what its user has just fixed */
+  /**
+   * Reports whether it is time for the next check.
+   * @param hasNewReader `doctor` reads only one line, which must not show what its user has just fixed
+   */
   isDue(hasNewReader: boolean): boolean {
     const pauseMs =
       hasNewReader && this.#isOld
@@ -54,7 +57,7 @@ export class TroubleWatch {
   }
 
   /**
-   * Returns the rows if they have changed.
+   * Checks for problems. Returns the rows if they have changed.
    * @param wallNow ms
    */
   look(state: KnownState, wallNow: number, numbers: Numbered): ProblemRows | undefined {

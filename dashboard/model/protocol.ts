@@ -1,5 +1,5 @@
 /**
- * The protocol of the live page, in JSON. The page requests paths below `/api/` with the header `Authorization: Bearer TOKEN`; errors have
+ * The JSON protocol of the dashboard. The page requests paths below `/api/` with the header `Authorization: Bearer TOKEN`; errors have
  * the body `{ "message": "…" }`.
  *
  * | request | response |
@@ -31,7 +31,7 @@ export * from '../../api/watch/rows.ts';
 /** A line of `GET /api/watch`. */
 export type Line = Access | Whole | Changes | Status | Age;
 
-/** The options of this dashboard; always the first line. */
+/** The options of this dashboard. It is always the first line. */
 export interface Access {
   readonly kind: 'access';
   /** With `--write`, actions are carried out. */
@@ -40,7 +40,7 @@ export interface Access {
   readonly hasLogs: boolean;
 }
 
-/** Follows the lines that a page gets from the server's cache. */
+/** The age of the lines that a page has just received from the server's cache. It follows those lines. */
 export interface Age {
   readonly kind: 'age';
   /** How long ago the daemon sent the last of them, ms. */
@@ -72,11 +72,11 @@ export interface ServiceDetails {
   /** There are more tasks than these. */
   readonly hasMoreTasks?: true;
   readonly updateMessage?: string;
-  /** Names only. */
+  /** The names of its environment variables, secrets and configs, without their values. */
   readonly env: readonly string[];
   readonly secrets: readonly string[];
   readonly configs: readonly string[];
-  /** IDs. */
+  /** The IDs of its networks. */
   readonly networks: readonly string[];
   /** Paths in the container. */
   readonly mounts: readonly string[];
@@ -163,7 +163,7 @@ export interface FileRow {
   readonly services: readonly string[];
 }
 
-/** Without control characters. */
+/** A log line, without control characters. */
 export interface PageLogLine {
   readonly at?: number;
   /** `shop_web.3` */
@@ -199,7 +199,7 @@ export interface PastEvent
   readonly id: string;
   readonly name: string;
   readonly task?: string;
-  /** For services and nodes: what has changed, as `natswarm audit` says it. */
+  /** For services and nodes: what has changed, in the wording of `natswarm audit`. */
   readonly words?: string;
   /** For services and tasks. */
   readonly image?: string;

@@ -1,4 +1,4 @@
-/** Who gave a command, as events have it. */
+/** The sender of a command, as events record it. */
 export interface Sender {
   /** `client NAME`, or `node ID` for the Docker API of a node; absent for what natswarm did itself. */
   readonly by?: string;
@@ -6,10 +6,10 @@ export interface Sender {
   readonly via?: string | undefined;
 }
 
-/** `client ci` as `client` and `ci`; a name may have spaces. */
+/** Splits a sender into kind and name, such as `client` and `ci`. The name may contain spaces. */
 export const wordsOf = (by: string): readonly string[] => by.split(/ (.*)/s, 2);
 
-/** `client ci`, `node h1, user alice`, `natswarm`. */
+/** Formats a sender for display, such as `client ci`, `node h1, user alice` or `natswarm`. */
 export function senderText(
   { by = 'natswarm', via }: Sender,
   hostnameOf: (nodeId: string) => string | undefined,

@@ -27,7 +27,7 @@ export const toWhole = ({ load, ...rest }: State): Whole => ({
   load: [...load].map(([node, { cpu, memory, disk }]) => [node, cpu, memory, disk]),
 });
 
-/** The state after these changes. Unchanged parts stay the same objects, so they are not rendered again. */
+/** Returns the state after these changes. Unchanged parts stay the same objects, so they are not rendered again. */
 export const withChanges = (state: State, changes: Changes): State => ({
   index: changes.index,
   stream: state.stream,
@@ -87,6 +87,7 @@ function withLoad(load: ReadonlyMap<number, Load>, rows: readonly LoadRow[]) {
   return next;
 }
 
+/** Returns the number (index) of the row with this ID, or else this name; -1 if there is none. */
 export const numberOf = (
   rows: readonly ({ readonly id: string; readonly name: string } | null)[],
   key: string,

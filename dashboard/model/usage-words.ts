@@ -16,6 +16,6 @@ export function usageWords({
   return [`${mark}${(used.cpu * 100).toFixed(1)}%`, `${mark}${bytes(used.memory)}`];
 }
 
-/** Returns '' if all nodes have responded. */
+/** Returns a note on the nodes that did not report their usage, or '' if all did. */
 export const silentNodesNote = ({ silentNodes }: UsageOverview): string =>
   silentNodes.length === 0 ? '' : `Usage is unknown on ${listed(silentNodes)}: no response.`;

@@ -1,4 +1,4 @@
-/** The header: one sentence on the state of the swarm. */
+/** Computes the dashboard's header: one sentence on the state of the swarm. */
 
 import type { Status } from './protocol.ts';
 import { cellState } from './protocol.ts';
@@ -119,7 +119,7 @@ function ofStatus({ state, message }: Status): Verdict {
   }[state];
 }
 
-/** The tab's title; a cross marks a swarm with troubles. */
+/** Returns the browser tab's title. A cross marks a swarm with problems. */
 export const tabTitle = ({ tone, title }: Verdict, name: string | undefined): string =>
   `${tone === 'wrong' ? '✕' : '■'} ${title}${name === undefined ? '' : `, ${name}`}`;
 

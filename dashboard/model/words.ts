@@ -9,7 +9,7 @@ const MINUTE = 60 * SECOND;
 const HOUR = 60 * MINUTE;
 export const DAY = 24 * HOUR;
 
-/** How long something has lasted, ms: `12 s`, `3 min`, `5 h`, `9 days`. */
+/** Formats a duration given in ms: `12 s`, `3 min`, `5 h`, `9 days`. */
 export function duration(ms: number): string {
   // clocks may differ by seconds; later times are in the future of the shown state
   if (!Number.isFinite(ms) || ms < -MINUTE) return '';
@@ -21,7 +21,7 @@ export function duration(ms: number): string {
 
 const two = (value: number): string => String(value).padStart(2, '0');
 
-/** The browser's local time: `03:04`. */
+/** Formats a time in the local time zone: `03:04`. */
 export function clock(at: number, hasSeconds = false): string {
   const time = new Date(at);
   const seconds = hasSeconds ? `:${two(time.getSeconds())}` : '';
@@ -30,19 +30,19 @@ export function clock(at: number, hasSeconds = false): string {
 
 const months = 'Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec'.split(' ');
 
-/** With the date if it is not today: `12 Mar 03:04`. */
+/** Formats a time, with the date unless it is today: `12 Mar 03:04`. */
 export function moment(at: number, now: number): string {
   const time = new Date(at);
   const isToday = time.toDateString() === new Date(now).toDateString();
   return isToday ? clock(at) : `${time.getDate()} ${months[time.getMonth()]} ${clock(at)}`;
 }
 
-/** `10 000`, with non-breaking spaces. */
+/** Formats a rounded number with non-breaking spaces between thousands: `10 000`. */
 export const figure = (value: number): string =>
   // oxlint-disable-next-line regex/linear-time -- a formatted number has at most 24 characters
   String(Math.round(value)).replaceAll(/\B(?=(\d{3})+$)/g, '\u00a0');
 
-/** `1 task`, `3 tasks`. */
+/** Formats a count with its noun: `1 task`, `3 tasks`. */
 export const many = (count: number, what: string): string =>
   `${figure(count)} ${what}${count === 1 ? '' : 's'}`;
 
@@ -54,7 +54,7 @@ export function jobCountWords(jobs: JobCounts): readonly string[] {
   return words.length > 0 ? words : ['no jobs'];
 }
 
-/** `disk=ssd, team`: some labels have no value here. */
+/** Formats labels as `disk=ssd, team`. A label whose value the server withholds has only its name. */
 export const labelText = (labels: readonly LabelRow[]): string =>
   labels.map(({ name, value }) => (value === undefined ? name : `${name}=${value}`)).join(', ');
 
@@ -62,7 +62,7 @@ export { bytes } from '../../domain/words.ts';
 
 export const percent = (share: number): string => `${Math.round(share * 100)}%`;
 
-/** The tag of an image: `2.4.1` for `registry:5000/shop/api:2.4.1`. */
+/** Returns the tag of an image: `2.4.1` for `registry:5000/shop/api:2.4.1`. */
 export function tagOf(image: string): string {
   const name = image.split('@')[0] ?? '';
   return /:([^:/]+)$/.exec(name)?.[1] ?? 'latest';
@@ -72,7 +72,7 @@ export function tagOf(image: string): string {
 export const plain = (text: string): string =>
   text.replaceAll(/(?![\t\n])\p{Cc}|\p{Bidi_Control}/gu, '');
 
-/** Why a release has failed, what it restores, or else its images. */
+/** Returns a one-line note on a release: why it failed, what it restores, or else its images. */
 export function releaseNote(
   release: ResponseOf<'release.list'>[number]['Releases'][number],
 ): string {

@@ -5,6 +5,8 @@ import { HttpError } from '../../lib/http-error.ts';
 import type { DockerNode, DockerService } from './docker.ts';
 import type { Action } from '../model/protocol.ts';
 
+/** Validates the actions that a dashboard user requests, and translates them into requests to the daemon. */
+
 /** An action as a request to the daemon's API, and as the command for its preview. */
 export interface Step {
   readonly path: string;
@@ -33,7 +35,7 @@ export function assertPreviewed(action: { readonly version?: number }, version: 
     throw new HttpError(409, 'The target changed after this preview. Review it and try again.');
 }
 
-/** Throws an `HttpError` for an invalid action. */
+/** Parses an action from a request body. Throws an `HttpError` if it is invalid. */
 export function actionFrom(body: Readonly<Record<string, unknown>>): Action {
   const { do: verb, replicas, image, stack, version } = body;
   const known = Number.isSafeInteger(version) ? { version: Number(version) } : {};

@@ -39,7 +39,7 @@ export const sendJson = (
   body: object,
 ): Promise<void> => send(req, res, status, 'application/json', JSON.stringify(body));
 
-/** The JSON object in the body. Rejects with an `HttpError`. */
+/** Reads the JSON object in a request's body. Rejects with an `HttpError`. */
 export async function readBody(req: IncomingMessage): Promise<Readonly<Record<string, unknown>>> {
   if (!/^application\/json\b/.test(req.headers['content-type'] ?? ''))
     throw new HttpError(415, 'the body must be application/json');
@@ -54,7 +54,7 @@ export async function readBody(req: IncomingMessage): Promise<Readonly<Record<st
   throw new HttpError(400, 'the body must be a JSON object');
 }
 
-/** Limits for a page that is behind. */
+/** How long a browser may lag, and how many bytes it may leave unread, before it is disconnected. */
 const behindMsMax = 30_000;
 const unreadBytesMax = 32 * 1024 * 1024;
 

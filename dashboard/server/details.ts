@@ -17,16 +17,18 @@ import type {
   PageTask,
 } from '../model/protocol.ts';
 
+/** Converts Docker API objects to the details that the browser receives, leaving out values that may be secret. */
+
 /** Limit for the tasks of a response, including ended ones. */
 export const tasksMax = 1_000;
 
 /** Whether texts are shown that may contain secrets. */
 export interface Texts {
-  /** False: errors and reasons are left out. */
+  /** If it is false, errors and reasons are left out. */
   readonly hasLogs: boolean;
 }
 
-/** Other labels may contain passwords, for example those of proxies. */
+/** The labels whose values are shown. Others may contain passwords, for example those of proxies. */
 const openLabels = /^(?:com\.docker\.stack|natswarm)\./;
 
 export const labelRows = (labels: Labels = {}): readonly LabelRow[] =>
@@ -41,14 +43,17 @@ const amounts = ({ NanoCPUs = 0, MemoryBytes = 0 } = {}) => ({
 
 const nameOfVariable = (line: string): string => line.split('=', 1)[0] ?? '';
 
-/** The image of a plugin is its reference. */
+/** Returns the container spec. For a plugin it returns one whose image is the plugin's reference. */
 const containerOf = ({
   ContainerSpec,
   PluginSpec,
 }: Pick<DockerTask['Spec'], 'ContainerSpec' | 'PluginSpec'>) =>
   ContainerSpec ?? { Image: PluginSpec?.remote ?? '' };
 
-/** @param tasks of the service; more than `tasksMax` if there are more */
+/**
+ * Returns the details of a service.
+ * @param tasks of the service; more than `tasksMax` if there are more
+ */
 export function serviceDetails(
   service: DockerService,
   tasks: readonly DockerTask[],
@@ -103,7 +108,7 @@ function rollbackOf(spec: DockerService['Spec'], previous: DockerService['Spec']
   };
 }
 
-/** Sorted by slot; the newest task of each slot first. */
+/** Returns at most `tasksMax` task rows, sorted by slot, with the newest task of each slot first. */
 function taskList(
   tasks: readonly DockerTask[],
   nameOf: (serviceId: string) => string,
@@ -179,7 +184,7 @@ export const networkDetails = (network: DockerNetwork): NetworkDetails => ({
   isInternal: network.Internal,
 });
 
-/** Secrets and configs, with the services that use them. */
+/** Returns the secrets and configs, each with the services that use it. */
 export function fileRows(
   secrets: readonly DockerFile[],
   configs: readonly DockerFile[],

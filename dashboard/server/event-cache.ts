@@ -29,7 +29,7 @@ interface Known extends Newest {
 export class EventCache {
   readonly #daemon: Pick<DaemonApi, 'get'>;
   readonly #now: () => number;
-  /** By `only`. Each update waits for the previous one. */
+  /** The cached results, by their `only` filter. Each update waits for the previous one. */
   readonly #known = new Map<string, Promise<Known | undefined>>();
 
   /** @param now ms; never goes back */
@@ -38,7 +38,10 @@ export class EventCache {
     this.#now = now;
   }
 
-  /** @param since ms since 1970 */
+  /**
+   * Returns the newest events since that time that match the filter `only`.
+   * @param since ms since 1970
+   */
   async newest(since: number, only: string): Promise<Newest> {
     const last = this.#known.get(only);
     const next = this.#update(last, since, only);

@@ -1,7 +1,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 
-/** Nothing is loaded from elsewhere, and no text can become markup. */
+/** The content security policy: nothing is loaded from another origin, and no text can become markup. */
 const policy = [
   "default-src 'none'",
   "script-src 'self'",
@@ -14,7 +14,7 @@ const policy = [
   "require-trusted-types-for 'script'",
 ].join('; ');
 
-/** For every response. */
+/** The security headers of every response. */
 export const safeHeaders: Readonly<Record<string, string>> = {
   'content-security-policy': policy,
   'x-content-type-options': 'nosniff',
@@ -24,11 +24,11 @@ export const safeHeaders: Readonly<Record<string, string>> = {
   'cache-control': 'no-store',
 };
 
-/** Names of this machine for itself. */
+/** The loopback names of this machine. */
 const own = ['localhost', '127.0.0.1', '[::1]'];
 
 /**
- * Whether a request has a name of this server. This protects against other websites whose names resolve to this address.
+ * Reports whether a request's Host header names this server. This protects against DNS rebinding by other websites.
  * @param names additional names. Any port is accepted, because it may be forwarded
  */
 export function isKnownHost(host: string | undefined, names: readonly string[]): boolean {

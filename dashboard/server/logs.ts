@@ -7,13 +7,16 @@ const textLengthMax = 10_000;
 
 const graphemes = new Intl.Segmenter('en', { granularity: 'grapheme' });
 
-/** Cuts before the character that crosses the limit, because an emoji has several code units. */
+/** Truncates a text to the limit, between two graphemes, because an emoji has several code units. */
 const truncated = (text: string): string =>
   text.length <= textLengthMax
     ? text
     : text.slice(0, graphemes.segment(text).containing(textLengthMax)?.index);
 
-/** @param task the name of the line's task */
+/**
+ * Converts a task's log line for the browser: without escape sequences and control characters, and truncated.
+ * @param task the name of the line's task
+ */
 export function logLine({ time, stream, text }: TaskLine, task: string): PageLogLine {
   const whole = printableText(withoutEscapes(text));
   return {
@@ -25,7 +28,7 @@ export function logLine({ time, stream, text }: TaskLine, task: string): PageLog
   };
 }
 
-/** Why a log is incomplete, as its last line. */
+/** Returns a last line that reports why the log is incomplete. */
 export const failureLine = (failure: string): PageLogLine => ({
   task: '',
   isError: true,

@@ -14,7 +14,7 @@ export interface PageFile {
   readonly content: Buffer;
 }
 
-/** The files of the page by their URL paths. They are read once, so no request can name a path of this machine. */
+/** Reads the dashboard's static files, by URL path. They are read only once, so no request can name a path on this machine. */
 export function readPageFiles(dir: string): ReadonlyMap<string, PageFile> {
   const files = new Map<string, PageFile>();
   for (const name of readdirSync(dir)) {

@@ -7,6 +7,7 @@ import type { Newest } from './event-cache.ts';
 import { changeWords } from '../../api/watch/change-words.ts';
 import type { PastEvent, PastEvents } from '../model/protocol.ts';
 
+/** Converts cached events to the browser's `PastEvents`. Error texts are left out if the dashboard shows no logs. */
 export const pastEvents = ({ events, hasGap }: Newest, texts: Texts): PastEvents => ({
   events: events.map((event) => pastEvent(event, texts)),
   ...(hasGap && { hasGap }),

@@ -6,7 +6,7 @@ import type { Status } from '../model/protocol.ts';
 export interface DaemonApi {
   ask<T>(request: { method: string; path: string; body?: object | undefined }): Promise<T>;
   get<T>(path: string): Promise<T>;
-  /** A streaming response, which ends with the scope. */
+  /** Requests a streaming response, which ends when the scope aborts. */
   stream(path: string, scope: AbortSignal): Promise<IncomingMessage>;
   watch(from: Place | undefined, scope: AbortSignal): AsyncGenerator<string>;
   /** Returns why there is no state. Never rejects. */

@@ -9,7 +9,7 @@ import type { DaemonApi } from './ports.ts';
 
 export interface RelayPorts {
   readonly daemon: Pick<DaemonApi, 'watch' | 'explain'>;
-  /** False: texts that may quote errors of tasks are left out. */
+  /** If it is false, texts that may quote errors of tasks are left out. */
   readonly hasLogs: boolean;
   readonly log: Report;
 }
@@ -41,7 +41,7 @@ export class Relay {
     this.#ports = ports;
   }
 
-  /** Undefined until the daemon has sent it. */
+  /** The swarm's state, or undefined until the daemon has sent it. */
   get state(): State | undefined {
     return this.#state;
   }
@@ -49,7 +49,10 @@ export class Relay {
     return this.#status ? { kind: 'status', status: this.#status } : { kind: 'live' };
   }
 
-  /** Sends the page the whole state, or the changes after `from` if they are known; then all changes. Returns how to end that. */
+  /**
+   * Sends the page the whole state, or the changes after `from` if they are known, and then all further changes. Returns an unsubscribe
+   * function.
+   */
   open(page: Page, from?: Place): () => void {
     clearTimeout(this.#linger);
     const missed = from && this.#recent?.after(from);
@@ -127,7 +130,7 @@ export class Relay {
 
 const lineOf = (line: Line): string => `${JSON.stringify(line)}\n`;
 
-/** The reasons of the problems of services and releases may quote errors of tasks. */
+/** Blanks the reason of a service's or release's problem, because it may quote a task's error. */
 const withoutError = (row: TroubleRow): TroubleRow =>
   row.services === undefined && row.kind !== 'release-failed' ? row : { ...row, why: '' };
 

@@ -12,11 +12,11 @@ type Plan = ResponseOf<'release.rollback'>;
 
 const verbs = { '+': 'Creates', '~': 'Changes', '-': 'Removes' } as const;
 
-/** A stack has no version, so the checksum of the plan shows whether a preview is outdated. */
+/** Returns a checksum of the rollback plan. A stack has no version, so this shows whether a preview is outdated. */
 const versionOf = ({ Restores, Changes }: Plan): number =>
   crc32(JSON.stringify([Restores, Changes]));
 
-/** Omits the details of each change, because they may quote commands and labels. */
+/** Previews a stack's rollback. The details of each change are omitted, because they may quote commands and labels. */
 export async function previewRollback(call: Call, { stack }: StackAction): Promise<Preview> {
   const plan = await call('release.rollback', { id: stack, dryRun: true });
   return {

@@ -26,12 +26,12 @@ export interface Asked {
   readonly query: URLSearchParams;
 }
 
-/** Returns the JSON of the response. Rejects with an `HttpError`. */
+/** The handler of a GET route. It resolves with the response's JSON, and rejects with an `HttpError`. */
 type Answer = (asked: Asked) => Promise<object>;
 
 const operationsOf = (daemon: DaemonApi) => callOver((request) => daemon.ask(request));
 
-/** The GET routes, by their paths below `/api/`. */
+/** Returns the GET routes, by their paths below `/api/`. */
 export function readRoutes(daemon: DaemonApi, texts: Texts): Readonly<Record<string, Answer>> {
   const cache = new EventCache(daemon, () => performance.now());
   const tasksOf = (kind: 'service' | 'node', id: string): Promise<readonly DockerTask[]> =>

@@ -16,11 +16,11 @@ export interface DashboardOptions {
   readonly daemon: DaemonApi;
   readonly files: ReadonlyMap<string, PageFile>;
   readonly token: string;
-  /** Names of this server, besides those of this machine for itself. */
+  /** The host names that this server accepts, besides the loopback names. */
   readonly names: readonly string[];
   readonly mayWrite: boolean;
   readonly hasLogs: boolean;
-  /** PEM. */
+  /** The certificate and key for HTTPS, PEM-encoded. */
   readonly tls?: { readonly cert: string; readonly key: string };
   readonly log: Report;
 }
@@ -32,7 +32,7 @@ const headBytesMax = 16 * 1024;
 /** Limit for receiving a request, ms. */
 const arrivalMs = 30_000;
 
-/** Serves the live page and the routes of `protocol.ts`, and nothing else of the daemon's API. */
+/** Creates the server for the dashboard's files and the routes of `protocol.ts`. It exposes nothing else of the daemon's API. */
 export function createDashboard(options: DashboardOptions): Server {
   const { tls, log } = options;
   const relay = new Relay(options);
@@ -113,11 +113,11 @@ function apiOf({ daemon, mayWrite, hasLogs }: DashboardOptions, relay: Relay): R
   };
 }
 
-/** Ignores inherited properties, because paths come from outside. */
+/** Looks up a route. Inherited properties are ignored, because the path comes from the client. */
 const rowOf = <T>(table: Readonly<Record<string, T>>, name: string): T | undefined =>
   Object.hasOwn(table, name) ? table[name] : undefined;
 
-/** Sends until the page disconnects. */
+/** Streams the state and its changes until the page disconnects. */
 function watch(
   relay: Relay,
   access: Access,

@@ -1,4 +1,7 @@
-/** The address identifies the view: `#service/ID?by=network&at=2026-03-12T03:04:00Z`; settings stand before the `#`. */
+/**
+ * Parses and formats the URL fragment that identifies the view: `#service/ID?by=network&at=2026-03-12T03:04:00Z`. Display settings are in
+ * the query, before the `#`.
+ */
 
 import type { By } from './map/layout.ts';
 import { timestampIn } from '../../domain/timestamp.ts';
@@ -30,7 +33,7 @@ export function parseAddress(hash: string): Address {
   };
 }
 
-/** An invalid escape sequence is kept as text. */
+/** Decodes a URL component. One with an invalid escape sequence is returned as it is. */
 function decoded(text: string): string {
   try {
     return decodeURIComponent(text);
@@ -48,6 +51,6 @@ export function formatAddress({ view, by, at }: Address): string {
   return `#${path}${query === '' ? '' : `?${query}`}`;
 }
 
-/** `#token=…`, as `natswarm dashboard` opens the page. It is removed from the address at once. */
+/** Returns the token in `#token=…`, the form in which `natswarm dashboard` opens the page. The caller removes it from the URL at once. */
 export const tokenIn = (hash: string): string | undefined =>
   /^#(?:.*[&?])?token=([\w.~-]+)/.exec(hash)?.[1];

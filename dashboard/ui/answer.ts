@@ -1,4 +1,4 @@
-/** Details that are requested while a view is open. */
+/** The hook with which views request details from the server while they are open. */
 
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
@@ -15,8 +15,8 @@ const PAUSE_MS = 1000;
 const REFRESH_MS = 10_000;
 
 /**
- * Repeats the request every 10 s, after a failure or a lost connection, and when the revision changes, but at most once a second. The old
- * response stays meanwhile.
+ * Requests a path and returns the latest response or error. The request is repeated every 10 s, after a failure or a lost connection, and
+ * when the revision changes, but at most once a second. The old response stays meanwhile.
  */
 export function useAnswer<Answer>(path: string | undefined, revision = ''): Asked<Answer> {
   const asked = useSignal<Asked<Answer> & { readonly path?: string; readonly at?: number }>({});

@@ -39,7 +39,7 @@ function Left() {
   }
 }
 
-/** Keyboard shortcuts, except in text fields. */
+/** Registers the keyboard shortcuts. They do not apply in text fields and dialogs. */
 function useKeys(openSearch: () => void): void {
   useLayoutEffect(() => {
     const onKeyDown = (event: KeyboardEvent): void => {

@@ -3,6 +3,7 @@ import { useAnswer } from './answer.ts';
 import { isPast } from './model.ts';
 import { Columns, Unknown } from './parts.tsx';
 
+/** Renders the HTTPS proxy's domains with their routes and certificates. It is empty for a past state. */
 export function Domains() {
   const { answer = [], error } = useAnswer<readonly ApiDomain[]>(
     isPast.value ? undefined : 'domains',

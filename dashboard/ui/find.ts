@@ -22,7 +22,7 @@ const FOUND_MAX = 9;
 /** The length of IDs in the lists of the docker CLI. */
 const SHORT_ID = 12;
 
-/** `3:04` is the most recent such time; `yesterday 3:04` and `2026-03-12 3:04` are possible, too. */
+/** Parses a past time, or returns undefined. `3:04` is the most recent such time; `yesterday 3:04` and `2026-03-12 3:04` also work. */
 export function momentIn(words: string, now: number): number | undefined {
   const match = /^(?:(yesterday|\d{4}-\d\d-\d\d)[ T]+)?(\d{1,2}):(\d\d)$/.exec(words.trim());
   if (!match) return undefined;
@@ -71,7 +71,7 @@ export function find(words: string, state: State, fetched: Fetched, now: number)
     .map(({ found }) => found);
 }
 
-/** Exact names first, then prefixes, then other parts of names, then the remaining text. */
+/** Ranks a match, lower is better: exact names first, then prefixes, then other parts of names, then the remaining text. */
 function rankOf({ kind, label, more, name = label, id = '' }: Found, wanted: string): number {
   const hasId = wanted.length >= SHORT_ID && id.startsWith(wanted);
   // tasks are only candidates if they match

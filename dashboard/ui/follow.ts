@@ -6,12 +6,16 @@ import type { Server } from './server.ts';
 import { fromWhole, type State, withChanges } from '../model/state.ts';
 import type { Connection } from '../model/verdict.ts';
 
-/** The server sends a line more often, also while the daemon does not respond. */
+/** After this long without a line, the connection counts as dead, ms. The server sends more often, even while the daemon is unreachable. */
 export const SILENCE_MS = 25_000;
 const PAUSES = [1, 2, 5];
 
+/** The callbacks that receive what the stream reports. */
 export interface Seen {
-  /** @param ageMs how long ago the daemon sent it */
+  /**
+   * Receives a new state.
+   * @param ageMs how long ago the daemon sent it
+   */
   state(state: State, ageMs: number): void;
   access(access: Access): void;
   connection(connection: Connection): void;
@@ -19,10 +23,11 @@ export interface Seen {
 
 export interface Timing {
   readonly now: () => number;
-  /** Ends early, without an error, when the signal is aborted. */
+  /** Waits for `ms`. It ends early, without an error, when the signal is aborted. */
   readonly wait: (ms: number, signal: AbortSignal) => Promise<void>;
 }
 
+/** Reads the state stream and reconnects, until the signal aborts or the server refuses the token. Returns the last state. */
 export async function follow(
   server: Server,
   seen: Seen,

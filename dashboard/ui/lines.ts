@@ -5,7 +5,7 @@ import type { PageLogLine } from '../model/protocol.ts';
 export const parse = <Value>(text: string): Value =>
   JSON.parse(text.replaceAll(/\p{Bidi_Control}/gu, '')) as Value;
 
-/** Not every browser can iterate a stream. */
+/** Yields the chunks of a stream, because not every browser can iterate one directly. */
 export async function* piecesOf(body: ReadableStream<Uint8Array>): AsyncGenerator<Uint8Array> {
   const reader = body.getReader();
   try {
@@ -19,18 +19,18 @@ export async function* piecesOf(body: ReadableStream<Uint8Array>): AsyncGenerato
   }
 }
 
-/** Merges the logs of several tasks. A line without a time stays behind the one before it. */
+/** Merges the logs of several tasks by time. A line without a time stays after the one before it. */
 export function inTimeOrder<Line extends { readonly at?: number }>(lines: readonly Line[]): Line[] {
   let at = 0;
   const timed = lines.map((line) => ({ line, at: (at = line.at ?? at) }));
   return timed.sort((a, b) => a.at - b.at).map(({ line }) => line);
 }
 
-/** The newest lines. Why a log is incomplete has no time, and comes last. */
+/** Returns the newest lines. The notice that a log is incomplete has no time, and comes last. */
 export const lastOf = (lines: readonly PageLogLine[], count: number): readonly PageLogLine[] =>
   lines.toSorted((a, b) => (a.at ?? Infinity) - (b.at ?? Infinity)).slice(-count);
 
-/** Docker's API names nodes by ID in its notices about missing lines. The output of tasks stays as it is. */
+/** Replaces node IDs with hostnames in the API's notices about missing lines. The output of tasks stays as it is. */
 export const withHostnames = (
   { task, text }: PageLogLine,
   nameOf: (nodeId: string) => string,

@@ -125,7 +125,7 @@ export function LastLines(props: {
   );
 }
 
-/** The service's log, newest lines last. It stays scrolled to the end until the user scrolls up. */
+/** Renders a service's log, newest lines last. It stays scrolled to the end until the user scrolls up. */
 export function Logs({ id }: { readonly id: string }) {
   const state = shown.value;
   const service = state?.services[numberOf(state.services, id)];

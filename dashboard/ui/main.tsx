@@ -65,7 +65,7 @@ async function followWith(current: string, scope: AbortSignal): Promise<void> {
   if (!scope.aborted) dropToken();
 }
 
-/** A hidden page closes its streams: browsers allow six connections to one address. */
+/** Follows the state stream only while the page is visible, because browsers allow only six connections to one address. */
 function followWhileSeen(): void {
   document.addEventListener('visibilitychange', () => (isVisible.value = !document.hidden));
   effect(() => {

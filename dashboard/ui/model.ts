@@ -31,9 +31,9 @@ export const events = signal<readonly PastEvent[]>([]);
 /** Samples of the last hour, by the node's number. */
 export const history = signal<ReadonlyMap<number, readonly Load[]>>(new Map());
 
-/** Whether requests can succeed. Views pause theirs otherwise, and repeat them when this returns. */
+/** Whether requests can succeed. Views pause their requests while it is false, and repeat them when it becomes true. */
 export const isLive = computed(() => isVisible.value && connection.value.kind === 'live');
-/** The daemon sends a line every 3 s. */
+/** The age at which the state counts as stale, ms. The daemon sends a line every 3 s. */
 const STALE_MS = 6000;
 /** How long ago the daemon sent the present state, ms; undefined without one. */
 export const age = computed(() => present.value && now.value - present.value.at);
@@ -44,13 +44,13 @@ export const isPast = computed(() => address.value.at !== undefined);
 export const shown = computed(() => (isPast.value ? past.value : present.value));
 /** The time of the shown state; ages are relative to it. */
 export const shownAt = computed(() => address.value.at ?? now.value);
-/** For values that need no exact time. */
+/** The shown time, rounded down to 10 s, for values that need no exact time. */
 export const minute = computed(() => Math.floor(shownAt.value / 10_000) * 10_000);
 
 export const cells = computed(() => shown.value?.cells);
 export const running = computed(() => (cells.value ? countRunning(cells.value) : []));
 
-/** The present name of a node; its ID if it was removed. */
+/** Returns a node's current name, or its ID if it was removed. */
 export const nodeName = (id: string): string => {
   const nodes = present.value?.nodes ?? [];
   return nodes[numberOf(nodes, id)]?.name ?? id;
@@ -93,10 +93,12 @@ export const verdict = computed(() => {
   return verdictOf(at === undefined ? seen : { ...seen, past: at });
 });
 
-/** Links keep the map's grouping and the shown time. */
+/** Returns the link to a view. It keeps the map's grouping and the shown time. */
 export const hrefOf = (view: View): string => formatAddress({ ...address.value, view });
 
-/** Updates the signal at once: the browser reports the change later, after a possible second key. */
+/**
+ * Navigates to an address. It updates the signal at once, because the browser reports the change later, possibly after a second key press.
+ */
 function open(next: Address): void {
   location.hash = formatAddress(next);
   address.value = parseAddress(location.hash);

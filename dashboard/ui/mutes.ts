@@ -22,7 +22,7 @@ export const lastingMutes = (mutes: Mutes, { troubles, at }: State): Mutes =>
   );
 
 const ITEM = 'natswarm.mutes';
-/** For browsers that deny storage: mutes then last until the page is closed. */
+/** The mutes in a browser that denies storage. They last until the page is closed. */
 let unsaved: Mutes | undefined;
 
 /** Changes the stored mutes, which other tabs change too, and returns the result. */

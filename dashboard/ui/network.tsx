@@ -73,7 +73,7 @@ function Users(props: {
   );
 }
 
-/** A secret or config with the services that use it, without its content. */
+/** Renders a secret or config with the services that use it, without its content. */
 export function File({ id }: { readonly id: string }) {
   const { answer: files, error } = useAnswer<readonly FileRow[]>('files');
   const state = shown.value;

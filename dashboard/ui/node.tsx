@@ -57,7 +57,7 @@ export function Node({ id }: { readonly id: string }) {
 
 const SHOWN = 60;
 
-/** The tasks whose containers may still run, although their slots have moved on. The past view has only their number. */
+/** Renders the tasks whose containers may still run although their slots have moved on. A past state has only their count. */
 function Stopping(props: { readonly count: number; readonly details: NodeDetails | undefined }) {
   const { count, details } = props;
   const tasks = (details?.tasks ?? []).filter(
@@ -83,7 +83,7 @@ function Stopping(props: { readonly count: number; readonly details: NodeDetails
   );
 }
 
-/** The node's tasks, or its former ones with their present nodes. */
+/** Renders the node's tasks, or its former ones with the nodes where they run instead. */
 function Tasks(props: { readonly number: number; readonly node: PageNode; readonly state: State }) {
   const { number, node, state } = props;
   const isOpen = useSignal(false);
@@ -138,7 +138,7 @@ function Tasks(props: { readonly number: number; readonly node: PageNode; readon
 
 const stateWords = ['running', 'running', 'running', 'starting', 'pending', 'failed'];
 
-/** The present place of a lost task's slot. */
+/** Describes where a lost task's slot currently runs. */
 function placeNow({ cells, services, nodes }: State, cell: number): string {
   const service = cells.service[cell] ?? -1;
   if (services[service]?.mode === 'global') return 'restarts when the node is back';

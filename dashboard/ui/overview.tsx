@@ -23,7 +23,7 @@ import { Releases } from './releases.tsx';
 import { SwarmUsage } from './usage.tsx';
 import { Volumes } from './volumes.tsx';
 
-/** Troubles, then updates, then all services. */
+/** Renders the overview: problems, then updates, then all services. */
 export function Overview() {
   const state = shown.value;
   if (!state) return null;
@@ -116,7 +116,7 @@ function Trouble({ trouble, state }: { readonly trouble: TroubleRow; readonly st
   );
 }
 
-/** Progress of an update. Starting tasks do not count yet. */
+/** Renders the progress of an update. Starting tasks do not count as updated yet. */
 export function Progress(props: { readonly number: number; readonly state: State }) {
   const { cells } = props.state;
   const own = cellsOf(cells, props.number).filter((cell) => cells.state[cell] !== cellState.lost);
@@ -165,7 +165,7 @@ function Update(props: {
   );
 }
 
-/** One shortage may cover several services, of which only some are down. */
+/** Returns a service's symbol for a problem. One shortage may cover several services, of which only some are down. */
 function signOfService(number: number, trouble: TroubleRow): Kind {
   if (trouble.kind !== 'service-short') return signOfTrouble(trouble);
   return running.value[number] ? 'waits' : 'failed';
@@ -201,7 +201,7 @@ function Services({
   );
 }
 
-/** The date is only shown if it is more than a day ahead. */
+/** Formats the time of a next run, with the date only if it is more than a day ahead. */
 const next = (at: number, now: number): string => (at - now < DAY ? clock(at) : moment(at, now));
 
 function Service(props: {
@@ -256,7 +256,7 @@ function Service(props: {
   );
 }
 
-/** A job is done when it has the desired number of completions. */
+/** Describes a job's progress. It is done when it has the desired number of completions. */
 export function jobWords({ wanted, done = 0, lastRunAt }: PageService, count: number): string {
   if (count > 0) return `${figure(count)} running`;
   if (isPast.value) return 'not running';

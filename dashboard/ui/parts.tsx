@@ -1,4 +1,4 @@
-/** Components of several views. */
+/** Components that several views share. */
 
 import type { Signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
@@ -8,7 +8,7 @@ import { Sign } from './sign.tsx';
 import type { Sign as Kind } from '../model/verdict.ts';
 import { duration, figure, moment } from '../model/words.ts';
 
-/** Empty for an unknown time. */
+/** Renders the time elapsed since `at`, or nothing if that is unknown. */
 export function Age({ at = 0 }: { readonly at?: number | undefined }) {
   const time = new Date(at);
   if (at === 0 || Number.isNaN(time.getTime())) return null;
@@ -81,13 +81,13 @@ export const ShowMore = (props: { readonly hidden: number; readonly isOpen: Sign
     </button>
   );
 
-/** A notice, or a service that lacks only some of its tasks, is pending. Everything else has failed. */
+/** Returns a problem's symbol: pending for a notice or a service that lacks only some of its tasks, and failed for everything else. */
 export function signOfTrouble({ kind, severity }: TroubleRow): Kind {
   if (severity === 'critical') return 'failed';
   return kind === 'service-short' || severity === 'notice' ? 'waits' : 'failed';
 }
 
-/** A trouble in the view of its service, node, stack or volume, with the reason and what to do. */
+/** Renders a problem in the view of its service, node, stack or volume, with the reason and what to do. */
 export function Wrong({ trouble }: { readonly trouble: TroubleRow }) {
   // A stack's view has the name of the stack, but not the number of the release.
   const heading =
@@ -105,7 +105,7 @@ export function Wrong({ trouble }: { readonly trouble: TroubleRow }) {
   );
 }
 
-/** A notice needs no mute, because it does not turn the header red. */
+/** Renders a problem's mute button. A notice has none, because it does not turn the header red. */
 export function Mute({ trouble }: { readonly trouble: TroubleRow }) {
   if (isPast.value || trouble.severity === 'notice') return null;
   const isMuted = muted.value.has(trouble.key);
@@ -122,7 +122,7 @@ export function Mute({ trouble }: { readonly trouble: TroubleRow }) {
   );
 }
 
-/** Stands for a list that could not be read, which would otherwise look empty. */
+/** Renders the error of a list that could not be read, which would otherwise appear empty. */
 export const Unknown = (props: { readonly what: string; readonly error: string }) => (
   <p class="error">
     {props.what} are unknown: {props.error}

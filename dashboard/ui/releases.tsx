@@ -5,7 +5,7 @@ import { useAnswer } from './answer.ts';
 import { findings, isPast, minute, shown } from './model.ts';
 import { Back, Columns, Title, Unknown, Wrong } from './parts.tsx';
 
-/** A stack: the problems of its releases, their rollback, and its history. */
+/** Renders a stack: the problems of its releases, the rollback button, and its history. */
 export const Stack = ({ name }: { readonly name: string }) => (
   <>
     <Back />
@@ -20,7 +20,7 @@ export const Stack = ({ name }: { readonly name: string }) => (
   </>
 );
 
-/** Each stack's current release; its history unfolds. With `only`, the unfolded history of that stack. */
+/** Renders each stack's current release with a collapsed history. With `only`, it renders that stack's history expanded. */
 export function Releases({ only }: { readonly only?: string }) {
   // A release that begins or fails changes the problems.
   const revision = findings.value.map(({ key, stack }) => (stack ? key : '')).join('');

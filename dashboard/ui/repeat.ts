@@ -11,7 +11,7 @@ interface Repetition {
   readonly fail: (error: unknown) => void;
 }
 
-/** The server has understood the request, so a quick retry would get the same response. */
+/** Reports whether the server understood and refused the request, so that a quick retry would get the same response. */
 const isRefusal = (error: unknown): boolean =>
   error instanceof HttpError && error.status < 500 && error.status !== 429;
 

@@ -12,7 +12,7 @@ const keys = [
   ['Esc', 'back'],
 ] as const;
 
-/** Everything by name, and the past by time. */
+/** Renders the search dialog, which finds objects by name and past states by time. */
 export function Search({ onClose }: { readonly onClose: () => void }) {
   const dialog = useModal();
   const words = useSignal('');

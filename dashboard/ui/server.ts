@@ -5,16 +5,19 @@ import { parse, piecesOf } from './lines.ts';
 export interface Server {
   get<Answer>(path: string, signal?: AbortSignal): Promise<Answer>;
   post<Answer>(path: string, body: unknown, signal?: AbortSignal): Promise<Answer>;
-  /** @param onOpen called when the server has accepted the request */
+  /**
+   * Requests a stream of JSON lines.
+   * @param onOpen called when the server has accepted the request
+   */
   lines<Line>(path: string, signal: AbortSignal, onOpen?: () => void): AsyncGenerator<Line>;
 }
 
 /** How long a response may take to begin, ms. Browsers queue requests silently once six connections to an address are in use. */
 const RESPONSE_MS = 15_000;
-/** The manager reconstructs a past state slowly, so that it does not delay commands. */
+/** The timeout for a past state, ms. The manager reconstructs it slowly, so as not to delay commands. */
 const PAST_MS = 120_000;
 
-/** The token is sent as a header and not as a cookie, so that other sites cannot use it. */
+/** Returns the client of the dashboard's server. The token is sent as a header and not as a cookie, so that other sites cannot use it. */
 export function serverAt(token: () => string, request: typeof fetch): Server {
   const ask = async (path: string, init: RequestInit): Promise<Response> => {
     const headers = { authorization: `Bearer ${token()}`, 'content-type': 'application/json' };

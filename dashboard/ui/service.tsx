@@ -19,7 +19,7 @@ import { UsageOfService } from './usage.tsx';
 import { WhyPending } from './why.tsx';
 import { bytes, duration, figure, jobCountWords, labelText, many, moment } from '../model/words.ts';
 
-/** A service: troubles, actions, last log lines, tasks, settings. */
+/** Renders a service: problems, actions, last log lines, tasks and settings. */
 export function Service({ id }: { readonly id: string }) {
   const state = shown.value;
   const number = state ? numberOf(state.services, id) : -1;
@@ -80,7 +80,7 @@ const Jobs = ({ jobs }: { readonly jobs: JobCounts }) => (
   </section>
 );
 
-/** Changes when the details may have changed. */
+/** Returns a key that changes whenever the service's details may have changed. */
 function revisionOf({ cells }: State, number: number, service: PageService): string {
   const tasks = cellsOf(cells, number).map((cell) => `${cells.state[cell]}${cells.since[cell]}`);
   return `${service.changedAt} ${service.wanted} ${service.update?.state} ${tasks.join()}`;

@@ -1,6 +1,6 @@
 import type { Sign as Kind } from '../model/verdict.ts';
 
-/** A sign of the map. It needs a title if there is no text beside it. */
+/** Renders the symbol of a state, as the map draws it. It needs a title if there is no text beside it. */
 export function Sign({ kind, title }: { readonly kind: Kind; readonly title?: string }) {
   const name =
     title === undefined ? { 'aria-hidden': true } : { role: 'img' as const, 'aria-label': title };

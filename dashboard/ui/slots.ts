@@ -76,7 +76,7 @@ function previous({ state, exitCode, error }: PageTask): Previous {
   };
 }
 
-/** The newest failed task, whose log is shown first. */
+/** Returns the newest failed task, whose log is shown first. */
 export function lastFailed(tasks: readonly PageTask[]): PageTask | undefined {
   return tasks.filter(({ state }) => state === 'failed').toSorted((a, b) => b.since - a.since)[0];
 }

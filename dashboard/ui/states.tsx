@@ -1,4 +1,4 @@
-/** Instructions for a node without a visible state. */
+/** Instructions for a node that has no state to show, because it is locked, a worker, or in no swarm. */
 
 import type { Status } from '../model/protocol.ts';
 

@@ -17,14 +17,14 @@ const tabs = new BroadcastChannel(NAME);
 /** The last token that the server has accepted. Only this one is offered to other tabs. */
 let accepted: string | undefined;
 
-/** Empty if there is none. */
+/** The token to try, or '' if there is none. */
 export const token = computed(() => candidates.value[0] ?? '');
 
 function setCandidates(tokens: readonly string[]): void {
   candidates.value = [...new Set(tokens)].slice(0, CANDIDATES_MAX);
 }
 
-/** Tries this token first. */
+/** Makes this token the first one to try. */
 export const enterToken = (entered: string): void => setCandidates([entered, ...candidates.value]);
 
 export const dropToken = (): void => setCandidates(candidates.value.slice(1));

@@ -2,7 +2,7 @@ import { access, age, goNow, hrefOf, isPast, isStale, now, present, verdict } fr
 import { Sign } from './sign.tsx';
 import { clock, duration } from '../model/words.ts';
 
-/** The header with the verdict; red if something is wrong. */
+/** Renders the header with a one-line summary of the swarm's state. It is red if there is a problem. */
 export function Top({ onFind }: { readonly onFind: () => void }) {
   const { tone, sign, title, more } = verdict.value;
   return (

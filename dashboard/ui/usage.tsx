@@ -15,7 +15,7 @@ interface Measured {
   readonly error?: string;
 }
 
-/** Repeats the request while the tab is visible. Unlike `useAnswer`, it drops values that are no longer current. */
+/** Polls the usage while the tab is visible. Unlike `useFetch`, it drops values that are out of date. */
 function useUsage(query: string): Measured {
   const measured = useSignal<Measured>({});
   useEffect(() => {
@@ -119,7 +119,7 @@ const totalAndTaskRows = ({ services, tasks }: UsageOverview): readonly Row[] =>
 const taskRows = ({ tasks }: UsageOverview): readonly Row[] =>
   tasks.map((task) => ({ ...task, key: task.id }));
 
-/** All services. The past has no usage. */
+/** Renders the usage of all services. A past state has none. */
 export const SwarmUsage = () =>
   isPast.value ? null : <Usage query="sums=1" column="Service" rowsOf={serviceRows} />;
 

@@ -6,7 +6,7 @@ import { useAnswer } from './answer.ts';
 import { findings, isPast, minute } from './model.ts';
 import { Back, Columns, Title, Unknown, Wrong } from './parts.tsx';
 
-/** A volume: its problems and its copies. */
+/** Renders a volume: its problems and its copies. */
 export const Volume = ({ name }: { readonly name: string }) => (
   <>
     <Back />
@@ -20,7 +20,7 @@ export const Volume = ({ name }: { readonly name: string }) => (
   </>
 );
 
-/** The copies of all volumes, or of one. */
+/** Renders the copies of all volumes, or of the volume `only`. */
 export function Volumes({ only }: { readonly only?: string }) {
   const { answer = [], error } = useAnswer<readonly LocalVolume[]>(
     isPast.value ? undefined : 'volumes',

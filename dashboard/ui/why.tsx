@@ -6,7 +6,7 @@ import { nodeName, notes, present } from './model.ts';
 import { numberOf } from '../model/state.ts';
 import { many } from '../model/words.ts';
 
-/** The nodes that refuse a pending task, by reason. The map shows the reason beside each node. */
+/** Renders the nodes that refuse a pending task, grouped by reason. The map shows the reason beside each node. */
 export function WhyPending(props: { readonly task: string; readonly revision: string }) {
   const path = `tasks/${encodeURIComponent(props.task)}/why`;
   const { answer: why, error } = useAnswer<Why>(path, props.revision);

@@ -40,7 +40,7 @@ export function nodeAt(
   });
 }
 
-/** What the events tell of a node that no longer exists. */
+/** Reconstructs a removed node from one of its events. */
 const removedNode = ({ id = '', hostname = '', role, availability }: Step): Node => ({
   id,
   meta: { version: 0, createdAt: unknownTime, updatedAt: unknownTime },
@@ -55,7 +55,10 @@ const removedNode = ({ id = '', hostname = '', role, availability }: Step): Node
   status: { state: 'down', message: '', addr: '' },
 });
 
-/** Events have no previous availability. Without an earlier event, a change is taken to be a drain or pause, or the end of a drain. */
+/**
+ * Returns the node's availability at the requested time. Events do not record the previous value, so without an earlier event a change is
+ * assumed to be a drain or pause, or the end of a drain.
+ */
 function availabilityAt(spec: NodeSpec, { before, after }: History): NodeSpec['Availability'] {
   const [last, next] = [before.at(-1), after[0]];
   if (next === undefined) return spec.Availability;

@@ -11,7 +11,7 @@ const changesTasks = ({ previousImage, changed = [] }: Step): boolean =>
 const changesSpec = (step: Step): boolean =>
   changesTasks(step) || step.previousReplicas !== undefined || step.changed !== undefined;
 
-/** When the settings of the service's tasks last changed without a new image, up to that time. Events of tasks do not show such versions. */
+/** Returns when the service's task settings last changed without a new image, up to that time. Task events do not show such versions. */
 export const reconfiguredAt = (history: History | undefined, at: number): number =>
   history?.before.findLast((step) => step.at <= at && changesTasks(step) && !step.previousImage)
     ?.at ?? unknownTime;
@@ -50,7 +50,7 @@ export function serviceAt(
   });
 }
 
-/** What the events tell of a service that no longer exists. */
+/** Reconstructs a removed service from one of its events. */
 function removedService({ id = '', name = '', stack = '', mode }: Step): Service {
   const sent = { Name: 'removed', TaskTemplate: { ContainerSpec: { Image: 'unknown' } } };
   const spec = {
@@ -63,7 +63,7 @@ function removedService({ id = '', name = '', stack = '', mode }: Step): Service
   return { id, meta, spec, specVersion: 1 };
 }
 
-/** The image and the replica count are exact. The other settings are those of the closest version that is still stored. */
+/** Returns the service's spec at that time. The image and replica count are exact; other settings come from the closest stored version. */
 function specAt(
   { spec, previousSpec }: Service,
   { after }: History,
@@ -88,7 +88,9 @@ function specAt(
   };
 }
 
-/** Without an earlier event, the next one shows the update, unless that has begun or ended in the meantime. */
+/**
+ * Returns the update status at that time. Without an earlier event, the next one supplies it, unless that update began or ended in between.
+ */
 function updateAt({ before, after }: History, at: number): UpdateStatus | undefined {
   if (before.length > 0) return before.at(-1)?.update;
   const update = after[0]?.update;
@@ -96,7 +98,7 @@ function updateAt({ before, after }: History, at: number): UpdateStatus | undefi
   return completedAt <= at - lookBackMs.service ? update : undefined;
 }
 
-/** False if the events show that natswarm itself began this rollback. */
+/** Reports whether a user requested the rollback. It is false only if the events show that natswarm began it. */
 function isRequested(update: UpdateStatus | undefined, before: readonly Step[]): boolean {
   const first = before.find(
     (step) =>

@@ -3,7 +3,7 @@ import { outlives, restartDelayMs, withExit } from '../../../domain/replicas/hea
 import type { Histories, Step } from './history.ts';
 import { reconfiguredAt } from './service.ts';
 
-/** What the other tasks of a slot tell about one of them. */
+/** What the other tasks of a slot reveal about one of them. */
 export interface Succession {
   /** The exits that it carried from its predecessors. */
   readonly exits: readonly TaskExit[];
@@ -11,7 +11,10 @@ export interface Succession {
   readonly replacedAt: number | undefined;
 }
 
-/** By the task's ID. A restart loop deletes its tasks within a minute, so only their events show it. */
+/**
+ * Returns each task's inherited exits and replacement time, by task ID. They come from events, because a restart loop deletes its tasks
+ * within a minute.
+ */
 export function successions(
   histories: Histories,
   serviceOf: (id: string) => Service | undefined,
@@ -38,11 +41,14 @@ export function successions(
   return found;
 }
 
-/** Whether a task was told to stop only after this time. Its successor then belongs to a start-first move, and carries no exits. */
+/**
+ * Reports whether a task was marked for shutdown only after this time. Its successor then belongs to a start-first move, and inherits no
+ * exits.
+ */
 const isStoppedAfter = (steps: readonly Step[], at: number): boolean =>
   (steps.find(({ desiredState }) => desiredState === 'shutdown')?.at ?? at) > at;
 
-/** What a task with these events passed on to its successor. */
+/** Returns the exits that a task with these events passed on to its successor. */
 function exitsAfter(
   exits: readonly TaskExit[],
   steps: readonly Step[],

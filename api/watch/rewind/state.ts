@@ -1,6 +1,6 @@
 /**
- * Reconstructs what the dashboard showed at an earlier time. It undoes the events since then on a copy of the state, and applies the live
- * page's own rules to the result. Events record less than the state, so what depends on anything else is omitted.
+ * Reconstructs what the dashboard showed at an earlier time. It undoes the events since then on a copy of the state, and applies the
+ * dashboard's own rules to the result. Events record less than the state, so what depends on anything else is omitted.
  */
 
 import { type Objects, ofKinds } from '../../../domain/kinds/table.ts';
@@ -32,6 +32,7 @@ const reconstructed: ReadonlySet<ProblemKind> = new Set([
 ]);
 
 /**
+ * Returns the dashboard's rows, cells and problems as they were at the time `at`.
  * @param now ms; the time of `present`
  * @param rest called between steps; it may yield to other work
  */
@@ -105,11 +106,11 @@ async function viewAt(
   return Store.load(present.index, { ...others, node, service, task, home });
 }
 
-/** Dispatched jobs are omitted, and a job that has been removed may have been one. */
+/** Reports whether a service appears in a past state. Dispatched jobs do not, nor do removed jobs, which may have been dispatched. */
 const isShown = (service: Service, present: View): boolean =>
   !isJob(service) || (present.service(service.id) !== undefined && service.dispatch === undefined);
 
-/** When tasks were lost, by the ID of their node, the oldest first. */
+/** Returns the times at which tasks were lost, by node ID, oldest first. */
 function lossesIn({ task }: Histories): ReadonlyMap<string, readonly number[]> {
   const losses = [...task.values()]
     .flatMap(({ before, after }) => [...before, ...after])

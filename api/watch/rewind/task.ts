@@ -88,7 +88,10 @@ function wantedUntil(
   return replacedAt !== undefined && replacedAt < delayEnd + reactionMs ? replacedAt : delayEnd;
 }
 
-/** Events have no previous desired state. Without an earlier event, it follows from the next one. */
+/**
+ * Returns the task's desired state at the requested time. Events lack the previous value, so without an earlier event it is inferred from
+ * the next.
+ */
 function desiredAt(
   present: Task | undefined,
   { before, after }: History,
@@ -103,7 +106,10 @@ function desiredAt(
   return isJob(service) ? 'complete' : 'running';
 }
 
-/** The scheduler explains a pending task without an event. Services with an unknown reason must not look as if they shared one. */
+/**
+ * Returns the task's error at the requested time. No event records why a task was pending, so an unknown reason is the service's ID, which
+ * keeps different services from appearing to share one.
+ */
 function errorAt(
   state: TaskState,
   present: Task | undefined,
@@ -114,7 +120,7 @@ function errorAt(
   return known ?? (state === 'pending' ? service.id : undefined);
 }
 
-/** A task has its service's version unless it has another image, or is older than the service's settings. */
+/** Returns the task's template: its service's version, or an outdated one if it has another image or predates the service's settings. */
 function templateAt(service: Service, Image: string, isOlder: boolean): Template {
   const template = templateFrom(service);
   const { ContainerSpec, ForceUpdate } = template.spec;

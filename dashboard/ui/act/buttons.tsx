@@ -19,7 +19,7 @@ export function StackActions({ stack }: { readonly stack: string }) {
   return actions.length > 0 && <Buttons actions={actions} main="release-rollback" />;
 }
 
-/** The actions on a service. Each opens a dialog with a preview. The main one is what the problems advise. */
+/** Renders the action buttons of a service. Each opens a dialog with a preview. The one that a problem advises is highlighted. */
 export function ServiceActions(props: {
   readonly service: PageService;
   readonly details: ServiceDetails | undefined;

@@ -8,6 +8,7 @@ import { access, nodeName, server } from '../model.ts';
 import { shortName } from '../../model/tally.ts';
 import { buttonOf, stepsOf } from './steps.ts';
 
+/** The action that the user has chosen, with its target and the title of its button. */
 export type Wanted = { readonly title: string } & (
   | { readonly do: 'scale' | 'image' | 'rollback' | 'restart'; readonly service: PageService }
   | { readonly do: 'drain' | 'pause' | 'activate'; readonly node: PageNode }
@@ -22,7 +23,7 @@ const hints = {
   image: 'Enter the name of an image, without spaces.',
 } as const;
 
-/** Undefined while a field is empty or invalid. */
+/** Builds the request for an action, or returns undefined while the dialog's field is empty or invalid. */
 function actionOf(wanted: Wanted, field: string): Action | undefined {
   if (wanted.do === 'rebalance') return { do: 'rebalance' };
   if ('stack' in wanted) return { do: wanted.do, stack: wanted.stack };
@@ -101,7 +102,7 @@ function nameOf(wanted: Wanted): string {
   return 'stack' in wanted ? wanted.stack : '';
 }
 
-/** The preview, the equivalent docker command, and with `--write` the button that carries out the action. */
+/** Renders an action's dialog: the preview, the equivalent command and, with `--write`, the button that runs the action. */
 export function ActionDialog(props: { readonly wanted: Wanted; readonly onClose: () => void }) {
   const { wanted, onClose } = props;
   const dialog = useModal();
@@ -178,7 +179,7 @@ const Steps = ({ preview }: { readonly preview: Preview }) => (
   </>
 );
 
-/** Browsers deny the clipboard to remote pages without a certificate: there the text is selected. */
+/** Renders a button that copies the command. Browsers deny the clipboard to remote pages without HTTPS, so there it selects the text. */
 function Copy({ command, isMain }: { readonly command: string; readonly isMain: boolean }) {
   const words = useSignal('Copy command');
   const copy = (event: MouseEvent): void => {

@@ -1,9 +1,11 @@
 import type { Action, PlannedTask, Preview, Rollback } from '../../model/protocol.ts';
 import { many, tagOf } from '../../model/words.ts';
 
+/** The texts of the action dialog: what a preview predicts, and the labels of buttons. */
+
 const NAMES_MAX = 3;
 
-/** `web.7 on node-04, web.8 on node-21` */
+/** Lists the first few tasks with their nodes: `web.7 on node-04, web.8 on node-21`. */
 function listed(
   tasks: readonly PlannedTask[],
   count: number,
@@ -50,7 +52,7 @@ export function buttonOf(action: Action): string {
 }
 
 /**
- * Says what a rollback changes: `Roll back to 2.4.0`, `Roll back to 3 tasks`, `Roll back Env, Labels`.
+ * Returns a title that names what a rollback changes: `Roll back to 2.4.0`, `Roll back to 3 tasks`, `Roll back Env, Labels`.
  * @param current the service's image, with its digest
  */
 export function rollbackTitle({ image, replicas, fields }: Rollback, current: string): string {
@@ -64,7 +66,7 @@ export function rollbackTitle({ image, replicas, fields }: Rollback, current: st
   return `Roll back to ${targets.join(', ')}${others && `, with earlier ${others}`}`;
 }
 
-/** The part of an image's name that differs from the current one: its repository, its tag or its digest. */
+/** Returns the part of an image's name that differs from the current one: its repository, its tag or its digest. */
 function imageWords(image: string, current: string): string {
   const [name = '', digest = ''] = image.split('@');
   const repositoryOf = (one: string): string => one.replace(/@.*/, '').replace(/:[^:/]+$/, '');

@@ -1,4 +1,7 @@
-/** The layout of the map depends on the rows and the number of their cells, but not on states. */
+/**
+ * Lays out the map: a row for each node, service or network, and in it a cell for each task. The layout depends on the rows and the number
+ * of their cells, but not on the tasks' states.
+ */
 
 /** The size of a row, and its group (a zone): each group begins a column. */
 export interface RowSize {
@@ -15,7 +18,7 @@ export interface PlacedRow {
   readonly cellsX: number;
   readonly cellsY: number;
   readonly perLine: number;
-  /** From one cell to the next. */
+  /** The distance from one cell to the next. */
   readonly stepX: number;
   readonly stepY: number;
   readonly cellWidth: number;
@@ -55,8 +58,8 @@ export const cellAt = (row: PlacedRow, cell: number): Rect => ({
 const gapOf = (size: number): number => (size > 11 ? 3 : size > 7 ? 2 : size > 2.5 ? 1 : size / 4);
 
 /**
- * The number of cells that fit into a row, with a reserve, so that a few more tasks do not move anything. A node with far more tasks than
- * the others gets narrower cells instead of making all cells small.
+ * Returns the number of cells that fit into a row, with a reserve, so that a few more tasks do not move anything. A node with far more
+ * tasks than the others gets narrower cells instead of making all cells small.
  */
 export function capacityOf(rows: readonly RowSize[]): number {
   const counts = rows.map(({ count }) => count).toSorted((a, b) => a - b);
@@ -97,7 +100,7 @@ interface Size {
   readonly height: number;
 }
 
-/** For a few nodes: each task is a labelled box. */
+/** Lays out a few nodes, with each task as a labelled box. Returns undefined if they do not fit. */
 function boxes(rows: readonly RowSize[], width: number, height: number): Layout | undefined {
   const head = 34;
   const perLine = Math.max(2, Math.floor(width / 122));
@@ -120,7 +123,7 @@ function boxes(rows: readonly RowSize[], width: number, height: number): Layout 
   return undefined;
 }
 
-/** One column with names and bars, if each row fits on a line. */
+/** Lays out one column with names and load bars. Returns undefined unless each row fits on one line. */
 function lines(
   rows: readonly RowSize[],
   width: number,
@@ -161,7 +164,7 @@ interface Columns {
   readonly worth: number;
 }
 
-/** The split into columns and lines that gives the largest cells. */
+/** Returns the split into columns and lines that gives the largest cells. */
 function bestColumns(
   groups: readonly number[],
   perRow: number,
@@ -183,7 +186,7 @@ function bestColumns(
         const step = Math.min(stepX, stepY);
         const size = step - gapOf(step);
         if (names > 0 && size < 4) continue;
-        // names compensate for cells that are a third smaller, one line for each row for half the size
+        // Showing names is worth cells that are a third smaller. Keeping each row on one line is worth cells of half the size.
         const worth = size * (names > 0 ? 1.5 : 1) * (rowLines > 1 ? 0.5 : 1);
         if (size > 2 && worth > (best?.worth ?? 0))
           best = { count, long, perLine, lines: rowLines, names, size, worth };
@@ -192,7 +195,7 @@ function bestColumns(
   return best;
 }
 
-/** Several columns, with names if they are readable. Each group (zone) begins a column. */
+/** Lays out several columns, with names if they are readable. Each group (zone) begins a column. */
 function columns(rows: readonly RowSize[], width: number, height: number): Layout | undefined {
   const byGroup = Map.groupBy(rows.keys(), (i) => rows[i]?.group ?? '');
   const isGrouped = byGroup.size > 1 && byGroup.size <= 24;
@@ -232,7 +235,7 @@ function columns(rows: readonly RowSize[], width: number, height: number): Layou
 }
 const noRow: RowSize = { count: 0, group: '' };
 
-/** For rows of very different lengths, such as services: each has as many lines as it needs. */
+/** Lays out rows of very different lengths, such as services. Each gets as many lines as it needs. */
 function flow(rows: readonly RowSize[], width: number, height: number): Layout | undefined {
   for (const names of [104, 0])
     for (const size of [16, 14, 12, 11, 10, 9, 8, 7, 6, 5, 4, 3, 2, 1.2])
@@ -275,7 +278,7 @@ function flowInto(
   return placed.map((row, i) => ({ ...row, y: row.y + i * air, cellsY: row.cellsY + i * air }));
 }
 
-/** One square for each row, with the worst state of its tasks, if tasks do not fit. */
+/** Lays out one square for each row, which shows the worst state of its tasks. It is the fallback if the tasks do not fit. */
 function squares(rows: readonly RowSize[], width: number, height: number): Layout {
   const fits = (size: number): boolean =>
     Math.ceil(rows.length / Math.floor(width / size)) * size <= height;
@@ -298,7 +301,7 @@ const lower = (layout: Layout, by: number): Layout => ({
   rows: layout.rows.map((row) => ({ ...row, y: row.y + by, cellsY: row.cellsY + by })),
 });
 
-/** The area for tasks without a node. */
+/** Returns the area for tasks without a node. */
 function pendingBand(width: number, y: number, height: number, left: number): PlacedRow {
   const size = Math.min(16, height - 8);
   const step = size * 1.5 + 3;
@@ -308,6 +311,7 @@ function pendingBand(width: number, y: number, height: number, left: number): Pl
   return fill(noRow, { x: 0, y, width, height }, { perLine, lines: 1, size: cell });
 }
 
+/** Returns the most detailed layout that fits the size. */
 export function layoutOf(
   rows: readonly RowSize[],
   by: By,

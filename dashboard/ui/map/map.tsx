@@ -18,7 +18,7 @@ const size = signal({ width: 0, height: 0 });
 const place = signal<Place | undefined>(undefined);
 const by = computed(() => address.value.by);
 const rows = computed(() => (shown.value ? rowsOf(shown.value, by.value) : undefined));
-/** Changes with the rows and the number of their cells: only then the layout is computed again. */
+/** A key that changes with the rows and their cell counts. Only then is the layout computed again. */
 const shape = computed(() =>
   rows.value?.rows.map(({ count, group }) => `${count} ${group}`).join(),
 );
@@ -32,7 +32,7 @@ const node = computed(() => {
   return view.kind === 'node' && shown.value ? numberOf(shown.value.nodes, view.id) : undefined;
 });
 
-/** Larger for wall displays. */
+/** The zoom factor, which is larger for wall displays. */
 const zoom = new URLSearchParams(location.search).has('wall') ? 1.25 : 1;
 
 function sceneOf(cursor: Place | undefined): Scene | undefined {
@@ -92,7 +92,7 @@ export function SwarmMap() {
 const names = ['running', 'new version', 'old version', 'starting', 'pending', 'failed', 'lost'];
 const counts = computed(() => (shown.value ? countStates(shown.value.cells) : []));
 
-/** The signs with their counts, or a description of the cell under the pointer. */
+/** Renders the legend: the state symbols with their counts, or a description of the cell under the pointer. */
 function Legend() {
   const state = shown.value;
   const at = place.value;

@@ -50,7 +50,7 @@ export function paintDownNodes(pen: Pen, scene: Scene): void {
   }
 }
 
-/** A frame around the cell that Enter opens. */
+/** Draws a frame around the cell or row that Enter opens. */
 export function paintCursor(pen: Pen, { layout, cursor }: Scene): void {
   const at = cursor && layout.rows[cursor.row];
   if (!cursor || !at) return;

@@ -30,7 +30,7 @@ export function paintName(
     pen.text(role, at.x + wide + 6, mid, { ink: 'quiet', size, most: most - wide - 6 });
 }
 
-/** After the name: the node's load, or why it refuses the selected task. */
+/** Draws what follows a node's name: its load, its state, or why it refuses the selected task. */
 export function paintEnd(pen: Pen, scene: Scene, row: MapRow, at: PlacedRow, node: PageNode): void {
   const { layout, notes, state, reserved, muted, now } = scene;
   const x = layout.names;
@@ -55,7 +55,7 @@ export function paintEnd(pen: Pen, scene: Scene, row: MapRow, at: PlacedRow, nod
   }
 }
 
-/** The used share; a tick marks the share that services have reserved. */
+/** Draws a bar for the used share, with a tick at the share that services have reserved. */
 function paintBar(pen: Pen, x: number, mid: number, share: number, reserved = 0): void {
   const wide = 44;
   const isHigh = share >= 0.9;
@@ -102,7 +102,7 @@ export function paintBoxHead(
 
 const SAMPLES_MIN = 6;
 
-/** A machine's load in the last hour, since the page was opened. */
+/** Draws a chart of a machine's load over the last hour, or since the page was opened. */
 function paintHour(pen: Pen, x: number, y: number, shares: readonly number[], name: string): void {
   const [left, wide, high] = [x + 50, 74, 24];
   pen.text(name, x + 42, y + 13, { ink: 'quiet', align: 'right' });

@@ -44,7 +44,7 @@ function paintHeads(pen: Pen, { layout, rows, notes, state }: Scene): void {
   pen.fill('line', 0, 21, layout.rows[0]?.width ?? 0, 1);
 }
 
-/** Tasks without a node, in their reserved area above the nodes. */
+/** Draws the tasks without a node, in their reserved area above the nodes. */
 function paintPending(pen: Pen, scene: Scene): void {
   const { layout, rows, focus, state } = scene;
   const band = layout.pending;

@@ -32,7 +32,7 @@ export interface TextStyle {
   readonly size?: number;
   readonly weight?: number;
   readonly align?: CanvasTextAlign;
-  /** Longer texts are truncated. */
+  /** The maximum width in pixels. Longer texts are truncated. */
   readonly most?: number;
 }
 
@@ -50,14 +50,14 @@ export class Pen {
     this.on.fillRect(x, y, width, height);
   }
 
-  /** An edge that lies within the rectangle. */
+  /** Draws a border that lies within the rectangle. */
   edge(ink: Ink, line: number, x: number, y: number, width: number, height: number): void {
     this.on.strokeStyle = this.inks[ink];
     this.on.lineWidth = line;
     this.on.strokeRect(x + line / 2, y + line / 2, width - line, height - line);
   }
 
-  /** Lines through pairs of points. */
+  /** Draws line segments, each given as `[x1, y1, x2, y2]`. */
   strokes(ink: Ink, line: number, ...points: readonly (readonly number[])[]): void {
     this.on.strokeStyle = this.inks[ink];
     this.on.lineWidth = line;

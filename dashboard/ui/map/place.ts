@@ -36,7 +36,7 @@ export function placeAt(
   return { row, cell: isCell ? cell : -1 };
 }
 
-/** Up and down go from row to row, left and right from cell to cell. */
+/** Returns the position after a key press. Up and down go from row to row, left and right from cell to cell. */
 export function step(key: string, from: Place | undefined, { rows }: MapRows): Place | undefined {
   const last = rows.length - 1;
   if (last < 0) return undefined;
@@ -72,7 +72,7 @@ interface Said {
   readonly words: string;
 }
 
-/** A description of the position, also for screen readers. */
+/** Describes a position, for the legend and for screen readers. */
 export function wordsOf(state: State, { rows, by }: MapRows, at: Place, now: number): Said {
   const row = rows[at.row];
   if (!row) return { name: '', words: '' };

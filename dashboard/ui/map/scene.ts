@@ -35,18 +35,18 @@ export const isDown = (node: PageNode | null | undefined): boolean =>
 
 const worstFirst = [cellState.failed, cellState.waits, cellState.starts];
 
-/** The worst state of a row's tasks; a node that is down is as bad as a failed task. */
+/** Returns the worst state of a row's tasks. A node that is down counts as a failed task. */
 export function worstOf(state: State, row: MapRow, node: PageNode | null | undefined): number {
   if (isDown(node)) return cellState.failed;
   const states = new Set(row.cells.map((cell) => state.cells.state[cell]));
   return worstFirst.find((each) => states.has(each)) ?? cellState.runs;
 }
 
-/** The node's role, as in the docker CLI; '' for a worker. */
+/** Returns the node's role as in the docker CLI, or '' for a worker. */
 export const roleOf = (state: State, number: number, node: PageNode): string =>
   state.swarm.leader === number ? 'leader' : node.manager === undefined ? '' : 'manager';
 
-/** '' for an active node. A node is drained only when its tasks have stopped. */
+/** Describes a node's availability, or returns '' if it is active. A node counts as drained only once its tasks have stopped. */
 export function availabilityOf({ availability, stopping }: PageNode): string {
   if (availability === undefined) return '';
   return { pause: 'paused', drain: stopping ? 'draining' : 'drained' }[availability];

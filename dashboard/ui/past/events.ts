@@ -8,9 +8,10 @@ import { distinctName } from '../../model/tally.ts';
 import type { Sign } from '../../model/verdict.ts';
 import { tagOf } from '../../model/words.ts';
 
-/** Events for the list and the timeline. */
+/** The kinds of events that are requested for the list and the timeline. */
 export const ONLY = 'service,node,secret,config,task.failed';
 
+/** One line in the list of recent events. */
 export interface Told {
   readonly at: number;
   readonly words: string;
@@ -25,8 +26,8 @@ export interface Told {
 type Names = (event: PastEvent) => string;
 
 /**
- * Names of services lack their stack, unless they were removed. A node reports its hostname only after it has joined, so it may be in the
- * state or in a later event.
+ * Returns a function that names an event's object. Services are named without their stack, unless they were removed. A node reports its
+ * hostname only after it has joined, so the name may come from the state or from a later event.
  */
 function namesIn(state: State, events: readonly PastEvent[]): Names {
   const named = events.filter(({ kind, name }) => kind === 'node' && name !== '');
@@ -37,7 +38,7 @@ function namesIn(state: State, events: readonly PastEvent[]): Names {
   };
 }
 
-/** Characters of a task's error. */
+/** The maximum length of a task's error, in characters. */
 const ERROR_MAX = 120;
 const SAME_CHANGE_MS = 60_000;
 const SAME_FAILURE_MS = 10 * 60_000;
@@ -50,7 +51,9 @@ interface Group {
   at: number;
 }
 
-/** Newest first. Services that get the same version share a line, and so do a service's failures within ten minutes. */
+/**
+ * Turns events into lines, newest first. Services that get the same version share a line, as do a service's failures within ten minutes.
+ */
 export function tell(events: readonly PastEvent[], state: State): readonly Told[] {
   const nameOf = namesIn(state, events);
   const told: Told[] = [];
@@ -133,7 +136,7 @@ function ofService(event: PastEvent, name: string): string | undefined {
 export const isDown = (state: string | undefined): boolean =>
   state === 'down' || state === 'unknown' || state === 'disconnected';
 
-/** A new node is `unknown` until it first connects, which ends no outage. */
+/** Reports whether an event ends a node's outage. A new node is `unknown` until it first connects, which does not count. */
 const isBack = ({ action, previousState }: PastEvent): boolean =>
   !isDown(action) && isDown(previousState) && previousState !== 'unknown';
 
@@ -178,7 +181,7 @@ export interface Outage {
   readonly to: number;
 }
 
-/** When nodes were down. An outage may have begun before the first event. */
+/** Returns the periods in which nodes were down, from events ordered newest first. An outage may have begun before the oldest event. */
 export function outagesOf(
   events: readonly PastEvent[],
   since: number,

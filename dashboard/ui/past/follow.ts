@@ -26,6 +26,7 @@ export function followEvents(): void {
   effect(() => (isLive.value ? repeat(load, { everyMs: EVERY_MS, fail: () => {} }) : undefined));
 }
 
+/** Loads the reconstructed state whenever the address selects a past time. */
 export function followMoment(): void {
   const moment = computed(() => address.value.at);
   effect(() => {

@@ -46,7 +46,7 @@ export function paintStrip(pen: Pen, scene: StripScene): void {
 
 type X = (time: number) => number;
 
-/** The newest changes are labelled first; the others have a label if there is space. */
+/** Draws a marker for each change. The newest are labelled first; the others get a label if there is space. */
 function paintChanges(pen: Pen, { changes, width, now }: StripScene, x: X): void {
   let free = width;
   for (const { at, words } of changes) {

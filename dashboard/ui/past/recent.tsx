@@ -7,6 +7,7 @@ import { told } from './strip.tsx';
 
 const SHOWN = 9;
 
+/** Renders the list of recent changes and failures. */
 export function Recent() {
   const isOpen = useSignal(false);
   if (isPast.value || told.value.length === 0) return null;

@@ -4,12 +4,13 @@ import { DAY } from '../../model/words.ts';
 
 const HOUR = DAY / 24;
 
-/** 0 on the left, 1 for now. */
+/** Returns the horizontal position of an age in ms: 0 at the left edge, 1 for the present. */
 export function shareOf(age: number): number {
   if (age <= HOUR) return 1 - Math.max(0, age) / HOUR / 2;
   return Math.max(0, 0.5 * (1 - (age - HOUR) / (DAY - HOUR)));
 }
 
+/** Returns the age in ms at a horizontal position. It is the inverse of `shareOf`. */
 export function ageAt(share: number): number {
   if (share >= 0.5) return (1 - Math.min(1, share)) * 2 * HOUR;
   return HOUR + (1 - Math.max(0, share) * 2) * (DAY - HOUR);
@@ -20,7 +21,7 @@ export interface Tick {
   readonly isNamed: boolean;
 }
 
-/** Full hours of the local time, and every ten minutes in the last hour. */
+/** Returns the ticks: full hours of local time, and every ten minutes in the last hour. */
 export function ticksOf(now: number, isWide: boolean): readonly Tick[] {
   const offset = new Date(now).getTimezoneOffset() * 60_000;
   const ticks: Tick[] = [];

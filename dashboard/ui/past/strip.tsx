@@ -16,7 +16,7 @@ const marks = computed(() => ({
   outages: outagesOf(events.value, tenSeconds.value - DAY, tenSeconds.value),
 }));
 
-/** The timeline: a click shows the state at that time. By keyboard: `/` and a time. */
+/** Renders the timeline. A click shows the state at that time; by keyboard, press `/` and type a time. */
 export function Strip() {
   const canvas = useRef<HTMLCanvasElement>(null);
   useEffect(() => {
