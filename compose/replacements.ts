@@ -1,6 +1,6 @@
 /*
- * Releases up to 0.4 deployed some files with other modes, sent metadata files, and omitted the devices that an older Compose prints. So
- * a deploy of an unchanged project may replace such a service's tasks. Nobody has asked for that, so it must not take the service down.
+ * natswarm up to 0.4 deployed some files with other modes, sent metadata files, and omitted the devices that an older Compose prints.
+ * Deploying an unchanged project corrects that and replaces the tasks. The user did not request it, so it must not take the service down.
  */
 
 import type { ApiService, ApiTask } from '../domain/model/docker-api.ts';
@@ -24,7 +24,7 @@ interface StackService {
   readonly secrets?: readonly FileUse[];
 }
 
-/** The forecast covers only tasks with a mount, and names the mounts of those that it can place. This one affects no placement. */
+/** A dummy mount that affects no placement. The placement forecast covers only tasks with a mount, and names it for those it can place. */
 const probeMount = {
   Type: 'bind',
   Source: '/dev/null',
@@ -32,7 +32,7 @@ const probeMount = {
   ReadOnly: true,
 } as const;
 
-/** Throws if a service that the deploy corrects would have more waiting tasks than now. It sends a request only if there is such a service. */
+/** Throws if a service that the deploy corrects would get more pending tasks than it has. Sends no request without such a service. */
 export async function refuseUnplaceable(
   api: Pick<StackApi, 'stack' | 'call'>,
   stackFile: Fields,

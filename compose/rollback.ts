@@ -10,7 +10,7 @@ const contents = ['secrets', 'configs', 'networks'] as const;
 const idOf = ({ ID, Id }: ApiObject): string => ID ?? Id ?? '';
 const nameOf = ({ Name, Spec }: ApiObject): string => Spec?.Name ?? Name ?? '';
 
-/** What a stack consisted of. */
+/** A snapshot of the stack before the deploy. */
 export interface StackBefore {
   readonly services: readonly ApiService[];
   /** IDs of its secrets, configs and networks, by `noun/name`. */
@@ -47,7 +47,7 @@ export async function suspend(api: StackApi, service: ApiService): Promise<void>
   await update(api, service, suspended(spec));
 }
 
-/** Autoscaling changes the number of replicas without an update. */
+/** Reports whether two specs are equal. An autoscaled service's replica count is ignored, because it changes without an update. */
 const isSameSpec = (spec: ApiService['Spec'], other: ApiService['Spec'] | undefined): boolean => {
   const autoscales = Object.keys(spec.Labels ?? {}).some((name) =>
     name.startsWith('natswarm.scale.'),
@@ -91,7 +91,7 @@ export async function rollBack(
   return failures;
 }
 
-/** The swarm's own rollback restores credentials and pinned images, and waits for no gate or window. */
+/** Restores a service's spec. It prefers the swarm's rollback, which restores credentials and pinned images, and skips gates and windows. */
 async function restore(api: StackApi, id: string, spec: ApiService['Spec']): Promise<void> {
   const present = await api.get<ApiService>(`/services/${id}`);
   if (!isSameSpec(spec, present.Spec))
@@ -103,6 +103,6 @@ async function restore(api: StackApi, id: string, spec: ApiService['Spec']): Pro
     );
 }
 
-/** Networks are in use until the last task of the removed services has ended. */
+/** Deletes an object, retrying for 30 s, because a network stays in use until the last task of the removed services has exited. */
 const remove = (api: StackApi, path: string): Promise<void> =>
   retry(() => api.ask('DELETE', path), { limitMs: 30_000, mayPass: anyError });

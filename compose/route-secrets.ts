@@ -1,4 +1,4 @@
-/** Routes name secrets in labels, where Docker Compose does not look for them. */
+// HTTP routes refer to secrets in labels, where Docker Compose does not look, so it drops them as unused. This module adds them back.
 import type { Labels } from '../domain/model/spec.ts';
 import { httpLabels, withoutRouteName } from '../domain/spec/http-labels.ts';
 import { mapped } from './kept-fields.ts';
@@ -14,7 +14,7 @@ export const routeSecretsIn = ({ services = {} }: ComposeProject): readonly stri
 
 /**
  * Returns a Compose file whose only service uses the secrets that routes name.
- * @param raw all secrets before interpolation. Their paths become relative again, because a variable may hold an absolute one.
+ * @param raw All secrets before interpolation. Their paths are made relative again, because a variable may hold an absolute one.
  */
 export function usingRouteSecrets(
   project: ComposeProject,
@@ -36,8 +36,8 @@ export function usingRouteSecrets(
 }
 
 /**
- * Adds the secrets that routes name by their keys, and puts a `name` of their own into the labels.
- * @param declared all secrets of the files, used or not
+ * Adds the secrets that routes refer to by key. If such a secret has a custom `name`, that replaces the key in the labels.
+ * @param declared All secrets of the Compose files, used or not.
  */
 export function withRouteSecrets(
   project: ComposeProject,

@@ -28,7 +28,7 @@ const fingerprint = (kind: 't' | 'u', [path, id]: readonly [string, string]): st
 const fingerprintOfAll = (files: FileIds): string =>
   `a${hash(JSON.stringify([...files].map(([path, id]) => `${path}\0${id}`).sort()))}`;
 
-/** Whether services get the file from the volume, and could miss a change to it. */
+/** Reports whether services get the file from the volume, and so could miss a change to it. */
 const isContent = ({ separate = [] }: Source, path: string): boolean =>
   !keepers.has(basename(path)) &&
   !isMetadataFile(path, () => false) &&

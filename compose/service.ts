@@ -82,7 +82,7 @@ export interface ComposeService extends ServiceMounts {
 }
 export type ComposeServices = Readonly<Record<string, ComposeService>>;
 
-/** The only network of a service with `network_mode` `host` or `none`: its name in the stack file, and its fields. */
+/** Returns the stack file key and definition of the only network of a service with `network_mode` `host` or `none`, or else undefined. */
 export function networkOfMode(
   name: string,
   { network_mode: mode }: ComposeService,
@@ -152,7 +152,7 @@ export function stackService(
   });
 }
 
-/** Swarm refuses values with `{{` that are not its templates, such as those of the container's own program. */
+/** Escapes `{{` in environment values that are not Swarm templates, such as the application's own. Swarm would reject them. */
 function environmentOf(values: NonNullable<ComposeService['environment']>, note: Note): Fields {
   return mapped(values, (value, name) => {
     if (value === null || isExpandable(value.replaceAll('$$', '$'))) return value;
@@ -163,7 +163,7 @@ function environmentOf(values: NonNullable<ComposeService['environment']>, note:
 
 const completed = 'service_completed_successfully';
 
-/** Whether another service waits for its end: in a swarm, that is a job. */
+/** Reports whether another service waits for this one to complete, which makes it a job in a swarm. */
 const isAwaitedJob = (name: string, services: ComposeServices): boolean =>
   services[name]?.deploy?.mode === undefined &&
   !/^(?:always|unless-stopped)/.test(services[name]?.restart ?? '') &&
@@ -172,14 +172,14 @@ const isAwaitedJob = (name: string, services: ComposeServices): boolean =>
 export const isComposeJob = (name: string, services: ComposeServices): boolean =>
   isAwaitedJob(name, services) || services[name]?.deploy?.mode?.endsWith('-job') === true;
 
-/** Whether the tasks of a service, which is not a job, end by themselves, after which no other one should wait for a running one. */
+/** Reports whether a non-job service is not restarted when it exits, so that other services must not wait for it to be running. */
 const endsByItself = (name: string, services: ComposeServices): boolean => {
   const { deploy, restart } = services[name] ?? {};
   const condition = deploy?.restart_policy?.condition;
   return condition === undefined ? restart === 'no' : condition === 'none';
 };
 
-/** The job that runs again before each update. */
+/** Returns the job that runs again before each update of the service: the last job that it depends on. */
 function jobBefore(name: string, services: ComposeServices, note: Note): string | undefined {
   const needed = Object.entries(services[name]?.depends_on ?? {});
   const jobs = needed.flatMap(([other, { condition }]) =>
@@ -215,7 +215,7 @@ function deployOf(
   };
 }
 
-/** As Docker's client does it, which nevertheless warns that it ignores `restart`. Undefined for an invalid value. */
+/** Converts `restart` to a restart policy, as the docker CLI does despite warning that it ignores it. Returns undefined if invalid. */
 function restartPolicyOf(restart = ''): Fields | undefined {
   const [word, retries] = restart.split(':');
   if (word === 'no') return { condition: 'none' };
@@ -236,13 +236,13 @@ function amounts(
   return filledOnly({ ...rest, cpus: cpus === undefined ? undefined : String(cpus), memory, pids });
 }
 
-/** Compose adds a dependency with `restart` for each of these. */
+/** Reports whether another field, such as `links`, implies the dependency on `other`. Compose adds such dependencies with `restart`. */
 const isImplied = (service: ComposeService = {}, other: string): boolean =>
   [...(service.links ?? []), ...(service.volumes_from ?? [])].some(
     (word) => word.split(':')[0] === other,
   ) || [service.network_mode, service.ipc, service.pid].includes(`service:${other}`);
 
-/** The services that must run first. */
+/** Returns the comma-separated services that must run before this one starts, or undefined if there are none. */
 export function startsAfter(
   name: string,
   services: ComposeServices,
@@ -310,7 +310,7 @@ const linksOf = (...services: readonly ComposeService[]): readonly Link[] =>
     }),
   );
 
-/** The service that a name in links stands for; undefined if that depends on the service that has the link. */
+/** Returns the service that a link alias refers to, or undefined if the alias refers to several services. */
 function linkedAs(name: string, services: ComposeServices): string | undefined {
   const targets = new Set(
     linksOf(...Object.values(services)).flatMap(({ to, as }) => (as === name ? to : [])),
@@ -366,7 +366,7 @@ function networksOf(
   }));
 }
 
-/** For a `network_mode` in place of which the service joins the stack's default network. */
+/** Notes an unsupported `network_mode`, in place of which the service joins the stack's default network. */
 function noteMode(mode: string, note: Note): void {
   const instead = 'the service joins the stack’s default network instead';
   if (/^(?:service|container):/.test(mode))
@@ -400,7 +400,7 @@ function containerLabels(
   };
 }
 
-/** Compose writes the default target, which Docker's client leaves out. */
+/** Converts a secret or config reference to stack file format. It drops the default target, which Compose prints and Docker omits. */
 const fileUse = ({ target, mode, ...use }: FileUse, usual: string): Fields =>
   filledOnly({
     ...use,

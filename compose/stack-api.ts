@@ -14,7 +14,7 @@ import { timeoutSignal } from '../lib/clock.ts';
 
 const logsTimeoutMs = 5_000;
 
-/** Whether a stack's service is a job that a program has started. Apart from templates, only those can have a retention in a stack. */
+/** Reports whether a stack's service is a job that a client started. Apart from templates, only those have a retention label in a stack. */
 export const isOneOffJob = (spec: { readonly Labels?: Labels | null } = {}): boolean =>
   spec.Labels?.[jobLabels.retain] !== undefined && !isJobTemplate(spec);
 
@@ -27,7 +27,7 @@ export class StackApi extends Client {
     this.stack = stack;
   }
 
-  /** The filter that selects the stack's objects of a kind. */
+  /** Returns the filter that selects the stack's objects of a kind. */
   protected filterOf(_noun: string): Record<string, readonly string[]> {
     return { label: [`${stackLabel}=${this.stack}`] };
   }
@@ -38,13 +38,13 @@ export class StackApi extends Client {
     return withoutEvidence(all).filter(({ Spec }) => !isOneOffJob(Spec));
   }
 
-  /** Asks the nodes about these volumes and directories. */
+  /** Queries the nodes for the state of these volumes and directories. */
   async survey(names: readonly string[], devices = false): Promise<ResponseOf<'volume.survey'>> {
     if (names.length === 0) return [];
     return this.call('volume.survey', { names, devices });
   }
 
-  /** The newest log lines across these tasks. */
+  /** Returns the newest `count` log lines across these tasks. */
   async logs(taskIds: readonly string[], count: number): Promise<readonly string[]> {
     const signal = timeoutSignal(logsTimeoutMs);
     const query = `stdout=1&stderr=1&timestamps=1&details=1&tail=${count}`;

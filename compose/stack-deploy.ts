@@ -10,7 +10,7 @@ export interface StackDeployOptions {
   readonly expectedReads?: ReadGroups;
 }
 
-/** Variables that lead the docker CLI and Docker Compose to the daemon. */
+/** Returns the environment variables that point the docker CLI and Docker Compose at the daemon. */
 export const dockerAt = ({ url, tls, tunnel }: Omit<DaemonHost, 'from'>): NodeJS.ProcessEnv => ({
   DOCKER_CONTEXT: undefined,
   DOCKER_HOST: tunnel === undefined ? url : `unix://${tunnel}`,
@@ -19,7 +19,7 @@ export const dockerAt = ({ url, tls, tunnel }: Omit<DaemonHost, 'from'>): NodeJS
   DOCKER_CERT_PATH: tls?.dir,
 });
 
-/** Runs in a separate process group, so that Ctrl+C does not interrupt it. Resolves with its warnings. */
+/** Runs `docker stack deploy` and resolves with its warnings. It has its own process group, so that Ctrl+C does not interrupt it. */
 export async function stackDeploy(
   host: Omit<DaemonHost, 'from'>,
   stack: string,
@@ -51,7 +51,7 @@ export async function stackDeploy(
   return stderr && `${stderr}\n`;
 }
 
-/** The docker CLI prints nothing while it waits for a registry. */
+/** Prints progress every 5 s until the returned timer is cleared, because the docker CLI is silent while it waits for a registry. */
 export function lookupProgress(write: (line: string) => void): NodeJS.Timeout {
   const everyS = 5;
   let seconds = 0;
@@ -62,7 +62,7 @@ export function lookupProgress(write: (line: string) => void): NodeJS.Timeout {
   }, everyS * 1_000);
 }
 
-/** The client's warning about an image that no registry has takes five lines. It is left out if the daemon has warned about that image. */
+/** Shortens the docker CLI's five-line warnings about images that no registry has to one line. Omits images the daemon warned about. */
 export function withoutWrapping(said: string): string {
   const warning =
     /image (\S+) could not be accessed on a registry to record\s+its digest\.[^]*?versions of the image\.\n*/g;

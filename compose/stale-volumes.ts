@@ -11,7 +11,7 @@ import type { StackApi } from './stack-api.ts';
 
 /* A volume that stands in for a project directory is filled once, so later edits to the directory never reach its services. */
 
-/** The leader measures volumes every 30 s. */
+/** How long to wait for the leader to notice a deleted volume, s. It measures volumes every 30 s. */
 const deletionNoticedS = 60;
 
 /**
@@ -41,10 +41,13 @@ export async function settledVolumes(
   return waitFor(`the swarm to notice the deletion of ${listed(deleted)}`, look, deletionNoticedS);
 }
 
-/** The seeds that a deploy has to record, by the name of their volume. */
+/** The seeds that a deploy has to record, by volume name. A seed fingerprints the files with which a volume was filled. */
 export type NewSeeds = ReadonlyMap<string, Seed>;
 
-/** Throws if files that Git tracks have changed since their volume was filled. Nothing is checked or recorded if Git cannot list them. */
+/**
+ * Throws if files that Git tracks have changed since their volume was filled, and otherwise returns the seeds to record. A directory is
+ * skipped if Git cannot list its files.
+ */
 export async function checkSeeds(
   api: Pick<StackApi, 'survey'>,
   volumes: readonly DirectoryVolume[],
@@ -77,7 +80,7 @@ export async function checkSeeds(
 const refusalText = (volume: string, path: string, changes: readonly string[]): string =>
   `./${path} has changed since it was copied to the volume ${volume} (${listed(changes, 5)}). To send its files with each deploy, mount it with ":ro" in every service. If the application writes a file itself, stop tracking it with "git rm --cached FILE". To keep the volume as it is, add "./${path}=none" to the label ${directoriesLabel} in deploy.labels, which also excludes it from backups.`;
 
-/** Call it after the volumes are filled. A volume whose record the swarm refuses, as during a transfer, gets its seed from a later deploy. */
+/** Stores the seeds; call it after the volumes are filled. If the swarm rejects one, as during a transfer, a later deploy records it. */
 export async function recordSeeds(api: StackApi, seeds: NewSeeds): Promise<void> {
   for (const [id, files] of seeds)
     await api.call('volume.seed', { id, files }).catch((error: unknown) => {

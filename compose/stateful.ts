@@ -19,7 +19,7 @@ import type { ComposeService } from './service.ts';
 import type { ComposeProject } from './stack-file.ts';
 import { sourcesOf } from './volumes-from.ts';
 
-/** The swarm, as far as the placement of data depends on it. */
+/** The facts about the swarm that the placement of data depends on. */
 export interface DeployTarget extends PinTarget {
   readonly stack: string;
   readonly hasDefaultPolicy: boolean;
@@ -61,7 +61,7 @@ export function withDataPlaced(project: ComposeProject, target: DeployTarget): C
   return { ...project, configs: contents.configs, services };
 }
 
-/** The sources of the project's bind mounts from outside its directory. */
+/** Returns the sources of the project's bind mounts that are outside its directory. */
 export const hostPathsOf = (
   { services = {} }: ComposeProject,
   projectDir: string,
@@ -71,10 +71,11 @@ export const hostPathsOf = (
     .filter((mount) => mount.type === 'bind' && pathWithin(projectDir, mount) === undefined)
     .map(pathOfMount);
 
+/** Reports whether a service is tied to no node, because it is global or has the volume policy `any`. */
 export const isEverywhere = ({ deploy }: ComposeService): boolean =>
   deploy?.mode?.startsWith('global') === true || deploy?.labels?.[volumeLabels.policy] === 'any';
 
-/** The services that volumes or network namespaces tie to this one, also indirectly. */
+/** Returns the services that shared volumes or network namespaces tie to this one, directly or indirectly. */
 function peersIn(
   { services = {}, volumes = {} }: ComposeProject,
   first: string,

@@ -4,16 +4,17 @@ import { compact } from '../domain/spec/compact.ts';
 import { type Noun, Rehearsal, type RehearsedCall } from './plan/rehearsal.ts';
 import { stackDeploy, type StackDeployOptions } from './stack-deploy.ts';
 
+/** The request that submits a release. It is built by recording the API calls of `docker stack deploy`, which is called a rehearsal. */
 export type Submission = RequestOf<'release.submit'>;
 
-/** Only the daemon's own routes can ask a plugin or the engine about such an object. */
+/** Reports whether the call creates a secret or network with its own driver. Only the daemon's regular routes can query such a driver. */
 function hasOwnDriver({ noun, verb, body }: RehearsedCall): boolean {
   const { Driver = '' } = (body ?? {}) as { readonly Driver?: unknown };
   if (verb !== 'create' || !Driver) return false;
   return noun === 'secret' || (noun === 'network' && Driver !== 'overlay');
 }
 
-/** The objects that `docker stack deploy` would write, and its warnings. */
+/** Returns the objects that `docker stack deploy` would write, and its warnings. Objects with their own driver are created right away. */
 export async function submissionOf(
   daemon: DaemonHost,
   stack: string,
@@ -26,7 +27,7 @@ export async function submissionOf(
   return { submission: withResolveImage(submissionIn(stack, rehearsal.steps), options), said };
 }
 
-/** Tells the manager which images were looked up, so that it recognizes a failed lookup by the missing digest. */
+/** Adds the `--resolve-image` mode to each service, so that the manager can recognize a failed lookup by the missing digest. */
 export const withResolveImage = (
   submission: Submission,
   { resolveImage }: StackDeployOptions,
@@ -38,7 +39,7 @@ export const withResolveImage = (
   })),
 });
 
-/** The requests of `docker stack deploy`, of which none is carried out, and its warnings. */
+/** Records the requests of `docker stack deploy` without applying any, and returns them with its warnings. */
 export async function rehearse(
   daemon: DaemonHost,
   stack: string,
@@ -49,7 +50,7 @@ export async function rehearse(
   return { steps: rehearsal.steps, said };
 }
 
-/** A deploy creates the objects with a driver before its release. Here, plain ones stand in for them. */
+/** Builds a submission for a dry run. Plain objects replace those with their own driver, which a deploy creates before its release. */
 export function rehearsedSubmission(stack: string, steps: readonly RehearsedCall[]): Submission {
   const plain = steps.map((step) => {
     if (!hasOwnDriver(step)) return step;

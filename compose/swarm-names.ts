@@ -13,7 +13,7 @@ export const swarmName = (name: string): string =>
 /** The labels that list services. */
 const namingLabels: readonly string[] = [startLabel, jobBeforeLabel, volumeLabels.peers];
 
-/** Renames such services, also in references to them, and such networks. Throws if two would get one name. */
+/** Renames the services and networks whose names are invalid in a swarm, and the references to those services. Throws on a collision. */
 export function withSwarmNames(project: ComposeProject, stack: string): ComposeProject {
   const { services = {}, networks = {} } = project;
   const nameOf = (key: string): string => `${stack}_${swarmName(key)}`;

@@ -1,4 +1,5 @@
-/** A volume's new key or `name` is a new, empty volume. This module names the volumes with data that a service would therefore no longer mount. */
+// Changing a volume's key or `name` creates a new, empty volume. This module warns about the volumes with data that a service would
+// therefore stop mounting.
 import type { ApiService } from '../domain/model/docker-api.ts';
 import { hasHome, type LocalVolume } from '../domain/operations/local-volume.ts';
 import { anonymousVolumeName } from '../domain/spec/volume-labels.ts';
@@ -17,7 +18,7 @@ interface NamedMount {
   readonly Target: string;
 }
 
-/** Returns a warning for each volume that a service has written to, and gives up for anything but a volume that is known to have data. */
+/** Returns a warning for each volume that a service has written to and stops mounting, unless its replacement is known to have data. */
 export function switchedVolumeWarnings(project: ComposeProject, swarm: Swarm): readonly string[] {
   const { stack, services, tracked } = swarm;
   const { services: wanted = {}, volumes = {} } = withoutUsualNames(project);
@@ -65,7 +66,7 @@ export function switchedVolumeWarnings(project: ComposeProject, swarm: Swarm): r
 const liveCopiesOf = (tracked: Swarm['tracked'], name: string): LocalVolume['Copies'] =>
   tracked.find(({ ID }) => ID === name)?.Copies.filter(({ State }) => State === 'live') ?? [];
 
-/** The volumes that stand in for project directories get the warnings about directories. */
+/** Reports whether a volume replaces a project directory. left-behind.ts warns about such volumes. */
 const standsInForDirectory = (name: string, stack: string): boolean =>
   name.startsWith(`${stack}_${directoryVolumePrefix}`);
 
@@ -83,7 +84,7 @@ function namedVolumesOf(service: ApiService, { stack, tracked }: Swarm): readonl
     .filter(({ Source }) => !standsInForDirectory(Source, stack) && !isLost(Source));
 }
 
-/** Returns the anonymous volumes that a dropped service keeps at the targets of `wanted`. The leader warns of those of an updated service. */
+/** Returns a dropped service's anonymous volumes at the targets of `wanted`. For an updated service, the leader warns about them. */
 function keptVolumesOf(
   service: ApiService,
   wanted: readonly NamedMount[],

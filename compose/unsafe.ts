@@ -11,7 +11,7 @@ const noStricter =
 /** Runtimes that isolate like the default one. Any other may be a sandbox. */
 const plainRuntime = /^(?:|runc|crun|youki|io\.containerd\.runc\.v\d|nvidia(?:-\w+)?|amd|habana)$/;
 
-/** Fields that are left after the translation, and without which a service would lose a protection. */
+/** Tests for untranslated fields without which a service would lose a protection, by the message to show. */
 const risks: Readonly<Record<string, Risk>> = {
   'network_mode: its traffic would bypass the other container': ({ network_mode: mode = '' }) =>
     /^(service|container):/.test(mode),
@@ -29,7 +29,7 @@ export const risksIn = (project: ComposeProject): readonly string[] =>
     ),
   );
 
-/** Throws if there are any. The way out comes last, for a user with an urgent change and a file that has had the field for long. */
+/** Throws if any risks are given. The remedy comes last, where a user with an urgent change to a long-standing file sees it. */
 export function refuseRisks(refused: readonly string[]): void {
   if (refused.length === 0) return;
   const lines = refused.join('\n').replaceAll(/^/gm, '  ');

@@ -1,4 +1,5 @@
-/** The engine ignores the options of a volume that exists. This module finds the declared devices and servers that would therefore not be mounted. */
+// The engine ignores the options of an existing volume. This module finds the declared devices and file servers that would therefore not
+// be mounted.
 import { relative } from 'node:path';
 import type { ApiMount, ApiService } from '../domain/model/docker-api.ts';
 import type { Labels } from '../domain/model/spec.ts';
@@ -13,7 +14,7 @@ type DriverConfig = NonNullable<ApiMount['VolumeOptions']>['DriverConfig'];
 
 interface Mismatch {
   readonly declared: string;
-  /** Empty for none. */
+  /** The existing volume's value, or '' if it has none. */
   readonly actual: string;
 }
 
@@ -71,7 +72,7 @@ function deviceMismatch(options: Labels, devices: readonly string[]): Mismatch |
   return isInForce ? undefined : { declared, actual };
 }
 
-/** One node with another address suffices, because a task with network storage may run on any node. */
+/** Returns the mismatch of a file server's address. One differing node counts, because a task with network storage may run anywhere. */
 function addressMismatch(options: Labels, addresses: readonly string[]): Mismatch | undefined {
   const declared = serverAddressIn(options);
   const actual = addresses.find((one) => one !== declared);

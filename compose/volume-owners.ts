@@ -6,11 +6,11 @@ import type { DirectoryVolume } from './portable-mounts.ts';
 import type { ComposeMount } from './project-path.ts';
 import type { ComposeService, ComposeServices } from './service.ts';
 
-/** The service's user ID, unless it is root or only its image knows it. */
+/** Returns the service's numeric user ID, or undefined if it is root or only the image can resolve it. */
 const uidOf = ({ user = '' }: ComposeService): number | undefined =>
   Number(user.split(':')[0]) || undefined;
 
-/** Groups that only the image can resolve get the benefit of the doubt. */
+/** Reports whether the service's user may be able to write to a file. A group that only the image can resolve is assumed to match. */
 function mayWrite(service: ComposeService, { uid, gid, mode }: Stats): boolean {
   const [user = '', group] = (service.user ?? '').split(':');
   if (uidOf(service) === uid) return true;
@@ -34,7 +34,7 @@ function statsOf({ volume }: ComposeMount, path: string): Stats | undefined {
 
 /**
  * Returns a warning for each writable mount of a new volume that its service's `user` cannot write to.
- * @param services with their directories converted to volumes
+ * @param services The services after their directories were converted to volumes.
  */
 export function ownerWarnings(
   services: ComposeServices,

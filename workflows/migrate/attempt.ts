@@ -1,7 +1,7 @@
 import { progress } from '../../client/progress.ts';
 import { errorText } from '../../domain/errors.ts';
 
-/** Creates something. Adds it to `failed` if that fails, with the reason. */
+/** Runs one creation step of an import. If it fails, `what` and the reason are appended to `failed` instead of being thrown. */
 export async function attempt(
   what: string,
   failed: string[],

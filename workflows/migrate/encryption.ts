@@ -1,4 +1,5 @@
-/** The new swarm's encryption. Docker's gossip holds the tunnel's port, so paths can be probed only after a node has left its swarm. */
+// Checks and configures the new swarm's encryption. Docker's gossip occupies the tunnel's port, so the paths between nodes can be probed
+// only after a node has left the old swarm.
 import { type Ask, callsOver } from '../../client/client.ts';
 import { progress } from '../../client/progress.ts';
 import { userMessage } from '../../client/user-message.ts';

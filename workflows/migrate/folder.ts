@@ -8,9 +8,11 @@ import { ownFolder, requireFree, requireOwn, writeOwnFile } from '../../client/n
 import { writeSecrets } from './secret-files.ts';
 import type { Moved } from './translate.ts';
 
+// Reads and writes the directory that `natswarm migrate export` creates.
+
 const swarmFile = 'swarm.json';
 
-/** Fails early if the folder cannot be used. */
+/** Throws if the folder already holds an export that must not be replaced, so that the command fails early. */
 export function requireRoom(dir: string, isReplacing: boolean): void {
   if (!isReplacing) requireFree(join(dir, swarmFile));
 }
@@ -18,7 +20,7 @@ export function requireRoom(dir: string, isReplacing: boolean): void {
 export function writeExport(dir: string, moved: Moved, secrets: ReadonlyMap<string, Buffer>): void {
   const file = ownFolder(dir);
   writeSecrets(dir, secrets);
-  // last: without this file the folder is not a complete export
+  // This file is written last, because it marks the export as complete.
   writeOwnFile(file(swarmFile), `${JSON.stringify(moved, undefined, 2)}\n`, true);
 }
 

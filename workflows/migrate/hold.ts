@@ -5,12 +5,13 @@ import type { ApiMount, ApiNode, ApiService, Spec } from '../../domain/model/doc
 import { isSystemPath } from '../../domain/volumes/directories.ts';
 import type { FoundSwarm } from './found.ts';
 
+/** Placement constraints that keep a service on its current nodes during a migration. */
 export interface ServiceHold {
   readonly service: ApiService;
   /** Hostnames of the nodes where it runs. */
   readonly nodes: readonly string[];
   readonly constraints: readonly string[];
-  /** It writes no data and may run twice, so it is held only until the nodes have their roles back. */
+  /** The service writes no data and may run twice, so it is held only until the nodes have their roles back. */
   readonly isTemporary: boolean;
 }
 
@@ -20,7 +21,7 @@ export interface ServiceHold {
  * - A service with data is held, because its data would stay behind, or two tasks would write to the same files.
  * - A service that depends on its node in another way is held only if a role change could move it.
  * - A `node.role` constraint holds nothing, because nodes change roles in both swarms (see `roles.ts`).
- * @param once names of other services that must not run twice
+ * @param once The names of other services that must not run in both swarms at once.
  */
 export function holdsOf(found: FoundSwarm, once: readonly string[] = []): readonly ServiceHold[] {
   const hostNetwork = found.networks.find(({ Name }) => Name === 'host')?.Id;
@@ -56,7 +57,7 @@ function nodesInUse(
   return withTasks.length > 0 ? withTasks : fitting;
 }
 
-/** Constraints have no "or", so several nodes are selected by excluding the others. */
+/** Returns constraints that select exactly `nodes`. Constraints have no "or", so several nodes are selected by excluding `others`. */
 export const hostnameConstraints = (
   nodes: readonly string[],
   others: readonly string[],
@@ -83,8 +84,8 @@ export const isJobSpec = ({ Mode }: Spec): boolean =>
   Mode.ReplicatedJob !== undefined || Mode.GlobalJob !== undefined;
 
 /**
- * Whether the service writes or reads data on its node, or is reached at its node's address.
- * @param hostNetwork the ID of the network "host", if the spec refers to networks by ID
+ * Reports whether the service writes or reads data on its node, or is reached at its node's address.
+ * @param hostNetwork The ID of the network "host", if the spec refers to networks by ID.
  */
 export function dependsOnNode(spec: Spec, hostNetwork = 'host'): boolean {
   const { ContainerSpec, Networks = spec.Networks } = spec.TaskTemplate;
@@ -126,7 +127,7 @@ function isShared({ Type, VolumeOptions }: ApiMount): boolean {
   );
 }
 
-/** The nodes that its constraints allow. */
+/** Returns the nodes that a service's constraints allow. */
 export const fittingNodes = ({ Spec }: ApiService, nodes: readonly ApiNode[]): readonly ApiNode[] =>
   nodesMatching(constraintsOf(Spec), nodes);
 
@@ -138,12 +139,12 @@ function nodesMatching(
   return nodes.filter((node) => isPresent(node) && nodeMatches(wanted, asNode(node)));
 }
 
-/** A node that has left or was lost stays in the list until it is removed. */
+/** Reports whether a node is not down. A node that has left or was lost stays in the list until it is removed. */
 export const isPresent = ({ Status }: ApiNode): boolean => Status.State !== 'down';
 
 export const hasData = ({ TaskTemplate }: ApiService['Spec']): boolean =>
   (TaskTemplate.ContainerSpec?.Mounts ?? []).some(isData);
 
-/** Whether the service writes data that it needs at its next start. Sockets do not count. */
+/** Reports whether the mount holds data that the service writes and needs at its next start. Sockets do not count. */
 const isData = ({ Type, Source = '', ReadOnly }: ApiMount): boolean =>
   Type !== 'tmpfs' && ReadOnly !== true && Source !== '' && !Source.endsWith('.sock');

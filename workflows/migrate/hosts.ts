@@ -1,6 +1,6 @@
 import { type DaemonHost, hostFrom } from '../../client/host.ts';
 
-/** The engine with the old swarm, which is never behind natswarm's socket by default. */
+/** Returns the engine that has the old swarm. It ignores `NATSWARM_HOST`, and defaults to Docker's socket instead of natswarm's. */
 export function oldHost(flag: string | undefined): DaemonHost {
   const found = hostFrom(flag, { ...process.env, NATSWARM_HOST: undefined });
   const host: DaemonHost = { ...found, isEngine: true };
@@ -8,6 +8,6 @@ export function oldHost(flag: string | undefined): DaemonHost {
   return host.from === 'the default' ? { ...host, url: 'unix:///run/docker.sock' } : host;
 }
 
-/** natswarm on the same node: `DOCKER_HOST` is the engine's here. */
+/** Returns the natswarm daemon on this node. It ignores `DOCKER_HOST` and the Docker context, which refer to the old engine here. */
 export const newHost = (flag: string | undefined): DaemonHost =>
   hostFrom(flag, { NATSWARM_HOST: process.env['NATSWARM_HOST'], DOCKER_CONTEXT: 'default' });

@@ -19,7 +19,7 @@ import { readSecret, removeSecrets, secretPath } from './secret-files.ts';
 import { type Moved, type MovedFile, withIds } from './translate.ts';
 import { makeVolumes } from './volumes.ts';
 
-/** Creates the objects that the swarm does not have; can be repeated. Returns what could not be created. */
+/** Creates the exported objects that the swarm lacks, and returns messages for those that failed. It is safe to repeat. */
 export async function importSwarm(host: DaemonHost, dir: string): Promise<readonly string[]> {
   const moved = readExport(dir);
   const { ask } = new Client(host);
@@ -32,7 +32,7 @@ export async function importSwarm(host: DaemonHost, dir: string): Promise<readon
   const Spec = merged(cluster.Spec, moved.Cluster.Spec);
   if (!sameData(Spec, cluster.Spec))
     await ask('POST', `/swarm/update?version=${cluster.Version.Index}`, Spec);
-  // before the secrets' files are deleted, because a restarted manager opens their only copy with this key
+  // Show the key before the secret files are deleted: a restarted manager needs it to open their only remaining copy.
   if (moved.Cluster.Spec.EncryptionConfig?.AutoLockManagers) await showUnlockKey(ask);
   await labelNodes(ask, moved.Nodes);
   const failed: string[] = [];
@@ -62,12 +62,12 @@ async function showUnlockKey(ask: Ask): Promise<void> {
   );
 }
 
-/** Services that are created in parallel. */
+/** The number of services that are created in parallel. */
 const atOnce = 8;
 
 type Plain = Readonly<Record<string, unknown>>;
 
-/** The exported fields, as far as the new swarm has them. */
+/** Merges the exported swarm settings into the new swarm's spec, section by section. */
 const merged = (spec: object, given: object): object => ({
   ...spec,
   ...Object.fromEntries(
@@ -91,7 +91,7 @@ async function makeNetworks(ask: Ask, { Networks }: Moved, failed: string[]): Pr
       await attempt(`network ${body.Name}`, failed, () => ask('POST', '/networks/create', body));
 }
 
-/** Returns whether all of them exist now. */
+/** Creates the missing secrets or configs, and reports whether all of them exist afterwards. */
 async function makeFiles(
   ask: Ask,
   kind: 'secret' | 'config',
@@ -150,7 +150,7 @@ async function makeService(ask: Ask, spec: Spec): Promise<void> {
   }
 }
 
-/** Returns the spec that keeps a port on which a program of a host listens, or a volume that stacks share, and says so. */
+/** Returns a spec that overrides a conflict over a host's port or a shared volume, with a description. Returns undefined otherwise. */
 function remedyFor(error: unknown, spec: Spec): readonly [Spec, string] | undefined {
   if (hasReason(error, 'port-in-use'))
     return [
@@ -162,7 +162,7 @@ function remedyFor(error: unknown, spec: Spec): readonly [Spec, string] | undefi
   return undefined;
 }
 
-/** The mount of an external volume has no stack label. */
+/** Marks a spec's volumes as external by removing the stack label from their mounts. */
 function withExternalVolumes(spec: Spec): Spec {
   const external = structuredClone(spec);
   for (const { VolumeOptions } of external.TaskTemplate.ContainerSpec?.Mounts ?? [])

@@ -7,7 +7,7 @@ import type { FoundSwarm } from './found.ts';
 import { lostFields } from './lost-fields.ts';
 import { swarmNetworks } from './read.ts';
 
-/** Whether this is the ingress network that `swarm init` has created. The new swarm creates its own. */
+/** Reports whether this is the ingress network that `swarm init` created. The new swarm creates its own. */
 export function isDefaultIngress(
   { Ingress, Name, Options, Labels, IPAM, EnableIPv6 }: ApiNetwork,
   { cluster, isNatswarm }: FoundSwarm,

@@ -1,7 +1,7 @@
 const isBlank = (value: unknown): boolean =>
   value === undefined || value === null || value === '' || value === false;
 
-/** Paths of the values in `before` that `after` lacks or has changed. It knows no schema, so it also finds fields of newer API versions. */
+/** Returns the paths of the values in `before` that `after` lacks or has changed. It uses no schema, so newer API fields count too. */
 export function lostFields(before: unknown, after: unknown, path = ''): readonly string[] {
   if (isBlank(before) || before === after) return [];
   if (typeof before !== 'object') return [path];

@@ -50,7 +50,7 @@ const holdLine = ({ service, constraints }: ServiceHold): string =>
 const section = (title: string, lines: readonly string[]): readonly string[] =>
   lines.length === 0 ? [] : ['', title, ...lines.map((line) => `  ${line}`)];
 
-/** Workers first, the leader last. */
+/** Returns the nodes in the order in which to switch them: workers first, the leader last. */
 export const orderOf = (nodes: readonly ApiNode[]): readonly ApiNode[] =>
   nodes
     .filter(isPresent)
@@ -68,6 +68,7 @@ function nodesOf({ ID }: ApiService, { tasks, nodes }: FoundSwarm): readonly str
     .sort();
 }
 
+/** Describes when a service is down during the migration. */
 function standstill(service: ApiService, found: FoundSwarm, holds: readonly ServiceHold[]): string {
   const { Mode } = service.Spec;
   const on = nodesOf(service, found);

@@ -15,7 +15,7 @@ import {
 import type { FoundSwarm } from './found.ts';
 import { helperName } from './secrets.ts';
 
-/** Rejects if the node is not a manager, with the reason. */
+/** Returns a manager's `/info`. Rejects with the reason if the node is not a manager. */
 export async function managerInfo(host: DaemonHost): Promise<ApiInfo> {
   const info = await new Client(host).ask<ApiInfo>('GET', '/info');
   const { LocalNodeState: state, ControlAvailable, Error: complaint } = info.Swarm;
@@ -84,7 +84,7 @@ async function networkOf(ask: Ask, id: string): Promise<readonly ApiNetwork[]> {
 export const swarmNetworks = (ask: Ask): Promise<ApiNetwork[]> =>
   ask('GET', filtered('/networks', { scope: ['swarm'] }));
 
-/** IDs of the secrets or configs, by name. */
+/** Returns the IDs of the secrets or configs, by name. */
 export async function idsOf(
   ask: Ask,
   kind: 'secret' | 'config',

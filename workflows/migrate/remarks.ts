@@ -8,10 +8,12 @@ import { isDefaultIngress } from './ingress.ts';
 import { lostFields } from './lost-fields.ts';
 import { needsSocket } from './socket.ts';
 
+// The remarks of a migration plan: what will differ in the new swarm, and what is left to the user.
+
 const notCopied = (what: string, paths: readonly string[]): readonly string[] =>
   paths.length === 0 ? [] : [`${what}: not copied: ${paths.join(', ')}`];
 
-/** Compares a spec with what an inspection in the new swarm will show. */
+/** Returns a remark about the fields of a service's spec that the new swarm would drop or change. */
 export function serviceRemarks(before: Spec, spec: ServiceSpec): readonly string[] {
   const meta = { version: 0, createdAt: 0, updatedAt: 0 };
   const after = serviceView({ id: '', meta, spec, specVersion: 1 }).Spec;

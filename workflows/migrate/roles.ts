@@ -72,7 +72,7 @@ export function heldSpec(spec: Spec, exported: Exported): Spec {
   return withConstraints(spec, [...new Set([...kept, ...hold.added])]);
 }
 
-/** Without its hostname constraints, such a replica could start on another node of the same role, without its data. */
+/** Reports whether a service must keep its hostname constraints. Without them, a replica could start on a node that lacks its data. */
 const staysPinned = (spec: Spec): boolean => hasData(spec) && spec.Mode.Replicated !== undefined;
 
 function releaseCommand(spec: Spec, { removed, added }: RoleHold): string {
@@ -85,8 +85,8 @@ function releaseCommand(spec: Spec, { removed, added }: RoleHold): string {
 
 /**
  * Returns the instructions for restoring the nodes' roles and releasing the held services.
- * @param nodes the nodes of the new swarm
- * @param services the services of the new swarm
+ * @param nodes The nodes of the new swarm.
+ * @param services The services of the new swarm.
  */
 export function roleAdvice(
   exported: Exported,

@@ -61,14 +61,14 @@ async function look(from: string | undefined, once: readonly string[] = []) {
   return { host, info, found, holds, translation };
 }
 
-/** `natswarm migrate plan`. */
+/** Runs `natswarm migrate plan`: describes the migration without changing anything. */
 export async function planMigration({ from, once }: FromOptions): Promise<Summary> {
   const { found, translation, holds } = await look(from, once);
   const text = planLines(found, translation, holds).join('\n');
   return { text, isComplete: translation.refused.length === 0 };
 }
 
-/** `natswarm migrate export`. */
+/** Runs `natswarm migrate export`: pins the services with data to their nodes, and writes the swarm's objects to `dir`. */
 export async function exportTo(dir: string, options: ExportOptions): Promise<string> {
   const { from, once, secrets, leaveOut = false, replace = false } = options;
   requireRoom(dir, replace);
@@ -81,7 +81,7 @@ export async function exportTo(dir: string, options: ExportOptions): Promise<str
   const wanted = translation.moved.Secrets.map(({ Name }) => Name);
   const readable = found.secrets.filter(({ Spec }) => wanted.includes(Spec.Name));
   const contents = secrets ? await readSecrets(host, info, readable) : new Map<string, Buffer>();
-  // before the old swarm is changed
+  // Check for conflicting files before the old swarm is changed.
   requireNoConflict(dir, contents);
   const { ask } = new Client(host);
   for (const hold of holds) await keep(ask, hold);
@@ -104,7 +104,7 @@ export async function exportTo(dir: string, options: ExportOptions): Promise<str
   ].join('\n');
 }
 
-/** Changed in the old swarm, which would otherwise start the service elsewhere, without its data, when its node leaves. */
+/** Adds a hold's constraints to the service in the old swarm, which would otherwise start it elsewhere when its node leaves. */
 async function keep(ask: Ask, { service, constraints, isTemporary }: ServiceHold): Promise<void> {
   const { ID, Version, Spec } = service;
   const held = withConstraints(Spec, [...constraintsOf(Spec), ...constraints]);
@@ -118,7 +118,7 @@ async function keep(ask: Ask, { service, constraints, isTemporary }: ServiceHold
   progress(`${Spec.Name} stays on its node: ${constraints.join(', ')}`);
 }
 
-/** `natswarm migrate switch`. */
+/** Runs `natswarm migrate switch`: moves this node to the new swarm. The first node creates that swarm from the export in `dir`. */
 export async function switchHere(dir: string | undefined, options: SwitchOptions): Promise<string> {
   const {
     from,
@@ -159,7 +159,7 @@ export async function switchHere(dir: string | undefined, options: SwitchOptions
   return importAndWait(natswarm, dir, () => awaitNodes(natswarm, dir, takesSocket));
 }
 
-/** `natswarm migrate import`. */
+/** Runs `natswarm migrate import`: creates the exported objects that the new swarm lacks. */
 export async function importFrom(
   dir: string,
   { host, wait }: { readonly host?: string; readonly wait: boolean },

@@ -8,7 +8,7 @@ import { ownFolder, requireOwn, writeOwnFile } from '../../client/new-file.ts';
 
 type Secrets = ReadonlyMap<string, Buffer>;
 
-/** No secret's name starts with a dot. The manifest is removed with the secrets, because a digest reveals a weak password. */
+/** The manifest's file name; no secret's starts with a dot. It is removed with the secrets, because a digest reveals a weak password. */
 const manifestName = '.natswarm-export.json';
 const manifestSchema = v.object({
   createdFolder: v.boolean(),
@@ -23,7 +23,7 @@ const statOf = (file: string) => lstatSync(file, { throwIfNoEntry: false });
 const hasDigest = (file: string, sha256: string): boolean =>
   statOf(file)?.isFile() === true && digestOf(readFileSync(file)) === sha256;
 
-/** The manifest, without the files that changed after the export. Undefined if it is missing or invalid. */
+/** Returns the manifest without the files that changed after the export, or undefined if it is missing or invalid. */
 function readManifest(dir: string): Manifest | undefined {
   const text = readSecret(dir, manifestName)?.toString();
   const { success, output } = v.safeParse(v.pipe(v.string(), v.parseJson(), manifestSchema), text);
@@ -55,12 +55,12 @@ export function writeSecrets(dir: string, secrets: Secrets): void {
   const file = ownFolder(secretPath(dir));
   const missing = [...secrets].filter(([name]) => !existsSync(file(name)));
   const files = missing.map(([name, content]) => ({ name, sha256: digestOf(content) }));
-  // first, so that an interrupted export can be repeated
+  // The manifest is written first, so that an interrupted export can be repeated.
   writeOwnFile(file(manifestName), JSON.stringify({ createdFolder, files }), true);
   for (const [name, content] of missing) writeOwnFile(file(name), content);
 }
 
-/** Undefined if the export does not contain it. */
+/** Returns a secret's exported content, or undefined if the export does not contain it. */
 export function readSecret(dir: string, name: string): Buffer | undefined {
   const file = secretPath(dir, name);
   if (!existsSync(file)) return undefined;

@@ -19,19 +19,19 @@ import {
 
 export const helperName = 'natswarm-migrate-secrets';
 
-/** The helper ends by itself if this command is killed. */
+/** The helper task's lifetime, so that it exits by itself if this command is killed. */
 const helperSeconds = '600';
-/** The machine's own `cat` with its libraries, which works with any image. */
+/** Host directories that the helper mounts, so that the host's `cat` and its libraries work with any image. */
 const programDirs = ['/usr', '/bin', '/lib', '/lib64'];
 
-/** The API does not return secrets, so a temporary service mounts them all, and they are read from its container. */
+/** Returns the secrets' contents by name. The API hides them, so a temporary service mounts them, and they are read from its container. */
 export async function readSecrets(
   host: DaemonHost,
   { Name, Swarm }: ApiInfo,
   secrets: readonly ApiFile[],
 ): Promise<ReadonlyMap<string, Buffer>> {
   const read = new Map<string, Buffer>();
-  // containers receive the evaluated template
+  // Templated secrets are skipped, because containers receive only the evaluated template.
   const plain = secrets.filter(({ Spec }) => Spec.Driver === undefined && !Spec.Templating);
   if (plain.length === 0) return read;
   const { ask } = new Client(host);

@@ -1,4 +1,4 @@
-/** Docker's socket during a switch. It changes hands while the node is in neither swarm, when no task runs. */
+// Hands the Docker socket over during a switch. That happens while the node is in neither swarm, when no task runs.
 import { Client } from '../../client/client.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { progress } from '../../client/progress.ts';
@@ -33,10 +33,10 @@ export function warnOfSocket(cause: string): void {
   );
 }
 
-/** Whether this is Docker's socket, and natswarm has taken it or begun to. */
+/** Reports whether the host is Docker's socket, and natswarm has taken it over or begun to. */
 export const isTakenSocket = (host: DaemonHost): boolean => isMovable(host) && hasSocket();
 
-/** Neither prompts nor fails, because the node runs no task until it has joined. */
+/** Takes over the Docker socket, or warns if it cannot. It neither prompts nor fails, because the node runs no task until it joins. */
 export function takeOrWarn(engine: DaemonHost): Promise<void> {
   const refuse = async (): Promise<never> => {
     const containers = await new Client(engine).get<readonly ApiContainer[]>('/containers/json');
@@ -55,7 +55,7 @@ export function takeOrWarn(engine: DaemonHost): Promise<void> {
   });
 }
 
-/** Docker's swarm mode needs its socket, and refuses `live-restore`. */
+/** Prepares the engine for a switch back to Docker Swarm: returns its socket, and disables `live-restore`, which swarm mode rejects. */
 export async function prepareEngine(engine: DaemonHost): Promise<void> {
   if (!isMovable(engine) && !(engine.url.endsWith(movedSocket) && hasSocket())) return;
   await holdingSignals(async () => {

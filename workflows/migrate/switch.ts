@@ -19,7 +19,7 @@ import { runsNatswarm, swarmNetworks } from './read.ts';
 import { hasSocket, isTakenSocket, prepareEngine, takeOrWarn, warnOfSocket } from './socket.ts';
 import type { Moved } from './translate.ts';
 
-/** The swarm that the node joins. */
+/** The new swarm: either one to create from an export (`begin`), or one to join through a manager. */
 export type Aim = { readonly begin: Moved } | { readonly manager: string; readonly token: string };
 
 export interface Switch {
@@ -41,7 +41,7 @@ interface Addresses {
   readonly DataPathAddr: string;
 }
 
-/** Each step first checks whether it is done, so the same command continues after an interruption. */
+/** Moves this node from the old swarm to the new one. Finished steps are skipped, so the same command resumes after an interruption. */
 export async function switchNode(node: Switch): Promise<void> {
   const { old, natswarm, aim } = node;
   const { ask } = new Client(natswarm);
@@ -50,7 +50,7 @@ export async function switchNode(node: Switch): Promise<void> {
   const addresses = direction === 'left' ? given : await leaveOld(node, direction, given);
   if (direction === 'back') {
     await prepareEngine(natswarm);
-    // A daemon that starts after the engine's swarm exits, and a rerun could not ask it.
+    // Wait for the natswarm daemon. It would exit if it started after the engine has joined a swarm, and a rerun could not query it.
     await infoAt(old);
   } else {
     // an interrupted move of the socket may have left the daemon without its engine
@@ -78,7 +78,7 @@ const infoAt = (host: DaemonHost): Promise<ApiInfo> =>
     new Client(host).ask<ApiInfo>('GET', '/info').catch(() => undefined),
   );
 
-/** Returns the node's addresses in the old swarm, unless others are given. */
+/** Checks the preconditions and leaves the old swarm. Returns the given addresses, or else those that the node had in the old swarm. */
 async function leaveOld(
   { old, aim, isForced, encrypts }: Switch,
   direction: Direction,
@@ -105,7 +105,7 @@ async function leaveOld(
   return { AdvertiseAddr, DataPathAddr };
 }
 
-/** This node's separate data path address in Docker's swarm; '' if it has none. Only the engine's state file has it. */
+/** Returns this node's separate data path address in Docker's swarm, or '' if it has none. Only the engine's state file has it. */
 async function dataPathOf(ask: Ask): Promise<string> {
   const { DockerRootDir } = await ask<{ DockerRootDir: string }>('GET', '/info');
   const file = join(DockerRootDir, 'swarm/docker-state.json');
@@ -180,7 +180,7 @@ export function networksLeft(ask: Ask, limitS = 30): Promise<readonly string[]> 
   });
 }
 
-/** Containers of `docker run` on a network of the swarm continue without it. */
+/** Returns a warning for each standalone container on a swarm network, because it keeps running but loses that network. */
 async function attachedContainers(ask: Ask): Promise<readonly string[]> {
   const networks = await swarmNetworks(ask);
   const containers = await ask<ApiContainer[]>('GET', '/containers/json');
@@ -199,10 +199,10 @@ async function attachedContainers(ask: Ask): Promise<readonly string[]> {
 const othersOf = (nodes: readonly ApiNode[], id: string): readonly ApiNode[] =>
   nodes.filter((node) => node.ID !== id && node.Status.State === 'ready');
 
-/** Docker shows a node that has left as ready for some 15 s. */
+/** How long to wait for departed nodes to be shown as down, s. Docker shows them as ready for about 15 s. */
 const leftShownS = 30;
 
-/** Refuses to leave nodes without a manager. */
+/** Throws unless this manager is the old swarm's last ready node, because the others would be left without a manager. */
 async function requireLast(ask: Ask, id: string): Promise<void> {
   let others: readonly ApiNode[] = [];
   const look = async (): Promise<true | undefined> => {
@@ -221,7 +221,7 @@ async function requireLast(ask: Ask, id: string): Promise<void> {
   );
 }
 
-/** Returns whether the node became a worker: the other managers then keep their majority. */
+/** Demotes this manager, so that the others keep their quorum when it leaves. Returns false without demoting if it is the last one. */
 async function stepDown(old: DaemonHost, id: string, isForced: boolean): Promise<boolean> {
   const { ask } = new Client(old);
   const nodes = await ask<ApiNode[]>('GET', '/nodes');
@@ -246,7 +246,7 @@ async function stepDown(old: DaemonHost, id: string, isForced: boolean): Promise
   return true;
 }
 
-/** The daemon cannot run while the engine has its own swarm, so its unit may be disabled or have failed. */
+/** Enables and starts the daemon's units. They may be disabled or failed, because it cannot run while the engine has its own swarm. */
 async function startDaemon(): Promise<void> {
   if (!hasSystemd()) return;
   for (const verb of ['enable', 'reset-failed', 'start'])

@@ -61,7 +61,7 @@ export interface Moved {
 
 export interface Translation {
   readonly moved: Moved;
-  /** What natswarm would refuse, and why; not in `moved`. */
+  /** The objects that natswarm would reject, each with the reason. They are not in `moved`. */
   readonly refused: readonly string[];
   /** Differences after the migration, and what is left to the user. */
   readonly remarks: readonly string[];
@@ -72,6 +72,7 @@ const predefined = ['host', 'bridge', 'none'];
 
 type Named = { readonly Name: string } | { readonly Spec: { readonly Name: string } };
 
+/** Converts the old swarm's objects to an export, and collects what is rejected or will differ. */
 export function translate(found: FoundSwarm): Translation {
   const refused: string[] = [];
   const remarks: string[] = [];
@@ -124,7 +125,7 @@ export function withHolds(moved: Moved, holds: readonly ServiceHold[]): Moved {
   return { ...moved, Services, Holds };
 }
 
-/** A new job runs. */
+/** Reports whether the service is a finished job, and adds a remark for any job. Finished jobs are left out, or they would run again. */
 function isDone(
   { Spec: { Name, Mode }, ServiceStatus, JobStatus }: ApiService,
   remarks: string[],
@@ -188,7 +189,7 @@ function nodesFrom(
 
 function networkFrom(network: ApiNetwork): object & { readonly Name: string } {
   const { Name, Driver, Scope, EnableIPv6 = false, Internal = false, Attachable = false } = network;
-  // the new swarm has other IDs for it
+  // The VXLAN IDs are dropped, because the new swarm allocates its own.
   const { [vniOption]: _, ...Options } = network.Options ?? {};
   const { IPAM, Labels, ConfigFrom } = network;
   const hasConfig = (ConfigFrom?.Network ?? '') !== '';
@@ -207,7 +208,7 @@ function networkFrom(network: ApiNetwork): object & { readonly Name: string } {
       ? { ConfigFrom }
       : { IPAM: { Driver: IPAM?.Driver, Options: IPAM?.Options, Config: IPAM?.Config ?? [] } }),
   };
-  // the engine has the plugins that the old swarm used
+  // This call only validates. The driver counts as available, because the engine still has the old swarm's plugins.
   networkSpecFrom(body, '', Driver);
   return body;
 }
@@ -224,7 +225,7 @@ function fileFrom(kind: DependencyKind, { Spec }: ApiFile): MovedFile {
   };
 }
 
-/** Throws if natswarm would refuse the service, with the reason. */
+/** Returns a service's spec with names instead of IDs. Throws with the reason if natswarm would reject it. */
 function serviceFrom(service: ApiService, found: FoundSwarm, remarks: string[]): Spec {
   const { Networks: old, ...spec } = service.Spec;
   const { TaskTemplate } = spec;
@@ -232,7 +233,7 @@ function serviceFrom(service: ApiService, found: FoundSwarm, remarks: string[]):
   requireOnePlace(service, found.volumes);
   requireKnownHome(service, found);
   const names = new Map(found.networks.map(({ Id, Name }) => [Id, Name]));
-  // several replicas find their copies as their nodes arrive, which `pinned` would not wait for
+  // Only a single replica is pinned. Several replicas find their data as their nodes join, which `pinned` would not wait for.
   const isPinned = !found.isNatswarm && spec.Mode.Replicated?.Replicas === 1 && hasData(spec);
   const networkNames = new Set(names.values());
   const moved = {
@@ -281,14 +282,14 @@ function serviceFrom(service: ApiService, found: FoundSwarm, remarks: string[]):
   return moved;
 }
 
-/** By ID, because an updated service keeps the name that it was given. */
+/** Returns the current name of a secret or config. It looks up the ID first, because a service's reference may have an outdated name. */
 function nameIn(files: readonly ApiFile[], kind: string, id = '', name = ''): string {
   const file = files.find(({ ID }) => ID === id) ?? files.find(({ Spec }) => Spec.Name === name);
   if (file === undefined) throw new Error(`its ${kind} ${name || id} does not exist`);
   return file.Spec.Name;
 }
 
-/** A node gets a new ID and keeps its hostname. */
+/** Rewrites `node.id` constraints as `node.hostname`, because a node gets a new ID but keeps its hostname. */
 function constraintsFrom(given: readonly string[], nodes: readonly ApiNode[]): readonly string[] {
   return given.map((text) => {
     const [{ key, operator, value } = { key: '', operator: '', value: '' }] = parseConstraints([
@@ -300,14 +301,14 @@ function constraintsFrom(given: readonly string[], nodes: readonly ApiNode[]): r
   });
 }
 
-/** Ports that Swarm has chosen stay the same. */
+/** Returns a service's ports with the numbers that Swarm allocated, so that they stay the same. */
 const portsFrom = ({ Spec: { EndpointSpec }, Endpoint }: ApiService): readonly Port[] =>
   withAllocatedPorts(withDefaults(EndpointSpec?.Ports), withDefaults(Endpoint?.Ports));
 
 const withDefaults = (ports: readonly Port[] | null | undefined): readonly PortConfig[] =>
   (ports ?? []).map((port) => ({ Protocol: 'tcp', PublishMode: 'ingress', ...port }) as PortConfig);
 
-/** The spec with the IDs that secrets and configs have in the new swarm. */
+/** Returns the spec with the IDs that its secrets and configs have in the new swarm. */
 export function withIds(spec: Spec, idOf: (kind: DependencyKind, name: string) => string): Spec {
   const { ContainerSpec } = spec.TaskTemplate;
   if (ContainerSpec === undefined) return spec;

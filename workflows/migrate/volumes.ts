@@ -23,13 +23,13 @@ export interface MovedVolume {
 }
 type Details = ApiVolume['ClusterVolume'];
 
-/** Whether only one node may write to it at a time. */
+/** Reports whether only one node may write to the volume at a time. */
 const isExclusive = ({ ClusterVolume }: ApiVolume): boolean => {
   const { Scope, Sharing } = ClusterVolume.Spec.AccessMode ?? {};
   return Scope !== 'multi' || (Sharing !== 'all' && Sharing !== 'readonly');
 };
 
-/** Throws if the volume cannot be moved safely, with what to do. */
+/** Converts a CSI volume for the export. Throws with the remedy if it cannot be moved safely. */
 export function volumeFrom(volume: ApiVolume, found: FoundSwarm): MovedVolume {
   const { Name, Driver, Labels, Options, ClusterVolume } = volume;
   const { ID, Info, Spec } = ClusterVolume;
@@ -64,7 +64,7 @@ export function volumeFrom(volume: ApiVolume, found: FoundSwarm): MovedVolume {
 const nameOf = (node: ApiNode | undefined): string =>
   node === undefined ? 'a removed node' : hostnameOf(node);
 
-/** Hostnames of the nodes on which the old swarm may still start a task with the volume. */
+/** Returns the hostnames of the nodes on which the old swarm may still start a task with the volume. */
 function starters(volume: ApiVolume, { nodes, services }: FoundSwarm): readonly string[] {
   const isWanted = services.some((service) =>
     sourcesOf(service).some((source) => isCalled(volume, source)),
@@ -123,7 +123,7 @@ export async function makeVolumes(
 
 type Ids = ReadonlyMap<string, string>;
 
-/** Of the nodes that have a shared volume, some may still be in the old swarm. */
+/** Replaces node and secret names with their new IDs. It omits nodes that have a shared volume but are still in the old swarm. */
 function withNewIds(
   { ClusterVolumeSpec: spec, ClusterVolume, ...body }: MovedVolume['Body'],
   nodes: Ids,
