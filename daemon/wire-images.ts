@@ -41,12 +41,12 @@ export function pullTracker(
 ): (image: string, buildMs?: number) => ReturnType<ImageCleanup['trackPull']> {
   const cleanup = cleanupOf(new EngineClient(config.engineSocket), files, report);
   if (origin === 'registry') return (image) => cleanup.trackPull(image, 'registry');
-  // a tag without a build's duration may be that of any image
+  // Without a build duration, the tag may name any image, so its origin is unknown.
   return (image, buildMs) =>
     cleanup.trackPull(image, buildMs === undefined ? undefined : 'swarm', buildMs);
 }
 
-/** Images that the node gives to others and gets from them while its agent runs. */
+/** Wires image distribution: the node serves its images to other nodes, and fetches theirs, while its agent runs. */
 export function nodeImages(
   { config, files, storage }: ImagesWiring,
   { nodeId, listenAddr }: NodeIdentity,

@@ -21,7 +21,7 @@ export interface ManagerWiring {
   readonly config: Config;
   readonly files: NodeFiles;
   readonly logger: Logger;
-  /** What the routes of the daemon's API work with. */
+  /** Returns the dependencies of the daemon's API routes. */
   readonly api: () => Deps;
   /** The daemon's own users on its server. */
   readonly users: OwnUsers;
@@ -35,7 +35,7 @@ export async function openBus(
   report: Report,
 ): Promise<BusConnection> {
   const onError = (error: Error, subject: string): void =>
-    // connecting is repeated and fails at every start for a while: no warning
+    // A failed connection attempt is no warning: it is retried, and fails for a while at every start.
     subject === ''
       ? report('bus_not_reached', { error })
       : report('bus_failed', { error, subject }, 'warn');
@@ -47,7 +47,7 @@ export async function openBus(
   return bus;
 }
 
-/** A connection of this manager's daemon to the bus, through its own server. */
+/** Connects this manager's daemon to the bus through its own nats-server. */
 export const ownBus = (
   { config, files, users }: ManagerWiring,
   identity: NodeIdentity,
@@ -72,7 +72,7 @@ export const busAddress = (
   { listenAddr }: Pick<NodeIdentity, 'listenAddr'>,
 ): string => localAddress({ host: listenHost(listenAddr), port: busPort });
 
-/** The current certificate; read for each connection, so a renewed one is used. */
+/** Reads the node's certificate, key and roots. Callers do so for each connection, so that a renewed certificate is used. */
 export const tlsOf = (files: NodeFiles): BusTls => ({
   cert: files.certificate('node'),
   key: files.certificate('key'),

@@ -14,7 +14,7 @@ import type { Table, TableStore } from './tables/tables.ts';
 
 /** The ports that this node publishes. They outlive a reboot, after which other programs listen first. */
 export interface PublishedPorts {
-  /** Undefined if an earlier version ran here, which published all ports. */
+  /** Returns the stored ports, or undefined if an earlier version ran here, which published all ports. */
   read(): readonly MeshPort[] | undefined;
   write(ports: readonly MeshPort[]): void;
 }
@@ -28,7 +28,7 @@ export interface HostPortsOptions extends Pick<PlaneParts, 'presences' | 'proble
 const socketLine =
   /^(tcp|udp|sctp)\s+\S+\s+\d+\s+\d+\s+(\S+):(\d+)\s+\S+(?: +users:\(\("([^"]*))?/gm;
 
-/** Reads the output of `ss`. */
+/** Parses the listening sockets in the output of `ss`. */
 export const listenersIn = (text: string): readonly Listener[] =>
   Array.from(text.matchAll(socketLine), ([, protocol, address = '', port, program = '']) => ({
     key: `${protocol}/${port}`,
@@ -52,7 +52,7 @@ export class HostPorts {
     return this.#held.slice(0, limits.descriptionListMax);
   }
 
-  /** Ports that must not be published now: held ones, and those that have appeared since the last review. */
+  /** Returns the ports that must not be published yet: those that a host program listens on, and those added since the last review. */
   closed(): readonly string[] {
     const { guarded } = this.#wanted();
     return newAmong(guarded, this.#published ?? guarded).map(({ key }) => key);
@@ -106,7 +106,7 @@ export class HostPorts {
     return [...held.values()];
   }
 
-  /** Whether a port that is published at `bind` gets the connections to `address`. Those to gateways and to ::1 are exempt. */
+  /** Reports whether a port published at `bind` would take the connections to `address`. Those to gateways and to ::1 are exempt. */
   #wouldTake(bind: string, address: string): boolean {
     const { machine, presences } = this.#options;
     if (address === heldDns.address) return false;

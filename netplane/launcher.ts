@@ -96,7 +96,7 @@ function idleLauncher(): Launcher | undefined {
   return launchers.find(({ isBusy }) => !isBusy);
 }
 
-/** Like `runProcess`, but cheaper. The program must leave no process behind, because that would share its outputs with later programs. */
+/** Runs a program like `runProcess`, but cheaper. It must leave no process behind, which would share its outputs with later programs. */
 export async function launch(
   command: readonly string[],
   { input = '', timeoutMs }: { readonly input?: string | undefined; readonly timeoutMs: number },

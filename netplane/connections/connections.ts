@@ -2,7 +2,7 @@ import { ipv6Of } from '../../domain/network/dual-stack.ts';
 import type { Table } from '../tables/tables.ts';
 import { conntrackEntries } from './conntrack.ts';
 
-/** Marks the connections of services that are counted, so that the kernel lists no others. */
+/** The conntrack mark on connections that are counted for autoscaling, so that the kernel can list only those. */
 export const countedMark = '0x4000';
 
 /** States of TCP in which no more data is expected. */
@@ -18,8 +18,8 @@ export interface ConnectionList {
 }
 
 /**
- * The open connections by service. Services whose last connection has just closed have 0.
- * @param services by the addresses of their tasks
+ * Counts the open connections of each service. Services whose last connection has just closed have 0.
+ * @param services maps task addresses to service IDs
  */
 export function openConnections(
   { text, keptS }: ConnectionList,
@@ -34,7 +34,7 @@ export function openConnections(
   return counts;
 }
 
-/** Services by the addresses of their tasks; undefined if there are no services whose connections are counted. */
+/** Maps task addresses to the IDs of services whose connections are counted. Returns undefined if there are no such services. */
 export function countedAddresses(tables: Iterable<Table>): ReadonlyMap<string, string> | undefined {
   const found = new Map<string, string>();
   let isAny = false;

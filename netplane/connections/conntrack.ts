@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { errorText } from '../../domain/errors.ts';
 import type { RunProgram } from '../run.ts';
 
-/** conntrack fails if no connection matches. */
+/** Reports whether conntrack failed only because no connection matched. */
 const isNone = (error: unknown): boolean => errorText(error).includes(' 0 flow entries have been ');
 
 /** Changes the kernel's connections: all at once, or one by one with a conntrack older than 1.4.7. */
@@ -12,13 +12,13 @@ export class Conntrack {
   readonly #file: string;
   #readsFiles = true;
 
-  /** @param dir a folder of the daemon's own */
+  /** Creates the runner. It writes its batch file to `dir`, which must be private to the daemon. */
   constructor(run: RunProgram, dir: string) {
     this.#run = run;
     this.#file = join(dir, 'connections');
   }
 
-  /** @param lines of arguments. Rejects with the first complaint, after the last line. */
+  /** Runs conntrack with each line of arguments. Rejects with the first error, after all lines were tried. */
   async change(lines: readonly string[]): Promise<void> {
     if (this.#readsFiles && (await this.#load(lines))) return;
     this.#readsFiles = false;
@@ -30,7 +30,7 @@ export class Conntrack {
     if (complaints.length > 0) throw complaints[0];
   }
 
-  /** Resolves with whether conntrack supports it. */
+  /** Runs all lines at once with `--load-file`. Resolves with false if conntrack does not support that. */
   async #load(lines: readonly string[]): Promise<boolean> {
     await writeFile(this.#file, `${lines.join('\n')}\n`, { mode: 0o600 });
     try {

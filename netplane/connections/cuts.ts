@@ -18,7 +18,7 @@ function addTo(ends: Ends, { dead, leaving }: Record<keyof Ends, Iterable<string
 
 const attempts = (address: string): string => `-D -p 6 --state SYN_SENT -r ${address}`;
 
-/** Arguments of `conntrack` that end the open connections of dead tasks, and unanswered attempts to stopping ones. */
+/** Returns the `conntrack` arguments that delete the open connections of dead tasks, and pending attempts to stopping ones. */
 export function deletions(listing: string, { dead, leaving }: Ends): readonly string[] {
   const lines = new Set<string>();
   for (const { protocol, tcpState, responder } of conntrackEntries(listing)) {
@@ -36,7 +36,7 @@ export class Cuts {
   readonly #machine: Pick<Machine, 'connections' | 'conntrack'>;
   readonly #problems: Problems;
   readonly #rounds: Rounds<void>;
-  /** The rules may still lead to these. */
+  /** Addresses that the rules may still route to. They move to `#due` once the rules are updated. */
   #noted = noEnds();
   #due = noEnds();
   #udpPorts: string[] = [];
@@ -52,7 +52,7 @@ export class Cuts {
   }
 
   /**
-   * Starts to cut for what was noted before `update`, if that succeeds.
+   * Runs `update` and, if it succeeds, starts deleting the connections to the addresses that were noted before it.
    * @param update changes the rules; resolves with the UDP ports that lead to tasks for the first time
    */
   async after(update: () => Promise<readonly string[]>): Promise<void> {
@@ -89,7 +89,7 @@ export class Cuts {
       const { text } = await this.#machine.connections(undefined, addresses.some(isIPv6));
       return deletions(text, ends);
     } catch {
-      // too many to list: a rare reset is better than clients that hang
+      // There are too many connections to list, so delete by address. A rare reset is better than clients that hang.
       return [
         ...Array.from(ends.dead, (address) => `-D -r ${address}`),
         ...Array.from(ends.leaving, attempts),

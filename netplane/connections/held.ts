@@ -1,18 +1,18 @@
 import { textDigest } from '../../domain/network/table-digest.ts';
 
 /*
- * Clients of a service that has no tasks until someone connects. Their packets are dropped, so that they repeat them until a task
- * serves. The rule that drops them has the kernel trace them, and the trace names the service's chain (arrivals.ts).
+ * Holds the clients of a service that is scaled to zero. Their packets are dropped, so that they retransmit until a task is serving.
+ * The rule that drops them has the kernel trace them, and the trace names the service's chain (arrivals.ts).
  */
 
 const prefix = 'held_';
-/** Repeated packets are not needed, and a flood of them is not passed on. */
+/** The rate limit of the traces. Retransmissions add no information, and a flood must not reach the daemon. */
 const noticesPerS = 2;
 
-/** Two services may share a chain; then both wake. */
+/** Returns the name of a service's chain. If the names of two services collide, both wake. */
 export const heldChain = (serviceId: string): string => `${prefix}${textDigest(serviceId)}`;
 
-/** The verdict for a virtual address or a published port without a serving task. */
+/** Returns the verdict for a virtual IP or a published port that has no serving task. */
 export const heldVerdict = (serviceId: string): string => `goto ${heldChain(serviceId)}`;
 
 export const isHeldChain = (name: string): boolean => name.startsWith(prefix);
@@ -27,5 +27,5 @@ export const heldRules: readonly string[] = [
 
 const heldTrace = new RegExp(`^trace id \\w+ ip6? natswarm (${prefix}\\d+) .*\\(verdict drop\\)`);
 
-/** The chain that has held a client, if this line of `nft monitor trace` shows one. */
+/** Returns the chain that has held a client, if this line of `nft monitor trace` shows one. */
 export const heldChainIn = (line: string): string | undefined => heldTrace.exec(line)?.[1];

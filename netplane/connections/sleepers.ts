@@ -1,11 +1,11 @@
 import type { PlaneParts } from '../presence.ts';
 
 export interface SleepersOptions extends Pick<PlaneParts, 'machine' | 'problems'> {
-  /** A client waits for the sleeping service with this chain (held.ts). */
+  /** Called when a client is waiting for the scaled-to-zero service that has this chain (held.ts). */
   readonly onHeld: (chain: string) => void;
 }
 
-/** Watches for clients of sleeping services, from the first such service on this node. */
+/** Watches for clients of services that are scaled to zero ("sleepers"). The watch starts with the first such service on this node. */
 export class Sleepers {
   readonly #options: SleepersOptions;
   #stop: (() => void) | undefined;
@@ -15,7 +15,7 @@ export class Sleepers {
     this.#options = options;
   }
 
-  /** Whether a client would wake its service. */
+  /** Reports whether the watch works, so that a client would wake its service. */
   get canWake(): boolean {
     return !this.#hasFailed;
   }

@@ -16,7 +16,7 @@ const rcode = { formatError: 1, serverFailure: 2, noSuchName: 3, notImplemented:
 
 const pointers = { ipv4: '.in-addr.arpa', ipv6: '.ip6.arpa' } as const;
 
-/** The address in the name of a reverse lookup. */
+/** Returns the IP address that the name of a reverse lookup encodes, or undefined for other names. */
 function addressIn(name: string): string | undefined {
   const partsBefore = (end: string): readonly string[] =>
     name.slice(0, -end.length).split('.').toReversed();
@@ -29,13 +29,13 @@ function addressIn(name: string): string | undefined {
 /** The result of a query: a response, or a request to other name servers. */
 export type DnsResult =
   | { readonly kind: 'answer'; readonly bytes: Buffer }
-  /** `otherwise`: the response if they do not know the name. */
+  /** The query must be forwarded. `otherwise` is the response to send if the upstream servers do not know the name. */
   | { readonly kind: 'ask'; readonly otherwise?: Buffer };
 
 /**
  * Answers a query for the cluster's names.
  * @param client address of the client, which determines the visible names
- * @param order draws the order of addresses, from [0, 1): most clients use the first
+ * @param order a random number in [0, 1), which rotates the addresses because most clients use the first
  * @returns undefined if the message is not a query
  */
 export function answer(
@@ -75,10 +75,10 @@ export function answer(
   return { kind: 'ask', otherwise: response(query, answers, 0, transport) };
 }
 
-/** Whether the response of another name server confirms the name. */
+/** Reports whether an upstream server's response confirms the name, that is, has no error code. */
 export const isKnown = (bytes: Buffer): boolean => (bytes.readUInt8(at.flags + 1) & 0xf) === 0;
 
-/** The response if no other name server could be reached. */
+/** Returns the SERVFAIL response to a query, for when no upstream server could be reached. */
 export const failure = (bytes: Buffer): Buffer | undefined => {
   const query = queryFrom(bytes);
   return query && response(query, [], rcode.serverFailure, 'tcp');
@@ -116,7 +116,7 @@ const encodeRecord = (answer: Answer): Buffer =>
 
 const ipv4Record = encodeRecord({ name: '.', type: 'A', ttl, data: '0.0.0.0' });
 
-/** Nearly all records are IPv4 addresses, so those are filled into a template. */
+/** Encodes a record. Nearly all are IPv4 addresses, so those are filled into a template for speed. */
 function recordBytes(answer: Answer): Buffer {
   if (answer.type !== 'A') return encodeRecord(answer);
   const bytes = Buffer.from(ipv4Record);
@@ -139,7 +139,7 @@ const edns = encode({
   ],
 }).subarray(at.name);
 
-/** Includes as many records as fit: some clients never repeat a query by TCP. */
+/** Encodes a response with as many records as fit, because some clients never retry a truncated query over TCP. */
 function response(
   query: Packet,
   answers: readonly Answer[],

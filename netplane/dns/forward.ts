@@ -35,7 +35,7 @@ export async function askUpstreams(
     throw new Error('refused');
   };
   const known = servers.flatMap(hostPortOf).slice(0, serversMax);
-  // leaves time for the last one
+  // The stagger is short enough to leave time for the last server.
   const silenceMs = Math.min(patienceMs, timeoutMs / (known.length + 1));
   const asked: Promise<Buffer>[] = [];
   try {
@@ -61,14 +61,14 @@ interface HostPort {
   readonly localAddress?: string | undefined;
 }
 
-/** Returns nothing for host names: resolving them would take a thread that the daemon needs for its files. */
+/** Parses a name server's address. It returns nothing for a host name, whose lookup would take a thread that file I/O needs. */
 function hostPortOf(server: string): readonly HostPort[] {
   const [, host = server, own] = /^([\d.]+):(\d{1,5})$/.exec(server) ?? [];
   const found = { host: withZone(host), port: own === undefined ? port : Number(own) };
   return isIP(found.host) !== 0 && found.port > 0 && found.port < 0x1_0000 ? [found] : [];
 }
 
-/** `fe80::1%2`, as systemd writes it, names the device by its index, which Node.js does not accept. */
+/** Replaces a numeric zone, as in systemd's `fe80::1%2`, with the device's name, because Node.js does not accept an index. */
 function withZone(host: string): string {
   const [, address = '', zone] = /^(.+%)(\d+)$/.exec(host) ?? [];
   if (zone === undefined) return host;
@@ -92,7 +92,7 @@ const refusals: ReadonlySet<number> = new Set([2, 4, 5]);
 const knowsBit = 0x04;
 const asksBit = 0x80;
 
-/** Includes empty responses of servers that are neither authoritative nor recursive, as in glibc. */
+/** Reports whether a reply is a refusal. As in glibc, that includes an empty one from a server neither authoritative nor recursive. */
 function isRefusal(reply: Buffer): boolean {
   const isLame =
     (reply.readUInt8(2) & knowsBit) === 0 &&

@@ -2,11 +2,11 @@ import type { Resolved } from '../../domain/network/names.ts';
 
 /** The names that containers may resolve. */
 export interface NameSource {
-  /** Undefined for other names than the cluster's, which are forwarded. */
+  /** Resolves one of the cluster's names for a client. Returns undefined for any other name, which is then forwarded. */
   resolve(client: string, name: string): Resolved | undefined;
-  /** The name of an address on the client's networks. */
+  /** Returns the name of an address on the client's networks. */
   reverse(client: string, address: string): string | undefined;
-  /** The name servers for other names; none if the client may not resolve these. */
+  /** Returns the name servers for external names. There are none if the client may not resolve such names. */
   upstreams(client: string): Upstreams;
 }
 

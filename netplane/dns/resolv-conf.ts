@@ -47,7 +47,7 @@ export const nameserversIn = (text: string): readonly string[] => settingsIn(tex
 export const optionsIn = (text: string): readonly string[] => settingsIn(text).options;
 
 /**
- * A container's `/etc/resolv.conf` with its network's gateway as the name server. As in Docker, the machine's search domains
+ * Builds a container's `/etc/resolv.conf` with its network's gateway as the name server. As in Docker, the machine's search domains
  * and options are the defaults, and a name is first resolved without a search domain.
  * @param needsEngine whether the engine's resolver comes first
  */
@@ -78,7 +78,7 @@ export function resolvConf(
 const itself = ['127.0.0.1'];
 
 /**
- * The names for containers: the cluster's, and others by the service's own name servers or by this machine's.
+ * Returns the `NameSource` for containers. External names go to the service's own name servers, or else to this machine's.
  * @param dir folder with each container's `resolv.conf`, by task ID
  * @param random draws the first server for the option `rotate`, from [0, 1)
  * @param ofMachine this machine's own `resolv.conf`
@@ -106,7 +106,7 @@ export const nameSource = (
     const known = machine.nameservers.length > 0 ? machine.nameservers : itself;
     const { reachable, sources } = routesTo(names, client, own);
     const servers = own.length > 0 ? reachable : known;
-    // The gateway takes one place in the engine's list, so only the daemon can ask a third server.
+    // The gateway takes one place in the engine's list, so only the daemon can query a third server.
     const isLeftToEngine = inRunDir === '' && own.length > 0 && own.length < engineServersMax;
     const mayEngineKnowMore =
       task.nameservers.includes(engineResolver) &&
@@ -122,7 +122,7 @@ export const nameSource = (
   },
 });
 
-/** Of the servers on the client's overlay networks, this machine reaches only its own containers, from their gateway. */
+/** Returns the servers that this machine can reach. On the client's overlay networks it reaches only local containers, via their gateway. */
 function routesTo(
   names: ClusterNames,
   client: string,
@@ -146,13 +146,13 @@ function timeoutIn(options: readonly string[]): number {
   return 1_000 * Math.min(timeoutS, Math.max(1, Number(said ?? timeoutS)));
 }
 
-/** The service's own name servers. An earlier version also wrote invalid ones. */
+/** Returns the service's own name servers from a container's file. It skips invalid ones, which an earlier version wrote. */
 function ownServersIn(resolvConf: string): readonly string[] {
   const line = resolvConf.split('\n').find((one) => one.startsWith(others)) ?? '';
   return line.slice(others.length).split(' ').filter(isNameserver);
 }
 
-/** Returns an empty text for a missing file. */
+/** Returns a file's text, or '' if it cannot be read. */
 function textOf(file: string): string {
   try {
     return readFileSync(file, 'utf8');

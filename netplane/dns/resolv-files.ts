@@ -54,7 +54,8 @@ export class ResolvFiles {
   }
 
   /**
-   * @param subnets those of the container's overlay networks
+   * Writes a container's `resolv.conf`, and returns the file to mount and the DNS settings for the engine.
+   * @param subnets the subnets of the container's overlay networks
    * @param root the owner of files that belong to root in the container
    */
   async write(
@@ -79,7 +80,7 @@ export class ResolvFiles {
     const copy = join(this.#dir, task.id + copySuffix);
     await Promise.all([recordDir, this.#dir].map((dir) => mkdir(dir, { recursive: true })));
     await Promise.all([writeFile(join(recordDir, task.id), text), writeFile(copy, text)]);
-    // independent of the umask: programs of every user in the container read it
+    // The umask must not apply, because every user in the container reads this file.
     await chmod(copy, 0o644);
     if (root?.uid) await chown(copy, root.uid, root.gid);
     this.#watch();

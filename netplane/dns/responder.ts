@@ -14,7 +14,7 @@ export interface ResponderOptions {
   readonly names: NameSource;
   /** Uniform in [0, 1). */
   readonly random: () => number;
-  /** 53 when absent. */
+  /** The port to listen on; 53 by default. */
   readonly port?: number;
   /** Receives internal errors that prevented a response. */
   readonly report?: Report;
@@ -38,10 +38,10 @@ export type HeldSockets = Readonly<Record<'udp' | 'tcp', number>>;
 const idleMs = 10_000;
 const drainLimitMs = 1_000;
 
-/** Node.js would resolve the client's address as a name before each response. */
+/** A lookup that returns the address unchanged. Node.js would otherwise resolve the client's address before each response. */
 const skipLookup: SocketOptions['lookup'] = (address, _options, done) => done(null, address, 4);
 
-/** Node.js has no public way to pause a UDP socket. If this finds no handle, only the queries of the last moment are lost. */
+/** Pauses a UDP socket through Node's internals, as there is no public way. If that fails, only the last moment's queries are lost. */
 function stopReading(socket: UdpSocket): void {
   for (const symbol of Object.getOwnPropertySymbols(socket)) {
     const state = Reflect.get(socket, symbol) as { handle?: { recvStop?(): void } } | undefined;
@@ -117,7 +117,7 @@ export class DnsResponder {
     return listener;
   }
 
-  /** The listening port, for tests, which use any port. */
+  /** Returns the listening port, for tests that let the system choose one. */
   portOf(address: string): number | undefined {
     return this.#listeners.get(address)?.udp.address().port;
   }
@@ -147,7 +147,7 @@ export class DnsResponder {
     readMessages(socket, (message) => this.#take({ client, message, transport: 'tcp', reply }));
   }
 
-  /** Limits every failure to the one query. */
+  /** Handles a query in the background, so that a failure affects only that query. */
   #take(asked: Asked): void {
     const { report = () => undefined } = this.#options;
     background(this.#answer(asked), report, 'name_not_answered');
@@ -165,7 +165,7 @@ export class DnsResponder {
       const isLeft = upstreams.leftToEngine === 'all-names' && verdict.otherwise === undefined;
       const found = isLeft ? undefined : await askUpstreams(upstreams, message, transport);
       const isOutside = found !== undefined && isKnown(found);
-      // Unlike NXDOMAIN, a failure makes the engine's resolver ask the container's own servers.
+      // Unlike NXDOMAIN, a failure makes the engine's resolver query the container's own servers.
       const negative = upstreams.leftToEngine ? undefined : found;
       const told = isOutside ? found : (verdict.otherwise ?? negative ?? failure(message));
       if (told !== undefined) reply(told);

@@ -1,13 +1,13 @@
 import type { Socket } from 'node:net';
 
-/** Over TCP each message has its length before it, two bytes (RFC 1035, 4.2.2). */
+/** Prefixes a DNS message with its two-byte length, as TCP requires (RFC 1035, 4.2.2). */
 export function withLength(message: Buffer): Buffer {
   const length = Buffer.alloc(2);
   length.writeUInt16BE(message.length);
   return Buffer.concat([length, message]);
 }
 
-/** Hands on each message of a connection. At most one of the largest is held, 64 KiB. */
+/** Passes each DNS message of a TCP connection to `take`. It buffers at most one incomplete message, of up to 64 KiB. */
 export function readMessages(socket: Socket, take: (message: Buffer) => void): void {
   let held = Buffer.alloc(0);
   socket.on('data', (data: Buffer) => {

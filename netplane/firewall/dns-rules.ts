@@ -1,5 +1,7 @@
 import { heldDns } from '../../domain/network/container-dns.ts';
 
+/* nftables rules for containers' DNS queries. The "held" sockets are the DNS sockets that systemd keeps open while the daemon restarts. */
+
 const dnsZone = `ct original zone set ${heldDns.port}`;
 
 /** A transaction that changes nothing, and fails on a kernel without conntrack zones. */
@@ -25,8 +27,8 @@ export const heldDnsRules = (bridges: string, hasZones = false): string => `
 const restartS = 10;
 
 /**
- * Rules for a container's own network namespace. They refuse its queries for the gateway once it is disconnected from that network, and
- * after the daemon has stopped for longer than a restart takes.
+ * Returns rules for a container's own network namespace. They reject its queries to the gateway once it is disconnected from that
+ * network, and after the daemon has been stopped for longer than a restart takes.
  */
 export const bypassRules = (gateway: string, daemon: 'running' | 'stopping'): string => `
 add table ip natswarm_dns

@@ -33,7 +33,7 @@ export class EngineFirewall {
     this.#ipv6 = new EngineIptables(run, 'ip6tables');
   }
 
-  /** Whether no event would announce the next thing to do: restoring the rules, or noting the port of a new proxy. */
+  /** Reports whether checks must poll, because no event announces the pending work: restoring rules, or finding a new proxy's port. */
   get needsPolling(): boolean {
     return this.#ipv4.isBroken || this.#ipv6.isBroken || this.#usesProxies;
   }

@@ -27,7 +27,7 @@ export class EngineIptables {
     this.#program = program;
   }
 
-  /** Whether rules were missing after the last repair. */
+  /** Reports whether rules were still missing after the last repair. */
   get isBroken(): boolean {
     return this.#isBroken;
   }
@@ -43,7 +43,7 @@ export class EngineIptables {
     this.#isBroken = false;
   }
 
-  /** Restores missing rules, and moves natswarm's behind the user's. Resolves with the resulting rules. */
+  /** Restores missing rules, and moves natswarm's after the user's. Resolves with the resulting rules. */
   async repair(found: IptablesRules): Promise<IptablesRules> {
     const rules = await this.#reorder(await this.#restore(found));
     if (isWhole(rules)) this.#known = rules;
@@ -57,7 +57,7 @@ export class EngineIptables {
     await this.changeFilter(planForwardChain(filter, isWanted ? [...others, rule] : others));
   }
 
-  /** Moves natswarm's jump in FORWARD behind the one to DOCKER-USER. */
+  /** Moves natswarm's jump in FORWARD after the jump to DOCKER-USER. */
   async moveJump(): Promise<void> {
     const commands = planJumpMove(await this.#list('filter'));
     if (commands.length > 0) await this.changeFilter(commands);

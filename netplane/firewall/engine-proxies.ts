@@ -4,14 +4,14 @@ import { join } from 'node:path';
 const proxy =
   /docker-proxy\0[^]*-proto\0(tcp|udp|sctp)\0[^]*-container-ip\0([\d.]+)\0-container-port\0(\d+)\0/;
 
-/** Targets of the engine's proxies, `ADDRESS . PROTOCOL . PORT`: an engine without a firewall publishes ports only by them. */
+/** Returns the docker-proxy processes' targets, as `ADDRESS . PROTOCOL . PORT`. An engine without a firewall publishes ports by them. */
 export async function proxiedPorts(dir = '/proc'): Promise<readonly string[]> {
   const processes = (await readdir(dir)).filter((name) => /^\d+$/.test(name));
   const found = await Promise.all(processes.map((name) => portsOf(join(dir, name))));
   return found.flat();
 }
 
-/** A process may end meanwhile, and another user's may have such a name. */
+/** Returns a process's target if it is a docker-proxy. It ignores processes that have exited, and same-named ones of other users. */
 async function portsOf(entry: string): Promise<readonly string[]> {
   const line = await readFile(join(entry, 'cmdline'), 'latin1').catch(() => '');
   const [, protocol, address, port] = proxy.exec(line) ?? [];

@@ -13,7 +13,7 @@ export type Hook = 'input' | 'output' | 'forward';
 
 const { toContainer } = routingMarks;
 
-/** Accepts every client of every published port. In the host's own tables, only the administrator adds it. */
+/** Returns the rule that accepts every client of every published port. In the host's own tables, only the administrator adds it. */
 export const clientsRule = ({ bridges }: Devices): string =>
   `oifname "${bridges}" ct status dnat accept`;
 
@@ -54,24 +54,27 @@ export function nftablesRules(
   };
 }
 
-/** Unlike ARP, it passes input chains. Without it, containers do not find their IPv6 gateway, which has the virtual IPs. */
+/** Returns the rule for IPv6 neighbor discovery, which input chains filter, unlike ARP. Containers need it to find their IPv6 gateway. */
 export const neighborDiscovery = ({ bridges }: Devices): string =>
   `iifname "${bridges}" icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept`;
 
-/** Input rules that are needed with every engine. */
+/** Returns the iptables input rules that are needed with every engine: for the tunnel and for ACME challenges. */
 export const toDaemon = ({ bridges, tunnel }: Devices): readonly string[] => [
   `-i ${tunnel} -p udp -m udp --dport ${sealedPort} -j ACCEPT`,
   `-i ${bridges.replace('*', '+')} -p tcp -m tcp --dport ${challengePort} -j ACCEPT`,
 ];
 
-/** These are added to any INPUT chain, like the rules for port 53 beside an engine: a chain may drop packets in ways that are not recognized. */
+/**
+ * Returns the input rules for the DNS sockets that systemd holds. Like the rules for port 53 beside an engine, they are added to any
+ * INPUT chain, because a chain may drop packets in ways that natswarm does not recognize.
+ */
 export const toHeldDns = ({ bridges, hasHeldDns }: Devices): readonly string[] =>
   (hasHeldDns ? ['udp', 'tcp'] : []).map(
     (name) =>
       `-d ${heldDns.address}/32 -i ${bridges.replace('*', '+')} -p ${name} -m ${name} --dport ${heldDns.port} -j ACCEPT`,
   );
 
-/** Each rule is in the form that `iptables -S` prints, by which it is recognized. */
+/** Returns natswarm's iptables rules for each hook. They are written as `iptables -S` prints them, so that they can be recognized. */
 export function iptablesRules(devices: Devices): Readonly<Record<Hook, readonly string[]>> {
   const all = devices.bridges.replace('*', '+');
   return {

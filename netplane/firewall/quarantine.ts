@@ -6,7 +6,7 @@ import type { Machine } from '../ports.ts';
 const table = 'table inet drill_natswarm';
 const removal = `add ${table}\ndelete ${table}\n`;
 
-/** Connections are forwarded only to containers. Packets between nodes are not affected, because the node itself sends them. */
+/** Returns rules that forward connections only to containers. Packets between nodes are unaffected, as the node itself sends them. */
 const rules = (bridges: string): string => `${table} {
   chain outbound {
     type filter hook forward priority filter - 20; policy accept;
@@ -19,14 +19,14 @@ const rules = (bridges: string): string => `${table} {
   }
 }`;
 
-/** Keeps the containers of a drill from reaching anything outside of the swarm. */
+/** Keeps the containers of a recovery drill (a test restore) from reaching anything outside the swarm. */
 export class Quarantine {
   readonly #machine: Pick<Machine, 'nft'>;
   readonly #bridges: string;
   readonly #marker: string;
   #isOn: boolean;
 
-  /** @param marker a file that lasts as long as the rules: longer than the daemon, but only until a reboot */
+  /** Reads the state from `marker`, a file that lasts as long as the rules: longer than the daemon, but only until a reboot. */
   constructor(machine: Pick<Machine, 'nft'>, bridges: string, marker: string) {
     this.#machine = machine;
     this.#bridges = bridges;
@@ -38,7 +38,7 @@ export class Quarantine {
     return this.#isOn;
   }
 
-  /** Also restores the rules after a flush. */
+  /** Turns the quarantine on. Calling it again restores the rules after a flush. */
   async begin(): Promise<void> {
     this.#isOn = true;
     await mkdir(dirname(this.#marker), { recursive: true });

@@ -18,18 +18,18 @@ export class Rules {
   #isEmpty: boolean;
   #wereLost = false;
 
-  /** @param isEmpty whether there are none yet */
+  /** Creates the tracker. `isEmpty` means that the machine has no rules of natswarm yet. */
   constructor(machine: Pick<Machine, 'nft' | 'tables'>, isEmpty: boolean) {
     this.#machine = machine;
     this.#isEmpty = isEmpty;
   }
 
-  /** Whether the rules are loaded, as far as is known. */
+  /** Reports whether the rules are loaded, as far as is known. */
   get isLoaded(): boolean {
     return this.#there !== undefined;
   }
 
-  /** Whether another program has deleted or flushed one of the loaded tables. */
+  /** Reports whether another program has deleted or flushed one of the loaded tables. */
   async isDamaged(): Promise<boolean> {
     const loaded = this.#there?.text.match(/(?<=^table )\w+/gm);
     const found = loaded && (await this.#machine.tables(true));
@@ -43,15 +43,15 @@ export class Rules {
     return wereLost;
   }
 
-  /** Notes that other programs may have changed them. */
+  /** Notes that other programs may have changed the rules, so that the next update replaces them all. */
   invalidate(): void {
     this.#there = undefined;
     this.#isEmpty = false;
   }
 
   /**
-   * Rejects with nft's error; the next call replaces everything. Resolves with the UDP ports that lead to tasks for the first
-   * time: for the kernel, clients that kept sending are still connected to this machine itself.
+   * Applies the pending changes. If nft fails, it rejects, and the next call replaces everything. Resolves with the UDP ports that lead
+   * to tasks for the first time, because conntrack still delivers the packets of their existing clients to this machine itself.
    */
   async update(shape: Shape): Promise<readonly string[]> {
     const [there, wasEmpty] = [this.#there, this.#isEmpty];

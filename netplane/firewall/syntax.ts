@@ -6,5 +6,5 @@ export const addressType = { ip: 'ipv4_addr', ip6: 'ipv6_addr' } as const;
 export const oneOf = (devices: readonly string[]): string =>
   `{ ${devices.map((name) => `"${name}"`).join(', ')} }`;
 
-/** One line for each protocol. */
+/** Returns one line for each protocol, joined by newlines. */
 export const each = (line: (protocol: string) => string): string => protocols.map(line).join('\n');

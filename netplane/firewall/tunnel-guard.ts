@@ -30,7 +30,7 @@ const rules = (tunnel: string): string => `${table} {
 /** Without the tunnel's device, its packets would take the default route. Unlike a rule, this route survives a firewall reload. */
 const route = `unreachable ${tunnelSubnet} proto kernel`;
 
-/** Keeps the packets of encrypted networks from leaving in plain text, and answers the probes of other nodes. */
+/** Keeps the packets of encrypted networks from leaving in plain text, and responds to the probes of other nodes. */
 export async function guardTunnel(
   machine: Pick<Machine, 'ip' | 'nft'>,
   tunnel: string,

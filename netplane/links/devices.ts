@@ -38,14 +38,17 @@ const openingsIn = ({ open = new Set(), openInIpv6 = new Set() }: Firewall): rea
 ];
 const bridgeOf = (opening: Opening): string => opening.split(' ')[1] ?? '';
 
-/** The error as tasks show it to their users, who cannot read the node's log. */
+/** Converts an error for the task's status, adding a remedy if one is known, because the task's users cannot read the node's log. */
 function problemOf(error: Error): EngineError {
   const todo = todoFor(error.message);
   const text = todo === undefined ? error.message : `${error.message} (${todo})`;
   return new EngineError(text, error instanceof EngineError && error.retryable);
 }
 
-/** The engine's networks, the devices between nodes and the engine's firewall: each run creates what is missing. */
+/**
+ * Reconciles the engine's networks, the VXLAN devices between nodes and the engine's firewall. Each run creates what is missing and
+ * removes what is unneeded. A `Presence` is one subnet of a cluster network on this machine.
+ */
 export class Devices {
   readonly #options: DevicesOptions;
   readonly #rounds: Rounds<boolean>;
@@ -67,18 +70,18 @@ export class Devices {
     this.#rounds = new Rounds(() => problems.guard('devices', this.#repair()));
   }
 
-  /** Resolves with whether all necessary networks are ready. */
+  /** Runs a reconciliation, and resolves with whether all necessary networks are ready. */
   repair(): Promise<boolean> {
     return this.#rounds.next();
   }
 
-  /** Does the same, and also verifies what other programs may have changed. */
+  /** Runs a reconciliation like `repair`, and also verifies what other programs may have changed. */
   check(): Promise<boolean> {
     this.#isUnverified = true;
     return this.#rounds.next();
   }
 
-  /** Prepares the bridge for containers that have started; by a full run only if necessary. */
+  /** Prepares the bridge for containers that have started. It runs a full reconciliation only if necessary. */
   async admit(presence: Presence, mayHavePorts: boolean): Promise<void> {
     this.#expectsPorts ||= mayHavePorts;
     if (mayHavePorts || !(await this.hairpin(presence))) await this.repair();
@@ -89,7 +92,7 @@ export class Devices {
     return machine.hairpin({ bridge: names.bridge(id), vxlan: names.vxlan(id), mtu });
   }
 
-  /** Rejects with the first error. */
+  /** Removes all networks, devices and firewall openings when the node leaves the swarm. Rejects with the first error. */
   async removeAll(): Promise<void> {
     const { presences, names, machine, networks, dns, encryption } = this.#options;
     this.#hasLeft = true;
@@ -175,13 +178,13 @@ export class Devices {
     return { links, networks, firewall, routing };
   }
 
-  /** What a run has changed, as far as its result depends on it. */
+  /** Rereads the devices and the engine's networks after a run has changed them. The run's result depends on nothing else. */
   async #lookAgain(): Promise<ObservedNetworks> {
     const [links, networks] = await Promise.all([this.#options.machine.links(), this.#askEngine()]);
     return { links, networks, firewall: undefined, routing: undefined };
   }
 
-  /** Whether rules for IPv6 are needed in the engine's firewall. */
+  /** Reports whether IPv6 rules are needed in the engine's firewall. */
   get #opensIpv6(): boolean {
     return [...this.#options.presences.values()].some(({ table: { network } }) => {
       const { ipv6, more } = network?.overlay ?? {};
@@ -213,7 +216,7 @@ export class Devices {
     }
   }
 
-  /** Resolves with whether anything was removed. */
+  /** Removes unneeded networks, with their leftover devices and firewall openings. Resolves with whether a network or device was removed. */
   async #removeUnneeded({ links, networks, firewall }: ObservedNetworks): Promise<boolean> {
     if (networks === undefined) return false;
     const { presences, names, machine, hadNetworks } = this.#options;
@@ -231,7 +234,7 @@ export class Devices {
     return kept.length < known.size || strays.length > 0;
   }
 
-  /** Resolves with whether the engine has removed the network: it is unused and has no containers. */
+  /** Has the engine remove a network if it is unneeded and has no containers. Resolves with whether it was removed. */
   async #isRemoved(id: string): Promise<boolean> {
     const { presences, self, networks, dns, problems, onGone } = this.#options;
     const presence = presences.get(id);
@@ -257,7 +260,7 @@ export class Devices {
   }
 
   /**
-   * Resolves with whether networks themselves were changed.
+   * Creates what each network lacks. Resolves with whether more than bridge ports was changed.
    * @param unsealed why encrypted networks are not possible
    */
   async #makeMissing(
@@ -267,7 +270,7 @@ export class Devices {
   ): Promise<boolean> {
     const { machine } = this.#options;
     const overlays = this.#overlays(here, found);
-    // first, because it takes long with many containers, and traffic pauses while devices are replaced
+    // Resize first, because it takes long with many containers, and traffic pauses while devices are replaced.
     await this.#resize(overlays.flatMap(([, overlay]) => portsToResize(overlay, found.links)));
     let isDone = false;
     for (const [presence, overlay] of overlays) {
@@ -290,7 +293,7 @@ export class Devices {
     return isDone;
   }
 
-  /** Networks are set up even if this fails. */
+  /** Sets the MTU of containers' ports. A failure is only reported, so that networks are still set up. */
   async #resize(ports: readonly PortMtu[]): Promise<void> {
     const { machine, problems } = this.#options;
     const resized = machine.resize(ports).then(() => true);
@@ -335,7 +338,7 @@ export class Devices {
     }
   }
 
-  /** Records the result. */
+  /** Records a run's result in each presence, reports its problems, and starts its name server. */
   async #settle(
     here: readonly Presence[],
     found: ObservedNetworks,
@@ -364,7 +367,7 @@ export class Devices {
     }
   }
 
-  /** A node without WireGuard has a problem of its own, so only another node's tunnel counts as failed. */
+  /** Reports why an encrypted network has no tunnel. It is a failure only if this node has a WireGuard key; lacking one is a separate problem. */
   #noteTunnel({ id, table, unsealed }: Presence): void {
     const { problems, self } = this.#options;
     if (unsealed === undefined) problems.resolve(`tunnel of ${id}`);

@@ -7,14 +7,14 @@ import type { ProbeOutcome } from './tunnel-probe.ts';
 export interface EchoOptions {
   /** The source address of this node's VXLAN packets, or the wildcard of their family. */
   readonly local: string;
-  /** Their port. */
+  /** The VXLAN port. */
   readonly port: number;
-  /** Whether requests from this address get a reply. */
+  /** Reports whether requests from this address get a reply. */
   readonly isPeer: (address: string) => boolean;
 }
 
 export interface Echo {
-  /** Never rejects. */
+  /** Sends one probe to a node, and resolves with the outcome. Never rejects. */
   probe(address: string): Promise<ProbeOutcome>;
   close(): void;
 }
@@ -22,7 +22,7 @@ export interface Echo {
 const [request, reply] = ['e?', 'e!'] as const;
 const replyMs = 3_000;
 
-/** The rule that passes a VXLAN port's probes to the daemon. With their UDP header they have ten bytes, fewer than any VXLAN packet. */
+/** Returns the rule that passes a VXLAN port's probes to the daemon. With the UDP header they have ten bytes, less than any VXLAN packet. */
 export const echoRule = (port: number): string =>
   `udp dport ${port} udp length 10 udp dport set ${echoPort}`;
 
@@ -31,7 +31,7 @@ export const echoRule = (port: number): string =>
  * packets pass. A reply by ICMP would not.
  */
 export async function openEcho({ local, port, isPeer }: EchoOptions): Promise<Echo> {
-  // the tunnel's socket must fit beside one on all addresses
+  // `reuseAddr` lets the tunnel's socket share the port with one that is bound to all addresses.
   const socket = createSocket({ type: isIPv6(local) ? 'udp6' : 'udp4', reuseAddr: true });
   const waiting = new Map<string, (outcome: ProbeOutcome) => void>();
   socket.on('message', (message, { address }) => {

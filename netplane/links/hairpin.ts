@@ -3,7 +3,10 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Machine } from '../ports.ts';
 
-/** Uses sysfs, because each start of `ip` costs about 15 ms of CPU. */
+/**
+ * Returns a function that enables hairpin mode on a bridge's container ports. It resolves with false if it fails or a port's MTU is
+ * wrong. It uses sysfs, because each start of `ip` costs about 15 ms of CPU.
+ */
 export const hairpinIn =
   (devicesDir: string): Machine['hairpin'] =>
   async ({ bridge, vxlan, mtu }) => {
@@ -12,7 +15,7 @@ export const hairpinIn =
       const ports = readdirSync(join(devicesDir, bridge, 'brif')).filter((port) => port !== vxlan);
       if (ports.some((port) => numberIn(join(devicesDir, port, 'mtu')) !== mtu)) return false;
       const fresh = ports.filter((port) => numberIn(modeOf(port)) === 0);
-      // a write waits for the kernel's lock of all devices
+      // The writes are asynchronous, because each waits for the kernel's RTNL lock.
       for (const port of fresh) await writeFile(modeOf(port), '1');
       return true;
     } catch {

@@ -5,7 +5,7 @@ const deviceNameMax = 15;
 export class DeviceNames {
   readonly #prefix: string;
 
-  /** @param prefix two characters or so: the rest of a name is of the network's ID */
+  /** Creates the names. `prefix` should have about two characters, because the rest of a name is taken from the network's ID. */
   constructor(prefix: string) {
     this.#prefix = prefix;
   }
@@ -14,22 +14,22 @@ export class DeviceNames {
     return `${this.#prefix}w0`;
   }
 
-  /** All bridges, as a wildcard of nftables. */
+  /** Returns an nftables wildcard for all bridges. */
   get bridges(): string {
     return `${this.#prefix}-*`;
   }
 
-  /** The bridge of the network's containers here. */
+  /** Returns the name of the bridge for a network's local containers. */
   bridge(networkId: string): string {
     return `${this.#prefix}-${networkId}`.slice(0, deviceNameMax);
   }
 
-  /** The VXLAN device to the other nodes, a port of that bridge. */
+  /** Returns the name of a network's VXLAN device, the port of its bridge that leads to the other nodes. */
   vxlan(networkId: string): string {
     return `${this.#prefix}x${networkId}`.slice(0, deviceNameMax);
   }
 
-  /** All VXLAN devices, as a wildcard of nftables. */
+  /** Returns an nftables wildcard for all VXLAN devices. */
   get vxlans(): string {
     return `${this.#prefix}x*`;
   }
@@ -46,6 +46,6 @@ export class DeviceNames {
 export const macOf = (address: string): string =>
   ['02', '42', ...address.split('.').map((n) => Number(n).toString(16).padStart(2, '0'))].join(':');
 
-/** Whether a device is the bridge of one of the engine's local networks, unless the user has named that. */
+/** Reports whether a device is the bridge of one of the engine's local networks. Bridges with custom names are not recognized. */
 export const isLocalBridge = (device: string): boolean =>
   /^(?:docker0|br-[0-9a-f]{12})$/.test(device);
