@@ -18,9 +18,10 @@ import { backoffMs } from '../lib/async.ts';
 import { type Clock, pause } from '../lib/clock.ts';
 import { createdOf } from './docker-facts.ts';
 
+/** A container's endpoint on one network. */
 interface Place {
   readonly id: string;
-  /** The engine's name of it. */
+  /** The network's name in the engine. */
   readonly network: string;
 }
 
@@ -30,13 +31,15 @@ interface Engine {
   readonly clock: Clock;
 }
 
-/** Interval at which the engine is checked for the container, and how long a new one may take to appear, ms. */
+/** The interval at which the engine is polled for the container. */
 const lookMs = 2_000;
+/** How long a new container may take to appear. */
 const comesMs = 60_000;
 
 /**
- * The network place of a user's own container, not a task's (`domain/assign/attachment.ts`). It is kept as long as the engine
- * has a container there, running or not, because such a container may be started again at any time without a request to natswarm.
+ * Controls the task that attaches a standalone container to swarm networks (`domain/assign/attachment.ts`). The attachment lasts as long as
+ * the engine has a container there, running or not, because such a container may be started again at any time without a request to
+ * natswarm.
  * Its address identifies the container. Where the engine gives the address, a label does that, or its short ID among the names if
  * it was connected later.
  */
@@ -63,7 +66,7 @@ export class AttachmentController implements Controller {
     return place === undefined ? { kind: 'absent' } : { kind: 'running', run: runOf(place) };
   }
 
-  /** The client that requested the place creates the container now. */
+  /** Waits for the container, which the client that requested the attachment is now creating. */
   async prepare(scope: AbortSignal): Promise<ContainerRun['container']> {
     const end = this.#engine.clock.now() + comesMs;
     // short at first, or a container that comes and goes quickly would be missed
@@ -90,7 +93,7 @@ export class AttachmentController implements Controller {
     }
   }
 
-  /** The container stays, without the network. */
+  /** Disconnects the container from the networks. The container itself is not stopped. */
   async shutdown(scope: AbortSignal): Promise<ContainerExit | undefined> {
     const places = await this.#places(scope);
     await this.#hooks.stopping(this.#task, scope);

@@ -10,7 +10,7 @@ export function gatewayOf({ Config, HostConfig }: ContainerInspectInfo): string 
   return isIPv4(gateway) && gateway === HostConfig.Dns?.[0] && !isShared ? gateway : undefined;
 }
 
-/** Returns those gateways for all running containers, by the path of their network namespace. */
+/** Returns the DNS gateways of all running containers that have one, by the path of their network namespace. */
 export async function dnsGateways(
   { docker }: EngineClient,
   abortSignal: AbortSignal,

@@ -20,8 +20,8 @@ import { isTemplate } from '../domain/spec/template/template.ts';
 import { tmpfsIn } from '../domain/spec/tmpfs-label.ts';
 
 /*
- * Task → body of the engine's `POST /containers/create` (swarm-compat §3.5). Pure. Fields that are undefined vanish
- * in JSON, and an absent one means the image's or the engine's default.
+ * Translates a task to the body of the engine's `POST /containers/create` (swarm-compat §3.5). The functions are pure. Undefined fields
+ * vanish in JSON, and an absent one means the image's or the engine's default.
  */
 
 const labelPrefix = 'com.docker.swarm';
@@ -41,8 +41,8 @@ function hasTemplates({ spec }: Task): boolean {
 }
 
 /**
- * Throws an `EngineError` for a spec that no engine accepts.
- * @param node for templates
+ * Returns the body that creates the task's container. Throws an `EngineError` for a spec that no engine accepts.
+ * @param node the node's data for expanding templates
  * @param allowed devices and privileges that containers may have
  */
 export function containerBody(task: Task, node?: TemplateNode, allowed: readonly string[] = []) {
@@ -72,7 +72,7 @@ export function containerBody(task: Task, node?: TemplateNode, allowed: readonly
   };
 }
 
-/** Shows the container's runtime, or its program, the generic resources of the task: `DOCKER_RESOURCE_GPU=id1,id2`. */
+/** Returns the variables that pass the task's generic resources to the runtime or the program: `DOCKER_RESOURCE_GPU=id1,id2`. */
 function resourceEnv({ generic = [] }: Task): readonly string[] {
   const byKind = new Map<string, string[]>();
   for (const { NamedResourceSpec, DiscreteResourceSpec } of generic) {
@@ -132,7 +132,7 @@ export function withParts(
 
 export type ContainerBody = ReturnType<typeof withParts>;
 
-/** A sidecar has the network, hostname and DNS settings of its owner. */
+/** Makes a sidecar's container use the network, hostname and DNS settings of its owner. */
 export function withOwner(body: ContainerBody, { owner }: Task): ContainerBody {
   if (owner === undefined) return body;
   const inherited = {
@@ -211,7 +211,7 @@ function hostConfig(task: Task, spec: ContainerSpec) {
   };
 }
 
-/** The spec's labels under Swarm's own, so that no user can pass a container off as another task's. */
+/** Returns the container's labels. Swarm's own override the spec's, so that no user can pass a container off as another task's. */
 const containerLabels = (task: Task): Labels => ({
   ...task.spec.ContainerSpec.Labels,
   [swarmLabels.task]: '',
@@ -228,15 +228,15 @@ export function withTag(image: string): string {
   return /[:@]/.test(image.slice(image.lastIndexOf('/') + 1)) ? image : `${image}:latest`;
 }
 
-/** Always names the same content, so that no registry has a newer one. */
+/** Reports whether a reference is a digest or an image ID. It then always names the same content, so no registry has a newer one. */
 export const isPinned = (image: string): boolean => image.includes('@') || isImageId(image);
 export const isImageId = (image: string): boolean => /^(sha256:)?[0-9a-f]{64}$/.test(image);
 
-/** Seconds between stop signal and kill, whole ones as Swarm's. */
+/** Returns the time between the stop signal and the kill, truncated to whole seconds as in Swarm. */
 export const stopGraceSeconds = ({ StopGracePeriod }: Partial<ContainerSpec>): number =>
   StopGracePeriod === undefined ? stopGraceSecondsDefault : Math.trunc(StopGracePeriod / 1e9);
 
-/** An empty list means "the image's" to Swarm. */
+/** Returns undefined for an empty list, which in Swarm selects the image's default. */
 const filled = <T>(list: readonly T[] | undefined): readonly T[] | undefined =>
   list === undefined || list.length === 0 ? undefined : list;
 
@@ -247,7 +247,10 @@ interface PortBinding {
   readonly HostPort: string;
 }
 
-/** One target port may be published several times. No published port: the engine chooses one. */
+/**
+ * Returns the bindings of the host-mode ports. A target port may be published several times. Without a published port, the engine chooses
+ * one.
+ */
 function portBindings(task: Task): Record<string, PortBinding[]> {
   const bindings: Record<string, PortBinding[]> = {};
   for (const port of hostPorts(task.endpoint)) {
@@ -261,19 +264,19 @@ function portBindings(task: Task): Record<string, PortBinding[]> {
   return bindings;
 }
 
-/** Networks that every engine has; only the first of a task's networks can be one at creation. */
+/** Returns the task's first network if it is one that every engine has. Only the first network can be the network mode. */
 function networkMode(task: Task): string | undefined {
   const first = task.spec.Networks?.[0]?.Target;
   return first !== undefined && ['bridge', 'host', 'none'].includes(first) ? first : undefined;
 }
 
-/** `IP name alias…` → `name:IP`; Swarm uses the first name only. */
+/** Converts `IP name alias…` entries to `name:IP`. Like Swarm, it uses only the first name. */
 const extraHosts = (spec: ContainerSpec): readonly string[] | undefined =>
   spec.Hosts?.map((entry) => entry.trim().split(/\s+/)).flatMap(([ip, name]) =>
     name === undefined ? [] : [`${name}:${ip}`],
   );
 
-/** Credential specs are Windows' own and not handed on. */
+/** Returns the container's `SecurityOpt`. Credential specs exist only on Windows and are not passed on. */
 function securityOptions(spec: ContainerSpec): readonly string[] {
   const {
     SELinuxContext: context,
@@ -293,7 +296,7 @@ function securityOptions(spec: ContainerSpec): readonly string[] {
   return [...options, ...securityOptionsIn(spec.Labels)];
 }
 
-/** Swarm's checks on the node, made after templates are filled in. */
+/** Throws for an invalid mount, as Swarm does on the node after templates are expanded. */
 function checkMount({ Type, Source = '', Target = '' }: Mount): void {
   const isAbsolute = (path: string): boolean => path.startsWith('/');
   const refuse = (text: string): never => {

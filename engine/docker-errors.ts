@@ -48,7 +48,7 @@ export function replyError(status: number, body: string): EngineReply {
 export const hasStatus = (error: unknown, status: number): boolean =>
   error instanceof EngineReply && error.status === status;
 
-/** A rejection handler: undefined for an object that the engine does not have. */
+/** Handles a rejection: it returns undefined if the engine does not have the object (404), and rethrows any other error. */
 export function ifAbsent(error: unknown): undefined {
   if (!hasStatus(error, 404)) throw error;
 }
@@ -62,11 +62,11 @@ export async function progressError(stream: AsyncIterable<Buffer>): Promise<stri
   return undefined;
 }
 
-/** Only create reports this; a missing container is `No such container`. */
+/** Reports whether an error means that the image is missing. Only create fails that way; a missing container is `No such container`. */
 export const isMissingImage = (error: unknown): error is EngineReply =>
   error instanceof EngineReply && error.status === 404 && /^no such image/i.test(error.message);
 
-/** Swarm's text for a start that the engine refuses. */
+/** Rethrows the error of a start that the engine has refused, with Swarm's wording. */
 export function describeStart(error: unknown): never {
   if (!(error instanceof EngineReply) || error.retryable) throw error;
   const remedy = /cannot assign requested address/i.test(error.message)

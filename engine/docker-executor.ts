@@ -67,22 +67,22 @@ export interface DockerExecutorOptions extends Pick<Shared, 'isShuttingDown' | '
   readonly socketPath: string;
   /** Ends the event stream and all connections. */
   readonly scope: AbortSignal;
-  /** Never pull: DOCKER_SERVICE_PREFER_OFFLINE_IMAGE=1 of Docker's daemon. */
+  /** Pull only missing images, like DOCKER_SERVICE_PREFER_OFFLINE_IMAGE=1 of Docker's daemon. */
   readonly isOffline?: boolean;
   /** Time for which a silent registry is not contacted about images that the engine has; 0 by default. */
   readonly registryRetryMs?: number;
   readonly trackPull?: ImageOptions['trackPull'];
   /** Devices and privileges that containers may have; none by default. */
   readonly allowed?: readonly string[];
-  /** Without it the plugins of services are forgotten with this executor. */
+  /** Persists which tasks use which plugins. Without it, that is forgotten with this executor. */
   readonly pluginUses?: PluginUses;
-  /** Controls the tasks that back up and verify volumes; undefined for others. */
+  /** Returns the controller for a task that backs up or verifies volumes, or undefined for any other task. */
   readonly storageController?: (parts: StorageTask) => Controller | undefined;
-  /** For the log. Never receives credentials. */
+  /** Writes to the daemon's log. It never receives credentials. */
   readonly report?: Report;
 }
 
-/** The Docker Engine behind a socket. It is not contacted before the first call. */
+/** Creates the executor for the Docker Engine behind a socket. The engine is not contacted before the first call. */
 export const createDockerExecutor = (options: DockerExecutorOptions): Executor =>
   new DockerExecutor(options);
 
@@ -94,7 +94,7 @@ class DockerExecutor implements Executor {
   readonly #shared: Shared & { readonly images: Images };
   readonly #plugins: InstalledPlugins;
   readonly #storageController: DockerExecutorOptions['storageController'];
-  /** As the engine last described itself. */
+  /** The engine's most recent description of its host. */
   #host: (ContainerHost & EngineTraits) | undefined;
 
   constructor(options: DockerExecutorOptions) {

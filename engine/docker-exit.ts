@@ -1,4 +1,4 @@
-/** Finds out whether a container has exited by itself. Its exit code does not tell: a server that is stopped may exit with 0. */
+/** Determines whether a container has exited by itself. Its exit code does not show that: a server that is stopped may exit with 0. */
 import type Docker from 'dockerode';
 import type { ContainerExit } from '../actors/agent/ports/executor.ts';
 import { exitError } from '../actors/agent/task-status.ts';
@@ -11,7 +11,7 @@ import type { EngineEvents } from './docker-events.ts';
 export interface ExitEvidence {
   readonly docker: Docker;
   readonly events: Pick<EngineEvents, 'hasBrokenSince' | 'signalOf'>;
-  /** Whether the machine is shutting down, and so may stop containers without the engine. */
+  /** Reports whether the machine is shutting down, and so may stop containers without the engine. */
   readonly isShuttingDown?: (() => Promise<boolean>) | undefined;
   /** The node's record of the last shutdown. Only machines with systemd have one. */
   readonly recordedExits?: (() => readonly RecordedExit[]) | undefined;

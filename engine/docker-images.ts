@@ -22,12 +22,13 @@ export interface ImageOptions {
   readonly clock: Clock;
 }
 
-/** How a pull ended; undefined is well. */
+/** The result of a pull. `failure` is undefined after a success. */
 interface Outcome {
   readonly at: number;
   readonly failure: EngineError | undefined;
 }
 
+/** A pull in progress, which several callers may share. */
 interface Flight {
   readonly registry: string;
   readonly outcome: Promise<Outcome>;
@@ -36,6 +37,7 @@ interface Flight {
   readonly hurry: () => void;
   /** Downloaded bytes, by layer. */
   readonly layers: Map<string, number>;
+  /** The number of callers that wait for the pull. */
   passengers: number;
 }
 
@@ -49,12 +51,12 @@ type Credentials = readonly (string | undefined)[];
 
 interface Attempt {
   readonly failure?: EngineError;
-  /** The registry did not respond in time: other tasks should not wait for it now. */
+  /** Set if the registry did not respond in time, so that other tasks should not wait for it now. */
   readonly isSilent?: boolean;
 }
 
 /**
- * Pulls, shared by all tasks: one attempt at a time for one reference and one set of credentials, remembered for
+ * Pulls images for all tasks. It makes one attempt at a time for each reference and set of credentials, and caches the result for
  * `pullRememberedMs`, so that neither thirty replicas nor a crash loop make thirty attempts.
  */
 export class Images {
@@ -84,7 +86,9 @@ export class Images {
     return (await this.#pull(image, auth, scope)).failure === undefined;
   }
 
-  /** Resolves with undefined if the image is here now, otherwise with the reason. Rejects when the engine is away. */
+  /**
+   * Pulls a missing image. Resolves with undefined if it is now present, otherwise with the reason. Rejects if the engine is unavailable.
+   */
   async fetch(
     image: string,
     auth: string | undefined,
@@ -97,7 +101,7 @@ export class Images {
     return failure?.message;
   }
 
-  /** A release does not trust an earlier failure, because its user may just have pushed the image. */
+  /** Returns a pull for a release. It discards cached results, because the user may just have pushed the image. */
   freshPull(image: string, credentials: Credentials): ImagePull {
     const keys = credentials.map((auth) => keyOf(image, auth));
     for (const key of keys) this.#outcomes.delete(key);
@@ -166,7 +170,7 @@ export class Images {
     return flight;
   }
 
-  /** Ends other waits for a registry that turned out to be silent, if the engine has their image. */
+  /** Records whether a registry responded. If it was silent, other pulls from it are cancelled where the engine already has their image. */
   #judge(registry: string, isSilent: boolean): void {
     if (!isSilent) {
       this.#silentSince.delete(registry);
@@ -179,7 +183,7 @@ export class Images {
     for (const flight of this.#flights.values()) if (flight.registry === registry) flight.hurry();
   }
 
-  /** Never rejects. */
+  /** Pulls the image once, and resolves with any failure instead of rejecting. */
   async #attempt(
     image: string,
     auth: string | undefined,
@@ -256,7 +260,7 @@ export async function refreshWithAny(
   return false;
 }
 
-/** Resolves with the first failure; undefined if the image is here. */
+/** Tries each credential until a pull succeeds. Resolves with undefined if one does, and otherwise with the first failure. */
 export async function fetchWithAny(
   images: Pick<Images, 'fetch'>,
   image: string,

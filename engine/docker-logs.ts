@@ -16,8 +16,8 @@ const newline = 10;
 const multiplexed = 'application/vnd.docker.multiplexed-stream';
 
 /**
- * A container's log. Ends when the log ends or, without an error, at abort; an engine that dies ends it with a
- * retryable `EngineError`. dockerode's own call would read a log that is not followed into memory.
+ * Yields a container's log as batches of frames. It ends when the log ends or, without an error, at an abort; an engine that dies ends it
+ * with a retryable `EngineError`. dockerode's own call would read a log that is not followed into memory.
  */
 export async function* containerLog(
   client: Pick<EngineClient, 'send'>,
@@ -39,7 +39,7 @@ export async function* containerLog(
   }
 }
 
-/** A batch of lines fits into the smallest response to a manager. A longer line comes alone. */
+/** The maximum size of a batch, which fits into the smallest response to a manager. A longer line forms its own batch. */
 const batchBytesMax = limits.logAnswerBytesMin;
 
 /** Cuts the engine's frames into batches, without copying each line. */
@@ -58,7 +58,7 @@ export async function* framesOf(stream: AsyncIterable<Buffer>): AsyncGenerator<L
   for await (const frames of wholeFrames(stream)) yield* chunksIn(frames) ?? [];
 }
 
-/** Length of the first batch. Throws if the first frame is not a line, so the lines before an error are delivered. */
+/** Returns the length of the first batch. An error frame throws only when it comes first, so that the lines before it are delivered. */
 function batchEnd(bytes: Buffer): number {
   let at = 0;
   while (at + frameHeaderBytes <= bytes.length) {
@@ -76,7 +76,10 @@ function batchEnd(bytes: Buffer): number {
   return at;
 }
 
-/** Length of the first line of a terminal's output, or of its first piece; 0 if that is incomplete. All pieces of a line have the same timestamp. */
+/**
+ * Returns the length of the first line of a terminal's output, or of its first piece if the engine has split it; 0 if that is incomplete.
+ * All pieces of a line have the same timestamp.
+ */
 function pieceEnd(bytes: Buffer, hasDetails: boolean): number {
   const line = bytes.indexOf(newline) + 1;
   if ((line || bytes.length) < pieceBytes) return line;
@@ -87,7 +90,7 @@ function pieceEnd(bytes: Buffer, hasDetails: boolean): number {
   return next > 0 ? next : line || (isWhole ? bytes.length : 0);
 }
 
-/** A terminal's output with one frame for each line or piece. */
+/** Wraps a terminal's raw output in frames, one for each line or piece of a line. */
 export async function* framedLines(
   stream: AsyncIterable<Buffer>,
   hasDetails = false,

@@ -7,16 +7,17 @@ import { asBody, EngineClient } from './engine-client.ts';
 const option = {
   bridge: 'com.docker.network.bridge.name',
   mtu: 'com.docker.network.driver.mtu',
-  /** The bridge gets its address from natswarm, which makes no route of it that hides other machines. */
+  /** The engine leaves the bridge without an address. natswarm assigns one, without a route that would hide other machines. */
   isBare: 'com.docker.network.bridge.inhibit_ipv4',
-  /** Otherwise the engine drops packets to machines that share an address with a container here. */
+  /** Without the mode `nat-unprotected`, the engine drops packets to machines that share an address with a container here. */
   gateway: 'com.docker.network.bridge.gateway_mode_ipv4',
   gatewayIpv6: 'com.docker.network.bridge.gateway_mode_ipv6',
-  /** Containers of one node reach each other, and the outside: an engine may be set to make networks without. */
+  /** These let containers reach each other and the outside. They are set explicitly, because an engine's defaults may disable them. */
   icc: 'com.docker.network.bridge.enable_icc',
   masquerade: 'com.docker.network.bridge.enable_ip_masquerade',
 } as const;
 
+/** Returns the adapter that manages stand-ins: the local bridge networks that implement swarm networks on this node. */
 export function dockerNetworks(socketPath: string, scope: AbortSignal): StandInNetworks {
   const client = new EngineClient(socketPath);
   scope.addEventListener('abort', () => client.close(), { once: true });

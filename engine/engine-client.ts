@@ -15,16 +15,16 @@ export interface EngineRequest {
   readonly path: string;
   readonly headers?: Readonly<Record<string, string | string[]>>;
   readonly signal?: AbortSignal | undefined;
-  /** An idle connection may be used. Only for requests that may be repeated, because the engine may close it. */
+  /** Allows an idle connection to be used. Only for repeatable requests, because the engine may close that connection. */
   readonly reuse?: boolean;
 }
 
 /** A call of the API, as dockerode makes it. */
 export interface EngineCall {
   readonly method?: string;
-  /** For calls that need a newer API version. */
+  /** The API version, for calls that need a newer one. */
   readonly version?: string;
-  /** Without the version. The caller escapes parts that come from outside. */
+  /** The path without the version. The caller escapes parts that come from outside. */
   readonly path: string;
   readonly query?: object;
   readonly body?: object;
@@ -34,7 +34,7 @@ export interface EngineCall {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Whether a request has no body and the same result when it is repeated. */
+/** Reports whether a request has no body and has the same result when it is repeated. */
 export const isRepeatable = (method: string): boolean => method === 'GET' || method === 'HEAD';
 
 /** Node passes these options on to the socket's stream; the types do not have them. */
@@ -58,7 +58,7 @@ export class EngineClient {
   readonly #idle: Agent;
   readonly #awayText: string | undefined;
 
-  /** @param awayText error message if the engine cannot be reached; by default it contains the cause */
+  /** @param unavailableText the error message if the engine cannot be reached; by default, the message contains the cause */
   constructor(socketPath: string, awayText?: string, connectionsMax = Number.POSITIVE_INFINITY) {
     this.socketPath = socketPath;
     this.#awayText = awayText;
@@ -149,8 +149,8 @@ export class EngineClient {
   }
 
   /**
-   * The engine passes on a registry's status and text, which can look like its own end. So such an error counts as the registry's if the
-   * engine and its image store respond to another call.
+   * Rethrows an error, as not retryable if it came from the registry. The engine passes on a registry's status and text, which can resemble
+   * the engine's own shutdown. So such an error counts as the registry's if the engine and its image store respond to another call.
    */
   async #blameRegistry(error: unknown, signal?: AbortSignal): Promise<never> {
     if (!(error instanceof EngineReply && error.retryable)) throw error;
@@ -161,13 +161,16 @@ export class EngineClient {
     throw new EngineReply(error.status, error.message, isEnding);
   }
 
-  /** @param path without the version */
+  /**
+   * Sends a request without a body, and resolves with the parsed response.
+   * @param path without the version
+   */
   async json(path: string, signal?: AbortSignal, method = 'GET'): Promise<unknown> {
     const answer = await this.fetch({ method, path: `/${apiVersion}${path}`, signal });
     return this.#parse(answer, signal);
   }
 
-  /** Makes a client's request in the client's version: a POST if it has a body. */
+  /** Forwards a client's request with the client's API version in `path`. It is a POST if it has a body. */
   async forward(path: string, signal?: AbortSignal, body?: unknown): Promise<unknown> {
     const post = body !== undefined && {
       method: 'POST',
@@ -188,7 +191,7 @@ export class EngineClient {
     }
   }
 
-  /** The whole body of a response, at most `limits.engineAnswerBytesMax`. */
+  /** Reads the whole body of a response. Rejects if it exceeds the size limit. */
   async read(answer: IncomingMessage, signal?: AbortSignal): Promise<Buffer> {
     try {
       return await readAtMost(answer, limits.engineAnswerBytesMax, tooLarge);
@@ -234,8 +237,8 @@ interface Dialled extends Pick<EngineCall, 'path' | 'method' | 'isStream'> {
 }
 
 /**
- * dockerode with `send` as its connection layer. Its own one, docker-modem, never settles if the engine dies while it sends a
- * response, and formats all options of each request for a debug log that is off (25 ms with a keep-alive agent).
+ * Returns dockerode with `send` as its connection layer. Its own, docker-modem, never settles if the engine dies while it sends a response,
+ * and formats all options of each request for a debug log that is off (25 ms with a keep-alive agent).
  */
 export const dockerOver = (send: (call: EngineCall) => Promise<unknown>): Docker => {
   const sendThen = callbackify(send);
@@ -259,6 +262,6 @@ export const dockerOver = (send: (call: EngineCall) => Promise<unknown>): Docker
   return new Docker({ modem: { dial } } as Docker.DockerOptions);
 };
 
-/** Options of dockerode's calls that have a body and a query. */
+/** Returns the options for a dockerode call that has both a body and a query. */
 export const asBody = <Options>(body: object, query: object = {}): Options =>
   ({ _query: query, _body: body }) as Options;

@@ -32,7 +32,7 @@ export const unpauseContainer = (
   name: string,
 ): Promise<unknown> => docker.getContainer(encodeURIComponent(name)).unpause();
 
-/** The last lines of the log of a container without a terminal, up to `lengthMax` characters. */
+/** Returns the last log lines of a container without a terminal, up to `lengthMax` characters. */
 export async function logTailOf(
   engine: Engine,
   name: string,
@@ -47,12 +47,12 @@ export async function logTailOf(
   return text;
 }
 
-/** The engine responds with 404 for a missing container, and with 409 for one that has ended or is being removed. */
+/** Rethrows an error unless the container is missing (404), or has exited or is being removed (409). */
 function unlessEnded(error: unknown): void {
   if (!hasStatus(error, 404) && !hasStatus(error, 409)) throw error;
 }
 
-/** Resolves when the container has exited. One that is missing or does not run is not an error. */
+/** Kills a container and resolves when it has exited. One that is missing or not running is not an error. */
 export async function killContainer(
   { docker }: Pick<EngineClient, 'docker'>,
   id: string,

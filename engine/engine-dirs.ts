@@ -10,7 +10,7 @@ interface StoreInfo {
 
 export interface EngineDirs {
   readonly data: string;
-  /** With the containerd store, it does not follow the engine's `data-root`. */
+  /** The image store's directory. With the containerd store, it does not follow the engine's `data-root`. */
   readonly images: string;
 }
 
@@ -29,7 +29,10 @@ export async function engineDirs(
   return { data, images: (await snapshotterRoot(address, Driver)) ?? usual };
 }
 
-/** Only containerd itself knows it: it may come from a flag, a file or an imported file. */
+/**
+ * Queries containerd for a snapshotter's root directory. Only containerd knows it, since it may come from a flag, a file or an imported
+ * file.
+ */
 async function snapshotterRoot(address: string, id: string): Promise<string | undefined> {
   const filter = `type==io.containerd.snapshotter.v1,id==${id}`;
   const command = ['ctr', '--address', address, 'plugins', 'list', '--detailed', filter];

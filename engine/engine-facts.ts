@@ -6,7 +6,7 @@ import { timeoutSignal } from '../lib/clock.ts';
 import { EngineClient } from './engine-client.ts';
 import type { InspectedContainer } from './engine-containers.ts';
 
-/** What the daemon needs to know of its engine. Rejects if it does not answer. */
+/** Resolves with the engine's swarm state and the subnets of its networks. Rejects if the engine does not respond. */
 export async function engineFacts(socketPath: string, signal: AbortSignal) {
   const [info, networks] = await Promise.all([
     get<{ Swarm?: { LocalNodeState?: string } }>(socketPath, '/info', signal),
@@ -20,21 +20,21 @@ export async function engineFacts(socketPath: string, signal: AbortSignal) {
 }
 export type EngineFacts = Awaited<ReturnType<typeof engineFacts>>;
 
-/** The engine's data directory. */
+/** Resolves with the engine's data directory. */
 export const engineRootDir = async (
   engine: Pick<EngineClient, 'json'>,
   scope?: AbortSignal,
 ): Promise<string> =>
   ((await engine.json('/info', scope)) as { readonly DockerRootDir: string }).DockerRootDir;
 
-/** The headers with which the engine answers a ping. */
+/** Resolves with the headers of the engine's response to a ping. */
 export const pingHeaders = async (
   engine: EngineClient,
   signal: AbortSignal,
 ): Promise<IncomingHttpHeaders> =>
   (await engine.fetch({ method: 'HEAD', path: '/_ping', signal })).resume().headers;
 
-/** Like a ping, this has no version: it asks which ones the engine has. */
+/** Resolves with the oldest API version that the engine supports. Like a ping, the request itself has no version. */
 export const oldestApiVersion = async (
   engine: EngineClient,
   signal: AbortSignal,
@@ -80,7 +80,7 @@ export interface Sandbox {
   readonly exposed: readonly number[];
 }
 
-/** Of one of this machine's tasks. Undefined if its container does not run. */
+/** Resolves with the network sandbox of one of this machine's tasks, or undefined if its container is not running. */
 export async function taskSandbox(
   socketPath: string,
   taskId: string,
@@ -101,7 +101,10 @@ export async function taskSandbox(
 
 const namespaceFileSystem = 0x6e_73_66_73;
 
-/** The engine's mounts do not reach the daemon's unit if the root is not a shared mount, as in system containers. */
+/**
+ * Returns the path of a container's network namespace. It falls back to /proc, because the engine's mounts do not reach the daemon's unit
+ * if the root is not a shared mount, as in system containers.
+ */
 async function namespaceOf({ Id, State, NetworkSettings }: InspectedContainer): Promise<string> {
   const { SandboxKey: file } = NetworkSettings;
   const mounted = await statfs(file).catch(() => undefined);

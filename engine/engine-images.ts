@@ -24,12 +24,12 @@ export interface ListedImage {
   readonly RepoDigests?: readonly string[] | null;
   readonly Size: number;
   readonly Created: number;
-  /** With `shared-size`; -1 if it is unknown. */
+  /** Present if `shared-size` was requested; -1 if it is unknown. */
   readonly SharedSize?: number;
 }
 
 const pathOf = (name: string): string => `/images/${encodeURIComponent(name)}`;
-/** Untagged images that are searched for a pinned one, the newest first. */
+/** The maximum number of untagged images that are searched for a pinned one, newest first. */
 const untaggedMax = 32;
 
 export const keyOf = (image: InspectedImage): string =>
@@ -58,18 +58,18 @@ export const tagImage = (
 ): Promise<unknown> =>
   engine.send({ method: 'POST', path: `${pathOf(name)}/tag`, query: { repo, tag } });
 
-/** Never with `force`, so the engine protects containers and other tags. */
+/** Removes an image or a tag. It never uses `force`, so the engine protects containers and other tags. */
 export const removeImage = (
   engine: Engine,
   name: string,
   query: { readonly noprune?: 1 } = {},
 ): Promise<unknown> => engine.send({ method: 'DELETE', path: pathOf(name), query });
 
-/** The image as a tar archive. */
+/** Resolves with the image as a tar stream. */
 export const exportImage = (engine: Engine, id: string, signal: AbortSignal): Promise<Readable> =>
   engine.send({ path: `${pathOf(id)}/get`, isStream: true, signal }) as Promise<Readable>;
 
-/** Resolves with the engine's messages, which name what it has loaded. */
+/** Loads an image archive. Resolves with the engine's messages, which name what it has loaded. */
 export async function loadImage(
   engine: Pick<EngineClient, 'open'>,
   archive: Readable,
@@ -99,7 +99,7 @@ export async function pullImage(
   return progressError((await engine.send({ ...call, signal })) as Readable);
 }
 
-/** The image for each platform whose content the engine has. Only the containerd store can have several, or none. */
+/** Returns the image for each platform whose content the engine has. Only the containerd store can have several, or none. */
 export async function variantsOf(
   engine: Engine,
   image: InspectedImage,
@@ -126,7 +126,7 @@ export async function variantsOf(
   }
 }
 
-/** Images that may be a pinned one after another build has taken its name. */
+/** Yields the images that may be a pinned one whose name another build has taken. */
 export async function* formerImages(
   engine: Engine,
   name: string,

@@ -18,19 +18,22 @@ export interface NetworkResource {
   readonly Containers: Readonly<Record<string, object>> | null;
 }
 
-/** ID of the cluster's network that this one stands for; undefined for the engine's own networks. */
+/** Returns the ID of the swarm network that this one implements, or undefined for the engine's own networks. */
 export function clusterIdOf({ Labels }: Pick<NetworkResource, 'Labels'>): string | undefined {
   const id = Labels?.[standInLabel];
   return id === undefined ? undefined : networkOfStandIn(id);
 }
 
-/** Without the networks of a swarm that the engine has left: it lists them for a while, and can neither use nor remove them. */
+/**
+ * Lists the engine's networks, except those of a swarm that the engine has left. It still lists those for a while, but can neither use nor
+ * remove them.
+ */
 export async function engineNetworks(engine: EngineClient): Promise<readonly NetworkResource[]> {
   const all = (await engine.json('/networks')) as readonly NetworkResource[];
   return all.filter((network) => network.Scope !== 'swarm' || clusterIdOf(network) !== undefined);
 }
 
-/** One network with its containers; undefined if it no longer exists. */
+/** Resolves with one network and its containers, or undefined if it does not exist. */
 export const engineNetwork = (
   engine: EngineClient,
   id: string,
@@ -51,7 +54,7 @@ export const disconnectContainer = (
     body: { Container, Force: true },
   });
 
-/** Resolves with the names of the removed networks. */
+/** Prunes unused networks, and resolves with the names of the removed ones. */
 export async function pruneEngineNetworks(
   engine: EngineClient,
   filters: Parameters<typeof filtered>[1],

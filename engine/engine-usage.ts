@@ -14,7 +14,7 @@ interface SystemDf {
 const sum = (sizes: readonly number[]): number =>
   sizes.reduce((total, size) => total + Math.max(0, size), 0);
 
-/** The engine does not count the files of the drivers `json-file` and `local`. */
+/** Sums the sizes of the containers' log files. The engine does not count the files of the drivers `json-file` and `local`. */
 async function logBytes(dir: string): Promise<number> {
   const inContainer = async (id: string): Promise<number> => {
     const names = await readdir(join(dir, id));
@@ -30,7 +30,7 @@ async function logBytes(dir: string): Promise<number> {
   return sum(await Promise.all((await readdir(dir)).map((id) => inContainer(id).catch(() => 0))));
 }
 
-/** What uses the engine's disk. */
+/** Resolves with the disk space that images, the build cache, volumes and logs use. */
 export async function engineUsage(engine: Pick<EngineClient, 'json'>): Promise<DiskUsage> {
   const df = (await engine.json('/system/df?type=image&type=volume&type=build-cache')) as SystemDf;
   return {

@@ -4,9 +4,10 @@ import type { EngineClient } from './engine-client.ts';
 export const exitCodes = { released: 0, expired: 2, signalled: 3 } as const;
 
 /**
- * Pauses containers until its input ends or its time is over, so a daemon that dies or hangs cannot leave them frozen. It alone pauses
- * and unpauses, so the two never overtake each other. It leaves a container that someone else has paused (409), and waits ten minutes
- * for an engine that restarts. Arguments: the engine's socket, the limit in ms or 0, and the containers.
+ * The script of the watchdog process. It pauses containers until its stdin closes or its time limit expires, so a daemon that dies or hangs
+ * cannot leave them frozen. It alone pauses and unpauses, so the two never overtake each other. It leaves a container that someone else has
+ * paused (409), and waits ten minutes for an engine that restarts. Arguments: the engine's socket, the limit in ms or 0, and the
+ * containers.
  */
 const watchdog = `
 const [socketPath, limitMs, ...ids] = process.argv.slice(1);
@@ -27,7 +28,7 @@ const pauses = ids.map((id) => post(id, 'pause'));
 Promise.all(pauses).then(() => process.stdout.on('error', () => {}).write('frozen'));
 ended.then((code) => Promise.all(ids.map((id, i) => thaw(id, pauses[i]))).then(() => process.exit(code)));`;
 
-/** It writes to its output once the containers are paused. */
+/** Starts the watchdog process, which writes to its stdout once the containers are paused. */
 export const startWatchdog = (
   { socketPath }: EngineClient,
   limitMs: number,

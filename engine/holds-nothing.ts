@@ -5,7 +5,7 @@ import { keepers } from '../domain/volumes/directories.ts';
 /** The most entries that one search examines. It runs for each report on a volume. */
 export const searchedEntriesMax = 2_000;
 
-/** Whether the file or directory at this path is left out of a search. */
+/** Reports whether the file or directory at this path is left out of a search. */
 export type IsIgnored = (path: string) => boolean | Promise<boolean>;
 
 /** `empty`: the directory has no entry at all. `unknown`: the search has reached its limit, or could not read a subdirectory. */
@@ -39,7 +39,9 @@ export async function searchForData(
   return examined === 0 ? 'empty' : result;
 }
 
-/** Whether a directory is empty, or is like one of a fresh clone or a new disk: with only empty directories, and files that keep them. */
+/**
+ * Reports whether a directory has no data, like one of a fresh clone or a new disk: only empty directories and files such as `.gitkeep`.
+ */
 export async function holdsNothing(path: string, isIgnored?: IsIgnored): Promise<boolean> {
   if (!(await stat(path)).isDirectory()) return false;
   const result = await searchForData(path, isIgnored);

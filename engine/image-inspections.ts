@@ -37,7 +37,9 @@ export class ImageInspections {
     this.#clock = clock;
   }
 
-  /** Resolves with undefined if the engine does not have the image. The result reflects every change that ended before this call. */
+  /**
+   * Inspects an image, or resolves with undefined if the engine lacks it. The result reflects every change that completed before this call.
+   */
   inspect(name: string): Promise<InspectedImage | undefined> {
     // The lookup begins after this turn, so that tasks that start together also share the list of events.
     const lookup = this.#pending.get(name) ?? Promise.resolve().then(() => this.#lookUp(name));
@@ -67,7 +69,7 @@ export class ImageInspections {
     return inspection;
   }
 
-  /** Tells whether the inspection is recent, and no image has changed since it began. */
+  /** Reports whether the inspection is recent, and no image has changed since it began. */
   async #isCurrent({ beganAt, beganAtWall }: Inspection): Promise<boolean> {
     if (this.#clock.now() - beganAt >= reusedMs) return false;
     const types = await this.#eventTypesSince(beganAtWall).catch(() => undefined);

@@ -14,7 +14,7 @@ export class ImageVolumes {
     this.#docker = docker;
   }
 
-  /** Rejects if the engine lacks the image. */
+  /** Resolves with the paths of the image's `VOLUME`s. Rejects if the engine lacks the image. */
   pathsOf(image: string): Promise<readonly string[]> {
     const known = this.#paths.get(image);
     if (known) return known;

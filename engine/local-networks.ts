@@ -9,7 +9,10 @@ import { Queue } from '../lib/async.ts';
 import { engineError, hasStatus } from './docker-errors.ts';
 import { asBody } from './engine-client.ts';
 
-/** A temporary network. Its name is fixed, so that one that a crash has left is found: it would block its subnet and parent interface. */
+/**
+ * The name of a temporary network. It is fixed, so that a leftover from a crash, which would block its subnet and parent interface, is
+ * found.
+ */
 const probeName = 'natswarm-config-probe';
 
 interface WithOptions {
@@ -18,10 +21,10 @@ interface WithOptions {
 }
 type NetworkBody = WithOptions & { readonly IPAM?: WithOptions };
 
-/** The port, over the engine's API. */
+/** Creates and removes this node's instances of swarm networks whose driver is not overlay, such as macvlan. */
 export class DockerLocalNetworks implements LocalNetworks {
   readonly #docker: Docker;
-  /** One operation at a time, so that the list of networks does not change meanwhile. */
+  /** Serializes the operations, so that the list of networks does not change during one. */
   readonly #queue = new Queue();
 
   constructor(docker: Docker) {
@@ -81,7 +84,10 @@ export class DockerLocalNetworks implements LocalNetworks {
     return Name;
   }
 
-  /** Engine 29 reports only allocated subnets: none for a configuration network, but all for a network that it creates from one. */
+  /**
+   * Finds the subnets of a configuration network by creating a temporary network from it. Engine 29 reports only allocated subnets: none
+   * for a configuration network, but all for a network created from one.
+   */
   async #probeSubnets({
     Name,
     Driver,
@@ -103,7 +109,10 @@ export class DockerLocalNetworks implements LocalNetworks {
     }
   }
 
-  /** @param name the user's name of the network, for errors */
+  /**
+   * Creates a network. Errors name the network, with the values of its options redacted.
+   * @param name the user's name of the network, for errors
+   */
   async #create(name: string, body: NetworkBody): Promise<void> {
     await this.#docker.createNetwork(asBody(body)).catch((error: unknown) => {
       const cause = engineError(error);
@@ -125,7 +134,7 @@ export class DockerLocalNetworks implements LocalNetworks {
     }
   }
 
-  /** Whether it is gone. Containers that an earlier agent has started may use it. */
+  /** Removes a network, and resolves with whether it is gone. Containers that an earlier agent has started may still use it. */
   async #remove(idOrName: string): Promise<boolean> {
     try {
       await this.#docker.getNetwork(idOrName).remove();

@@ -7,18 +7,21 @@ import { asBody } from './engine-client.ts';
 /** Limits the logs of containers for which neither their service nor the engine configures logging. */
 export class LogLimits {
   readonly #docker: Docker;
-  /** The engine's API shows its logging options only in the containers that it creates. Undefined until one was inspected. */
+  /**
+   * Whether the engine has its own logging options. Its API shows them only in containers, so this is undefined until one was inspected.
+   */
   #isEngineConfigured: boolean | undefined;
 
   constructor(docker: Docker) {
     this.#docker = docker;
   }
 
-  /** The engine may have been restarted with other options. */
+  /** Discards what is known about the engine's logging options, because it may have been restarted with other ones. */
   forget(): void {
     this.#isEngineConfigured = undefined;
   }
 
+  /** Creates the task's container, with a log limit if needed. The first one is created without a limit to learn the engine's options. */
   async create(task: Task, body: { readonly HostConfig: object }): Promise<Docker.Container> {
     const { megabytes, files } = task.logLimit ?? defaultLogLimit;
     const create = (more: object = {}): Promise<Docker.Container> => {

@@ -19,7 +19,7 @@ interface Changes {
   readonly volume: Set<string>;
 }
 
-/** A container that was removed when it exited cannot be listed, but the event `unmount` names its volumes. */
+/** The events to follow. A container that was removed when it exited cannot be listed, but the event `unmount` names its volumes. */
 const filters = { type: ['container', 'volume'], event: ['start', 'die', 'unmount'] };
 
 const noChanges = (): Changes => ({ container: new Set(), volume: new Set() });
@@ -27,7 +27,7 @@ const noChanges = (): Changes => ({ container: new Set(), volume: new Set() });
 /** Follows the mounts of all containers, including those that are not tasks. It sends no request while none starts or exits. */
 export class MountWatch {
   readonly #engine: Pick<EngineClient, 'send'>;
-  /** By the ID of a running container. */
+  /** The mounts of each running container, by its ID. */
   readonly #running = new Map<string, Mounts>();
   #changes = noChanges();
   /** Aborted while there is no event stream. */
@@ -63,7 +63,7 @@ export class MountWatch {
       this.#running.set(Id, Mounts);
   }
 
-  /** Returns when the stream ends, or when too many changes have piled up. */
+  /** Collects events until the stream ends, or until too many changes have piled up. */
   async #follow(events: IncomingMessage): Promise<void> {
     // the stream must not keep the process from exiting
     events.socket.unref();

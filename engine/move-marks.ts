@@ -11,13 +11,14 @@ import type { EngineClient } from './engine-client.ts';
 import { besideData, readNote, writeNote } from './volume-notes.ts';
 
 /*
- * The note `moved` marks the source of a move (domain/volumes/marks.ts). It repeats the note `sent`, and counts only while both agree.
+ * Reads and writes move marks, which record on the source's disk that a volume was moved (domain/volumes/marks.ts). A mark is the note
+ * `moved` (see volume-notes.ts). It repeats the note `sent`, and counts only while both agree.
  * A 0.7 node knows no marks, but it also removes `sent` when other files replace the volume's.
  */
 
 const note = v.pipe(v.string(), v.parseJson(), v.object({ mark: moveMark, sent: v.string() }));
 
-/** Resolves with undefined if the volume has no mark, or one that is damaged or belongs to earlier files. */
+/** Reads a volume's mark. Resolves with undefined if it has none, or one that is damaged or belongs to earlier files. */
 export async function readMark(volume: EngineVolume): Promise<MoveMark | undefined> {
   // A note that cannot be read is no reason to stop a task.
   const text = await readNote(volume, 'moved').catch(() => undefined);
@@ -25,7 +26,7 @@ export async function readMark(volume: EngineVolume): Promise<MoveMark | undefin
   return success && output.sent === (await readNote(volume, 'sent')) ? output.mark : undefined;
 }
 
-/** Resolves with false, and writes nothing, if no move has taken the volume's present files. */
+/** Writes a volume's mark. Resolves with false, and writes nothing, if no move has transferred the volume's current files. */
 export async function writeMark(volume: EngineVolume, mark: MoveMark): Promise<boolean> {
   const sent = await readNote(volume, 'sent');
   if (sent === undefined) return false;

@@ -29,7 +29,7 @@ interface Setting {
 }
 type Settings = Partial<Record<'Env' | 'Mounts' | 'Args', Setting | readonly Setting[] | null>>;
 
-/** Whether the engine accepts `NAME=VALUE` or `NAME.FIELD=VALUE` for this plugin. */
+/** Reports whether the engine accepts `NAME=VALUE` or `NAME.FIELD=VALUE` for this plugin. */
 const isSettable = ({ Config }: Plugin, entry: string): boolean =>
   [Config?.Env, Config?.Mounts, Config?.Args, Config?.Linux?.Devices]
     .flat()
@@ -39,8 +39,9 @@ const isSettable = ({ Config }: Plugin, entry: string): boolean =>
       ),
     );
 
-/** Interval at which the engine is asked for the plugin, ms, and how long it may take to start, s. */
+/** The interval at which the engine is polled for the plugin's state. */
 const lookMs = 2_000;
+/** How long a plugin may take to start, in seconds. */
 const enableS = 30;
 
 /** The plugins that services have installed in this engine. Work on one plugin is done in order. */
@@ -66,7 +67,7 @@ export class InstalledPlugins {
       this.#write([...this.uses(), use]);
   }
 
-  /** A task does not need its plugin any longer. The last one removes it from the engine. */
+  /** Ends a task's use of its plugin. The plugin is removed from the engine with its last task. */
   async release(taskId: string, signal: AbortSignal): Promise<void> {
     const use = this.uses().find((one) => one.taskId === taskId);
     if (use === undefined) return;
@@ -100,7 +101,7 @@ export class InstalledPlugins {
 const pathOf = (name: string): string => `/plugins/${encodeURIComponent(name)}`;
 
 /**
- * A task that installs a Docker plugin and keeps it enabled, or disabled. As in Swarm the plugin stays when the task stops, and is
+ * Controls a task that installs a Docker plugin and keeps it enabled or disabled. As in Swarm, the plugin stays when the task stops, and is
  * removed with the last task of its service.
  */
 export class PluginController implements Controller {
@@ -135,7 +136,7 @@ export class PluginController implements Controller {
         .some((use) => use.name === this.#name && use.serviceId === serviceId);
       if (found !== undefined && !isOwn)
         throw new EngineError(`plugin already exists: ${this.#name}`, false);
-      // first, or a crash would leave a plugin that counts as a user's
+      // The use is recorded first, or a crash would leave a plugin that counts as a user's.
       this.#plugins.add({ taskId, nodeId, serviceId, name: this.#name });
       if (found?.Enabled === true) await this.#post('disable', { force: '1' }, scope);
       await this.#install(found !== undefined, scope);

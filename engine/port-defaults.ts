@@ -1,4 +1,4 @@
-/** The addresses on which the engine publishes a container's port that names none. */
+/** Finds the default addresses on which the engine publishes a container's port if the port specifies none. */
 import type { ResponseOf } from '../domain/operations/mod.ts';
 import { compact } from '../domain/spec/compact.ts';
 import { Queue } from '../lib/async.ts';
@@ -6,7 +6,7 @@ import { ifAbsent } from './docker-errors.ts';
 import type { EngineClient } from './engine-client.ts';
 import { engineNetwork, removeEngineNetwork } from './engine-networks.ts';
 
-/** The name is fixed, so that the next query removes a network that a killed daemon has left. */
+/** The name of a temporary network. It is fixed, so that the next query removes a network that a killed daemon has left. */
 const sampleName = 'natswarm-default-options';
 const queries = new Queue();
 
@@ -15,7 +15,10 @@ async function addressOn(engine: EngineClient, name: string): Promise<string | u
   return network?.Options?.['com.docker.network.bridge.host_binding_ipv4'];
 }
 
-/** The API shows `default-network-opts` only on a new network. One that is only a configuration gets no device, subnet or rule. */
+/**
+ * Reads the default address from a temporary network, because the API shows `default-network-opts` only on a new one. A config-only network
+ * gets no device, subnet or rule.
+ */
 async function addressOnNewNetwork(engine: EngineClient): Promise<string | undefined> {
   const remove = (): Promise<unknown> => removeEngineNetwork(engine, sampleName).catch(ifAbsent);
   if (await engineNetwork(engine, sampleName)) await remove();

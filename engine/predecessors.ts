@@ -23,7 +23,7 @@ const taskContainerOf = ({ Id, Names, Labels, Mounts }: ContainerInfo): TaskCont
   written: (Mounts ?? []).filter(({ RW }) => RW).map(({ Name, Source }) => Name || Source),
 });
 
-/** The containers of this host's earlier node IDs. `domain/volumes/predecessors.ts` has the rules. */
+/** Finds and stops predecessors: the containers of this host's earlier node IDs. `domain/volumes/predecessors.ts` has the rules. */
 export class Predecessors implements PredecessorControl {
   readonly #engine: Pick<EngineClient, 'send' | 'docker'>;
   readonly #report: Report | undefined;
@@ -43,7 +43,7 @@ export class Predecessors implements PredecessorControl {
     await this.#stopAmong(await this.#running(nodeId, scope), stops, scope);
   }
 
-  /** Resolves when the task's predecessors have exited. Rejects if a container that it must not stop writes to its data. */
+  /** Stops the task's predecessors and waits for their exit. Rejects if a container that it must not stop writes to the task's data. */
   async clearFor(task: Task, mounts: readonly Mount[], scope: AbortSignal): Promise<void> {
     const known = this.#known;
     if (known?.nodeId === task.nodeId && !known.services.has(task.serviceName)) return;
@@ -64,7 +64,9 @@ export class Predecessors implements PredecessorControl {
     return listed.filter(isActiveContainer).map(taskContainerOf);
   }
 
-  /** Resolves with the containers that it has left running. None is removed, because that would delete its anonymous volumes. */
+  /**
+   * Stops the requested containers, and resolves with those left running. None is removed, because that would delete its anonymous volumes.
+   */
   async #stopAmong(
     containers: readonly TaskContainer[],
     stops: readonly PredecessorStop[],

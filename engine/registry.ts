@@ -23,7 +23,7 @@ export const verifyLogin = (
 ): Promise<unknown> =>
   engine.send({ method: 'POST', path: '/auth', body: login, signal: timeoutSignal(limitMs) });
 
-/** Verifies an encoded credential with the image's registry, whatever address it names: without one, the engine would ask Docker Hub. */
+/** Verifies an encoded credential with the image's registry, whatever address it names. Without one, the engine would use Docker Hub. */
 export async function verifyCredential(
   engine: Engine,
   image: string,
@@ -35,7 +35,7 @@ export async function verifyCredential(
   await verifyLogin(engine, { ...login, serveraddress }, limitMs);
 }
 
-/** The digest and platforms of an image, from its registry. */
+/** Resolves with the digest and platforms of an image, from its registry. */
 export const inspectDistribution = (
   engine: Engine,
   image: string,
@@ -48,7 +48,7 @@ export const inspectDistribution = (
     signal: timeoutSignal(limitMs),
   });
 
-/** The engine reports many responses of registries with status 500, and only its text tells them apart. */
+/** Patterns that classify registry errors. The engine reports many of them with status 500, so only the text distinguishes them. */
 const failureTexts = {
   refused:
     /(?:^|: )(?:unauthorized|denied)(?:[:\s]|$)|access denied|no basic auth|HTTP 40[13] |401 Unauthorized|403 Forbidden/,

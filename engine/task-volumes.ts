@@ -28,11 +28,17 @@ import { type EngineVolume, findVolume } from './docker-volumes.ts';
 import { requireUnmarked } from './move-marks.ts';
 import { dataIdOf, isEmptyDir, readNote } from './volume-notes.ts';
 
-/* The engine silently creates a missing volume, and ignores the options for an existing one. */
+/*
+ * Checks a task's local volumes before its container is created. The engine does not: it silently creates a missing volume, and ignores
+ * the options for an existing one.
+ */
 
 export interface CheckedVolumes {
   readonly warnings: readonly string[];
-  /** Call it when the container exists, which protects its volumes. If one was deleted since the check, it discards the container, and rejects. */
+  /**
+   * Verifies that no volume was deleted since the check; otherwise it discards the container and rejects. Call it once the container
+   * exists, which protects its volumes.
+   */
   readonly confirm: (discard: () => Promise<void>) => Promise<void>;
 }
 
@@ -44,14 +50,17 @@ function missing(name: string): EngineError {
   );
 }
 
-/** Any container that mounts a deleted volume makes the engine create an empty one, even `docker run` to look for the data. */
+/**
+ * Reports whether the volume is an empty replacement of the expected one. Any container that mounts a deleted volume makes the engine
+ * create an empty one, even a `docker run` to search for the data.
+ */
 async function isEmptyStandIn(volume: EngineVolume, dataId: string | undefined): Promise<boolean> {
   const isPlain = volume.Driver === 'local' && volume.Options?.['device'] === undefined;
   if (dataId === undefined || !isPlain || !existsSync(volume.Mountpoint)) return false;
   return (await readNote(volume, 'id')) !== dataId && isEmptyDir(volume.Mountpoint);
 }
 
-/** The directory, if the data that it had is gone. One that natswarm must not touch is left to the engine. */
+/** Resolves with the directory if the data that it had is gone. One that natswarm must not touch is left to the engine. */
 async function lostDirectory(docker: Docker, name: string): Promise<EngineVolume | undefined> {
   const directory = await directoryAt({ docker }, name).catch(() => undefined);
   const isLost =
@@ -82,7 +91,7 @@ async function writesToReplacement(
     .catch(() => false);
 }
 
-/** Rejects if data that the task requires is missing or outdated. */
+/** Checks the task's volumes and resolves with warnings. Rejects if data that the task requires is missing or outdated. */
 export async function checkTaskVolumes(
   docker: Docker,
   task: Task,
@@ -130,7 +139,10 @@ export async function checkTaskVolumes(
   return { warnings, confirm };
 }
 
-/** As in Compose, a tracked directory that is new is created. In place of a deleted link, the engine gets the directory that it led to. */
+/**
+ * Adapts the bind mounts of tracked directories. As in Compose, a new directory is created. In place of a deleted symbolic link, the engine
+ * gets the directory that it led to.
+ */
 export function withDirectories(
   docker: Docker,
   { localVolumes = [] }: Task,

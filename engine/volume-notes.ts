@@ -5,8 +5,8 @@ import { isDataId } from '../domain/spec/volume-labels.ts';
 import { ifMissing } from '../lib/missing.ts';
 
 /*
- * Notes in a volume's directory, beside `_data`: containers do not see them, and the engine deletes them with the volume. Each is the
- * target of a symbolic link, which is written atomically and needs no free block.
+ * Notes are small pieces of metadata in a volume's directory, beside `_data`. Containers do not see them, and the engine deletes them with
+ * the volume. Each is the target of a symbolic link, which is written atomically and needs no free block.
  */
 
 type Mounted = { readonly Mountpoint: string; readonly Notes?: string };
@@ -19,7 +19,7 @@ const codeOf = (error: unknown): unknown => (error as NodeJS.ErrnoException).cod
 export const readNote = (volume: Mounted, name: string): Promise<string | undefined> =>
   readlink(besideData(volume, name)).catch(ifMissing(undefined));
 
-/** @param text undefined removes the note */
+/** Writes a note atomically, or removes it if `text` is undefined. */
 export async function writeNote(
   volume: Mounted,
   name: string,
@@ -35,7 +35,10 @@ export async function writeNote(
 
 export const newDataId = (): string => randomBytes(8).toString('hex');
 
-/** Gives the volume an identity if it has none. Undefined if the daemon cannot see the engine's directory. */
+/**
+ * Resolves with the volume's data ID, and assigns one if it has none. The result is undefined if the daemon cannot see the engine's
+ * directory.
+ */
 export async function dataIdOf(volume: Mounted): Promise<string | undefined> {
   const known = await readNote(volume, 'id');
   if (known !== undefined) return isDataId(known) ? known : undefined;

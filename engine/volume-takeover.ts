@@ -26,7 +26,7 @@ const isPlain = ({ Name, Options }: DriverConfig = {}): boolean =>
 
 export const cleanTarget = (path = ''): string => posix.resolve('/', path);
 
-/** The names of the anonymous volumes of the slot's previous container, by path. */
+/** Returns the names of the anonymous volumes of the slot's previous container, by path. */
 export async function previousVolumes(
   docker: Docker,
   task: Task,

@@ -4,7 +4,7 @@ import type { EngineDisk, EngineDisks } from '../domain/model/disks.ts';
 import type { EngineDirs } from '../engine/engine-dirs.ts';
 import { ifMissing } from '../lib/missing.ts';
 
-/** Space of the file system of a path. Rejects if the path does not exist. */
+/** Returns the size and free space of a path's file system. Rejects if the path does not exist. */
 export async function spaceOf(path: string): Promise<EngineDisk> {
   const { bavail, blocks, bsize, files, ffree } = await statfs(path);
   return { free: bavail * bsize, size: blocks * bsize, inodes: files, freeInodes: ffree };

@@ -2,13 +2,13 @@ import { readFile } from 'node:fs/promises';
 
 export interface MountedFiles {
   readonly point: string;
-  /** Such as `ext4`. */
+  /** The file system type, such as `ext4`. */
   readonly type: string;
-  /** The same in every mount namespace that has this mount. */
+  /** An identifier that is equal in every mount namespace that has this mount. */
   readonly identity: string;
 }
 
-/** None if the process has ended, or may not be inspected. */
+/** Returns the mounts that a process sees, or none if it has exited or may not be inspected. */
 export async function mountsOfProcess(pid: number | 'self'): Promise<readonly MountedFiles[]> {
   const table = await readFile(`/proc/${pid}/mountinfo`, 'utf8').catch(() => '');
   return table
@@ -26,7 +26,7 @@ export async function mountsOfProcess(pid: number | 'self'): Promise<readonly Mo
     });
 }
 
-/** The file systems that are mounted inside a directory. */
+/** Returns the mount points inside a directory. */
 export async function mountsBelow(dir: string): Promise<readonly string[]> {
   const points = new Set((await mountsOfProcess('self')).map(({ point }) => point));
   return [...points].filter((point) => point.startsWith(`${dir}/`));

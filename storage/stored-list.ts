@@ -5,7 +5,7 @@ import type { StoredList } from '../actors/agent/ports/agent.ts';
 
 const listSchema = v.pipe(v.string(), v.parseJson(), v.array(v.record(v.string(), v.string())));
 
-/** Records of strings in a JSON file. A missing file is empty; reading a damaged one throws. */
+/** Returns a list of string records that is stored in a JSON file. A missing file counts as empty; reading a damaged one throws. */
 export const storedList = <T>(file: string): StoredList<T> => ({
   read() {
     if (!existsSync(file)) return [];

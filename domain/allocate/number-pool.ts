@@ -12,7 +12,7 @@ export class NumberPool {
   readonly #taken = new Set<number>();
   #next: number;
 
-  /** @param reserved numbers that are never allocated */
+  /** @param reserved the numbers that are never allocated */
   constructor(range: Range, reserved: readonly number[] = []) {
     this.#range = range;
     this.#reserved = new Set(reserved.filter((number) => isIn(range, number)));

@@ -53,8 +53,7 @@ function wishedMap(
 
 /**
  * Returns the lost nodes that each server replaces. Explicit mappings come first, then equal hostnames. The other nodes are spread over the
- * servers of their
- * architecture: the managers first, and then by the size of their volumes.
+ * servers of their architecture: the managers first, and then by the size of their volumes.
  */
 export function mapNodes(
   view: View,

@@ -39,7 +39,7 @@ export function keptDataPathsOf(view: View, { id, spec }: Draft<'service'>): rea
   return [...paths].filter((path) => dataKindOf(path) && !isMountedOver(spec.TaskTemplate, path));
 }
 
-/** Adds `discardsData` to an assignment. The node cannot tell from the task that the swarm would not track its volumes. */
+/** Adds `discardsData` to an assignment if the swarm does not track the task's volumes, which the node cannot derive from the task. */
 export function withDataPolicy(view: View, task: Task): Task {
   const service = view.service(task.serviceId);
   if (service === undefined || isJob(service)) return task;

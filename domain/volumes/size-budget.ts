@@ -1,20 +1,20 @@
 /*
- * When a node measures a volume's size again. The rules:
+ * Decides when a node measures a volume's size again. The rules:
  *
  * 1. Only a volume that may have changed is measured again.
  * 2. All of them together are measured during at most `measuringShare` of the time. Each gets an equal part of that, so a large volume
  *    delays only its own next measurement.
  * 3. These sizes are only displayed, or used to spread data over nodes. Moves and backups measure for themselves, and every report
- *    has a current answer to whether the volume exists, is empty or has other data.
+ *    states afresh whether the volume exists, is empty or has other data.
  */
 
 export const measuringShare = 0.002;
 
 export interface Measurement {
-  /** When it began, and how long it took, ms. */
+  /** The start time and the duration of the measurement, in ms. */
   readonly at: number;
   readonly tookMs: number;
-  /** The volume may have changed since it began. */
+  /** Set if the volume may have changed since the measurement began. */
   readonly isOutdated: boolean;
 }
 

@@ -24,7 +24,10 @@ const hasRun = ({ runningAt, status }: Task): boolean =>
 const hasAnonymousMount = ({ spec }: Task): boolean =>
   listIn<Mount>(spec.ContainerSpec.Mounts).some(({ Type, Source }) => Type === 'volume' && !Source);
 
-/** The leader does not know an image's `VOLUME`s, so every task without the label counts. */
+/**
+ * Reports whether the task may have volumes named by the engine. The leader does not know an image's `VOLUME`s, so every task without the
+ * label that keeps anonymous volumes counts.
+ */
 const mayHaveUnnamedVolumes = (task: Task): boolean =>
   hasRun(task) &&
   task.status.container?.volumes === undefined &&
@@ -39,11 +42,11 @@ function followsAnonymous(view: View, serviceId: string): boolean {
   );
 }
 
-/** Whether the task's successor would be placed on its node. */
+/** Reports whether the task is a donor, so that its successor would be placed on its node. */
 export const isDonor = (view: View, task: Task): boolean =>
   followsAnonymous(view, task.serviceId) && mayHaveUnnamedVolumes(task);
 
-/** The donors of a service, by slot. Only the last task that ran in a slot has its current data. */
+/** Returns the donors of a service, by slot. Only the last task that ran in a slot has its current data. */
 export function donorsOf(view: View, serviceId: string): ReadonlyMap<number, Task> {
   if (!followsAnonymous(view, serviceId)) return new Map();
   const last = new Map<number, Task>();
@@ -54,7 +57,7 @@ export function donorsOf(view: View, serviceId: string): ReadonlyMap<number, Tas
 }
 
 /**
- * The task of a slot that must stay in the history, because its container may have the only copy of a volume.
+ * Returns the slot's task that must stay in the history, because its container may have the only copy of a volume.
  * @param tasks oldest first
  */
 export function retainedDonor(

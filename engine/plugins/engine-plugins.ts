@@ -7,9 +7,9 @@ import { callPlugin, type PluginAddress } from './plugin-call.ts';
 
 /** Where the engine finds plugins. */
 export interface PluginDirs {
-  /** With the sockets of plugins that the engine manages, and of others. */
+  /** The directory with the sockets of managed and legacy plugins. */
   readonly sockets: string;
-  /** With files that name the addresses of other plugins. */
+  /** The directories with files that contain the addresses of legacy plugins. */
   readonly specs: readonly string[];
 }
 export const pluginDirs: PluginDirs = {
@@ -58,7 +58,7 @@ export const managedPlugins = (
 ): Promise<readonly ManagedPlugin[]> =>
   engine.json('/plugins', scope) as Promise<readonly ManagedPlugin[]>;
 
-/** Undefined if the engine manages no plugin with this name. */
+/** Inspects a managed plugin. Resolves with undefined if the engine manages none with this name. */
 export async function managedPlugin(
   engine: Pick<EngineClient, 'json'>,
   name: string,
@@ -94,7 +94,7 @@ async function findLegacy(
   );
 }
 
-/** The places and their order are Docker's. */
+/** Finds a legacy plugin's socket or spec file, searching the same paths in the same order as Docker. */
 async function legacyAddress(name: string, dirs: PluginDirs): Promise<PluginAddress | undefined> {
   const placesIn = (dir: string, end: string): readonly string[] => [
     join(dir, `${name}${end}`),

@@ -15,7 +15,7 @@ const responseType = struct('api.Response', {
 });
 const capability = 'networkdriver';
 
-/** Plugins of the engine as drivers of networks (`docker.networkdriver/1.0`). */
+/** Returns the adapter that uses the engine's plugins as network drivers (`docker.networkdriver/1.0`). */
 export function networkPlugins(
   engine: () => Pick<EngineClient, 'json'>,
   dirs?: PluginDirs,

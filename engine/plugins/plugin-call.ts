@@ -31,7 +31,7 @@ export async function callPlugin(
   );
 }
 
-/** A failure in the plugin's own words. */
+/** Returns an error with the plugin's own message, truncated. */
 export const pluginError = (text: string): Error =>
   new Error(text.slice(0, limits.pluginErrorLengthMax));
 

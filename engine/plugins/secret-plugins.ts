@@ -13,7 +13,7 @@ const responseType = struct('drivers.SecretsProviderResponse', {
 });
 const capability = 'secretprovider';
 
-/** Plugins of the engine as drivers of secrets (`docker.secretprovider/1.0`). */
+/** Returns the adapter that uses the engine's plugins as secret drivers (`docker.secretprovider/1.0`). */
 export const secretPlugins = (
   engine: () => Pick<EngineClient, 'json'>,
   dirs?: PluginDirs,

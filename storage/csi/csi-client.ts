@@ -10,7 +10,7 @@ const services = fromJSON(csiProtocol as Parameters<typeof fromJSON>[0], {
 
 /** A connection to a CSI plugin, for a few calls. */
 export interface CsiPlugin {
-  /** Rejects with the plugin's error, and when the scope ends. */
+  /** Calls a gRPC method. Rejects with the plugin's error, or when the scope ends. */
   call<T = object>(
     service: CsiService,
     method: string,

@@ -11,7 +11,7 @@ const text = one('string');
 const texts: Field = { type: 'string', keyType: 'string' };
 const enumerated = one('int32');
 
-/** @param fields by their numbers */
+/** Builds a message definition from its fields, keyed by field number. */
 const message = (fields: Readonly<Record<number, readonly [name: string, field: Field]>> = {}) => ({
   fields: Object.fromEntries(
     Object.entries(fields).map(([id, [name, field]]) => [name, { ...field, id: Number(id) }]),
@@ -46,7 +46,7 @@ const v1 = {
 
   Flag: message({ 1: ['value', one('bool')] }),
   Kind: message({ 1: ['type', enumerated] }),
-  /** Of a plugin, its controller or its node service: all have the same form. */
+  /** A capability of a plugin, its controller or its node service. All three have the same wire format. */
   Capability: message({ 1: ['kind', one('Kind')] }),
   Empty: message(),
   ProbeRequest: message(),
@@ -138,7 +138,7 @@ export type CsiService = 'Identity' | 'Controller' | 'Node';
 
 export const csiProtocol = { nested: { csi: { nested: { v1: { nested: v1 } } } } };
 
-/** Numbers of capabilities. */
+/** The enum values of the CSI capabilities CONTROLLER_SERVICE, PUBLISH_UNPUBLISH_VOLUME and STAGE_UNSTAGE_VOLUME. */
 export const hasController = 1;
 export const publishesVolumes = 2;
 export const stagesVolumes = 1;

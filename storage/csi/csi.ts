@@ -2,7 +2,7 @@ import type { VolumeAccessMode } from '../../domain/model/volume.ts';
 import type { CsiPlugin } from './csi-client.ts';
 import type { CsiService } from './csi-protocol.ts';
 
-/** Calls a plugin. gRPC is loaded for the first one only. */
+/** Connects to a CSI plugin, checks that it is ready, and runs `work` with it. gRPC is loaded only on first use. */
 export async function withCsi<T>(
   socketPath: string,
   scope: AbortSignal,
@@ -28,7 +28,7 @@ interface Capabilities {
   readonly capabilities?: readonly { readonly kind?: { readonly type?: number } }[];
 }
 
-/** Whether a service of the plugin has a capability, by its number. */
+/** Reports whether a service of the plugin has a capability, given by its enum value. */
 export async function isCapable(
   plugin: CsiPlugin,
   [service, method]: readonly [CsiService, string],

@@ -24,7 +24,7 @@ import type { CsiPlugin } from './csi-client.ts';
 import { stagesVolumes } from './csi-protocol.ts';
 import { pluginInfos, pluginSocketOf } from './plugin-infos.ts';
 
-/** Docker's places for volumes in the root of a plugin. */
+/** The directories in a plugin's root file system where Docker stages and publishes volumes. */
 const places = { staged: '/data/staged', published: '/data/published' } as const;
 
 /** Where the calls of a node's plugins go, and which volumes they have mounted. */
@@ -34,7 +34,7 @@ interface Mounting {
   readonly dirs: PluginDirs;
 }
 
-/** Mounts and unmounts volumes, without regard to other calls. */
+/** Returns functions that mount and unmount volumes. The caller must serialize the calls for each volume. */
 function mounts({ engine, mounted, dirs }: Mounting) {
   const call = async <T>(
     { driver, volumeContext, secrets }: MountedVolume & Partial<NodeVolume>,
@@ -56,7 +56,7 @@ function mounts({ engine, mounted, dirs }: Mounting) {
   const mount = (volume: NodeVolume, scope: AbortSignal): Promise<string> =>
     call(volume, scope, async (csi, plugin) => {
       const { id, volumeId, driver, secrets, volumeContext = {}, publishContext = {} } = volume;
-      // first, because the call may take effect without its answer
+      // The mount is recorded first, because the call may take effect although its response is lost.
       const others = mounted.read().filter((one) => one.id !== id);
       mounted.write([...others, { id, volumeId, driver }]);
       const volumeCapability = capabilityOf(volume.accessMode);
@@ -86,7 +86,7 @@ function mounts({ engine, mounted, dirs }: Mounting) {
   return { mount, unmount };
 }
 
-/** The engine's CSI plugins for this node (`docker.csinode/1.0`). */
+/** Returns the adapter that mounts volumes through the engine's CSI node plugins (`docker.csinode/1.0`). */
 export function nodeVolumes(
   engine: Pick<EngineClient, 'json' | 'send'>,
   report: Report,
@@ -120,7 +120,7 @@ export function nodeVolumes(
       return failed;
     },
     unmount(volume, scope) {
-      // the leader asks again while a slow plugin is at work
+      // The leader repeats its request while a slow plugin is still working.
       const begun = unmounts.get(volume.id);
       if (begun !== undefined) return begun;
       const limit = firstToEnd([scope, timeoutSignal(limits.volumeMountMs)]);
@@ -142,7 +142,7 @@ async function isMounted(
   return running.some(({ Mounts }) => Mounts?.some(({ Source }) => Source === path));
 }
 
-/** Where this machine sees a path of the plugin's root, if the plugin shares its mounts. */
+/** Translates a path in the plugin's root file system to a host path, through the propagated mount if that contains it. */
 function onMachine({ Id, Config }: ManagedPlugin, path: string, root: string): string {
   const { PropagatedMount: shared = '' } = Config;
   const own = join(root, 'plugins', Id);

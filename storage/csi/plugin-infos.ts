@@ -21,15 +21,15 @@ interface NodeInfo {
   readonly accessibleTopology?: { readonly segments?: Labels };
 }
 
-/** Describes the node as its CSI plugins see it. */
+/** Returns a function that describes the node as its CSI plugins see it. */
 export function pluginInfos(
   engine: Pick<EngineClient, 'json'>,
   report: Report,
   dirs: PluginDirs,
 ): NodeVolumes['plugins'] {
-  /** What plugins last said of this node, by their IDs. */
+  /** Each plugin's last description of this node, by plugin ID. */
   const known = new Map<string, NodeCsiInfo>();
-  /** Never rejects, and waits for a moment only: the node's session needs its description. */
+  /** Updates `known` for one plugin. It never rejects and waits only briefly, because the node's session needs the description. */
   const learn = async (plugin: ManagedPlugin): Promise<void> => {
     const asked = infoOf(plugin, dirs, timeoutSignal(limits.volumeStepMs)).then(
       (info) => {

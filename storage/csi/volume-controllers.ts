@@ -9,7 +9,7 @@ import { capabilityOf, isCapable, withCsi } from './csi.ts';
 import type { CsiPlugin } from './csi-client.ts';
 import { hasController, publishesVolumes } from './csi-protocol.ts';
 
-/** The controllers of the engine's CSI plugins (`docker.csicontroller/1.0`). */
+/** Returns the adapter that calls the controllers of the engine's CSI plugins (`docker.csicontroller/1.0`). */
 export const volumeControllers = (
   engine: () => Pick<EngineClient, 'json'>,
   dirs?: PluginDirs,
@@ -32,7 +32,7 @@ interface CsiVolume {
 }
 
 const create: Step = async (plugin, { volume: { spec }, secrets }, scope) => {
-  // its volumes exist already
+  // A plugin without a controller serves only volumes that already exist.
   if (!(await isController(plugin, scope))) return { info: { VolumeID: spec.Name } };
   const request = { ...createRequest(spec), secrets };
   const { volume = {} } = await plugin.call<{ readonly volume?: CsiVolume }>(
@@ -79,7 +79,10 @@ function createRequest(spec: VolumeSpec): object {
 const isController = (plugin: CsiPlugin, scope: AbortSignal): Promise<boolean> =>
   isCapable(plugin, ['Identity', 'GetPluginCapabilities'], hasController, scope);
 
-/** An error says nothing about it: a volume that is still attached must not count as detached. */
+/**
+ * Reports whether the plugin attaches volumes to nodes. An error rejects instead of yielding false, so that a volume that is still attached
+ * never counts as detached.
+ */
 const isPublisher = async (plugin: CsiPlugin, scope: AbortSignal): Promise<boolean> =>
   (await isController(plugin, scope)) &&
   isCapable(plugin, ['Controller', 'ControllerGetCapabilities'], publishesVolumes, scope);

@@ -12,11 +12,11 @@ interface Kept {
   /** Resolves when its file exists. */
   readonly made: Promise<void>;
   usedAt: number;
-  /** Exports, transfers and readers that need it now. */
+  /** The number of exports, transfers and readers that need the blob now. */
   users: number;
 }
 
-/** Parts of images that travel between nodes. They are kept for a while for further nodes. */
+/** Stores the image blobs that are transferred between nodes. They stay cached for a while for further nodes. */
 export class BlobStore {
   readonly #dir: string;
   readonly #blobs = new Map<string, Kept>();
@@ -37,7 +37,10 @@ export class BlobStore {
     return kept?.blob;
   }
 
-  /** Keeps a blob until `release`. Makes an empty one of that size if there is none. Rejects with an `EngineError` if it is too large. */
+  /**
+   * Retains a blob until `release`, and creates an empty one of that size if there is none. Rejects with an `EngineError` if it is too
+   * large.
+   */
   async hold(digest: string, size: number): Promise<Blob> {
     const known = this.#blobs.get(digest);
     if (known !== undefined && known.blob.size === size) {
@@ -70,7 +73,7 @@ export class BlobStore {
     }
   }
 
-  /** Keeps a manifest that arrived in one piece. */
+  /** Stores a manifest that arrived in one piece. */
   async put(digest: string, bytes: Buffer): Promise<Blob> {
     const blob = await this.hold(digest, bytes.length);
     try {
@@ -90,7 +93,7 @@ export class BlobStore {
     kept.usedAt = performance.now();
   }
 
-  /** Rejects with an `EngineError` if the disk has no room for the blob. */
+  /** Reserves disk space for the blob, evicting unused blobs if needed. Rejects with an `EngineError` if there is not enough. */
   async #reserve(blob: Blob): Promise<void> {
     if (await this.#tryReserve(blob)) return;
     await this.sweep(0);

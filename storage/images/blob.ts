@@ -13,18 +13,18 @@ const { missing, arriving, here } = pieceStates;
 
 /** A manifest, configuration or layer on this disk. It may still be incomplete: it arrives in pieces, in any order. */
 export class Blob {
-  /** `sha256:…` */
+  /** The content digest, `sha256:…`. */
   readonly digest: string;
   readonly size: number;
   readonly file: string;
   readonly pieceBytes: number;
   readonly #pieces: string[];
   #left: number;
-  /** Of the bytes from the beginning to `#hashedTo`. */
+  /** The running hash of the bytes before `#hashedTo`. */
   #hash = createHash('sha256');
   #hashedTo = 0;
   #hashing: Promise<void> | undefined;
-  /** The bytes are those of the digest; so far only the pieces' senders have said so. */
+  /** True once the bytes are known to match the digest. Until then, only the pieces' senders vouch for them. */
   isVerified = false;
 
   constructor(digest: string, size: number, file: string) {
@@ -40,17 +40,17 @@ export class Blob {
     return this.#left === 0;
   }
 
-  /** Pieces that are not here. */
+  /** The number of pieces that have not arrived. */
   get left(): number {
     return this.#left;
   }
 
-  /** The state of each piece, in one character; the form in which nodes tell each other. */
+  /** The state of each piece as one character. Nodes report their pieces to each other in this form. */
   get pieces(): string {
     return this.#pieces.join('');
   }
 
-  /** The same for chunks, the largest size of pieces: `1` for those that are here. */
+  /** The state of each chunk (the largest piece size) as one character; `1` means that it is present. */
   get chunks(): string {
     const count = Math.ceil(this.size / limits.imageChunkBytes);
     return Array.from({ length: count }, (_, chunk) => {
@@ -75,12 +75,12 @@ export class Blob {
     return { start, end: Math.min(start + count * this.pieceBytes, this.size) };
   }
 
-  /** Somebody fetches these pieces now, until `endRun`. */
+  /** Marks these pieces as being fetched, until `endRun`. */
   beginRun({ first, count }: PieceRun): void {
     this.#pieces.fill(arriving, first, first + count);
   }
 
-  /** Those that have not arrived are missing again. Returns the bytes of the others. */
+  /** Marks the run's pieces that have not arrived as missing again. Returns the number of bytes that did arrive. */
   endRun({ first, count }: PieceRun): number {
     let bytes = 0;
     for (let piece = first; piece < first + count; piece++) {
@@ -102,7 +102,7 @@ export class Blob {
     this.#left = 0;
   }
 
-  /** What arrived was not what the digest names. */
+  /** Discards all pieces, because what arrived did not match the digest. */
   empty(): void {
     this.#pieces.fill(missing);
     this.#left = this.#pieces.length;

@@ -41,7 +41,7 @@ import {
 type Engine = Pick<EngineClient, 'send' | 'json'>;
 type UsageTest = (image: ListedImage) => Promise<boolean>;
 
-/** An image that has just arrived may be about to be deployed, ms. */
+/** How long a new image is exempt from automatic cleanup, because it may be about to be deployed. */
 const graceMs = 600_000;
 
 /** Records the images that natswarm brings to this node, and removes them by the rule of `domain/images/removable.ts`. */
@@ -63,7 +63,7 @@ export class ImageCleanup {
     this.#wallNow = wallNow;
   }
 
-  /** Never throws: the task can start without the record. */
+  /** Records that natswarm has brought an image to this node. It never throws, because the task can start without the record. */
   record(
     image: string,
     id: string,
@@ -96,7 +96,7 @@ export class ImageCleanup {
   }
 
   /**
-   * Called before natswarm pulls or tags an image. Resolves with the function to call after its success. Neither rejects.
+   * Prepares to record an image that natswarm is about to pull or tag. Resolves with the function to call after success. Neither rejects.
    * @param buildMs how long ago the image's build began
    */
   async trackPull(
@@ -133,7 +133,10 @@ export class ImageCleanup {
     return steps;
   }
 
-  /** Called when the engine's images change: a tag that was removed is the user's if it returns. Never rejects. */
+  /**
+   * Drops removed tags from the records, so that a tag that returns counts as the user's. It is called when the engine's images change, and
+   * never rejects.
+   */
   async forgetRemovedTags(): Promise<void> {
     try {
       const before = this.#records.read();
@@ -148,7 +151,7 @@ export class ImageCleanup {
     }
   }
 
-  /** What may be removed, the oldest first, with the space that its removal frees: only an image's last tag frees any. */
+  /** Lists the removable images, oldest first, with the space that each removal frees. Only an image's last tag frees any. */
   async removable(keep: CleanupAsk['keep']): Promise<ImageList['images']> {
     const before = this.#records.read();
     if (before.length === 0) return [];
@@ -217,7 +220,7 @@ export class ImageCleanup {
     }
   }
 
-  /** Automatic cleanup. Resolves with the ID of the removed image, if any. After an error it removes nothing. */
+  /** Removes one image if disk usage has reached the cleanup threshold. Resolves with its ID, if any. After an error it removes nothing. */
   async removeOne({ cleanup: percent, keep }: CleanupAsk): Promise<readonly string[]> {
     try {
       const { free, size } = await spaceOf((await engineDirs(this.#engine)).images);
@@ -259,7 +262,7 @@ export class ImageCleanup {
       .some(({ id, at = '' }) => id === image && this.#wallNow() - Date.parse(at) < graceMs);
   }
 
-  /** A pinned build may have lost its name. */
+  /** Reports whether an image is pinned. It compares content keys, because a pinned build may have lost its name. */
   async #isPinned(id: string, keys: readonly string[]): Promise<boolean> {
     const image = keys.length === 0 ? undefined : await inspectImage(this.#engine, id);
     const variants = image === undefined ? [] : await variantsOf(this.#engine, image);
@@ -291,7 +294,7 @@ async function simulateRemoval(
   return Math.max(0, Size - (remaining.get(parentId)?.Size ?? 0));
 }
 
-/** The image is in use, or gone. */
+/** Returns false if the engine refused a removal because the image is in use or gone, and rethrows any other error. */
 function ignoreRefusal(error: unknown): false {
   if (hasStatus(error, 409) || hasStatus(error, 404)) return false;
   throw error;

@@ -9,13 +9,13 @@ import type { Blob } from './blob.ts';
 import { refuse } from './image-listener.ts';
 import type { Manifest } from './manifest.ts';
 
-/** What the engine reads. Rejections end the engine's pull. */
+/** The image content that the registry serves. A rejection fails the engine's pull. */
 export interface RegistryContent {
-  /** Undefined for a digest that is not of this image. */
+  /** Resolves with a manifest, or undefined for a digest that does not belong to this image. */
   manifest(digest: string): Promise<Manifest | undefined>;
-  /** Undefined for a digest that no manifest has named. Its bytes may still be missing. */
+  /** Resolves with a blob, whose bytes may still be missing, or undefined for a digest that no manifest has named. */
   layer(digest: string): Promise<Blob | undefined>;
-  /** Brings the missing bytes. */
+  /** Fetches the blob's missing bytes. */
   fill(blob: Blob): Promise<void>;
   readonly onFailure: (reason: string) => void;
 }
@@ -27,7 +27,10 @@ export interface EngineRegistry {
   close(): void;
 }
 
-/** Serves an image to the engine, which asks only for the layers that it lacks. The name is secret: other users of the machine may connect. */
+/**
+ * Serves an image to the engine, which requests only the layers that it lacks. The repository's name is secret, because other users of the
+ * machine may connect.
+ */
 export async function serveEngine(content: RegistryContent): Promise<EngineRegistry> {
   const name = randomBytes(16).toString('hex');
   const server = createServer((req, res) => {
@@ -83,7 +86,7 @@ function sendManifest(
   res.end(req.method === 'HEAD' ? undefined : bytes);
 }
 
-/** The head at once, the bytes when all of them are here and right. */
+/** Sends the headers at once, and the bytes when all of them have arrived and are verified. */
 async function sendBlob(
   blob: Blob,
   content: RegistryContent,

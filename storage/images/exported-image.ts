@@ -10,7 +10,7 @@ interface ExportPorts {
   readonly store: Pick<BlobStore, 'get'>;
   /** Exports the image from the engine into the store. */
   readonly pack: () => Promise<PackedImage>;
-  /** Whether the image is known not to be a registry's. A deploy may show that after an export was refused. */
+  /** Reports whether the image is known not to come from a registry. A deploy may show that after an export was refused. */
   readonly isOfSwarm: () => boolean;
   readonly report: Report;
 }
@@ -20,13 +20,13 @@ export class ExportedImage implements SharedImage {
   readonly #ports: ExportPorts;
   #packing: Promise<PackedImage> | undefined;
   #packed: PackedImage | undefined;
-  /** An export is expensive, and others ask again and again. */
+  /** The last failure. It is cached, because an export is expensive and other nodes repeat their requests. */
   #failure: { readonly at: number; readonly error: unknown } = {
     at: Number.NEGATIVE_INFINITY,
     error: undefined,
   };
 
-  /** @param packed its parts, if they are on the disk already */
+  /** @param packed the image's blobs, if they are already on the disk */
   constructor(ports: ExportPorts, packed?: PackedImage) {
     this.#ports = ports;
     this.#packed = packed;
@@ -41,7 +41,10 @@ export class ExportedImage implements SharedImage {
     return this.#ports.store.get(root);
   }
 
-  /** The other node may know the digest from an earlier daemon here, or from another node. */
+  /**
+   * Returns one of the image's blobs, and starts an export if needed. The requesting node may know the digest without having requested the
+   * root: from an earlier daemon here, or from another node.
+   */
   part(digest: string): Blob | undefined {
     const { store, report } = this.#ports;
     background(this.#pack(), report, 'image_not_sent');

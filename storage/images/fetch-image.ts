@@ -23,14 +23,14 @@ export interface FetchPorts {
 
 const progressEveryMs = 500;
 
-/** One image on its way from other nodes into this node's engine. Meanwhile other nodes get from here what has arrived. */
+/** Fetches one image from other nodes into this node's engine. Meanwhile, it serves the pieces that have arrived to further nodes. */
 export class ImageFetch implements SharedImage {
   readonly #ports: FetchPorts;
   readonly #peers: ImagePeers;
   readonly #onProgress: (progress: ImageProgress) => void;
   readonly #scope: AbortSignal;
   readonly #manifests = new Map<string, Manifest>();
-  /** Sizes of the parts that the manifests name. */
+  /** The sizes of the blobs that the manifests name, by digest. */
   readonly #sizes = new Map<string, number>();
   readonly #held = new Set<Blob>();
   #root: Manifest | undefined;
@@ -48,7 +48,7 @@ export class ImageFetch implements SharedImage {
     this.#scope = scope;
   }
 
-  /** Other nodes can get its parts from here. */
+  /** True once the root manifest has arrived, so that other nodes can fetch from here. */
   get isStarted(): boolean {
     return this.#root !== undefined;
   }
@@ -61,7 +61,7 @@ export class ImageFetch implements SharedImage {
     return this.#sizes.has(digest) ? this.#ports.store.get(digest) : undefined;
   }
 
-  /** Resolves with the engine's name of the image, by its digest. Rejects with an `EngineError`. */
+  /** Fetches the image, and resolves with the temporary digest reference under which the engine has it. Rejects with an `EngineError`. */
   async run(): Promise<{ readonly pulled: string; readonly packed: PackedImage | undefined }> {
     const following = new AbortController();
     const scope = firstToEnd([this.#scope, following.signal]);
@@ -85,7 +85,10 @@ export class ImageFetch implements SharedImage {
     }
   }
 
-  /** The containerd store skips layers that it has unpacked from another compression. It can run such an image, but not export it. */
+  /**
+   * Loads the layers that the pull skipped. The containerd store skips layers that it has unpacked from another compression, and can then
+   * run the image, but not export it.
+   */
   async #complete(pulled: string, root: Manifest): Promise<void> {
     const { engine } = this.#ports;
     const image = await inspectImage(engine, pulled);
@@ -100,7 +103,10 @@ export class ImageFetch implements SharedImage {
     await loadLayers(engine, pulled, root, skipped, this.#scope);
   }
 
-  /** Undefined without the layers that the engine had already: to give the image to others, it has to be exported. */
+  /**
+   * Returns the fetched image for serving to others. Returns undefined if the engine already had some layers, so that the image must be
+   * exported first.
+   */
   #packed(root: Manifest): PackedImage | undefined {
     const { store } = this.#ports;
     const isHere = ({ digest }: { readonly digest: string }): boolean =>
@@ -110,7 +116,7 @@ export class ImageFetch implements SharedImage {
     return layers.every(isHere) ? { root: root.digest, digests: new Set(digests) } : undefined;
   }
 
-  /** The manifest must be of the very image that the node has offered. */
+  /** Fetches the root manifest from a node. Rejects unless it belongs to the image that the node has offered. */
   async #rootOf(peer: ImagePeer): Promise<Manifest> {
     const manifest = manifestFrom(await peer.manifest(this.#scope));
     const { id } = peer.source;
@@ -128,7 +134,7 @@ export class ImageFetch implements SharedImage {
       this.#sizes.set(part.digest, part.size);
   }
 
-  /** A manifest of the index is fetched when the engine asks for it: those of other platforms never are. */
+  /** Resolves with a manifest of the image. Those of an index are fetched when the engine requests them, so other platforms' never are. */
   async #manifest(digest: string): Promise<Manifest | undefined> {
     const known = this.#manifests.get(digest);
     const isListed = [...this.#manifests.values()].some(({ manifests }) =>
@@ -165,7 +171,7 @@ export class ImageFetch implements SharedImage {
     this.#onProgress({ from: this.#peers.names, percent: Math.floor(percent) });
   }
 
-  /** The engine asks a registry that exists for this pull only. */
+  /** Makes the engine pull the image from a local registry that exists only for this pull. */
   async #pull(digest: string): Promise<string> {
     const { engine, report } = this.#ports;
     const registry = await serveEngine({

@@ -1,8 +1,8 @@
 import type { FileHandle } from 'node:fs/promises';
 
 /**
- * Larger parts of a stream: TLS brings 16 KiB at a time, and on a busy machine a write for each takes longer than the network.
- * All parts share one buffer, which spares garbage collections: a part is valid until the next one is requested.
+ * Regroups a stream into larger parts. TLS delivers 16 KiB at a time, and on a busy machine a write for each takes longer than the network.
+ * All parts share one buffer to avoid garbage collections, so a part is valid only until the next one is requested.
  */
 export async function* gathered(
   source: AsyncIterable<Buffer>,
@@ -23,7 +23,7 @@ export async function* gathered(
   if (size > 0) yield part.subarray(0, size);
 }
 
-/** Writes all bytes: a disk that fills up takes a part without an error. */
+/** Writes all bytes at a position. It loops, because a disk that fills up accepts a partial write without an error. */
 export async function writeAt(file: FileHandle, bytes: Buffer, position: number): Promise<void> {
   for (let done = 0; done < bytes.length;)
     done += (await file.write(bytes, done, bytes.length - done, position + done)).bytesWritten;

@@ -18,9 +18,9 @@ import { UnknownOrigin } from './pack-image.ts';
 
 /** An image that other nodes may read. */
 export interface SharedImage {
-  /** Its manifest, or index of manifests; exports the image if necessary. */
+  /** Resolves with the image's manifest or index of manifests, and exports the image if necessary. */
   root(): Promise<Blob | undefined>;
-  /** A part of it; undefined for anything else. */
+  /** Returns one of the image's blobs, or undefined for any other digest. */
   part(digest: string): Blob | undefined;
 }
 
@@ -29,7 +29,7 @@ export interface ImageListenerOptions {
   readonly port: number;
   readonly tls: () => BusTls;
   readonly memberOf: MemberOf;
-  /** By the ID, and the ticket that a manager has given to the other node. */
+  /** Returns an offered image by its ID and the ticket that a manager has given to the requesting node. */
   readonly find: (id: string, ticket: string) => SharedImage | undefined;
   readonly volumes?: Pick<VolumeSender, 'serve'>;
   /** Bytes per second for all nodes together; 0: no limit. */
@@ -43,24 +43,24 @@ export interface ImageListener {
   close(): Promise<void>;
 }
 
-/** Which pieces of a part are here, one character each (`Blob.pieces`). Absent if the pieces are as large as chunks. */
+/** The header that lists which pieces of a blob are present (`Blob.pieces`). It is absent if the pieces are as large as chunks. */
 export const piecesHeader = 'natswarm-pieces';
-/** The same for chunks (`Blob.chunks`). Always sent, because it is the only one for a layer of many GB. */
+/** The header that lists which chunks are present (`Blob.chunks`). It is always sent, because a layer of many GB has no other. */
 export const chunksHeader = 'natswarm-chunks';
-/** The status for an image that may be a registry's. */
+/** The HTTP status for an image that may come from a registry. */
 export const unknownOriginStatus = 409;
 
 const route = /^\/v2\/([0-9a-f]{64})\/(?:manifests\/latest|blobs\/(sha256:[0-9a-f]{64}))$/;
-/** Incomplete handshakes and requests end after this, ms. */
+/** The timeout for incomplete handshakes and requests. */
 const patienceMs = 10_000;
-/** How long the answer to a request for a manifest may wait for the export, ms; then the other node asks again. */
+/** How long a manifest request may wait for the export. After that, the other node repeats the request. */
 const holdMs = 20_000;
-/** Between two looks at a rate that is used up, ms. */
+/** The interval at which an exhausted rate limit is checked again. */
 const paceEveryMs = 20;
 
 /**
- * Gives parts of images to other nodes over mutual TLS: `GET /v2/ID/manifests/latest` and `GET /v2/ID/blobs/DIGEST`, with ranges, as in OCI's
- * distribution API. It only reads. Only nodes of the cluster get an answer, and only for images that a manager has named to them.
+ * Serves image blobs to other nodes over mutual TLS: `GET /v2/ID/manifests/latest` and `GET /v2/ID/blobs/DIGEST`, with ranges, as in OCI's
+ * distribution API. It only reads. Only nodes of the cluster get a response, and only for images that a manager has named to them.
  */
 export async function listenForImages(options: ImageListenerOptions): Promise<ImageListener> {
   const { host, port, tls, volumes, report } = options;
@@ -142,7 +142,7 @@ class Sender {
     }
   }
 
-  /** Resolves with a status for an image that cannot be given, whose reason is logged. */
+  /** Resolves with the image's root manifest. If the image cannot be served, it logs the reason and resolves with an HTTP status. */
   #rootOf(image: SharedImage): Promise<Blob | number | undefined> {
     return image.root().catch((error: unknown) => {
       this.#options.report('image_not_sent', { error: errorText(error) });
@@ -197,7 +197,7 @@ const paced = (bucket: TokenBucket) =>
     }
   };
 
-/** The requested bytes; undefined for a range that the blob does not have. */
+/** Parses a Range header. Returns undefined for a range that is invalid or outside the blob. */
 function spanFrom(range: string | undefined, size: number): Span | undefined {
   if (range === undefined) return { start: 0, end: size };
   const [, first, last] = /^bytes=(\d{1,15})-(\d{1,15})$/.exec(range) ?? [];
@@ -205,7 +205,7 @@ function spanFrom(range: string | undefined, size: number): Span | undefined {
   return start < end && end <= size ? { start, end } : undefined;
 }
 
-/** Resolves with undefined if it takes too long. */
+/** Resolves with the result of `work`, or with undefined after `exportWaitMs`. */
 async function soon<T>(work: Promise<T>): Promise<T | undefined> {
   const end = new AbortController();
   const late = pause(systemClock, holdMs, end.signal).then(() => undefined);

@@ -22,7 +22,7 @@ const manifest = v.union([
 
 export type Descriptor = v.InferOutput<typeof descriptor>;
 
-/** The image of an OCI layout, by the layout's `index.json`; undefined without one. */
+/** Returns the image's descriptor from an OCI layout's `index.json`, or undefined if it has none. */
 export const exportedFrom = (bytes: Buffer): v.InferOutput<typeof annotated> | undefined =>
   readAs(v.object({ manifests: v.array(annotated) }), jsonFrom(bytes))?.manifests[0];
 
@@ -41,7 +41,7 @@ export interface Manifest {
 export const digestOf = (bytes: Buffer): string =>
   `sha256:${createHash('sha256').update(bytes).digest('hex')}`;
 
-/** Undefined for anything else. */
+/** Parses a manifest or an index of manifests. Returns undefined for anything else. */
 export function manifestFrom(bytes: Buffer): Manifest | undefined {
   const read = readAs(manifest, jsonFrom(bytes));
   if (read === undefined) return undefined;

@@ -7,12 +7,13 @@ interface Connection {
   getPeerCertificate(): { readonly raw?: Buffer };
 }
 
-/** Returns the node's ID for a certificate of the cluster that is a node's; undefined for programs and strangers. */
+/** Returns the node ID in a connection's certificate, or undefined if the peer is a bus client or does not belong to the cluster. */
 export type MemberOf = (connection: Connection) => string | undefined;
 
-/** A connection's certificate is verified again after this, not for each request: an image takes thousands, ms. */
+/** How long a connection's verification is cached, because one image takes thousands of requests. */
 const verifiedMs = 5_000;
 
+/** Returns a function that identifies the node at the other end of a TLS connection. */
 export function memberReader(
   files: { certificate(name: 'root' | 'node'): string },
   now: () => number = Date.now,

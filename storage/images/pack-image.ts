@@ -11,15 +11,15 @@ import type { BlobStore } from './blob-store.ts';
 import { gathered } from './gathered.ts';
 import { exportedFrom } from './manifest.ts';
 
-/** An image as it travels. */
+/** An image in the blob store, ready to be transferred. */
 export interface PackedImage {
   /** Digest of the manifest, or index of manifests, that stands for the image. */
   readonly root: string;
-  /** Everything that belongs to it. */
+  /** The digests of all of the image's blobs. */
   readonly digests: ReadonlySet<string>;
 }
 
-/** The containerd store reveals only in an export that an image may come from a registry. */
+/** Thrown for an image that may come from a registry, which the containerd store reveals only in an export. */
 export class UnknownOrigin extends Error {}
 
 const blobName = /^blobs\/sha256\/([0-9a-f]{64})$/;

@@ -12,27 +12,27 @@ import { gathered, writeAt } from './gathered.ts';
 import { chunksHeader, piecesHeader, unknownOriginStatus } from './image-listener.ts';
 import { dialPeer, type MemberOf } from './member.ts';
 
-/** Limits of a request without a body, of a manifest, whose image may have to be exported first, and of some pieces, ms. */
+/** The timeouts of a HEAD request, a manifest request (which may have to wait for an export), and a request for pieces. */
 const patienceMs = { head: 10_000, manifest: 30_000, pieces: 120_000 } as const;
 
-/** Without a byte for so long, a request ends. */
+/** A request fails after this long without data. */
 const silentMs = 30_000;
-/** For the states of all pieces of the largest layer. */
+/** The maximum header size, which fits the states of all pieces of the largest layer. */
 const headerBytesMax = 128 * 1_024;
 
-/** The other node has something else to do now, or does not have this part yet. */
+/** The other node is busy, or does not have this blob yet. */
 export class Busy extends Error {
   override readonly name = 'Busy';
 }
 
-/** The other node does not give the image. */
+/** The other node refuses to serve the image. */
 export class NotGiven extends Error {
   override readonly name = 'NotGiven';
 }
 
-/** Another node that has an image, or fetches it, too. It is trusted with nothing: callers compare digests. */
+/** The client for another node that has an image, or is fetching it too. Its data is not trusted: callers compare digests. */
 export class ImagePeer {
-  /** As it was last offered. */
+  /** The node's most recent offer. */
   source: ImageSource;
   readonly #agent = new Agent({ keepAlive: true, maxSockets: limits.imageFetchesMax * 2 });
 
@@ -45,24 +45,24 @@ export class ImagePeer {
     return this.#small('manifests/latest', limits.imageManifestBytesMax, scope);
   }
 
-  /** A small part, such as the manifest for one platform. */
+  /** Fetches a small blob, such as the manifest for one platform. */
   small(digest: string, bytesMax: number, scope: AbortSignal): Promise<Buffer> {
     return this.#small(`blobs/${digest}`, bytesMax, scope);
   }
 
-  /** The pieces that it has, as in `Blob.pieces`; '' if it has nothing of this part. */
+  /** Resolves with the pieces that the node has, as in `Blob.pieces`, or '' if it has nothing of this blob. */
   async pieces({ digest, pieceBytes }: Blob, scope: AbortSignal): Promise<string> {
     const res = await this.#open('HEAD', `blobs/${digest}`, patienceMs.head, scope);
     res.resume();
     if (res.statusCode !== 200) return '';
     const { [piecesHeader]: pieces, [chunksHeader]: chunks = '' } = res.headers;
     if (typeof pieces === 'string') return pieces;
-    // a layer of many GB
+    // A layer of many GB is reported only in chunks.
     const perChunk = limits.imageChunkBytes / pieceBytes;
     return Array.from(String(chunks), (state) => state.repeat(perChunk)).join('');
   }
 
-  /** Writes these pieces into the blob's file, at their place. They count as soon as they are there. */
+  /** Fetches these pieces and writes them into the blob's file. Each counts as present as soon as it is written. */
   async fetch(blob: Blob, run: PieceRun, scope: AbortSignal): Promise<void> {
     const { start, end } = blob.spanOf(run);
     const range = `bytes=${start}-${end - 1}`;
@@ -127,7 +127,7 @@ export class ImagePeer {
         resolve,
       );
       req.on('error', reject);
-      // others may have what it does not send
+      // A silent node is given up, because others may have the same pieces.
       req.setTimeout(silentMs, () => req.destroy(new Error('it sends nothing')));
       req.end();
     });

@@ -18,9 +18,9 @@ import type { MemberOf } from './member.ts';
 import { Busy, ImagePeer, NotGiven } from './peer.ts';
 
 export interface ImagePeersOptions {
-  /** Asks the leader which nodes have the image now. */
+  /** Queries the leader for the nodes that have the image now. */
   readonly sources: () => Promise<readonly ImageSource[]>;
-  /** Of this node. */
+  /** This node's ID. */
   readonly nodeId: string;
   readonly tls: () => BusTls;
   readonly memberOf: MemberOf;
@@ -33,11 +33,11 @@ interface Candidate {
   failures: number;
   /** How often in a row it was busy. */
   refusals: number;
-  /** It is not asked before, on the clock, ms. */
+  /** The clock time until which the node gets no requests, in ms. */
   restsUntil: number;
-  /** The size of a request to it: small where it takes long, so that no piece waits for a slow node, bytes. */
+  /** The size of a request to this node. It shrinks for a slow node, so that no piece waits long. */
   runBytes: number;
-  /** Its pieces of each blob, as it last said, and when. */
+  /** The node's last report of its pieces of each blob, and when it was requested. */
   readonly pieces: Map<string, { text: string; at: number }>;
 }
 
@@ -45,21 +45,22 @@ interface Sender extends Holder {
   readonly candidate: Candidate;
 }
 
-/** Between two requests to the leader for nodes, and to a node for its pieces, ms. */
+/** The interval between two queries to the leader for source nodes. */
 const searchEveryMs = 3_000;
+/** The interval between two queries to a node for its pieces. */
 const lookEveryMs = 500;
-/** Without any piece for so long, the transfer fails, ms. */
+/** The transfer fails after this long without a new piece. */
 const stalledMs = 60_000;
 /** How long nodes may take to export a large image, ms. */
 const exportMs = 900_000;
 const retry = { firstMs: 250, maxMs: 5_000 } as const;
-/** Pauses of a busy node. */
+/** The backoff after a node was busy. */
 const busy = { firstMs: 250, maxMs: 4_000 } as const;
-/** Between two looks for pieces that others have got, ms. */
+/** The interval at which an idle request loop checks for newly available pieces. */
 const idleMs = 60;
-/** Requests to one node at the same time. */
+/** The bounds of the limit on concurrent requests to one node. */
 const runningOfOne = { least: 2, most: 4 } as const;
-/** Requests should take so long, ms. */
+/** The target duration of a request, to which `runBytes` is adapted. */
 const runMs = { least: 3_000, most: 8_000 } as const;
 
 /** Fetches each blob in pieces from several nodes, and from those that are fetching it themselves. */
@@ -104,7 +105,7 @@ export class ImagePeers {
     }
   }
 
-  /** Forgets a node that has failed if there are too many. */
+  /** Reports whether another source node can be added. At the limit, it drops a failed node to make space. */
   #hasRoom(): boolean {
     if (this.#candidates.size < limits.imagePeersMax) return true;
     const failed = [...this.#candidates].find(([, { failures }]) => failures >= failuresMax);
@@ -112,14 +113,17 @@ export class ImagePeers {
     return failed !== undefined && this.#candidates.delete(failed[0]);
   }
 
-  /** Names of the nodes that send at this moment. */
+  /** The names of the nodes that are sending, or of the first source if none is. */
   get names(): readonly string[] {
     const all = [...this.#candidates.values()];
     const busy = all.filter(({ running }) => running > 0);
     return (busy.length > 0 ? busy : all.slice(0, 1)).map(({ peer }) => peer.source.name);
   }
 
-  /** The result of the first node that has one; a busy node may still export the image. Rejects with an `EngineError` when no node has. */
+  /**
+   * Tries a request on each node until one succeeds, and retries busy nodes, which may still be exporting the image. Rejects with an
+   * `EngineError` if none succeeds.
+   */
   async first<T>(ask: (peer: ImagePeer) => Promise<T>, scope: AbortSignal): Promise<T> {
     const end = systemClock.now() + exportMs;
     while (!scope.aborted && systemClock.now() < end && this.#usable().length > 0) {
@@ -140,7 +144,7 @@ export class ImagePeers {
     const senders = new Set<string>();
     await this.#fetchAll(blob, senders, undefined, scope);
     while (!(await blob.verify())) {
-      // one of several has sent wrong bytes: from now on one alone sends all of it, so that it is known which
+      // Some node has sent wrong bytes. From now on, a single node sends the whole blob, so that the culprit can be identified.
       blob.empty();
       const [only, ...others] = senders;
       if (others.length === 0 && only !== undefined) this.#ban(only);
@@ -235,7 +239,7 @@ export class ImagePeers {
     return choosePieces(own, holders, this.#share());
   }
 
-  /** The place of this node among those that fetch the image. */
+  /** Returns this node's position among those that are fetching the image. */
   #share(): PieceShare {
     const { nodeId } = this.#options;
     const partial = this.#usable().filter(({ peer }) => peer.source.isPart === true);
@@ -243,7 +247,7 @@ export class ImagePeers {
     return { index: all.indexOf(nodeId), of: all.length, random: Math.random() };
   }
 
-  /** What the node last said; it is asked again in the background. */
+  /** Returns the node's last report of its pieces, and refreshes it in the background. */
   #piecesOf({ peer, pieces }: Candidate, blob: Blob, scope: AbortSignal): string {
     const { digest } = blob;
     const known = pieces.get(digest) ?? { text: '', at: Number.NEGATIVE_INFINITY };
@@ -298,7 +302,7 @@ export class ImagePeers {
     return new EngineError(`no node of the cluster could send it: ${this.#lastError}`, false);
   }
 }
-/** After so many failures in a row a node is left out until the leader names it with another offer. */
+/** After this many consecutive failures, a node is skipped until the leader lists it with another offer. */
 const failuresMax = 10;
 
 const isSame = (known: ImageSource, now: ImageSource): boolean =>

@@ -9,7 +9,9 @@ import { completeSnapshots, expiredSnapshots } from '../../domain/backups/snapsh
 import { withPrograms, writeTo } from '../volumes/programs.ts';
 import { isAbsentRepository, Repository } from '../volumes/restic.ts';
 
-/** The content of a snapshot that restic has read from its input. */
+/** Saves the cluster state in its restic repository, and maintains the repository of the images that the saved states need. */
+
+/** Reads the content of a snapshot that restic stored from its stdin. */
 export function readSnapshot(
   repository: Repository,
   id: string,

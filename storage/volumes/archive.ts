@@ -7,7 +7,7 @@ import { attributeRefused, copyingVolume, fillingVolume } from './sandbox.ts';
 
 const tar = ['tar', '--numeric-owner', '--xattrs', '--xattrs-include=*', '--file=-'];
 
-/** Every tar archive ends with 1,024 zeros. tar itself accepts one that is cut between two files. */
+/** Detects a truncated tar archive. Every complete one ends with 1,024 zeros, but tar itself accepts one that is cut between two files. */
 export class Trailer {
   #zeros = 0;
 
@@ -23,13 +23,16 @@ export class Trailer {
 
 const isGzip = (head: Uint8Array): boolean => head[0] === 0x1f && head[1] === 0x8b;
 
-/** @param head the first kilobyte, or all of a shorter stream */
+/**
+ * Reports whether a stream is gzip data with empty content.
+ * @param head the first kilobyte, or all of a shorter stream
+ */
 export const isEmptyGzip = (head: Uint8Array): boolean =>
   isGzip(head) &&
   head.length < 1_024 &&
   gunzipSync(head, { finishFlush: constants.Z_SYNC_FLUSH }).length === 0;
 
-/** Passes anything but gzip through. */
+/** Decompresses a gzip stream, and passes any other stream through. */
 export async function* gunzipped(input: Readable): AsyncGenerator<Uint8Array> {
   const chunks = input[Symbol.asyncIterator]() as AsyncIterableIterator<Buffer>;
   let head = Buffer.alloc(0);
@@ -46,7 +49,7 @@ export async function* gunzipped(input: Readable): AsyncGenerator<Uint8Array> {
   yield* isGzip(head) ? pipeline(whole(), createGunzip(), () => undefined) : whole();
 }
 
-/** Prints a line for each entry of the archive on its standard input. */
+/** Starts tar, which prints a line for each entry of the archive on its stdin. */
 export const listArchive = (scope: AbortSignal): Launched =>
   launch(
     [
@@ -75,7 +78,7 @@ export const extractInto = (
     giveUpOn: hasProtectedAttributes ? undefined : attributeRefused,
   });
 
-/** A directory as a tar stream, which fails if tar does. */
+/** Returns a directory as a tar stream, which fails if tar does. */
 export function archiveOf(cwd: string, mayChange: boolean): ByteStream {
   const end = new AbortController();
   const { stdout, done } = launch([...tar, '--create', '--sparse', '.'], {
@@ -96,7 +99,7 @@ export function archiveOf(cwd: string, mayChange: boolean): ByteStream {
   };
 }
 
-/** An import fails after so long without data, ms. */
+/** An import fails after this long without data. */
 const silenceMs = 60_000;
 
 /** Extracts the archive that is written to the stream which `onReady` receives. */

@@ -39,7 +39,7 @@ export interface BackupHost {
   readonly freezer: Freezer;
   /** Bounds the first passes of `pause`, because recovery starts all its jobs at the same time. */
   readonly livePasses: Queue;
-  /** The jobs whose next attempt does without a stage, by service ID, with the reason. */
+  /** The jobs whose next attempt runs without a stage (a local copy; see `stage.ts`), by service ID, with the reason. */
   readonly stageFailures: Map<string, string>;
 }
 
@@ -112,7 +112,10 @@ export class BackupController implements Controller {
     }
   }
 
-  /** Each program has ended with the scope of its call. After a move, the next node would take its lock for a live one. */
+  /**
+   * Removes the scratch files and the repositories' locks; the programs have already exited with their scopes. After a volume move, the
+   * next node would mistake a leftover lock for a live one.
+   */
   async shutdown(scope: AbortSignal): Promise<undefined> {
     const unlock = (own: AbortSignal) =>
       Promise.allSettled(this.#backups.map((one) => one.unlock(own)));
@@ -125,12 +128,12 @@ export class BackupController implements Controller {
     this.#backups.length = 0;
   }
 
-  /** The next start of the daemon removes what is left. */
+  /** Removes the scratch files and ignores failures, because the daemon's next start removes what is left. */
   #removeScratch(): Promise<unknown> {
     return Promise.allSettled(this.#backups.map((backup) => backup.removeScratch()));
   }
 
-  /** The failure is reported at once, because stopped services resume only then. */
+  /** Cleans up in the background if the work fails. The failure is reported at once, because stopped services resume only then. */
   #tidying(work: Promise<void>): Promise<void> {
     return work.catch((error: unknown) => {
       this.#noteFailure(error);
@@ -147,7 +150,7 @@ export class BackupController implements Controller {
     if (error instanceof FinalError) stageFailures.delete(task.serviceId);
   }
 
-  /** Takes the changes while the users still run. That leaves little for the downtime, and shows how long it would last. */
+  /** Copies the changes while the volumes' containers still run. That leaves little for the downtime, and shows how long it would last. */
   async #rehearse(scope: AbortSignal): Promise<void> {
     const limit = this.#limit('would need');
     const since = performance.now();
@@ -157,7 +160,7 @@ export class BackupController implements Controller {
       await withPrograms(scope, (own) => this.#take(own, false), limit);
   }
 
-  /** A retry would only repeat the downtime. */
+  /** Returns the downtime limit. Exceeding it is a final error, because a retry would only repeat the downtime. */
   #limit(verb: string): Limit {
     const { method, maxDowntimeMs = 0 } = this.#plan;
     const what = method === 'pause' ? 'a freeze of more than' : 'more than the maximum downtime of';
@@ -199,7 +202,7 @@ export class BackupController implements Controller {
   }
 }
 
-/** The first failure ends the work on all others. */
+/** Runs the work for each item with limited concurrency. The first failure aborts all others. */
 function each<T, Result>(
   items: readonly T[],
   scope: AbortSignal,

@@ -1,11 +1,13 @@
 /*
  * The daemon has a raised CPU priority and is protected from the OOM killer. The programs that read or copy volumes must inherit neither,
- * or the kernel would kill an application to make room for its backup.
+ * or the kernel would kill an application to free memory for its backup.
  */
 import { readFileSync } from 'node:fs';
 import { getPriority } from 'node:os';
 
-/** A sandboxed kernel may lack the file. */
+/**
+ * Raises the OOM score and runs the command with `nice`. Errors of the first step are ignored, since a sandboxed kernel may lack the file.
+ */
 const script = 'echo 1000 2>/dev/null >/proc/self/oom_score_adj; exec nice -n "$@"';
 
 /**

@@ -14,7 +14,7 @@ import { restoringFiles, touchingVolume } from './sandbox.ts';
 import { removeTree } from './scratch.ts';
 import { Stage } from './stage.ts';
 
-/** How a backup gets a volume's files as of one moment. */
+/** A strategy by which a backup obtains a volume's files as of one moment. The volume's users are the containers that mount it. */
 export interface Capture {
   /** Does all that is possible while the volume's users run. */
   prepare(scope: AbortSignal): Promise<void>;
@@ -36,16 +36,16 @@ export interface CaptureSource {
   readonly tags: readonly string[];
   /** The snapshot whose unchanged files need not be read. */
   readonly parent: string | undefined;
-  /** Absent if the disk has no room. */
+  /** A directory for temporary files. It is absent if the disk is nearly full. */
   readonly scratch: string | undefined;
-  /** Why the stage of the last attempt has failed. This attempt then does without one. */
+  /** Why the last attempt's stage (its local copy; see `stage.ts`) failed. This attempt then runs without one. */
   readonly stageFailure?: string | undefined;
 }
 
 /** How long restic may make no progress while the volume's users run, and while they are frozen or stopped, ms. */
 const stallMs = { running: 600_000, stopped: 60_000 } as const;
 
-/** restic refuses to store nothing. */
+/** Saves a directory as a snapshot. An empty one is saved as a placeholder, because restic refuses to store nothing. */
 async function saveTree(
   { repository, tags }: CaptureSource,
   dir: string,
@@ -60,7 +60,7 @@ async function saveTree(
   return { id, tags: isEmpty ? [snapshotTags.empty] : [] };
 }
 
-/** Uploads the files while their users run. Undefined if there are none. */
+/** Uploads the files while their users run. Resolves with undefined if there are none. */
 async function firstPass(source: CaptureSource, scope: AbortSignal): Promise<Saved | undefined> {
   const { repository, dir, parent } = source;
   if (await isEmptyDir(dir)) return undefined;
@@ -78,7 +78,7 @@ async function firstPass(source: CaptureSource, scope: AbortSignal): Promise<Sav
   return saved;
 }
 
-/** The method `live`: each file as restic finds it. */
+/** Returns the capture for the method `live`, which stores each file as restic finds it. */
 export function liveCapture(source: CaptureSource): Capture {
   let first: Saved | undefined;
   return {
@@ -112,7 +112,10 @@ const orStageError = <T>(work: Promise<T>, scope: AbortSignal): Promise<T> =>
     throw new StageError(errorText(error));
   });
 
-/** The methods `pause` and `stop`. Without a stage, restic reads the volume itself, and its users wait for the repository. */
+/**
+ * The capture for the methods `pause` and `stop`. It copies the last changes to a local stage, and uploads them after the users have
+ * resumed. Without a stage, restic reads the volume itself, and its users wait for the repository.
+ */
 export class DirectoryCapture implements Capture {
   readonly #of: CaptureSource;
   #stage: Stage | undefined;
@@ -142,8 +145,8 @@ export class DirectoryCapture implements Capture {
   }
 
   /**
-   * Two passes prove where each content comes from. The base has only the placeholders, all with the contents of the first pass. The
-   * last pass must leave those as they are, and it reads every copy, because the base has nothing at their paths.
+   * Uploads the stage in two passes, which prove where each content comes from. The base has only the placeholders, all with the contents
+   * of the first pass. The last pass must leave those as they are, and it reads every copy, because the base has nothing at their paths.
    */
   async finish(scope: AbortSignal): Promise<Captured> {
     if (this.#taken !== undefined) return this.#taken;
@@ -189,7 +192,7 @@ export class DirectoryCapture implements Capture {
     return id;
   }
 
-  /** A node without room for a stage has made backups before there were stages, so a failure only gives the stage up. */
+  /** Runs a step on the stage. A failure only gives the stage up, so that a node without enough free space can still make backups. */
   async #staging(scope: AbortSignal, work: (stage: Stage) => Promise<void>): Promise<void> {
     const stage = this.#stage;
     if (stage === undefined) return;
@@ -201,7 +204,7 @@ export class DirectoryCapture implements Capture {
   }
 }
 
-/** A bind-mounted file is stored as the only file of a directory. */
+/** Returns the capture for a bind-mounted file, which is stored as the only file of a directory. */
 export function fileCapture(source: CaptureSource): Capture {
   const { dir: file, scratch } = source;
   const tree = join(scratch ?? '', 'tree');

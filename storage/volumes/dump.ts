@@ -27,11 +27,12 @@ const strictShells = [
 ] as const;
 /** The exit code of a command whose reader, such as `head`, has had enough. */
 const brokenPipe = 141;
-/** Ends the processes that have the variable `$0`. */
+/** A script that kills the processes whose environment contains `$0`. */
 const endScript =
   'for dir in /proc/[0-9]*; do grep -qs "$0" "$dir/environ" && kill "${dir#/proc/}"; done';
 const endTimeoutMs = 10_000;
 
+/** Starts the plan's dump command in a running container that uses the volume. */
 export async function launchDump(
   engine: EngineClient,
   plan: BackupPlan,

@@ -19,7 +19,7 @@ export const stopTimeoutMs = 2_000;
 
 export const volumeRefusal = (text: string): Fault => daemonFault('FailedPrecondition', text);
 
-/** The directory with a volume's files. */
+/** Returns the directory with a volume's files. Throws if the volume is missing, is not a local directory, or is hidden from the daemon. */
 export function directoryOf(name: string, volume: EngineVolume | undefined): string {
   if (volume === undefined)
     throw volumeRefusal(`volume ${volumeWord(name)} does not exist on its node`);
@@ -34,7 +34,7 @@ export function directoryOf(name: string, volume: EngineVolume | undefined): str
   return dir;
 }
 
-/** A volume whose directory belongs to the engine. */
+/** Returns the volume if it is plain: a local volume without driver options. Throws otherwise. */
 export function requirePlain(name: string, volume: EngineVolume | undefined): EngineVolume {
   if (volume?.Driver === 'local' && Object.keys(volume.Options ?? {}).length === 0) return volume;
   throw volumeRefusal(
@@ -56,7 +56,7 @@ export async function requireSpace(dir: string, bytes: number): Promise<void> {
     );
 }
 
-/** Rejects if containers still run on the volume after the time. */
+/** Waits until no container runs on the volume. Rejects if one still does after the timeout. */
 export async function untilUnused(
   engine: EngineClient,
   name: string,
@@ -79,8 +79,8 @@ export async function untilUnused(
 type Expected = Pick<Extract<VolumeJob, { do: 'remove' }>, 'dataId' | 'mustBeUnchanged'>;
 
 /**
- * The only function that erases a copy (`domain/volumes/lifecycle.ts` decides when). It also removes the stopped containers of past
- * tasks that still refer to the volume. A tracked directory belongs to its user, and is only forgotten.
+ * Erases a copy of a volume. It is the only function that does (`domain/volumes/lifecycle.ts` decides when). It also removes the stopped
+ * containers of past tasks that still refer to the volume. A tracked directory belongs to its user, and is only forgotten.
  */
 export async function eraseVolume(
   engine: EngineClient,
@@ -111,7 +111,7 @@ export async function eraseVolume(
   });
 }
 
-/** The source of a move notes when its last pass began, ms. */
+/** Reports whether a file has changed since the last pass of a move began. The move's source records that time in the note `sent`. */
 async function hasChangedSinceSent(volume: EngineVolume, scope: AbortSignal): Promise<boolean> {
   const sentAt = Number(await readNote(volume, 'sent'));
   if (!sentAt) return false;

@@ -19,7 +19,7 @@ export class Freezer {
   readonly #frozen: StoredList<{ readonly id: string }>;
   readonly #turns = new Queue();
 
-  /** @param frozen outlives the daemon */
+  /** @param frozen the paused containers, persisted so that the list outlives the daemon */
   constructor(engine: EngineClient, frozen: StoredList<{ readonly id: string }>) {
     this.#engine = engine;
     this.#frozen = frozen;
@@ -33,7 +33,7 @@ export class Freezer {
     if (frozen.length > 0) this.#frozen.write([]);
   }
 
-  /** Runs the work while nothing can write to the volumes. Rejects if that was not so until its end. */
+  /** Runs the work while the volumes' writers are paused. Rejects if any of them could write before the work had finished. */
   async during<T>(
     volumes: readonly string[],
     { ms: limitMs = 0, why }: Limit,
@@ -68,7 +68,9 @@ export class Freezer {
     }, scope);
   }
 
-  /** A pause would end the start period of a health check, and a slow start would then count as a failure. */
+  /**
+   * Waits until no writer's health check is `starting`. A pause would end its start period, and a slow start would then count as a failure.
+   */
   async #untilStarted(volumes: readonly string[], scope: AbortSignal): Promise<void> {
     for (const end = systemClock.now() + startLimitMs; ; await pause(systemClock, 500, scope)) {
       scope.throwIfAborted();
@@ -86,7 +88,10 @@ export class Freezer {
     );
   }
 
-  /** An update or a user may have started a container, or unpaused one. The engine also does that to stop it. */
+  /**
+   * Rejects if a writer ran during the freeze. An update or a user may have started or unpaused a container, and the engine unpauses one to
+   * stop it.
+   */
   async #requireStill(
     volumes: readonly string[],
     frozen: readonly string[],

@@ -6,7 +6,7 @@ import { holdsNothing } from '../../engine/holds-nothing.ts';
 import { mountsBelow } from '../mounts.ts';
 import { isOnLocalType } from './path-storage.ts';
 
-/** ZFS mounts a snapshot there while someone reads it. */
+/** Reports whether a mount point is a ZFS snapshot, which ZFS mounts while someone reads it. */
 const isZfsSnapshot = (point: string): boolean => point.includes('/.zfs/snapshot/');
 
 /**

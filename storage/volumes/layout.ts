@@ -10,7 +10,10 @@ import type {
 import { type StoredSnapshot, tagOf } from '../../domain/backups/snapshots.ts';
 import { launch, type Launched } from './programs.ts';
 
-/** Where a snapshot's files belong in the volume, and who owns the directories above them. Stored in its tags. */
+/**
+ * A layout records where the files of a tar dump belong in the volume, and who owns the directories above them. It is stored in the
+ * snapshot's tags.
+ */
 
 const path = v.pipe(
   v.string(),
@@ -19,7 +22,7 @@ const path = v.pipe(
 const layoutSchema = v.object({ from: path, into: path, top: path, owners: v.array(v.string()) });
 export type Layout = v.InferOutput<typeof layoutSchema>;
 
-/** `uid:gid:mode` */
+/** Returns a directory's owner and permissions as `uid:gid:mode`. */
 export async function ownerOf(dir: string): Promise<string> {
   const { uid, gid, mode } = await stat(dir);
   return `${uid}:${gid}:${mode & 0o7777}`;
@@ -31,7 +34,7 @@ export async function setOwner(dir: string, owner = ''): Promise<void> {
   await chmod(dir, mode);
 }
 
-/** `a` and `a/b` for `a/b`. */
+/** Returns a relative path and its ancestors, outermost first: `a` and `a/b` for `a/b`. */
 const dirsDownTo = (relative: string): readonly string[] =>
   relative === '' ? [] : relative.split('/').map((_, i, parts) => parts.slice(0, i + 1).join('/'));
 
@@ -40,7 +43,7 @@ export const layoutOf = async (root: ArchiveRoot, volumeDir: string): Promise<La
   owners: await Promise.all(dirsDownTo(root.top).map((dir) => ownerOf(join(volumeDir, dir)))),
 });
 
-/** Tags cannot contain commas. */
+/** Returns the snapshot tag for a layout. It is base64-encoded, because tags cannot contain commas. */
 export const layoutTag = (layout: Layout): string =>
   `layout=${Buffer.from(JSON.stringify(layout)).toString('base64url')}`;
 
@@ -51,7 +54,7 @@ export function layoutIn(snapshot: StoredSnapshot): Layout | undefined {
     : undefined;
 }
 
-/** A link in the archive must not lead out of it. */
+/** Joins a path to `dir`. Rejects if it leads through a symbolic link, because a link in the archive could point outside of it. */
 async function within(dir: string, relative: string): Promise<string> {
   const joined = join(await realpath(dir), relative);
   if ((await realpath(joined)) !== joined) throw new Error('the root of the archive is a link');

@@ -1,7 +1,7 @@
 import { createReadStream, createWriteStream } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
 
-/* The lists of `stage-scripts.ts`. Texts are Latin-1, because a file name need not be valid UTF-8. */
+/* Reads and writes the file lists of `stage-scripts.ts`. Texts are Latin-1, because a file name need not be valid UTF-8. */
 
 export interface Entry {
   readonly record: string;
@@ -12,7 +12,7 @@ export interface Entry {
   readonly isFile: boolean;
   readonly size: number;
   readonly inode: number;
-  /** Seconds, with ten decimals. */
+  /** The inode's change time in seconds, with ten decimals. */
   readonly changedAt: string;
 }
 
@@ -52,14 +52,14 @@ export function entryOf(record: string): Entry {
   };
 }
 
-/** Each invalid sequence becomes U+FFFD. */
+/** Decodes a Latin-1 path as UTF-8. Each invalid sequence becomes U+FFFD. */
 export const decoded = (path: string): string => Buffer.from(path, 'latin1').toString();
 
 export interface Totals {
   readonly count: number;
-  /** On the disk. */
+  /** The disk space of all entries. */
   readonly bytes: number;
-  /** Only those of regular files. */
+  /** The disk space of the regular files. */
   readonly fileBytes: number;
   readonly largestFile: Entry | undefined;
 }

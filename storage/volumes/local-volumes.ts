@@ -64,15 +64,15 @@ interface Destination {
 type JobOf<Do> = Extract<VolumeJob, { do: Do }>;
 
 /**
- * A transfer that an earlier version has begun names no spare, and has no step for the exchange of a move. The node then uses
- * a spare of its own, and erases it at the end, as the leader expects.
+ * The spare suffix and transfer ID for a transfer that an earlier version began. Such a transfer names no spare, and has no step for the
+ * exchange of a move. The node then uses a spare of its own, and erases it at the end, as the leader expects.
  */
 const unnamed = 'incoming';
 
-/** The volumes of the engine's local driver. */
+/** Measures, moves, imports, restores and erases this node's local volumes and tracked directories, at the leader's request. */
 export class LocalVolumes implements VolumeStorage {
   readonly sender: VolumeSender;
-  /** Of the listener that `sender` is behind. */
+  /** The port of the listener through which `sender` serves other nodes. */
   port: number | undefined;
   readonly #engine: EngineClient;
   readonly #peers: PeerPorts;
@@ -108,7 +108,7 @@ export class LocalVolumes implements VolumeStorage {
       });
   }
 
-  /** The engine is asked for its directories rarely, because that is expensive. */
+  /** Resolves with the space on the engine's disks. Its directories are cached for ten minutes, because querying them is expensive. */
   async space(): Promise<EngineDisks> {
     if (this.#root === undefined || performance.now() > this.#root.until)
       this.#root = {
@@ -127,7 +127,7 @@ export class LocalVolumes implements VolumeStorage {
     return this.#observer.observe(name);
   }
 
-  /** One that natswarm must not touch, or cannot see, is left to the engine. */
+  /** Reports on a host path. The report is empty for a path that natswarm must not touch or cannot see, which is left to the engine. */
   locate(path: string): Promise<PathFacts> {
     return requireSameMounts(path)
       .then(() => locate(this.#engine, path))
@@ -259,7 +259,7 @@ export class LocalVolumes implements VolumeStorage {
       const { hostname, source = job.isMove ? {} : undefined } = job;
       throw volumeRefusal(occupiedTargetText(to.volume, { ...summary, hostname }, source));
     }
-    // it would move into the spare, and be erased with that
+    // A file system that is mounted inside the target would move into the spare, and be erased with it.
     const [mounted] = target?.Notes ? await mountsBelow(target.Mountpoint) : [];
     if (mounted) throw volumeRefusal(`${mounted} is another file system: unmount it first`);
     if (job.isMove) await untilUnused(engine, to.volume, 0, scope);

@@ -10,15 +10,17 @@ import { firstToEnd } from '../../lib/scopes.ts';
 import { bulkCommand, oomKills } from './bulk-programs.ts';
 import { type Sandbox, sandboxed } from './sandbox.ts';
 
+/** Runs the external programs that read and copy volumes, such as restic, rsync, tar and du. */
+
 export interface LaunchOptions {
   readonly scope: AbortSignal;
   readonly cwd?: string;
-  /** For errors; by default the program. */
+  /** The name in error messages; by default, the program's. */
   readonly name?: string;
   readonly env?: Labels;
   /** An exit code that also means success. */
   readonly tolerated?: number | undefined;
-  /** Ends it as failed when its error output matches. */
+  /** The program is stopped and fails when its stderr matches this pattern. */
   readonly giveUpOn?: RegExp | undefined;
   readonly sandbox?: Sandbox;
 }
@@ -26,7 +28,7 @@ export interface LaunchOptions {
 export interface Launched {
   readonly stdin: Writable;
   readonly stdout: Readable;
-  /** Its file descriptor 3. */
+  /** The program's file descriptor 3. */
   readonly channel: Socket;
   /** Settles when the program has ended. Rejects with the end of its error output. */
   readonly done: Promise<void>;
@@ -48,10 +50,10 @@ interface FailureCause {
 const causeOf = (error: unknown): FailureCause | undefined =>
   (error as Error).cause as FailureCause | undefined;
 
-/** The exit code with which a program has failed. */
+/** Returns the exit code from the error of a failed program. */
 export const exitCodeIn = (error: unknown): unknown => causeOf(error)?.code;
 
-/** Whether the kernel has killed the program for lack of memory. That proves nothing about the data that it was reading. */
+/** Reports whether the kernel has killed the program for lack of memory. That proves nothing about the data that it was reading. */
 export const isOutOfMemory = (error: unknown): boolean => causeOf(error)?.isOutOfMemory === true;
 
 export interface Limit {
@@ -59,7 +61,7 @@ export interface Limit {
   readonly why?: string | Error | undefined;
 }
 
-/** Starts a bulk program that ends with the scope, and with this process. */
+/** Starts a program with the priorities of `bulk-programs.ts`. It is stopped when the scope ends or this process exits. */
 export function launch(
   command: readonly string[],
   { scope, cwd, env, name = command[0] ?? '', tolerated, giveUpOn, sandbox }: LaunchOptions,
@@ -104,7 +106,10 @@ export const writeTo = (stream: Writable, data: Uint8Array): Promise<void> =>
     stream.write(data, (error) => (error ? reject(error) : resolve()));
   });
 
-/** Runs work in a scope that ends with it, and so do its programs. Fails with `why` after `ms`; `extend` restarts that time. */
+/**
+ * Runs work in a child scope that is aborted afterwards, which stops its programs. Fails with `why` after `ms`; `extend` restarts that
+ * timer.
+ */
 export async function withPrograms<T>(
   scope: AbortSignal,
   work: (scope: AbortSignal, extend: () => void) => Promise<T>,
@@ -126,7 +131,7 @@ export async function withPrograms<T>(
 export const flushDisk = (dir: string, scope: AbortSignal): Promise<unknown> =>
   outputOf(['sync', '--file-system', dir], { scope });
 
-/** Files that vanish meanwhile make du fail, and are not counted. */
+/** Runs du and resolves with its output. Files that vanish meanwhile make du fail, which is tolerated; they are not counted. */
 async function du(path: string, flags: readonly string[], scope: AbortSignal): Promise<string> {
   // -x also omits the files of an overlay file system
   const oneFileSystem = (await mountsBelow(path)).length > 0 ? ['-x'] : [];

@@ -1,13 +1,16 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 
-/* What restic needs from its node. */
+/* The files that restic needs from its node, which its sandbox must provide. */
 
-/** Passes the certificates as a file without leaving one on the node. A sandbox has no /dev/fd, but its own /tmp. */
+/**
+ * A wrapper script that passes CA certificates to restic as a file, without leaving one on the node. A sandbox has no /dev/fd, but its own
+ * /tmp.
+ */
 export const withRoots = `[ -d /dev/fd ] || { echo "$ROOTS" >/tmp/roots.pem; exec "$0" --cacert=/tmp/roots.pem "$@"; }
 exec "$0" --cacert=/dev/fd/5 "$@" 5<<END\n$ROOTS\nEND`;
 
-/** For host names, user names and the system's CAs. */
+/** The system files that restic needs for host names, user names and the system's CAs. */
 export const systemFiles = [
   'resolv.conf',
   'hosts',
@@ -22,7 +25,7 @@ export const systemFiles = [
   'ca-certificates',
 ].map((name) => `/etc/${name}`);
 
-/** Without links, which may lead out of a sandbox. */
+/** Returns the path of the restic binary with symbolic links resolved, because they may lead out of a sandbox. */
 export function resticPath(): string {
   const found = (process.env['PATH'] ?? '')
     .split(':')

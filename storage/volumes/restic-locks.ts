@@ -6,7 +6,7 @@ import { hostname } from 'node:os';
  * So it runs without other processes in sight, and only if natswarm has found no lock in use on this host.
  */
 
-/** Whether the text of a lock names a restic that runs on this host. */
+/** Reports whether the text of a lock names a restic process that is running on this host. */
 export async function isHeldHere(lock: string): Promise<boolean> {
   const { hostname: host, pid } = JSON.parse(lock) as {
     readonly hostname?: string;

@@ -2,12 +2,16 @@ import { createInterface } from 'node:readline';
 import { linesOf } from '../../lib/lines.ts';
 import type { Launched } from './programs.ts';
 
-/** restic retries for 15 minutes, even if the bucket does not exist or the login is wrong. Opening gives up when it pauses for 6 s. */
+/**
+ * Matches the errors at which opening a repository gives up: a missing bucket, or a retry delay of 6 s or more. restic itself retries for
+ * 15 minutes, even if the bucket does not exist or the login is wrong.
+ */
 export const hopeless = /bucket does not exist|retrying after ([6-9]|\d\d)[\d.]*s: .*\n/;
 
 /**
- * Retries do not help if the storage is full or forbids writes. SeaweedFS calls its quota an internal error, which restic's S3 client
- * reports only after ten attempts. Other errors may pass. An HTTP status is no part of a duration, an address or a name, nor a size.
+ * Matches the errors of storage that is full or forbids writes, where retries do not help. SeaweedFS calls its quota an internal error,
+ * which restic's S3 client reports only after ten attempts. Other errors may pass. An HTTP status is no part of a duration, an address or a
+ * name, nor a size.
  */
 export const unwritable =
   /Save\(.*(?:read-only|no space left|quota|cap exceeded|insufficient storage|storage.*full|free drive threshold|an internal error|access ?denied|[ (](?:403|507)(?![^\s:,)]| bytes)).*\n/i;
@@ -20,7 +24,7 @@ export interface ListedSnapshot {
   readonly summary?: { readonly total_bytes_processed: number };
 }
 
-/** Leaves the message of restic's error output: without JSON, Go's stack trace and all retries but the last. */
+/** Extracts the message from restic's stderr, without JSON, Go's stack trace and all retries but the last. */
 export function readable(said: string): string {
   const message = said
     .replaceAll(
@@ -39,7 +43,7 @@ export function readable(said: string): string {
 export interface FileCounts {
   readonly added: number;
   readonly changed: number;
-  /** They have the parent's content. */
+  /** The files with the same content as in the parent. */
   readonly unmodified: number;
 }
 
@@ -48,7 +52,7 @@ export interface Summary {
   readonly files: FileCounts;
 }
 
-/** Reads the messages of `backup --json`. Undefined if restic has stored no snapshot. */
+/** Reads the messages of `backup --json`. Resolves with undefined if restic has stored no snapshot. */
 export async function summaryOf(
   { stdout }: Launched,
   onProgress: () => void,

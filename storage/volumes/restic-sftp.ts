@@ -6,13 +6,14 @@ import { createHash } from 'node:crypto';
 import { limits } from '../../domain/limits.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 
-/** sshd allows ten by default, and frees them a moment after they end. */
+/** The sessions that share one SSH login. sshd allows ten by default, and frees them a moment after they end. */
 const sessionsPerLogin = 8;
 const sessionsMax = 256;
 /** An unused connection stays open this long, s. That exceeds ufw's window. */
 const idleS = 60;
 
 /**
+ * The script that restic runs in place of ssh.
  * Each command locks a free slot, whose number selects its connection. One command at a time may log in. After a failure, the others
  * repeat its error for a while instead of connecting. If the server refuses a shared session, ssh logs in separately. restic quits as soon
  * as this script does, so the script leaves it a moment to print the error.
@@ -41,7 +42,7 @@ log_in() {
   ssh -S "$control" -O check "$@" 2>/dev/null || { ! has_just_failed && log_in "$@"; } || ! cat "$dir/error" >&2
 } 9>"$dir/lock" && ssh -S "$control" -oControlMaster=no -s "$@" sftp || { sleep 0.2; exit 255; }`;
 
-/** restic reads this option as CSV, so it has neither commas nor double quotes. */
+/** The option that makes restic run the script. restic parses it as CSV, so it contains neither commas nor double quotes. */
 const option = "--option=sftp.command=sh -c 'IFS=; set -f; eval $SFTP_SCRIPT'";
 
 interface Login {

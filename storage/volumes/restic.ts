@@ -49,12 +49,12 @@ import {
 
 const host = '--host=natswarm';
 const silent = 'the backup repository does not respond';
-/** For a server that does not respond at all. */
+/** The timeout for opening, creating and unlocking a repository, in case its server does not respond at all. */
 const listLimit = { ms: 120_000, why: silent } as const;
 const commitLimit = { ms: 600_000, why: silent } as const;
 /** restic's exit code for a snapshot without the files that it could not read. */
 const unreadable = 3;
-/** For commands that touch no volume. */
+/** The sandbox for commands that touch no volume. */
 const maintaining: Sandbox = { capabilities: touchingFiles };
 const locksReadMax = 16;
 /** The time that another backup gets to finish creating the bucket, ms. */
@@ -66,14 +66,14 @@ export interface SaveOptions {
   readonly source: string | ((restic: Launched) => Promise<unknown>);
   /** The snapshot whose unchanged files need not be read. */
   readonly parent?: string | undefined;
-  /** Fails after so long without progress. */
+  /** The backup fails after this long without progress. */
   readonly stallMs?: number;
-  /** A file with the size and the modification time that it has in the parent is not read, even if it is another one. */
+  /** If set, a file with the same size and modification time as in the parent is not read, even if it has another inode. */
   readonly trustsTimes?: boolean;
 }
 
 export interface Saved extends Summary {
-  /** Why it lacks some files. */
+  /** Why the snapshot lacks some files, if it does. */
   readonly error: Error | undefined;
 }
 
@@ -89,13 +89,13 @@ export const isAbsentRepository = (error: unknown): boolean =>
 /** The creations that are in progress, by location. Until one ends, its repository looks damaged. */
 const creations = new Map<string, Promise<unknown>>();
 
-/** The restic repository of one volume. `open` comes first. */
+/** The restic repository of one volume. Call `open` before any other method. */
 export class Repository {
   readonly #readings: ResticSettings['readings'];
   readonly #roots: string;
   readonly #remote: RemoteRestic | undefined;
   #env: Labels;
-  /** A directory. Without one, restic requests each directory of a snapshot from the repository. */
+  /** restic's cache directory. Without one, restic requests each directory of a snapshot from the repository. */
   cache: string | undefined;
 
   /** @param settings the text of the secret */
@@ -111,7 +111,10 @@ export class Repository {
     return this.#readings[0]['RESTIC_REPOSITORY'] ?? '';
   }
 
-  /** Resolves with its snapshots. Rejects with the error of the secret's present reading. */
+  /**
+   * Opens the repository, or creates it if `mayCreate`, and resolves with its snapshots. It tries each interpretation of the secret
+   * (`readings`), and rejects with the error of the first, current one.
+   */
   open(scope: AbortSignal, mayCreate = false): Promise<readonly StoredSnapshot[]> {
     return withPrograms(
       scope,
@@ -138,7 +141,8 @@ export class Repository {
   }
 
   /**
-   * It outlasts the scope of its caller, because restic neither opens nor creates a repository whose creation was interrupted.
+   * Creates the repository. The creation outlasts its caller's scope, because restic neither opens nor creates a repository whose creation
+   * was interrupted.
    * @param failure why the repository could not be opened
    */
   async #create(failure: unknown): Promise<void> {
@@ -198,14 +202,16 @@ export class Repository {
     await withPrograms(scope, clear, listLimit);
   }
 
-  /** Resolves with the ID of a snapshot that does not count until `commit`. */
+  /** Stores a snapshot and resolves with its ID. The snapshot does not count as a backup until `commit`. */
   async save(options: SaveOptions, scope: AbortSignal): Promise<string> {
     const { id, error } = await this.saveLive(options, scope);
     if (error !== undefined) throw error;
     return id;
   }
 
-  /** The same for files that may vanish meanwhile. */
+  /**
+   * Stores a snapshot of files that may vanish meanwhile. Unlike `save`, it returns the error about unreadable files instead of rejecting.
+   */
   saveLive(
     { tags, source, parent, stallMs, trustsTimes }: SaveOptions,
     scope: AbortSignal,
@@ -263,7 +269,7 @@ export class Repository {
   }
 
   /**
-   * Makes a snapshot count, with further tags. Resolves with all snapshots.
+   * Marks a snapshot as a complete backup, and adds the tags `more`. Resolves with all snapshots.
    * @param own the snapshot's tags that name its run and its data
    */
   commit(
@@ -317,7 +323,7 @@ export class Repository {
       });
   }
 
-  /** restic uploads nothing that its index lists, so a new snapshot may rely on a file that the storage has lost. */
+  /** Runs `restic check`. restic uploads nothing that its index lists, so a new snapshot may rely on a file that the storage has lost. */
   async #check(scope: AbortSignal): Promise<void> {
     await this.#run(['check', '--no-lock'], scope).catch((error: unknown) => {
       if (isOutOfMemory(error))
@@ -328,7 +334,7 @@ export class Repository {
     });
   }
 
-  /** The output that a dump has stored. */
+  /** Starts restic, which writes the stored output of a dump to its stdout. */
   dump(id: string, scope: AbortSignal): Launched {
     return this.#launch(['--quiet', 'dump', '--no-lock', id, '/dump'], {
       scope,
@@ -365,7 +371,10 @@ export class Repository {
     });
   }
 
-  /** What restic sees beside a volume. With SFTP that is everything, because the node's ssh configuration may name any file. */
+  /**
+   * Returns the sandbox's view of the file system. With SFTP, restic sees everything, because the node's ssh configuration may name any
+   * file.
+   */
   #root(repository: Access, volume?: Access): Pick<Sandbox, 'root' | 'hidesMounts'> {
     const { RESTIC_REPOSITORY: location = '', RESTIC_CACERT } = this.#env;
     if (location.startsWith('sftp:')) return { hidesMounts: volume !== undefined };
@@ -429,5 +438,5 @@ async function feed(
   restic.stdin.end();
 }
 
-/** The content of a snapshot that has only tags. restic refuses to store nothing. */
+/** Writes the content of a snapshot that exists only for its tags, because restic refuses to store nothing. */
 export const placeholder = async ({ stdin }: Launched): Promise<unknown> => stdin.write('\n');

@@ -33,7 +33,7 @@ export interface Restore extends JobRun {
 
 const atRoot: Layout = { from: '', into: '', top: '', owners: [] };
 
-/** Fills an empty spare with a snapshot. */
+/** Restores a snapshot into an empty spare: the volume that receives the data before it is exchanged with the target. */
 export async function restoreSnapshot(restore: Restore): Promise<JobResult> {
   const { job, volume, spare, scope } = restore;
   const repository = new Repository(job.settings, job.source);
@@ -79,6 +79,7 @@ async function restoreFiles(
   }
 }
 
+/** Returns the warning for a restored empty snapshot. It names the latest snapshot with data, if there is one. */
 function emptinessIn(snapshots: readonly Snapshot[]): JobResult {
   const { id } = snapshots.findLast((one) => !hasTag(one, snapshotTags.empty)) ?? {};
   return id
@@ -99,7 +100,7 @@ async function restoreArchive(
     const restic = repository.dump(snapshot.id, own);
     const tar = extractInto(extracted, own, hasProtectedAttributes);
     let bytes = 0;
-    // 60a07b41 stored archives as they came
+    // Version 60a07b41 stored archives without decompressing them.
     for await (const data of gunzipped(restic.stdout)) {
       await writeTo(tar.stdin, data).catch(() => tar.done);
       onProgress((bytes += data.length));
@@ -115,7 +116,7 @@ async function restoreArchive(
   return layout ? {} : { warning };
 }
 
-/** For the snapshots of 60a07b41: compares the archive with the files that it is to replace. */
+/** Infers the layout of a snapshot of version 60a07b41, which recorded none, by comparing the archive with the files that it replaces. */
 async function guessLayout(
   extracted: string,
   presentDir: string | undefined,

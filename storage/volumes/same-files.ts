@@ -38,7 +38,10 @@ export async function requireSameFiles(
   }
 }
 
-/** The daemon's unit has a mount namespace of its own, which later mounts reach only if the node's are shared. */
+/**
+ * Rejects if the daemon cannot see a file system that is mounted at, above or below `dir`. The daemon's unit has its own mount namespace,
+ * which later mounts reach only if the node's mounts are shared.
+ */
 export async function requireSameMounts(dir: string): Promise<void> {
   const own = new Set((await mountsOfProcess('self')).map(({ identity }) => identity));
   const hidden = (await mountsOfProcess(1)).find(
@@ -50,6 +53,7 @@ export async function requireSameMounts(dir: string): Promise<void> {
     );
 }
 
+/** Reports whether a container's bind mount refers to other files than its source path now does, so that a backup would miss its writes. */
 async function writesElsewhere(
   pid: number,
   source: string,

@@ -11,22 +11,22 @@ export interface Sandbox {
   readonly capabilities: readonly string[];
   /** Adds `sys_admin` if the working directory has protected attributes, which a copy would otherwise silently lack. */
   readonly copiesAttributes?: boolean;
-  /** Without one, the program sees the node's file system. */
+  /** A private root file system. Without one, the program sees the node's. */
   readonly root?: Root;
-  /** It can neither see nor signal other processes. That is always so in a root that is offline. */
+  /** If set, the program can neither see nor signal other processes. That is always so in a root that is offline. */
   readonly isAlone?: boolean;
   /**
-   * It does not see what is mounted below its working directory. That is always so in a root. Options such as `--one-file-system` would
-   * also omit btrfs subvolumes, and the files of an overlay file system.
+   * If set, the program does not see what is mounted below its working directory. That is always so in a root. Options such as
+   * `--one-file-system` would also omit btrfs subvolumes, and the files of an overlay file system.
    */
   readonly hidesMounts?: boolean;
 }
 
-/** Has the system's programs, an empty /tmp, and what is listed here. */
+/** A root file system with the system's programs, an empty /tmp, and what is listed here. */
 interface Root {
   /** The working directory, which appears at `volumePath`. */
   readonly volume?: Access;
-  /** Those that exist appear under their own names. */
+  /** Further host paths. Those that exist appear under their own names. */
   readonly paths?: readonly (readonly [Access, string])[];
   /** Keeps the node's network and process IDs, and has no /proc. */
   readonly isOnline?: boolean;
@@ -34,13 +34,17 @@ interface Root {
 
 export const volumePath = '/natswarm-volume';
 
-/** Not `dac_read_search`, whose file handles reach the whole disk. A read-only mount prevents writes. */
+/**
+ * The capabilities for reading all files. `dac_read_search` is avoided, because its file handles reach the whole disk. A read-only mount
+ * prevents writes.
+ */
 export const readingFiles = ['dac_override'] as const;
 export const touchingFiles = [...readingFiles, 'fowner'] as const;
-/** Owners, setgid bits, device nodes and file capabilities. */
+/** The capabilities for restoring owners, setgid bits, device nodes and file capabilities. */
 const creatingFiles = [...touchingFiles, 'chown', 'fsetid', 'mknod', 'setfcap'] as const;
 
 /**
+ * Returns the capabilities for restoring files.
  * Protected attributes are the extended attributes `trusted.*`, and `security.*` other than file capabilities. Only privileged
  * containers create them, and a copy needs `sys_admin`.
  */
@@ -94,14 +98,17 @@ exec unshare --root=/sys --wd=${volumePath} "$@"`;
 
 const hideScript = 'mount --no-canonicalize --bind . "$PWD"; cd "$PWD"; exec "$@"';
 
-/** The search delays a copy during which services are stopped. A volume that is too large for it counts as having such attributes. */
+/**
+ * The time limit, in seconds, of the search for protected attributes, which delays a copy during which services are stopped. A volume that
+ * is too large for it counts as having such attributes.
+ */
 const attributeSearchS = 1;
 const dropScript = 'exec setpriv --no-new-privs --inh-caps=-all --bounding-set="$kept" -- "$@"';
 const searchScript = String.raw`
 if { timeout ${attributeSearchS} tar -cvvvf /dev/null --one-file-system --xattrs --xattrs-include='trusted.*' --xattrs-include='security.*' \
   --xattrs-exclude=security.capability . || [ $? = 1 ] || echo '  x: unknown'; } 2>/dev/null | grep -q '^  x: '; then kept=$kept,+sys_admin; fi`;
 
-/** The command line that runs `command` in the sandbox. */
+/** Returns the command line that runs `command` in the sandbox. */
 export function sandboxed(
   command: readonly string[],
   { capabilities, copiesAttributes, root, isAlone, hidesMounts }: Sandbox,

@@ -20,7 +20,7 @@ export async function hasScratchRoom(dir: string, bytes: number, files = 0): Pro
   return hasInodes && hasRoom(space, bytes);
 }
 
-/** Undefined if the disk is nearly full. */
+/** Creates a scratch directory for a volume. Resolves with undefined if the disk is nearly full. */
 export async function newScratch(volume: EngineVolume): Promise<string | undefined> {
   const dir = join(besideData(volume, 'scratch'), randomUUID());
   await mkdir(dirname(dir), { recursive: true, mode: 0o700 });
@@ -29,7 +29,7 @@ export async function newScratch(volume: EngineVolume): Promise<string | undefin
   return dir;
 }
 
-/** `rm` needs no memory for each file, and is not limited by the length of a path. */
+/** Deletes a directory tree with `rm`, which needs no memory for each file, and is not limited by the length of a path. */
 export const removeTree = (dir: string): Promise<unknown> =>
   outputOf(['rm', '-rf', '--one-file-system', '--', dir], { scope: new AbortController().signal });
 
@@ -38,7 +38,10 @@ export async function removeAllScratch(volume: EngineVolume): Promise<void> {
   if (existsSync(dir) && !(await isEmptyDir(dir))) await removeTree(dir);
 }
 
-/** Fails the work if half of the disk's reserve is gone. The size of a cache is not known in advance, and reflinks grow with each write. */
+/**
+ * Runs the work, and fails it if half of the disk's reserve is used up. The size of a cache is not known in advance, and reflinks grow with
+ * each write.
+ */
 export function watchingSpace<T>(
   dir: string | undefined,
   scope: AbortSignal,

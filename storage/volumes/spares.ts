@@ -33,22 +33,22 @@ import { createStore, findStore, listStores } from './stores.ts';
 /** The volume that a spare belongs to, and the labels with which the exchange creates that if necessary. */
 const spareLabels = { of: 'natswarm.copy-of', labels: 'natswarm.copy-labels' } as const;
 
-/** Noted in the spare before the first change, so that an interrupted exchange can be completed. */
+/** The plan of an exchange. It is written to the spare before the first change, so that an interrupted exchange can be completed. */
 interface Intent {
   readonly transferId: string;
   readonly incomingId: string;
   readonly outgoingId: string;
-  /** The note of the outgoing files, if a move has left them. */
+  /** The note `sent` of the outgoing files, if they were the source of a move. */
   readonly sent?: string | undefined;
 }
 
 /**
- * Incoming data is written to a volume of its own, and then exchanged with its target. The target need not exist until then, so a
- * failed transfer leaves no empty volume on which a task could start.
+ * Manages spares. A spare is a separate volume to which incoming data is written, and which is then exchanged with its target. The target
+ * need not exist until then, so a failed transfer leaves no empty volume on which a task could start.
  */
 export class Spares {
   readonly #engine: EngineClient;
-  /** An exchange that has begun is never abandoned. */
+  /** A signal that never aborts, because an exchange that has begun is never abandoned. */
   readonly #forever = new AbortController().signal;
   #recovered: Promise<void> | undefined;
 
@@ -56,7 +56,7 @@ export class Spares {
     this.#engine = engine;
   }
 
-  /** Leaves an existing spare as it is. */
+  /** Creates a spare for the volume `of`. An existing one is left as it is. */
   async create(name: string, of: string, labels: Labels): Promise<EngineVolume> {
     const Labels = { [spareLabels.of]: of, [spareLabels.labels]: JSON.stringify(labels) };
     await createStore(this.#engine, name, Labels);
@@ -69,14 +69,14 @@ export class Spares {
     throw volumeRefusal(`volume ${name}, which holds the incoming data, was removed`);
   }
 
-  /** Discards what an interrupted attempt has written. */
+  /** Recreates a spare empty, to discard what an interrupted attempt has written. */
   async renew(name: string, of: string, scope: AbortSignal): Promise<EngineVolume> {
     const labels = labelsIn(await this.get(name, of));
     await eraseVolume(this.#engine, name, scope);
     return this.create(name, of, labels);
   }
 
-  /** Completes the exchanges that a crash has interrupted. Nothing may look at a volume before that. */
+  /** Completes the exchanges that a crash has interrupted. No volume may be inspected before that. */
   recover(): Promise<void> {
     return (this.#recovered ??= this.#recover().catch((error: unknown) => {
       this.#recovered = undefined;
@@ -147,7 +147,7 @@ export class Spares {
     await writeNote(spare, 'intent', JSON.stringify(intent));
   }
 
-  /** Each step can be repeated, and shows on the disk whether it is done. */
+  /** Carries out the exchange in the spare's intent note, if any. Each step can be repeated, and shows on the disk whether it is done. */
   async #complete(spare: EngineVolume): Promise<void> {
     const text = await readNote(spare, 'intent');
     if (text === undefined) return;
@@ -215,7 +215,7 @@ export class Spares {
     await copy(file, target);
   }
 
-  /** For a target on a file system of its own. */
+  /** Makes `to` an exact copy of `from` with rsync. It replaces a rename for a target on its own file system. */
   async #mirror(from: string, to: string): Promise<void> {
     const scope = this.#forever;
     await mkdir(to, { recursive: true });
@@ -235,7 +235,7 @@ export class Spares {
 const holdsFile = async (spare: EngineVolume): Promise<boolean> =>
   (await readNote(spare, 'file')) !== undefined;
 
-/** A file replaces a file or an empty directory, and a directory only a directory. */
+/** Rejects unless the spare may replace the target. A file replaces a file or an empty directory, and a directory only a directory. */
 async function requireSameKind(
   spare: EngineVolume,
   target: EngineVolume | undefined,
@@ -256,7 +256,7 @@ const labelsIn = ({ Labels }: EngineVolume): Labels =>
 const isOnOtherDisk = async (a: EngineVolume, b: EngineVolume): Promise<boolean> =>
   (await stat(a.Mountpoint)).dev !== (await stat(b.Mountpoint)).dev;
 
-/** False if the directory is a mount point, or on another file system. */
+/** Renames a directory. Resolves with false if it is a mount point, or on another file system. */
 const renamed = (from: string, to: string): Promise<boolean> =>
   rename(from, to).then(
     () => true,

@@ -12,11 +12,11 @@
  * - `placeholders.list`, `copies.list`: the files that have received their versions, without PATH.
  */
 
-/** One `cp` copies so many files. Their descriptors lie above those of bash, and below the usual limit of 1,024. */
+/** The number of files that one `cp` copies. Their descriptors lie above those of bash, and below the usual limit of 1,024. */
 export const batch = { size: 500, firstDescriptor: 300 } as const;
 
 const version = '%y %m %U %G %T@ %s %D %i %C@';
-/** A single action, so that a file which vanishes has a whole record or none. */
+/** The `find` action that prints a record. It is a single action, so that a file which vanishes has a whole record or none. */
 const printRecord = String.raw`-printf '${version}\t%k\t%p\0'`;
 const tar = `tar --absolute-names --numeric-owner --xattrs --xattrs-include='*' --file="$work/others.tar"`;
 
@@ -61,11 +61,11 @@ cd "$work"; cut -z -f1,2 plan >planned
 comm -z -23 planned received | remove_files
 comm -z -12 planned received | sort -z -o ${store}.list - ${store}.list`;
 
-/** For `stored-versions.ts`. */
+/** Sorts the list that `bothSides` in `stored-versions.ts` yields. */
 export const sortSidesScript = `${prelude}
 cd "$work"; sort -z -o sides sides`;
 
-/** Sorts `known`, and wants its files. */
+/** Sorts `known`, and lists its files in `wanted`. */
 export const wantKnownScript = `${prelude}
 cd "$work"; rm sides; sort -z -o known known; one_path_each known >wanted`;
 
@@ -73,6 +73,7 @@ export const placeholdScript = `${prelude}${followPlan('placeholders', '--attrib
 cut -z -f1 placeholders.list | by_version - known >kept; mv kept known`;
 
 /**
+ * Copies the planned files into the stage.
  * Whatever is not a regular file is archived anew each time, in the order of `find`, which tar needs to restore directories. Prints
  * the capabilities that the sandbox has granted.
  */
@@ -91,7 +92,10 @@ by_version copies.list now | cut -z -f1,2,4- >copies.links
 comm -z -12 now known | by_version -v1 - copies.list | by_version placeholders.list - | cut -z -f1,2,4- >placeholders.links
 mkdir tree; cd tree; paths d unsorted | xargs -0r mkdir -p --`;
 
-/** tar only warns of an attribute that it cannot set. */
+/**
+ * Extracts everything but regular files into the tree. Any output counts as a failure, because tar only warns of an attribute it cannot
+ * set.
+ */
 export const extractScript = `${prelude}
 said=$(${tar} --extract --warning=no-timestamp -C "$work/tree" 2>&1) && [ -z "$said" ] || { echo "$said" >&2; exit 1; }`;
 

@@ -8,7 +8,7 @@ import { hasScratchRoom, removeTree } from './scratch.ts';
 import * as scripts from './stage-scripts.ts';
 import { bothSides, storedVersions } from './stored-versions.ts';
 
-/** A smaller volume is copied whole, which is faster than the further runs of restic that placeholders need. */
+/** A volume up to this size is copied whole, which is faster than the further runs of restic that placeholders need. */
 const wholeBytesMax = 8e6;
 /** What an entry takes in the lists and directories of the stage. */
 const entryBytes = 1_024;
@@ -27,7 +27,7 @@ export class Stage {
   readonly #volume: string;
   readonly #dir: string;
   #batches = 0;
-  /** The last copy has needed `sys_admin`. Later steps then skip the search for protected attributes, which prolongs a freeze. */
+  /** True if the last copy needed `sys_admin`. Later steps then skip the search for protected attributes, which prolongs a freeze. */
   #isAdmin = false;
 
   constructor(volume: string, dir: string) {
@@ -70,7 +70,7 @@ export class Stage {
   }
 
   /**
-   * Resolves with whether the volume has changed since `begin`.
+   * Lists the volume, and resolves with whether it has changed since `begin`.
    * @param since absent if nothing writes to the volume. Every error counts then
    */
   async list(scope: AbortSignal, since = ''): Promise<boolean> {
@@ -107,7 +107,7 @@ export class Stage {
     return count;
   }
 
-  /** Resolves with a time. Each further write to a file that has not changed since then will change its version. */
+  /** Flushes the volume and resolves with a time. Any further write to a file that has not changed since then will change its version. */
   async #settle(scope: AbortSignal): Promise<string> {
     const since = (Date.now() - 1_000) / 1_000;
     // only the first write to a clean page of a mapped file changes the file's times

@@ -13,7 +13,7 @@ import { removeScratchVolumes, VerifyController } from './verify-controller.ts';
 
 const livePassesMax = 2;
 
-/** The tasks that back up and verify this node's volumes. */
+/** Creates the controllers of the tasks that back up and verify this node's volumes. */
 export class StorageTasks {
   readonly #engine: EngineClient;
   readonly #host: BackupHost;

@@ -6,10 +6,13 @@ import type { StoredFile } from './restic-output.ts';
  * path, another directory may have been in place of its own. Both sides go into one list, which is sorted on the disk to save memory.
  */
 
-/** restic's output has U+FFFD for each invalid byte, and Node.js one for each invalid sequence. */
+/**
+ * Returns a path's sort key. Runs of U+FFFD are collapsed, because restic prints one for each invalid byte, and Node.js one for each
+ * invalid sequence.
+ */
 const keyOf = (path: string): string => encodeURI(path.replaceAll(/\uFFFD+/g, '\uFFFD'));
 
-/** Records `KEY \t SIDE \t FACTS`. */
+/** Yields a record `KEY \t SIDE \t FACTS` for each file of the snapshot and of the listing. */
 export async function* bothSides(
   listed: AsyncIterable<Entry>,
   stored: AsyncIterable<StoredFile>,
@@ -23,7 +26,7 @@ export async function* bothSides(
     if (isFile) yield `${keyOf(decoded(path))}\tlisted\t${record}`;
 }
 
-/** Takes the sorted records of `bothSides`, and yields those of the listing. */
+/** Takes the sorted records of `bothSides`, and yields the listing's records of the files that the snapshot has in the same version. */
 export async function* storedVersions(sorted: AsyncIterable<string>): AsyncGenerator<string> {
   let group = { key: '', listed: [] as string[], stored: [] as string[] };
   for await (const record of sorted) {

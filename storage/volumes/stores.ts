@@ -27,14 +27,17 @@ import type { EngineClient } from '../../engine/engine-client.ts';
 import { listContainers } from '../../engine/engine-containers.ts';
 import { removeTree } from './scratch.ts';
 
-/* A store is what holds the data of a record: a volume of the engine, a tracked directory, or the spare of either. */
+/*
+ * A store is what holds the data of a volume record: a Docker volume, a tracked directory (a bind-mounted host path), or the spare of
+ * either. A spare is a second store beside it, for incoming data or replaced files.
+ */
 
 export function findStore(engine: EngineClient, name: string): Promise<EngineVolume | undefined> {
   if (isDirectory(name)) return findDirectory(engine, name);
   return directoryOfSpare(name) ? findSpare(engine, name) : findVolume(engine, name);
 }
 
-/** Leaves an existing store as it is. */
+/** Creates a store. An existing one is left as it is. For a tracked directory, only the directory for its notes is created. */
 export async function createStore(
   engine: EngineClient,
   name: string,
@@ -52,7 +55,7 @@ export async function createStore(
   }
 }
 
-/** Never for a tracked directory, which belongs to its user. */
+/** Deletes a volume or a spare. Callers never pass a tracked directory, which belongs to its user. */
 export async function removeStore(engine: EngineClient, store: EngineVolume): Promise<unknown> {
   if (directoryOfSpare(store.Name) === undefined) return removeVolume(engine, store.Name);
   const entry = (await notedDirectories(engine)).get(store.Name) ?? '';
@@ -60,7 +63,7 @@ export async function removeStore(engine: EngineClient, store: EngineVolume): Pr
   return rm(entry, { force: true });
 }
 
-/** Those that cannot be read are left out. */
+/** Lists the engine's volumes, the tracked directories and their spares. Directories that cannot be read are left out. */
 export async function listStores(engine: EngineClient): Promise<readonly EngineVolume[]> {
   const names = [...(await notedDirectories(engine)).keys()];
   const found = await Promise.all(
@@ -72,11 +75,14 @@ export async function listStores(engine: EngineClient): Promise<readonly EngineV
 }
 
 type Container = Awaited<ReturnType<typeof listContainers>>[number] & {
-  /** Where the linked ones of the requested directories lead. A container may mount that instead. */
+  /** The link target of each requested directory that is a symbolic link. A container may mount the target instead. */
   readonly linkTargets: ReadonlyMap<string, string | undefined>;
 };
 
-/** A mount of a directory above it counts only if it can write. Agents that mount the whole node do not. */
+/**
+ * Returns a container's mounts of a store. A mount of a parent directory counts only if it is writable and not a system path, which
+ * excludes agents that mount the whole node.
+ */
 export function mountsOfStore(
   { Mounts, linkTargets }: Pick<Container, 'Mounts' | 'linkTargets'>,
   name: string,
@@ -92,7 +98,7 @@ export function mountsOfStore(
   );
 }
 
-/** The containers that mount any of the stores, running or not. */
+/** Lists the containers that mount any of the stores, running or not. */
 export async function containersUsing(
   engine: EngineClient,
   ...names: readonly string[]

@@ -41,7 +41,7 @@ import { containersUsing } from './stores.ts';
 import { restoreSnapshot } from './restore.ts';
 import { withAttributeRetry } from './sandbox.ts';
 
-/** Marks a scratch volume with the volume whose copy it is. No other volume is ever removed here. */
+/** The label of a scratch volume; its value is the volume being verified. No volume without it is ever removed here. */
 const scratchLabel = 'natswarm.scratch-of';
 const imageLimit = { ms: 1_800_000, why: 'the image of the service has not arrived' } as const;
 const cleanupMs = 600_000;
@@ -66,7 +66,10 @@ export async function removeScratchVolumes(
     await removeScratch(engine, Name, scope);
 }
 
-/** A read-only mount does not protect a socket or a device. A path that this node lacks is left out. */
+/**
+ * Reports whether the check's container may have this mount. A read-only mount does not protect a socket or a device, and a path that this
+ * node lacks is left out.
+ */
 function isHarmless({ Type, Source = '' }: Mount): boolean {
   if (Type !== 'bind') return true;
   const found = statSync(Source, { throwIfNoEntry: false });
@@ -75,7 +78,10 @@ function isHarmless({ Type, Source = '' }: Mount): boolean {
   return found !== undefined && (found.isFile() || found.isDirectory()) && !mayHoldSockets;
 }
 
-/** Runs a verification as a task. All of it happens in `prepare`, which a restarted daemon repeats. */
+/**
+ * Runs a backup verification as a task: it restores snapshots into scratch volumes, and may run a check command on them. All of it happens
+ * in `prepare`, which a restarted daemon repeats.
+ */
 export class VerifyController implements Controller {
   readonly #of: StorageTask;
   readonly #plan: VerifyPlan;
@@ -114,7 +120,7 @@ export class VerifyController implements Controller {
     return { container: noContainer };
   }
 
-  /** `prepare` cleans up when its scope ends. */
+  /** Does nothing, because `prepare` cleans up when its scope ends. */
   async shutdown(): Promise<undefined> {}
 
   async remove(scope: AbortSignal): Promise<void> {
@@ -153,7 +159,7 @@ export class VerifyController implements Controller {
     });
   }
 
-  /** Resolves with the container's ID. */
+  /** Starts the service's container on the restored data, without a network. Resolves with the container's ID. */
   async #startService(parts: ContainerParts, scope: AbortSignal): Promise<string> {
     const { task, hooks, containerOf } = this.#of;
     const { ContainerSpec: container } = task.spec;
@@ -183,7 +189,7 @@ export class VerifyController implements Controller {
     return (await controller.start(scope)).container.id;
   }
 
-  /** Repeats the command while the service starts. */
+  /** Repeats the check command while the service starts. Rejects if the service exits, or if the command has not passed by the timeout. */
   async #check(
     id: string,
     { command, timeoutMs }: NonNullable<VerifyPlan['check']>,

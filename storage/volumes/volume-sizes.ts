@@ -50,12 +50,15 @@ export class VolumeSizes {
     this.#parts = budgetParts([...this.#entries.values()], now);
   }
 
-  /** The next `sizeOf` measures the volume at once, and never returns its former size. */
+  /** Drops a volume's cached size, so that the next `sizeOf` measures it at once and never returns the former size. */
   forget(name: string): void {
     this.#entries.delete(name);
   }
 
-  /** Resolves with the last known size if no measurement is due, or if it has not finished by the deadline. */
+  /**
+   * Resolves with a volume's size. That is the last known one if no measurement is due, or if the measurement has not finished by the
+   * deadline.
+   */
   async sizeOf(state: VolumeState, deadline: AbortSignal): Promise<Size> {
     const now = this.#clock.now();
     const entry = this.#entryFor(state, now);
