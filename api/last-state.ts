@@ -47,10 +47,7 @@ export class LastState {
   readonly #routes: Routes;
   readonly #until = new WeakMap<Socket, number>();
 
-  /**
-   * Takes the fallback routes.
-   * @param routes of reads, made with `asLastKnown`
-   */
+  /** @param routes the read routes to fall back to, built with `asLastKnown` */
   constructor(routes: Routes) {
     this.#routes = routes;
   }

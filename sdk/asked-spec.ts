@@ -1,4 +1,4 @@
-// What the commands of one outcome have asked of a service's spec, and whether the spec still has it.
+// Tracks what a service actor's commands have requested of the service's spec, and checks whether another client has overwritten it.
 
 import { limits } from '../domain/limits.ts';
 import type { ServiceSpec } from '../domain/model/spec.ts';
@@ -33,6 +33,7 @@ const sorted = (key: string, value: unknown): unknown =>
     ? value.map((item) => JSON.stringify(item)).sort()
     : value;
 
+/** Adds a command's changes to what was requested so far. Throws if the combined patch is larger than a spec may be. */
 export function withPatch(asked: AskedSpec | undefined, changes: object): AskedSpec {
   const patch = mergePatch(serviceType.schema, asked?.patch, changes, true) as object;
   if (JSON.stringify(patch).length <= limits.specBytesMax) return { ...asked, patch };
@@ -41,8 +42,8 @@ export function withPatch(asked: AskedSpec | undefined, changes: object): AskedS
 }
 
 /**
- * Whether repeating the commands would leave the spec as it is. A comparison with a read after each command would miss an overwrite
- * between the two.
+ * Reports whether the spec still has everything that was requested, that is, whether repeating the commands would leave it unchanged.
+ * Comparing with a read after each command would miss an overwrite between the command and the read.
  * @param idOf resolves the name of a network
  */
 export async function hasAsked(

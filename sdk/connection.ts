@@ -23,15 +23,15 @@ export interface Connection {
 export interface ConnectionPorts {
   readonly clock: Clock;
   readonly warn: (message: string) => void;
-  /** Finds out why no manager accepts a connection: `Unauthenticated` or `Unavailable`. Undefined if one does. Never rejects. */
+  /** Finds out why no manager accepts a connection: `Unauthenticated` or `Unavailable`, or undefined if one does. Never rejects. */
   readonly diagnose?: (downMs: number, signal: AbortSignal) => Promise<SwarmError | undefined>;
 }
 
 const diagnoses = { firstMs: 1_000, maxMs: 10_000, factor: 1.5 } as const;
-/** An election or a restart takes less, and needs no warning, ms. */
+/** How long an outage lasts before it causes a warning, ms. An election or a restart takes less. */
 const quietMs = 10_000;
 
-/** Tells an outage from a refusal. The NATS client retries both for ever, and reports neither. */
+/** Tracks the connection's state, and distinguishes an outage from a refusal. The NATS client retries both forever, and reports neither. */
 export class ConnectionMonitor implements Connection {
   readonly #ports: ConnectionPorts;
   readonly #changes = new ChangeSignal();
@@ -98,7 +98,7 @@ export class ConnectionMonitor implements Connection {
       const error = outage.aborted ? undefined : await diagnose?.(clock.now() - since, outage);
       if (outage.aborted) return;
       const isRefused = error?.code === 'Unauthenticated';
-      // once is not enough: a manager may be a moment behind the others
+      // It takes two refusals in a row, because one manager may be a moment behind the others.
       if (isRefused && wasRefused) {
         warn(error.message);
         return this.#set({ status: 'refused', error });

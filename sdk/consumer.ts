@@ -25,7 +25,7 @@ export interface ConsumeOptions<Selector extends TypeSelector = TypeSelector>
 }
 
 export interface Delivery {
-  /** 1, and more after failures. */
+  /** The number of this attempt: 1 at first, and higher after failures. */
   readonly attempt: number;
   /** Aborts when the consumer is ended, or when another copy may have taken over. */
   readonly signal: AbortSignal;
@@ -42,17 +42,17 @@ const retries = { firstMs: 250, maxMs: 30_000 } as const;
 const pullWaitMs = 5_000;
 /** Pages that may follow each other without a pause. */
 const quickPages = { burst: 1, perS: 0.5 } as const;
-/** Beyond those, events gather for up to twice this time, so that consumers do not slow down commands, ms. */
+/** Once the quick pages are used up, events accumulate for up to twice this time, so that consumers do not slow down commands, ms. */
 const gatherMs = 500;
 /**
- * Each acknowledgement is a write to the log. In a page that fits into this budget, each event has its own. In any other, the events
- * that were handled within `combinedMs` share one.
+ * The budget for acknowledging events one by one, since each acknowledgement is a write to the state log. In a page that exceeds it, the
+ * events that were handled within `combinedMs` share one.
  */
 const singleAcks = { burst: 16, perS: 1 } as const;
 const combinedMs = 5;
 const lastAckMs = 5_000;
 
-/** One copy of a durable consumer. */
+/** One program's instance of a durable consumer. It handles events while it holds the consumer's lease, and stands by otherwise. */
 export class Consumer {
   readonly #link: ClientLink;
   readonly #name: string;
@@ -76,7 +76,10 @@ export class Consumer {
     this.#lease = new Lease(link, 'consumer', request);
   }
 
-  /** Resolves when the scope has ended, and the lease is released. Rejects if the managers refuse the consumer or the client. */
+  /**
+   * Runs the consumer. Resolves when the scope has ended and the lease is released. Rejects if the managers refuse the consumer or the
+   * client.
+   */
   async run(scope: AbortSignal): Promise<void> {
     const { onRole } = this.#options;
     try {
@@ -104,7 +107,7 @@ export class Consumer {
     const { clock } = this.#link;
     while (!signal.aborted)
       try {
-        // also what an earlier tenure has left, so that it is not handled again
+        // First acknowledge what an earlier tenure has left, so that it is not handled again.
         await this.#acknowledge(signal);
         const { events, isMore } = await this.#pull(signal);
         await this.#handleAll(events, tenure);
@@ -114,7 +117,7 @@ export class Consumer {
       } catch (error) {
         const isDeposed = error instanceof SwarmError && error.reason === 'not-holder';
         if (!isDeposed && !signal.aborted) throw error;
-        // the lease finds out with its next renewal
+        // The lease detects the loss at its next renewal.
         await pause(clock, gatherMs, signal);
       }
   }
@@ -136,7 +139,7 @@ export class Consumer {
     }
   }
 
-  /** Repeats the handler until it succeeds. False if the tenure ends first. */
+  /** Repeats the handler until it succeeds. Returns false if the tenure ends first. */
   async #handle(event: ChangeEvent, { signal, isHeld }: Tenure): Promise<boolean> {
     const { clock, warn } = this.#link;
     if (event.type === gap && !matchesFilter({ types: this.#options.types }, event)) {

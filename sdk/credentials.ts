@@ -8,7 +8,7 @@ import type { ClientTls } from './handshake.ts';
 import { probe, type ProbeResult } from './probe.ts';
 import type { ClientCertificate, Grant } from './renewal.ts';
 
-/** client.json. */
+/** The contents of client.json. */
 interface Identity {
   readonly id: string;
   /** The managers' bus addresses, as `host:port`. */
@@ -23,10 +23,13 @@ interface Identity {
 const leftShare = 0.4;
 /** How long a node may take to renew a task's certificate after it was cut off, ms. */
 const nodeRenewalMs = 60_000;
-/** Only managers have this name. */
+/** The TLS server name, which only managers' certificates have. */
 const servername = 'swarm-manager';
 
-/** A directory that `natswarm client create` or a task's node has written. Each use reads the files, which may have been renewed. */
+/**
+ * The credentials in a directory that `natswarm client create` or a task's node has written. Each use reads the files, which may have been
+ * renewed.
+ */
 export class Credentials implements ClientCertificate {
   readonly id: string;
   readonly #dir: string;
@@ -50,7 +53,10 @@ export class Credentials implements ClientCertificate {
     return { cert: this.#read('cert.pem'), key: this.key(), ca: this.#read('ca.pem'), servername };
   }
 
-  /** Without former managers. Addresses that only the file has stay, because the user may reach a manager through them. */
+  /**
+   * Returns the bus addresses to dial, without those of former managers. Addresses that only the file lists stay, because the user may
+   * reach a manager through them.
+   */
   servers(): string[] {
     const own = this.#listed.filter((server) => !this.#everReported.has(server));
     return [...own, ...this.#reported];
@@ -67,7 +73,7 @@ export class Credentials implements ClientCertificate {
     }
   }
 
-  /** At the program's next start, all managers that the file lists may be gone. */
+  /** Writes the current addresses to client.json, because all managers that it lists may be gone at the program's next start. */
   #saveServers(): void {
     const stored = this.#identity();
     // the user may have edited the file, or created another client in its place
@@ -98,7 +104,7 @@ export class Credentials implements ClientCertificate {
     this.takeServers(Servers);
   }
 
-  /** Why no manager accepts a connection; undefined if one does. Never rejects. */
+  /** Returns why no manager accepts a connection, or undefined if one does. Never rejects. */
   async diagnose(downMs: number, signal: AbortSignal): Promise<SwarmError | undefined> {
     try {
       this.#listed = this.#identity().servers;

@@ -32,13 +32,13 @@ export class SwarmError extends Error {
   }
 }
 
-/** Whether the same request may succeed later, without anybody's help. */
+/** Reports whether the same request may succeed later without intervention. */
 export const isPassing = (error: unknown): boolean =>
   error instanceof SwarmError && (error.code === 'Unavailable' || error.reason === 'too-fast');
 
 export const hasCode = (error: unknown, ...codes: readonly string[]): boolean =>
   error instanceof SwarmError && codes.includes(error.code);
 
-/** No manager has responded, or no leader. */
+/** Reports whether a request failed because no manager or no leader responded. */
 export const isOutage = (error: unknown): boolean =>
   hasCode(error, 'Unavailable') || isLeaderless(error);

@@ -25,7 +25,7 @@ export class EventQueue<T> implements AsyncIterable<T> {
     this.#wake();
   }
 
-  /** With an error, the reader throws it. */
+  /** Ends the iteration. If an error is given, the reader throws it. */
   end(error?: Error): void {
     this.#error ??= error;
     this.#isEnded = true;

@@ -3,7 +3,10 @@ import type { ClientLink } from './link.ts';
 /** The shortest time between two warnings, ms. */
 const againMs = 60_000;
 
-/** Warns if a manager closes connections with these credentials, because there are too many. They would reconnect and evict each other without end. */
+/**
+ * Warns if a manager closes connections with these credentials because there are too many. They would reconnect and evict each other
+ * endlessly.
+ */
 export function warnOfEvictions(link: ClientLink): void {
   let warnedAt = Number.NEGATIVE_INFINITY;
   link.subscribe(`_INBOX_${link.id}.evicted`, (message) => {

@@ -17,7 +17,7 @@ export interface Reading<View> {
   readonly topic: Topic;
   /** The view may change without an event. */
   readonly needsPolling?: boolean;
-  /** The view looks like a success, but it is too early to tell for this time, ms. */
+  /** Set if the view appears successful, but has to stay so for this much longer to count, ms. */
   readonly unprovenMs?: number | undefined;
 }
 
@@ -25,7 +25,7 @@ export interface Reading<View> {
 const settleMs = 100;
 export const pollMs = 1_000;
 
-/** Undefined if the object does not exist. */
+/** Resolves with the result of a read, or with undefined if the object does not exist. */
 export const ifFound = <T>(read: Promise<T>): Promise<T | undefined> =>
   read.catch((error: unknown) => {
     if (hasCode(error, 'NotFound')) return undefined;

@@ -3,7 +3,7 @@ import { systemClock } from '../lib/clock.ts';
 import { poll } from './requester.ts';
 import type { CallOptions } from './types.ts';
 
-/** How far one node is with an image. */
+/** One node's progress in receiving an image. */
 export type NodePush = ResponseOf<'image.push'>[number];
 
 export interface PushOptions extends CallOptions {

@@ -22,7 +22,10 @@ export function dispatchInput(input: DispatchInput): JobInput & DispatchInput {
   return { name: input.template, spec: {}, ...input };
 }
 
-/** An input with both a template and a spec runs the spec, and `runJob` warns about the unknown option. */
+/**
+ * Reports whether the input dispatches a template. One with both a template and a spec runs the spec, and `runJob` warns about the unknown
+ * option.
+ */
 function isDispatch(input: JobInput): input is JobInput & DispatchInput {
   return 'template' in input && Object.keys(input.spec ?? {}).length === 0;
 }
@@ -39,8 +42,8 @@ function start(input: JobInput): Promise<JobResult> {
 }
 
 /**
- * `runJob` for `invoke`, or `dispatch` with an input from `dispatchInput`. `onDone` receives every outcome, and `onError` a rejection.
- * Stopping the actor does not stop the job.
+ * An xstate actor that calls `runJob`, or `dispatch` if its input is from `dispatchInput`. `onDone` receives every outcome, and `onError` a
+ * rejection. Stopping the actor does not stop the job.
  */
 export const jobActor: PromiseActorLogic<JobResult, JobInput> = fromPromise(
   async ({ input, signal: stopped }) => {

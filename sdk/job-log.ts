@@ -10,7 +10,7 @@ const charactersMax = 4_000_000;
 /** How long a node may send nothing, ms. It reconnects within this time when its manager is lost. */
 const silenceMs = 15_000;
 const retryMs = 250;
-/** A container that still runs may write faster than its log is read, ms. */
+/** The time limit of one read, ms, because a running container may write faster than its log is read. */
 const catchUpMs = 2_000;
 
 /** Collects the end of a job's log, and knows whether that is all of it. */
@@ -19,7 +19,7 @@ export class JobLog {
   readonly #onLog: ((line: LogLine) => unknown) | undefined;
   readonly #lines: LogLine[] = [];
   #characters = 0;
-  /** Empty places mean the start of each log. */
+  /** The position of the next page. Empty `places` mean the start of each log. */
   #from: object = { places: {} };
   #hasLostLines = false;
 
@@ -35,7 +35,10 @@ export class JobLog {
     return false;
   }
 
-  /** @param isFinal the tasks have stopped, and their nodes should respond */
+  /**
+   * Reads the rest of the log. Returns the collected lines, and whether they are the whole log.
+   * @param isFinal the tasks have stopped, and their nodes should respond
+   */
   async finish(
     isFinal: boolean,
     signal: AbortSignal,
@@ -58,7 +61,7 @@ export class JobLog {
     return false;
   }
 
-  /** Undefined if the job is removed or the client may not read logs, which must not hide the outcome. */
+  /** Reads the next page. Returns undefined if the job is removed or the client may not read logs, which must not hide the outcome. */
   async #readPage(): Promise<Page | undefined> {
     const page = await this.#request(this.#from).catch((error: unknown) => {
       if (!hasCode(error, 'NotFound', 'PermissionDenied')) throw error;

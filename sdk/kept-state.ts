@@ -7,13 +7,13 @@ const pauseMs = 1_000;
 /** How long the end of an actor waits until its last state is stored, ms. */
 const lastMs = 5_000;
 
-/** For an actor with a lease: nothing is stored once another copy may have taken over. */
+/** Identifies the lease under which an actor's state is stored. Nothing is stored once another copy of the program may have taken over. */
 export interface Fence {
   readonly holder: string;
   readonly signal: AbortSignal;
 }
 
-/** Stores the state of one actor in the cluster: only the newest value, with a pause behind each. */
+/** Persists the state of one actor in the cluster. Only the newest value is sent, with a pause after each write. */
 export class KeptState {
   readonly #link: ClientLink;
   readonly #name: string;
@@ -21,13 +21,13 @@ export class KeptState {
   readonly #holder: string | undefined;
   #value: object | undefined;
   #text: string | undefined;
-  /** The stored value. */
+  /** The JSON of the value that was last stored. */
   #sent: string | undefined;
   /** Why the latest attempt has stored nothing. */
   #failure: string | undefined;
   #isSending = false;
   #sending: Promise<void> | undefined;
-  /** The last value: it is sent without a pause, and given up sooner. */
+  /** Aborts when the actor ends. Its last value is then sent without a pause, and given up sooner. */
   readonly #last = new AbortController();
   readonly #givenUp = new AbortController();
 
@@ -67,14 +67,14 @@ export class KeptState {
     return this.#value;
   }
 
-  /** Throws if the value is not JSON. */
+  /** Sets the value to store. Throws if it is not JSON. */
   set(value: object): void {
     this.#text = JSON.stringify(value);
     this.#value = value;
     if (!this.#isSending) this.#sending = this.#send();
   }
 
-  /** Resolves when the newest value is stored, cannot be stored, or has waited too long. Later values are ignored. */
+  /** Flushes the newest value. Resolves when it is stored, cannot be stored, or has waited too long. */
   async end(): Promise<void> {
     this.#last.abort();
     const timer = setTimeout(() => this.#givenUp.abort(new Error('no manager answers')), lastMs);

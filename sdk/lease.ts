@@ -16,7 +16,7 @@ export interface LeaseOptions {
 export interface Tenure {
   /** Aborts when another copy may have taken over. */
   readonly signal: AbortSignal;
-  /** Exact even if the event loop was blocked, and the signal has not aborted yet. */
+  /** Reports whether the lease is still held. It is exact even if the event loop was blocked and the signal has not aborted yet. */
   readonly isHeld: () => boolean;
 }
 
@@ -27,7 +27,7 @@ const releaseMs = 2_000;
 export class Lease {
   /** Identifies this copy of the program. */
   readonly holder: string;
-  /** From 0 to 1. It varies the intervals of leases that began together, whose simultaneous requests would delay commands. */
+  /** A jitter from 0 to 1. It varies the intervals of leases that began together, whose simultaneous requests would delay commands. */
   readonly spread: number;
   readonly #link: ClientLink;
   readonly #noun: 'consumer' | 'actor';
@@ -40,7 +40,7 @@ export class Lease {
   #expiry: number | undefined;
   #isAnswered = false;
   #failure: unknown;
-  /** When the first of the latest requests that no leader responded to was sent. */
+  /** When the current series of requests without a leader's response began. */
   #stalledSince: number | undefined;
 
   constructor(
@@ -69,7 +69,10 @@ export class Lease {
     return this.#isHeld();
   }
 
-  /** Waits until this copy is the holder. Undefined if the scope ends first. Rejects if the managers refuse the request or the client. */
+  /**
+   * Waits until this copy is the holder. Returns undefined if the scope ends first. Rejects if the managers refuse the request or the
+   * client.
+   */
   async acquire(scope: AbortSignal): Promise<Tenure | undefined> {
     await this.#until(() => this.#isHeld(), scope);
     const signal = scope.aborted ? undefined : this.#tenure?.signal;
@@ -116,7 +119,7 @@ export class Lease {
     }
   }
 
-  /** Undefined during an outage. */
+  /** Requests or renews the lease. Returns whether this copy holds it, or undefined during an outage or if rate-limited. */
   async #hold(): Promise<boolean | undefined> {
     const timeoutMs = limits.leaseMsDefault;
     const since = this.#stalledSince ?? this.#link.clock.now();

@@ -32,7 +32,7 @@ export interface BusAnswer {
   readonly index: number;
   /** The cursor for the next page, if the request set a `limit`. */
   readonly next?: string;
-  /** About unknown fields of the request, which were ignored. */
+  /** Warnings about unknown fields of the request, which were ignored. */
   readonly warnings?: readonly string[];
 }
 
@@ -41,7 +41,7 @@ type Subscriber = (message: Msg) => void;
 
 interface Open {
   readonly subject: string;
-  /** There will be no reply. */
+  /** Rejects the request, because no reply will come. */
   readonly fail: (error: Error) => void;
 }
 
@@ -49,13 +49,13 @@ interface Open {
 const actors = 'natswarm.v1.actor.';
 const asked = 'natswarm.v1.ask.';
 
-/** Programs do not have natswarm's log. */
+/** A logger that discards everything, because programs that use the SDK have no natswarm log. */
 export const untold = (): void => undefined;
 
 const printWarning = (message: string): unknown =>
   globalThis.process?.stderr?.write(`natswarm: ${message}\n`);
 
-/** An answerer's result if another copy of the program is to respond. */
+/** A handler returns this if another copy of the program is to respond. */
 export const noAnswer = Symbol('no answer');
 
 const answerMs = 15_000;
@@ -64,12 +64,15 @@ const retryMs = 500;
 const inFlightMax = 32;
 const { signal: never } = new AbortController();
 
-/** In a browser, the manager that was just lost comes last: if it is silent, an attempt takes 20 s. Ties keep the pool's random order. */
+/**
+ * Picks the next server in a browser. The one that was just lost comes last, because dialing a silent one takes 20 s. Ties keep the pool's
+ * random order.
+ */
 const leastRecentlyDialed = <Server extends { readonly lastConnect: number }>(
   pool: readonly Server[],
 ): Server | null => [...pool].sort((a, b) => a.lastConnect - b.lastConnect)[0] ?? null;
 
-/** Options for every platform. */
+/** Returns the NATS connection options that Node.js and browsers share. */
 export const connectionOptions = (id: string) =>
   ({
     name: `client ${id}`,
@@ -96,7 +99,7 @@ export class ClientLink {
     { readonly on: Subscription; readonly by: Set<Subscriber> }
   >();
   readonly #onReturn = new Set<() => void>();
-  /** Requests without a reply. */
+  /** The requests that are waiting for a reply. */
   readonly #open = new Set<Open>();
   readonly #inFlight = new Queue(inFlightMax);
 
@@ -136,7 +139,7 @@ export class ClientLink {
     for (const { fail } of this.#open) fail(error);
   }
 
-  /** The server changes the subject of a request, so the library cannot match it. */
+  /** Fails the requests that a permission error refers to. The library cannot match them, because the server changes their subject. */
   #refuse(error: Error): void {
     if (!(error instanceof errors.PermissionViolationError)) return;
     for (const { subject, fail } of this.#open)
@@ -166,14 +169,14 @@ export class ClientLink {
     return this.#inFlight.run(() => this.request(operation, body), signal);
   }
 
-  /** Like `ask`, ahead of the requests that wait for their turn: a lease must not expire behind them. */
+  /** Sends a request ahead of those that wait in the queue of `queueRequest`, because a lease must not expire behind them. */
   request(operation: string, body: object, timeoutMs?: number): Promise<BusAnswer> {
     return this.requestAt(`natswarm.v1.client.${this.id}.${operation}`, body, timeoutMs);
   }
 
   /**
-   * Like `ask`, for any subject that the client may publish to. It does not count in `inFlightMax`: a slow actor must not delay requests
-   * to managers.
+   * Sends a request to any subject that the client may publish to. It does not count towards `inFlightMax`, because a slow actor must not
+   * delay requests to managers.
    */
   async requestAt(subject: string, body: object, timeout = answerMs): Promise<BusAnswer> {
     const refusal = refusalIn(this.monitor.state);
@@ -200,8 +203,8 @@ export class ClientLink {
   }
 
   /**
-   * Retries until a response arrives. Use it only for reads and requests with an idempotency key. Rejects if the signal aborts, the
-   * connection closes or `patienceMs` elapses.
+   * Retries a request until a response arrives. Use it only for reads and requests with an idempotency key. Rejects if the signal aborts,
+   * the connection closes or `timeoutMs` elapses.
    */
   askAgain(
     operation: string,
@@ -211,7 +214,7 @@ export class ClientLink {
   ): Promise<BusAnswer> {
     return this.again((scope) => this.ask(operation, body, scope), signal, patienceMs);
   }
-  /** Retries an arbitrary request, like `askAgain`. */
+  /** Retries an arbitrary request, like `requestWithRetry`. */
   async again(
     request: (scope: AbortSignal) => Promise<BusAnswer>,
     signal: AbortSignal = never,
@@ -272,7 +275,7 @@ export class ClientLink {
     };
   }
 
-  /** Answers requests at the subject with the result or the error of `answerer`. `name` is the fifth token of the subject. */
+  /** Responds to requests at the subject with the result or the error of `handler`. `name` is the fifth token of the subject. */
   answer(subject: string, answerer: (name: string, body: unknown) => unknown): void {
     const callback = (error: Error | null, message: Msg): void => {
       const reply = error === null ? replyOf(message, answerer) : undefined;
@@ -304,12 +307,12 @@ export class ClientLink {
 const refusalIn = ({ status, error }: ConnectionState): SwarmError | undefined =>
   status === 'reconnecting' ? undefined : error;
 
-/** Malformed messages are ignored: an error would stop the library's reading. */
+/** Passes a message to a subscriber and ignores its errors, because a malformed message must not stop the library's read loop. */
 function deliver(subscriber: Subscriber, message: Msg): void {
   try {
     subscriber(message);
   } catch {
-    // sent by another program
+    // Another program sent a malformed message.
   }
 }
 
@@ -339,7 +342,7 @@ function replyOf(
   }
 }
 
-/** Undefined if it is not JSON: managers send msgpack, and nothing that matters here. */
+/** Parses a message's JSON body, or returns undefined. Managers send msgpack, but nothing in it matters here. */
 function bodyOf(message: Msg): unknown {
   try {
     return message.json();

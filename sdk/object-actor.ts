@@ -56,25 +56,29 @@ interface WithSwarm {
   readonly swarm: AnySwarm;
 }
 
+/** How the shared actor reads, commands and evaluates one kind of object. */
 export interface ObjectKind<Input, View, State extends string, Command extends EventObject, Asked> {
   readonly id: string;
-  /** Besides `unknown` and `gone`. */
+  /** The actor's states, besides `unknown` and `gone`. */
   readonly states: readonly State[];
   /** The types of its commands, each with the state that it enters at once, if any. */
   readonly commands: Readonly<Record<Command['type'], State | undefined>>;
-  /** Undefined if the object does not exist. */
+  /** Reads the object, or returns undefined if it does not exist. */
   read(input: Input, signal: AbortSignal): Promise<Reading<View> | undefined>;
-  /** Resolves with what this command and the earlier ones of its outcome have asked for. */
+  /** Sends a command. Resolves with what it and the earlier commands of its outcome have requested. */
   send?(
     input: Input,
     command: Command,
     asked: Asked | undefined,
     signal: AbortSignal,
   ): Promise<Asked>;
-  /** False if another client has overwritten that. */
+  /** Reports whether the object still has what was requested. It is false if another client has overwritten it. */
   isIntact?(input: Input, asked: Asked, signal: AbortSignal): Promise<boolean>;
   stateOf(view: View): State;
-  /** @param command the last one that was applied before the view was read */
+  /**
+   * Returns the outcome that a view shows.
+   * @param command the last one that was applied before the view was read
+   */
   outcomeOf(view: View, command: Command | undefined): Outcome;
 }
 
@@ -113,11 +117,11 @@ export type Report =
 
 /** What a persisted snapshot keeps of a driver. */
 interface DriverState<Command, Asked> {
-  /** Commands without a response. */
+  /** The number of commands that have no response yet. */
   open: number;
   applied?: Command;
   asked?: Asked | undefined;
-  /** It is reported only when no command is open. */
+  /** The outcome so far. It is reported only when no command is open. */
   outcome: Outcome;
 }
 
@@ -145,7 +149,8 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, A
   }
 
   async follow(): Promise<void> {
-    // such a command may have been applied, and a second rollback would undo the first
+    // A command that was open when the actor was persisted is not repeated: it may have been applied, and a second rollback would undo the
+    // first.
     if (this.#state.open > 0) {
       [this.#state.open, this.#state.outcome] = [0, 'pending'];
       const text = 'the actor was persisted before its command had a response';
@@ -258,7 +263,10 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, A
     return this.#input.swarm.withLeader(() => read(signal), signal);
   }
 
-  /** Time has no events, and the client may lack the permission for those of the object. */
+  /**
+   * Polls while the outcome is pending, because the passing of time has no events, and the client may not be allowed to receive the
+   * object's.
+   */
   #pollWhilePending(afterMs: number): void {
     clearTimeout(this.#poll);
     if (this.#state.outcome !== 'pending' || this.#end.signal.aborted) return;
@@ -268,7 +276,7 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, A
     }, afterMs);
   }
 
-  /** The first result stays. Returns the outcome to report. */
+  /** Records an outcome unless there already is one. Returns the outcome to report. */
   #conclude(outcome: Outcome): Outcome {
     if (this.#state.outcome === 'pending') this.#state.outcome = outcome;
     return this.#state.open === 0 ? this.#state.outcome : 'pending';
@@ -303,7 +311,10 @@ function driverOf<Input extends WithSwarm, View, Command extends EventObject, As
   return driver;
 }
 
-/** An actor that starts in `unknown` and ends in `gone`. It fails with a `SwarmError` if the managers reject the client. */
+/**
+ * Creates an actor that follows one object. It starts in `unknown`, ends in `gone`, and fails with a `SwarmError` if the managers reject
+ * the client.
+ */
 export function objectActor<
   Input extends WithSwarm,
   View,

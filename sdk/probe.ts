@@ -13,7 +13,7 @@ const timeoutMs = 3_000;
 /** OpenSSL's codes for a failed verification, and the TLS alerts that a server sends after one. */
 const rejection = /CERT|UNKNOWN_CA|UNABLE_TO_VERIFY|DECRYPT_ERROR/;
 
-/** Tries one manager, and tells why it fails. Never rejects. */
+/** Tries to connect to one manager, and reports why that fails. Never rejects. */
 export async function probe(
   server: string,
   id: string,

@@ -2,7 +2,7 @@ import type { ResponseOf } from '../domain/operations/mod.ts';
 import { callOf, type OptionsOf, type Requester } from './requester.ts';
 import type { CallOptions } from './types.ts';
 
-/** Omitted settings keep their values. */
+/** The settings of the HTTPS proxy. Omitted ones keep their values. */
 export type ProxyOptions = OptionsOf<'proxy.enable'>;
 
 /** A handle to the HTTPS proxy (see docs/https.md). `Swarm.list('proxy')` returns its domains. */
@@ -18,7 +18,7 @@ export class HttpsProxy {
     return (await callOf(this.#swarm, options)('proxy.enable', options)).ID;
   }
 
-  /** Whether the CA has accepted the account, and what is outdated. */
+  /** Returns the proxy's status: whether the CA has accepted the account, and what is outdated. */
   get(options: CallOptions = {}): Promise<ResponseOf<'proxy.get'>> {
     return callOf(this.#swarm, options)('proxy.get', {});
   }

@@ -3,6 +3,8 @@ import type { Call, RequestOf, ResponseOf } from '../domain/operations/mod.ts';
 import { attendanceMs } from '../domain/stacks/history.ts';
 import { poll } from './requester.ts';
 
+/** Submits and follows releases. A release is one deploy or rollback of a stack, and those of a stack run one at a time. */
+
 export type ReleaseView = ResponseOf<'release.get'>;
 export type StackHistory = ResponseOf<'release.list'>[number];
 export type ReleaseCall =
@@ -40,7 +42,10 @@ export async function submitInTurn(
   }
 }
 
-/** Yields the caller's own release again and again, and last when it has ended. Meanwhile, the release keeps its turn. */
+/**
+ * Yields the caller's own release repeatedly, and for the last time when it has ended. Meanwhile it sends `release.attend`, so that the
+ * release keeps its turn.
+ */
 export async function* followRelease(
   call: ReleaseCall,
   id: string,
@@ -61,7 +66,7 @@ export async function* followRelease(
   }
 }
 
-/** Like `followRelease`, but ends as soon as the release has fetched its images. A detached caller does not attend it. */
+/** Follows a release like `followRelease`, but only until it has fetched its images. A detached caller sends no `release.attend`. */
 export async function* followFetch(
   call: ReleaseCall,
   id: string,

@@ -49,7 +49,10 @@ export class RemoteActor {
     return signal === undefined ? answer : within(signal, answer);
   }
 
-  /** @param isKnown it ran before, so its end was reported */
+  /**
+   * Requests the actor's view, with retries. Returns undefined if an actor that was seen before is not running.
+   * @param isKnown it ran before, so its end was reported
+   */
   async #ask(isKnown: boolean, signal?: AbortSignal): Promise<ActorView | undefined> {
     const ask = () => this.#link.requestAt(this.#subject('get'), {});
     try {
@@ -63,7 +66,7 @@ export class RemoteActor {
   /** Yields the current state, then the latest after each change, until the signal aborts. Waits if the actor's client has not started yet. */
   async *follow(signal?: AbortSignal): AsyncGenerator<ActorView, void> {
     let next: ActorView | undefined;
-    /** Messages may have been lost meanwhile. */
+    /** Whether the state has to be requested, because published messages may have been lost. */
     let mustAsk = true;
     let last: ActorView | undefined;
     let isOver = signal?.aborted === true;
@@ -94,7 +97,7 @@ export class RemoteActor {
           const heard = next;
           next = undefined;
           const answer = await this.#ask(last !== undefined, signal);
-          // it has ended meanwhile, and its last state was lost
+          // Without a response, an actor that was active has ended meanwhile, and its last state was lost.
           const isEnded = (heard ?? last)?.status === 'active';
           next ??= answer ?? (isEnded ? { status: 'stopped' } : heard);
         }

@@ -49,7 +49,7 @@ export async function keepRenewed(link: ClientLink, holder: ClientCertificate): 
       [failures, hasWarned] = [0, false];
     } catch (error) {
       failures += 1;
-      // the managers' errors pass, or reach the program in other ways; a directory that is read-only does neither
+      // Warn only of local errors, such as a read-only directory. The managers' errors are transient, or reach the program in other ways.
       if (!(error instanceof SwarmError) && !hasWarned) {
         hasWarned = true;
         link.warn(

@@ -6,7 +6,10 @@ export interface Requester {
   request(operation: string, body: object, options?: CallOptions): Promise<unknown>;
 }
 
-/** Sends operations until the signal aborts. A `signal` among the fields of a request is an option of the caller, and is not sent. */
+/**
+ * Returns a function that sends operations until the signal aborts. A `signal` among a request's fields is the caller's option, and is not
+ * sent.
+ */
 export const callOf =
   (swarm: Requester, { signal }: CallOptions): Call<BusOperation> =>
   async (name, request) => {

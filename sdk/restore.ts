@@ -29,6 +29,7 @@ function revivedError({
   return name === 'SwarmError' && code ? new SwarmError(code, message ?? '', reason) : undefined;
 }
 
+/** Copies a persisted snapshot, replacing its connection markers with `swarm` and its serialized errors with `SwarmError`s. */
 export function restoreSnapshot<Snapshot>(snapshot: Snapshot, swarm: Marker): Snapshot {
   const clients = new Set<unknown>();
   mapObjects(snapshot, (part) => {
@@ -42,7 +43,9 @@ export function restoreSnapshot<Snapshot>(snapshot: Snapshot, swarm: Marker): Sn
   }) as Snapshot;
 }
 
-/** An actor calls this when it starts, so that a forgotten `restore` is an error that names its remedy. */
+/**
+ * Throws if an actor has no connection. Actors call it at their start, so that a forgotten `restore` gives an error that names the remedy.
+ */
 export function requireConnection(swarm: object | undefined, method = 'askUntil'): void {
   if (swarm !== undefined && method in swarm) return;
   throw new SwarmError(

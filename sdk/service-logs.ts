@@ -18,7 +18,7 @@ export interface LogOptions {
 type Page = ResponseOf<'service.logs'>;
 
 const lookEveryMs = 1_000;
-/** Requests in a row that may bring nothing of a partly read log. */
+/** How many consecutive requests may return no lines of a partly read log. */
 const stallsMax = 3;
 
 /** Streams a service's logs, ordered per task and without duplicates, until the signal aborts. */

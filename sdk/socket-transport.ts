@@ -42,7 +42,7 @@ export class SocketTransport implements Transport {
     if (this.#socket.writable) this.#socket.write(frame);
   }
 
-  /** Sends what is pending first, unless the connection has failed. */
+  /** Closes the socket. Pending data is sent first, unless the connection has failed. */
   close(error?: Error): Promise<void> {
     if (error === undefined && !this.stale) this.#socket.destroySoon();
     else this.#socket.destroy();

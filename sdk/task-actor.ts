@@ -49,7 +49,7 @@ async function read({ swarm, id }: TaskInput, signal: AbortSignal): Promise<Read
   const state = Status.State as TaskState;
   const { ContainerID, ExitCode } = Status.ContainerStatus ?? {};
   const exitCode = shownExitCode(state, ExitCode ?? 0, Status.Reason);
-  // at the end of its grace period, a task is either stranded or asked to stop
+  // At the end of its grace period on a down node, a task is either stranded (it stays there) or marked for shutdown.
   const isStopping = !isTerminal(state) && ['shutdown', 'remove'].includes(DesiredState);
   const isLost =
     state === 'orphaned' ||

@@ -50,7 +50,7 @@ export class TestSwarm {
     this.#manager = manager;
   }
 
-  /** Resolves when all nodes are ready. */
+  /** Starts a swarm, and resolves when all of its nodes are ready. */
   static async start({ nodes = 1 }: TestSwarmOptions = {}): Promise<TestSwarm> {
     if (!Number.isInteger(nodes) || nodes < 1 || nodes > nodesMax)
       throw new SwarmError('InvalidArgument', `nodes must be an integer from 1 to ${nodesMax}`);
@@ -100,7 +100,7 @@ export class TestSwarm {
     await this.#exit(jobName(name, key), 0, logs);
   }
 
-  /** Like `completeJob`, with another exit code: 1 by default. */
+  /** Makes a task of the job print the lines and exit with a nonzero code, 1 by default. It waits like `completeJob`. */
   async failJob(
     name: string,
     { key, exitCode = 1, logs }: TestJobOutput & { readonly exitCode?: number | undefined } = {},
@@ -132,7 +132,9 @@ export class TestSwarm {
     return id;
   }
 
-  /** From now on, tasks with this image fail to start, so that an update to it pauses or rolls back. Write the image as in the spec. */
+  /**
+   * Makes all further tasks with this image fail to start, so that an update to it pauses or rolls back. Write the image as in the spec.
+   */
   failImage(image: string): void {
     this.#swarm.brokenImages.add(image);
   }

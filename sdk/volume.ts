@@ -15,8 +15,8 @@ export type BackupOptions = OptionsOf<'volume.backup'>;
 const pollMs = 500;
 
 /**
- * A handle to a local volume, identified by name, or to a tracked directory, by its path (see docs/volumes.md). Specify nodes by ID or hostname. An aborted call stops waiting;
- * use `cancel` to stop the transfer.
+ * A handle to a local volume, identified by name, or to a tracked directory, by its path (see docs/volumes.md). Specify nodes by ID or
+ * hostname. An aborted call stops waiting; use `cancel` to stop the transfer.
  */
 export class Volume {
   readonly name: string;
@@ -72,7 +72,7 @@ export class Volume {
     await this.#call('volume.cancel', { signal: options.signal, id: this.name });
   }
 
-  /** Makes a copy the home. `copy` is its `Volume`, if the node has several. */
+  /** Makes a node's copy the volume's home, the one that tasks use. The option `copy` is that copy's `Volume`, if the node has several. */
   async adopt(
     node: string,
     options: OptionsOf<'volume.adopt', 'id' | 'node' | 'to'> = {},
