@@ -24,7 +24,7 @@ import { completionOf, isIdle, type Slot } from '../replicas/slot.ts';
  */
 export function reconcileJob(builder: ServicePlanBuilder): void {
   if (isJobTemplate(builder.service.spec)) {
-    // It may have been an ordinary job before.
+    // A template never runs, but it may have been an ordinary job before.
     stopFormerRuns(builder);
     return;
   }
@@ -47,7 +47,7 @@ function leaveQueue(builder: ServicePlanBuilder): boolean {
   return isNext;
 }
 
-/** Lets the template's next job start when this one's containers have stopped, or should have, or their node is down. */
+/** Marks a dispatched job as finished, so that the next one may start, once its containers have stopped, are overdue or are unreachable. */
 function freePlace(builder: ServicePlanBuilder): void {
   const { dispatch, spec } = builder.service;
   const end = jobEndOf(builder.service);
@@ -91,7 +91,7 @@ function followSchedule(builder: ServicePlanBuilder): boolean {
     return false;
   }
   const next = specVersion + 1;
-  // otherwise a job that never succeeds would never fail for long enough
+  // The first failure carries over to the next run. Otherwise a job that never succeeds would never count as failing for long.
   const [failure] = [...builder.slots.values()]
     .filter((slot) => completionOf(slot) === undefined && !isIdle(slot))
     .flatMap(exitsIn);
@@ -107,6 +107,7 @@ function followSchedule(builder: ServicePlanBuilder): boolean {
   return true;
 }
 
+/** Reports whether the job's present run still has tasks to start or to finish. */
 function isAtWork({ service, slots }: ServicePlanBuilder): boolean {
   if (jobRunOf(service) === 0 || jobEndOf(service) !== undefined) return false;
   const { TotalCompletions = 0 } = service.spec.Mode.ReplicatedJob ?? {};
@@ -156,12 +157,12 @@ function stopFormerRuns(builder: ServicePlanBuilder): boolean {
   return false;
 }
 
-/** The task that shows how a run ended in a slot: the complete one, or else the last. */
+/** Returns the task that shows how a run ended in a slot: the complete one, or else the last. */
 const endOfRun = (tasks: readonly Task[], run: number | undefined): Task | undefined =>
   tasks.find((task) => task.run === run && task.status.state === 'complete') ??
   tasks.findLast((task) => task.run === run);
 
-/** How long to wait for a task that should stop. */
+/** Returns how long to wait for a task that should stop, ms. */
 const stopMsOf = (spec: Task['spec']): number =>
   (spec.ContainerSpec.StopGracePeriod ?? 0) / 1e6 + limits.taskStopWaitMs;
 

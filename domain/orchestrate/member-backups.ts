@@ -1,6 +1,6 @@
 /*
- * How the backups of a replicated database take turns (`replicas/quorum.ts`). Their tasks make the first pass at the same time, and
- * wait in the state `ready`. The rules:
+ * Makes the backups of a replicated database's members (its replicas, see `replicas/quorum.ts`) take turns. The backup tasks make their
+ * first pass over the files at the same time, and then wait in the state `ready`. The rules:
  *
  * 1. A backup freezes or stops its member only while no other backup holds one.
  * 2. It also waits for a member that is starting, but only for a few minutes.
@@ -29,7 +29,7 @@ import type { View } from '../store/view.ts';
 import { ownClaimsOf, slotsMounting } from '../volumes/claims.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 
-/** Whether the service is a backup that freezes or stops a member. */
+/** Reports whether the service is a backup that freezes or stops a member. */
 export function takesTurns({ view, service }: ServicePlanBuilder): boolean {
   const spec = service.spec.TaskTemplate;
   if (!interruptsUsers({ spec })) return false;
@@ -42,7 +42,7 @@ export function takesTurns({ view, service }: ServicePlanBuilder): boolean {
   );
 }
 
-/** Whether a task with the desired state `ready` may start. Only backups of members have to wait. */
+/** Reports whether a task with the desired state `ready` may start. Only backups of members have to wait. */
 export function hasBackupTurn(builder: ServicePlanBuilder, task: Task): boolean {
   if (!takesTurns(builder)) return true;
   // a long first pass must not hold the turn
@@ -71,7 +71,7 @@ export function hasBackupTurn(builder: ServicePlanBuilder, task: Task): boolean 
   return false;
 }
 
-/** The nodes on which a member's backups may run. They run beside its data, even while its own task has no node. */
+/** Returns the nodes on which a member's backups may run. They run beside its data, even while its own task has no node. */
 function nodesOf(view: View, { service, slot, nodeId }: QuorumMember): readonly string[] {
   const claims = ownClaimsOf(view, { ...templateFrom(service), slot: Number(slot.key) });
   const homes = claims.flatMap(({ name, user }) =>

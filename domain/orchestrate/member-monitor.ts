@@ -1,4 +1,5 @@
-/** Tells nodes which tasks may outlast a failing health check (`actors/agent/health-grace.ts`). */
+// A member of a replicated database keeps running when its health check fails (`actors/agent/health-grace.ts`). Its node learns that
+// from `memberMonitorMs` in the task's assignment.
 import type { Service, Task } from '../model/objects.ts';
 import { isHere } from '../model/task-phase.ts';
 import { isMemberSpec } from '../spec/quorum-label.ts';

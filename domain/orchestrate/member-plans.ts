@@ -12,7 +12,10 @@ import type { View } from '../store/view.ts';
 import { backupJobsOf } from '../volumes/backup-terms.ts';
 import { claimantsOf, ownClaimsOf } from '../volumes/claims.ts';
 
-/** Returns the IDs of the services that may wait for a member which has changed: those of its cluster, and their backups. */
+/**
+ * Returns the IDs of the services to plan again because a member of a replicated database has changed. These are the database's own
+ * services and their backups, since any of them may be waiting for that member.
+ */
 export function plansAroundMembers(view: View, applied: readonly Applied[]): readonly string[] {
   const quorums = new Set(applied.flatMap((change) => quorumsAffectedBy(view, change)));
   const members = [...quorums].flatMap((quorum) => servicesOfQuorum(view, quorum));

@@ -1,4 +1,4 @@
-/** How the members of a replicated database take turns in an update (`replicas/quorum.ts`). */
+// Makes the members (replicas) of a replicated database take turns in an update, by the rule in `replicas/quorum.ts`.
 import { limits } from '../limits.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { currentIn, exitsIn } from '../replicas/exits.ts';
@@ -62,18 +62,18 @@ export function membersInTurn(
   return [];
 }
 
-/** Whether the member is known to run, and only its health check keeps it from being up. */
+/** Reports whether the member is known to run, and only its health check keeps it from being up. */
 const isUnhealthy = ({ view, now }: ServicePlanBuilder, member: QuorumMember): boolean =>
   member.health.state === 'unhealthy' &&
   member.isRunning &&
   now >= member.reportDueAt &&
   !isHeldByBackup(view, member);
 
-/** Whether the member has failed or is down with its node, and no wait of a rollout will bring it back. */
+/** Reports whether the member has failed or is down with its node, so that waiting in a rollout will not bring it back. */
 const isDead = ({ health, isRoutine }: Awaited): boolean =>
   !isRoutine && ['down', 'ended', 'restart-loop', 'unknown'].includes(health.state);
 
-/** Explains why an update waits for the member; undefined if it does not. */
+/** Returns the member with the reason why an update waits for it, or undefined if the update does not. */
 function awaited(builder: ServicePlanBuilder, member: QuorumMember): Awaited | undefined {
   const { view, service: own } = builder;
   const { slot, nodeId } = member;
@@ -88,7 +88,7 @@ function awaited(builder: ServicePlanBuilder, member: QuorumMember): Awaited | u
   return absence === undefined ? undefined : { ...member, absence, isRoutine: true };
 }
 
-/** Whether the member is held by its backup, or is in a start that has neither failed nor taken minutes. */
+/** Reports whether the member should be up soon: its backup holds it, or it is in a start that has neither failed nor taken minutes. */
 function isComingUp({ view, now }: ServicePlanBuilder, member: QuorumMember): boolean {
   const { slot, health, nodeId } = member;
   const isNodeInUse = isNodeUp(view, nodeId) && view.node(nodeId)?.spec.Availability !== 'drain';

@@ -1,4 +1,5 @@
-/** Keeps a version that fails on one member of a replicated database from the others, because one more could cost the quorum. */
+// Keeps a version that fails on one member of a replicated database from reaching the others, because one more failed member could
+// cost the quorum.
 import { currentIn, exitsIn, healthIn } from '../replicas/exits.ts';
 import { membersIn, type QuorumMember, servicesOfQuorum } from '../replicas/quorum.ts';
 import type { Slot } from '../replicas/slot.ts';
@@ -19,7 +20,7 @@ export function membersOfPlan(
   );
 }
 
-/** Whether the member has the present spec of its service, and fails with it. */
+/** Reports whether the member has the present spec of its service, and fails with it. */
 export function failsWithNewest(builder: ServicePlanBuilder, member: QuorumMember): boolean {
   const { service, slot, health } = member;
   const task = currentIn(slot);
@@ -34,7 +35,7 @@ export function failsWithNewest(builder: ServicePlanBuilder, member: QuorumMembe
   return health.state === 'unhealthy' && isOfUpdate;
 }
 
-/** Whether the slot's own version is of no use: it is in a restart loop, has exited for good, or has never run. */
+/** Reports whether the slot's present version is not worth keeping: it is in a restart loop, has exited for good, or has never run. */
 export function needsRepair({ view, now }: ServicePlanBuilder, slot: Slot): boolean {
   const { state, loop } = healthIn(view, slot, now);
   const { runningAt, byUpdate = false, replaces } = currentIn(slot) ?? {};
@@ -42,7 +43,7 @@ export function needsRepair({ view, now }: ServicePlanBuilder, slot: Slot): bool
   return state === 'ended' || loop.length > 0 || isFirstStart;
 }
 
-/** Whether the update would replace the slot's task only because of `--force`, and so brings no version that could fail. */
+/** Reports whether the update would replace the slot's task only because of `--force`, and so brings no version that could fail. */
 export function isForcedRestart({ service }: ServicePlanBuilder, slot: Slot): boolean {
   const { spec } = service;
   const { ForceUpdate } = spec.TaskTemplate;
@@ -55,7 +56,7 @@ export function isForcedRestart({ service }: ServicePlanBuilder, slot: Slot): bo
   );
 }
 
-/** Whether an outdated slot restarts with its own spec. */
+/** Reports whether an outdated member restarts with its old spec, because the update is paused or has failed on another member. */
 export function restartsUnchanged(builder: ServicePlanBuilder, slot: Slot): boolean {
   if (!isMemberSpec(builder.service.spec)) return false;
   if (keepsOldVersions(builder.service)) return true;

@@ -21,7 +21,7 @@ export type TaskExtras = Partial<
   >
 >;
 
-/** The desired state of a task that may start at once. */
+/** Returns the desired state for a task of this service that may start at once. */
 export const wantedAs = (service: Service): DesiredState =>
   isJob(service) ? 'complete' : 'running';
 
@@ -46,14 +46,14 @@ export function newTask(
   };
 }
 
-/** Returns a task that is never stored, to ask the scheduler's filters where the service's next task could run. */
+/** Returns a task that is never stored. It is passed to the scheduler's filters to find out where the service's next task could run. */
 export const placeholderTask = (service: Service, key: SlotKey, now: number): Task => ({
   ...newTask(service, key, now, {}),
   id: '',
   meta: service.meta,
 });
 
-/** A task on networks of the cluster is `new` until the allocator has given it addresses. */
+/** Returns a task's initial status. A task on swarm networks is `new` until the allocator has given it addresses. */
 const firstStatus = ({ spec, endpoint }: Template, at: number): TaskStatus =>
   clusterNetworks(spec).length > 0 || usesMesh(endpoint)
     ? { state: 'new', at, message: 'created' }

@@ -18,13 +18,15 @@ import type { Change } from '../store/changes.ts';
 import { specDifference } from './dirty.ts';
 import { updatedTo } from './gates.ts';
 
-/** These labels take effect without a new run. */
+// Builds the change that turns a service into its next version, and decides whether that starts a new run of a job.
+
+/** The labels whose change applies to a job's present run, without starting a new one. */
 export const presentRunLabels: readonly string[] = [...Object.values(jobLabels), outageGraceLabel];
 
 const otherLabels = ({ Labels }: ServiceSpec): object =>
   Object.fromEntries(Object.entries(Labels).filter(([name]) => !presentRunLabels.includes(name)));
 
-/** `docker service update` sorts these lists even if no flag changes them. Their order has no effect. */
+/** Sorts the mounts and ulimits for a comparison. Their order has no effect, and `docker service update` always sorts them. */
 function withSortedLists(spec: ServiceSpec): ServiceSpec {
   const { ContainerSpec: container } = spec.TaskTemplate;
   const ContainerSpec = compact({
@@ -49,13 +51,13 @@ function withoutCount(spec: ServiceSpec): object {
   return { ...rest, Mode: undefined, TaskTemplate: { ...TaskTemplate, ContainerSpec } };
 }
 
-/** Whether two specs of a service differ in their replica counts at most. */
+/** Reports whether two specs of a service differ in their replica counts at most. */
 export const isSameApartFromCount = (spec: ServiceSpec, other: ServiceSpec): boolean =>
   sameData(withoutCount(spec), withoutCount(other));
 
 /**
- * Whether an update only adjusts the job's present run. Unless it is a one-off job, it still runs again as in Swarm if nothing has
- * changed, or if it belongs to a stack, whose deploy expects that.
+ * Reports whether an update only adjusts the job's present run, instead of starting a new one. Unless it is a one-off job, it still
+ * runs again as in Swarm if nothing has changed, or if it belongs to a stack, whose deploy expects that.
  */
 export function keepsRun(job: Service, spec: ServiceSpec): boolean {
   const isRepeat = stackOf(spec.Labels) !== undefined || sameData(spec.Labels, job.spec.Labels);
@@ -73,7 +75,8 @@ export function keepsRun(job: Service, spec: ServiceSpec): boolean {
 }
 
 /**
- * A job runs when it is created or changed; one with a schedule runs only at its times, or by force. A template never runs.
+ * Returns the service fields that decide whether a new spec starts a run of a job. A job runs when it is created or changed. One with
+ * a schedule runs only at its times, or by force. A template never runs.
  * @param before the present service; undefined for a new one
  */
 export function runFields(spec: ServiceSpec, before: Service | undefined, now: number) {
@@ -95,7 +98,7 @@ export type ServiceFields = ServicePatch['fields'];
 const changesTasks = ({ spec }: Service, next = spec): boolean =>
   !sameData(next.TaskTemplate, spec.TaskTemplate);
 
-/** Returns the fields with the history of the change, if they change the spec. A deploy also writes unchanged specs. */
+/** Adds the time of the change and the peak replica count, but only if the spec really changes. A deploy also writes unchanged specs. */
 export const withChangeTime = (
   service: Service,
   fields: ServiceFields,

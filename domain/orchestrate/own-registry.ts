@@ -6,7 +6,7 @@ import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 
-/** ms. A registry gets `listen` to open its port on all nodes, and its route gets up to `certificate` for its certificate. */
+/** Waiting times, ms. A registry gets `listen` to open its port on all nodes, and its route gets up to `certificate` for its certificate. */
 const registryTimeMs = { poll: 1_000, listen: 5_000, certificate: 90_000 } as const;
 
 export const runningTasksOf = (view: View, serviceId: string): readonly Task[] =>
@@ -14,7 +14,10 @@ export const runningTasksOf = (view: View, serviceId: string): readonly Task[] =
     ({ status, desired }) => status.state === 'running' && isWanted(desired),
   );
 
-/** This outlasts a failure of the release, because the old tasks would otherwise stop for an image that nobody serves. */
+/**
+ * Returns the registry that the stack's last release starts for this service's image, if any. The wait for it continues after the
+ * release has failed, because the old tasks would otherwise stop for an image that nobody serves.
+ */
 function ownRegistryOf(view: View, { id, spec }: Service): OwnRegistry | undefined {
   const releases = [...view.where('release', 'stack', stackOf(spec.Labels) ?? '')];
   const release = releases.findLast(({ isUnapplied }) => !isUnapplied);
@@ -26,7 +29,7 @@ function ownRegistryOf(view: View, { id, spec }: Service): OwnRegistry | undefin
     : undefined;
 }
 
-/** Whether the update has to wait for its registry. If so, this notes the reason for `count` tasks. */
+/** Reports whether the update has to wait for its registry. If so, it notes the reason for `count` tasks. */
 export function awaitsRegistry(builder: ServicePlanBuilder, count: number): boolean {
   const { view, service, now } = builder;
   const { registryId = '', domain } = ownRegistryOf(view, service) ?? {};

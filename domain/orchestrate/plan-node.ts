@@ -18,14 +18,14 @@ import { holdOf, protectsData } from './hold.ts';
 import type { Plan } from './plan.ts';
 import { isActive, isPaused } from './update-state.ts';
 
-/** Interval at which a node that may be returning is looked at again, ms. */
+/** How often a node that may be returning is checked again, ms. */
 const returnCheckMs = 250;
 
 /**
  * Plans what a change of a node means for its tasks. Tasks of a deleted node, and of a node that is down for a day, are
  * orphaned. Tasks that the node no longer may or can run are rejected. Expired grace periods and cooldowns end. Service plans
  * handle nodes that are down or drained. Called when the node changed, after a change of leader, and at `wakeAt`.
- * @param mayBeBack the leader hears the node again, or has not listened long enough to know
+ * @param mayBeBack whether the leader receives the node's messages again, or has not waited long enough to know
  */
 export function planNode(view: View, nodeId: string, ctx: Context, mayBeBack = false): Plan {
   const node = view.node(nodeId);
@@ -61,6 +61,7 @@ function planGrace(view: View, node: Node, now: number, mayBeBack: boolean): Pla
   return { changes: [patchNode(node.id, absentFields({ ...absence, lost }, next))], wakeAt: next };
 }
 
+/** Plans for a node without a running grace period: orphans the tasks of one that is down for long, and checks those of an active one. */
 function planStanding(view: View, node: Node, ctx: Context): Plan {
   const nodeId = node.id;
   if (node.status.state === 'down') {
@@ -130,9 +131,9 @@ function mayStay(view: View, node: Node, task: Task, capacity: Capacity): boolea
 }
 
 /**
- * The placement that applies to a task: its own, or its service's if only the placement has changed since, because such
- * tasks are not updated while their node fits. During an update, the update replaces those that do not fit. Tasks of
- * global services have none here: the service plan stops them, which does not count as a failure.
+ * Returns the placement that applies to a task. That is its own, or its service's if only the placement has changed since, because
+ * such tasks are not updated while their node fits. During an update, the update replaces those that do not fit. Tasks of global
+ * services have none here: the service plan stops them, which does not count as a failure.
  */
 function placementFor(view: View, task: Task): Placement | undefined {
   const service: Service | undefined = view.service(task.serviceId);

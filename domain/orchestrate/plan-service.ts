@@ -47,11 +47,11 @@ export function planService(view: View, serviceId: string, ctx: Context): Plan {
   return withEvidence(view, service, builder.plan(), ctx);
 }
 
-/** For services that are not jobs. */
+/** Reconciles the slots of a service that is not a job, repairs them, and advances its rolling update. */
 function reconcileAndUpdate(builder: ServicePlanBuilder): void {
   const slots = isGlobal(builder.service) ? reconcileGlobal(builder) : reconcileReplicas(builder);
   const open = slots.filter((slot) => !isSteady(builder, slot));
-  // a new spec comes first, because tasks that it replaces need not move
+  // An update for a new spec begins first, because the tasks that it replaces need not move. The second call begins the move.
   begin(builder, open);
   moveFromDrained(builder, open);
   begin(builder, open);

@@ -56,10 +56,13 @@ interface Place {
   readonly view: View;
 }
 
-/** Once it leaves a node it leaves it completely: tasks that come back wait until it is published again. */
+/**
+ * Returns the next state of a volume's publication on one node. Once unpublishing has begun, it runs to the end: tasks that come back
+ * wait until the volume is published again.
+ */
 function next(known: VolumePublication, { isUsed, pluginNode, view }: Place): VolumePublication {
   const { nodeId, state } = known;
-  // the plugin may have been away
+  // The node's plugin may not have been running when the publication was created, so its node ID is recorded later.
   const isLearnt = known.pluginNode === undefined && pluginNode !== undefined;
   const publication = isLearnt ? { ...known, pluginNode } : known;
   if (state === 'pending-controller-unpublish') return publication;
@@ -72,7 +75,7 @@ function next(known: VolumePublication, { isUsed, pluginNode, view }: Place): Vo
   return !isUsed || isOther ? moved(publication, 'pending-controller-unpublish') : publication;
 }
 
-/** Without the error of the step before. */
+/** Returns the publication in a new state, without the error of the previous step. */
 export function moved(publication: VolumePublication, state: PublishState): VolumePublication {
   const { error: _, ...rest } = publication;
   return { ...rest, state };

@@ -3,7 +3,7 @@ import type { Change } from '../store/changes.ts';
 
 /** The result of a planner. If it leaves something undone, `reasons` explains why. */
 export interface Plan {
-  /** Any prefix of them is safe: after a crash the next plan continues from there. */
+  /** The changes to commit. Any prefix of them is safe: after a crash the next plan continues from there. */
   readonly changes: readonly Change[];
   /** When to plan again even if nothing changes; wall clock, ms. */
   readonly wakeAt?: number;

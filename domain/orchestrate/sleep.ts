@@ -6,9 +6,11 @@ import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isActive, isPaused } from './update-state.ts';
 
+// Scale to zero: an idle service "sleeps" without tasks, and wakes when a client connects.
+
 export const replicasOf = ({ spec }: Service): number => spec.Mode.Replicated?.Replicas ?? 1;
 
-/** Since when it sleeps, ms. */
+/** Returns when the service was scaled to zero, ms. */
 export const asleepSince = ({ scaled, meta }: Service): number =>
   scaled?.to === 0 ? scaled.at : meta.updatedAt;
 
@@ -27,7 +29,7 @@ export const scaledTo = (
   });
 
 /**
- * Removes the tasks of a service that had no connections for its idle time. One that clients cannot find would never wake.
+ * Scales a service to zero if it had no connections for its idle time. One that clients cannot reach stays, or it would never wake.
  * @param usedAt when it was last known to have connections, ms
  */
 export function planSleep(view: View, id: string, usedAt: number, now: number): readonly Change[] {
@@ -38,7 +40,7 @@ export function planSleep(view: View, id: string, usedAt: number, now: number): 
   return entrancesOf(view, service).length === 0 ? [] : [scaledTo(service, 0, now)];
 }
 
-/** A client waits for a sleeping service. */
+/** Scales a sleeping service to one replica. It is called when a client waits for the service. */
 export function planWake(view: View, id: string, now: number): readonly Change[] {
   const service = view.service(id);
   const isDue = service !== undefined && isAsleep(service.spec);

@@ -32,7 +32,7 @@ import {
 } from '../volumes/claims.ts';
 import { pinnedPathsOf, writtenPathsOf } from '../volumes/host-paths.ts';
 
-/** Whether a volume's data may be on another machine. Any `device` counts, because not every network file system is recognized. */
+/** Reports whether a volume's data may be on another machine. Any `device` counts, because not every network file system is known. */
 function mayBeShared(view: View, slot: Claimant, mount: Mount): boolean {
   const { Type, Source = '', VolumeOptions } = mount;
   const { Name: driver, Options: options } = VolumeOptions?.DriverConfig ?? {};
@@ -48,7 +48,7 @@ function mayBeShared(view: View, slot: Claimant, mount: Mount): boolean {
   );
 }
 
-/** Whether the slot writes to storage that other nodes may reach. A bind mount counts unless its node has reported a local disk. */
+/** Reports whether the slot writes to storage that other nodes may reach. A bind mount counts unless it was reported as a local disk. */
 function writesSharedStorage(view: View, slot: Claimant, nodeId: string): boolean {
   const service = view.service(slot.serviceId);
   if (service === undefined || volumePolicyOf(view, service) === 'prefer') return false;
@@ -63,7 +63,7 @@ function writesSharedStorage(view: View, slot: Claimant, nodeId: string): boolea
   );
 }
 
-/** Whether a later task of the slot has run, so that waiting for this one would prevent nothing. */
+/** Reports whether a later task of the slot has run, so that waiting for this one would prevent nothing. */
 const isSuperseded = (view: View, { id, serviceId, slot, meta }: Task): boolean =>
   [...view.tasksOfService(serviceId)].some(
     (other) =>
@@ -73,7 +73,7 @@ const isSuperseded = (view: View, { id, serviceId, slot, meta }: Task): boolean 
       other.meta.createdAt > meta.createdAt,
   );
 
-/** Whether the replica waits for this node in any case. That ends when its volume is released, or gets a home on another node. */
+/** Reports whether the replica waits for this node anyway. That ends when its volume is given up, or gets a home on another node. */
 const isPinnedToItsNode = (view: View, task: Task): boolean =>
   pinnedPathsOf(view, task).length > 0 ||
   localClaimsOf(view, task).some(
@@ -81,7 +81,7 @@ const isPinnedToItsNode = (view: View, task: Task): boolean =>
       isPinned && homesOf(view.get('home', name)).some(({ nodeId }) => nodeId === task.nodeId),
   );
 
-/** Whether the task was started on a silent node, and must not run twice. */
+/** Reports whether the task was started on a node that has since fallen silent, and must not run twice. */
 function isSoleWriter(view: View, task: Task): boolean {
   const node = view.node(task.nodeId);
   if (node === undefined || !isSilent(node) || absenceOf(node) === undefined) return false;
@@ -105,7 +105,7 @@ function verdictOn(view: View, { id, nodeId }: Task): boolean | undefined {
   return node && absenceOf(node)?.writers?.[id];
 }
 
-/** A sidecar lives and ends with its owner. */
+/** Returns the owner of a sidecar, because a sidecar starts and stops with it. Any other task is returned itself. */
 const mainOf = (view: View, task: Task): Task => view.task(task.owner?.id ?? '') ?? task;
 
 /** Returns why the task must not be replaced, unless the probes have shown that it has stopped. */
@@ -122,7 +122,7 @@ export const writerWaitIn = (view: View, { tasks }: Slot): Reason | undefined =>
     .map((task) => writerWaitOf(view, task))
     .find((wait) => wait !== undefined);
 
-/** Whether the slot has a task that is held, and that the probes have found responding. */
+/** Reports whether the slot has a sole writer on a silent node that still responds to probes. */
 export const hasRespondingWriter = (view: View, { tasks }: Slot): boolean =>
   tasks.some((task) => verdictOn(view, task) === true && isSoleWriter(view, task));
 
@@ -132,7 +132,7 @@ export const soleWritersOn = (view: View, node: Node): readonly Task[] =>
     ? [...view.tasksOfNode(node.id)].filter((task) => !task.owner && isSoleWriter(view, task))
     : [];
 
-/** A single task with a broken network must not decide alone. */
+/** How many tasks probe each writer. A single task with a broken network must not decide alone. */
 const probesPerWriter = 2;
 
 /**
@@ -155,7 +155,7 @@ export interface ProbeRound {
   readonly results: ReadonlyMap<string, readonly (boolean | undefined)[]>;
 }
 
-/** Whether a writer counts as running in this round: its host is up, and not all of its own probes have failed. */
+/** Reports whether a writer counts as running in this round: its host is up, and not all of its own probes have failed. */
 export function respondsIn({ hostResponds, results }: ProbeRound, taskId: string): boolean {
   const own = results.get(taskId) ?? [];
   const isHostUp = hostResponds || [...results.values()].flat().includes(true);

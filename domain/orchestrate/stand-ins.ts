@@ -26,7 +26,7 @@ import { hasRespondingWriter } from './sole-writer.ts';
 /** Interval at which a lower slot that is starting is checked, because its progress does not wake the plan, ms. */
 const healthCheckMs = 1_000;
 
-/** How long a replica must be well, ms. Without a health check, one that crashes at once is `running` first. */
+/** How long a replica must have been healthy to count, ms. Without a health check, one that crashes at once is `running` first. */
 const settleMs = 10_000;
 
 /** Returns those of the `higher` slots that stay although the service is scaled down to the `lower` ones. */
@@ -62,20 +62,23 @@ function isHealthy(builder: ServicePlanBuilder, slot: Slot): boolean {
   );
 }
 
-/** A task also counts as running when the plan that stops it begins, and until a node that has returned reports its exit. */
+/**
+ * Reports whether a task's `running` state can be trusted. A task still has that state when a preemption or a drain is about to stop
+ * it, and until a node that has just returned reports its exit.
+ */
 function isReliable(builder: ServicePlanBuilder, task: Task): boolean {
   const { spec, backAt = Number.NEGATIVE_INFINITY } = builder.nodeOf(task) ?? {};
   return builder.now >= backAt + settleMs && !task.displaced && spec?.Availability !== 'drain';
 }
 
-/** The task history may be too short to show the task that ran, so a replacement counts too. */
+/** Reports whether the slot has ever run. The task history may be too short to show the task that ran, so a replacement counts too. */
 const hasRun = ({ tasks }: Slot): boolean =>
   tasks.some(({ runningAt, replaces }) => runningAt !== undefined || replaces !== undefined);
 
 const isBlocked = (task: Task): boolean =>
   task.isStranded === true || (isWaiting(task) && task.status.err !== undefined);
 
-/** Checks rule 4. */
+/** Reports whether an outdated slot's resources keep a waiting task from starting on its node (rule 4 above). */
 function blocksUpdate(
   builder: ServicePlanBuilder,
   slot: Slot,

@@ -26,16 +26,16 @@ interface Search {
 export class SuccessorPlaces {
   readonly #view: View;
   readonly #now: number;
-  /** By the service and version of the successor. */
+  /** The searches, by the service and version of the successor. */
   readonly #searches = new Map<string, Search>();
-  /** By the ID of the lost task. */
+  /** The results of `claim`, by the ID of the lost task. */
   readonly #answers = new Map<string, boolean>();
 
   constructor(view: View, now: number) {
     [this.#view, this.#now] = [view, now];
   }
 
-  /** Whether the task's successor fits on one of the candidates, if need be after a preemption. */
+  /** Reports whether the task's successor fits on one of the candidates, if need be after a preemption, and claims that capacity. */
   claim(service: Service, task: Task, isCandidate: (node: Node) => boolean): boolean {
     return entryIn(this.#answers, task.id, () => {
       const keepsVersion = isGated(service) || keepsOldVersions(service);
@@ -66,7 +66,7 @@ export class SuccessorPlaces {
   }
 }
 
-/** Whether the task is a successor that the scheduler has neither assigned nor refused yet. */
+/** Reports whether the task is a successor that the scheduler has neither assigned nor refused yet. */
 const isNewSuccessor = ({ status, replaces }: Task): boolean =>
   replaces !== undefined && ['new', 'pending'].includes(status.state) && status.err === undefined;
 

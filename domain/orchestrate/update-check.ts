@@ -6,7 +6,7 @@ import { isWanted } from '../task-state.ts';
 import { awaitsCheck } from './canaries.ts';
 import { isActive, updateVersionOf } from './update-state.ts';
 
-/** New tasks that are asked, each at its own port. */
+/** The most new tasks that are checked when the check goes to each task's own port. */
 const askedMax = 16;
 
 /** A check that an update waits for. */
@@ -18,7 +18,7 @@ export interface DueCheck {
   readonly tasks: readonly Task[];
 }
 
-/** Undefined while no update of the service waits for an address. */
+/** Returns the URL check that the service's update is waiting for, or undefined if there is none. */
 export function dueCheckOf(view: View, serviceId: string): DueCheck | undefined {
   const service = view.service(serviceId);
   const check = service && updateCheckOf(service.spec.Labels);
@@ -39,8 +39,8 @@ export function dueCheckOf(view: View, serviceId: string): DueCheck | undefined 
 }
 
 /**
- * Writes down how a check ended.
- * @param error undefined if all have answered well
+ * Returns the change that records the result of a check.
+ * @param error why the check failed; undefined if all requests succeeded
  */
 export function checked(
   view: View,

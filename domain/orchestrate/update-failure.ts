@@ -40,7 +40,7 @@ export function countUpdateFailures(builder: ServicePlanBuilder): boolean {
   return counted.length === early.length;
 }
 
-/** A canary is monitored until the gates have passed. */
+/** Reports whether a task of this update exited while it was monitored. A canary is monitored until the gates have passed. */
 function endedEarly(service: Service, task: Task, monitorMs: number): boolean {
   if (updateVersionOf(task) !== service.specVersion) return false;
   if (!isWanted(task.desired) || !endedItself(task)) return false;
@@ -101,9 +101,9 @@ export function setStatus(builder: ServicePlanBuilder, state: UpdateState, messa
   builder.patchService(withStatus(builder.service, state, message, builder.now));
 }
 
-/** A rollback that found nothing to replace ends at once, and its cause stays to be seen. */
+/** Returns the message of a completed rollback. One that found nothing to replace ends at once, so it keeps the message with its cause. */
 export function rollbackMessage({ updateStatus, updateProgress, previousSpec }: Service): string {
-  // a rollback that a client has asked for keeps the spec that it leaves
+  // Only an automatic rollback has a cause. One that a client has requested keeps the spec that it leaves as `previousSpec`.
   const hasCause = updateProgress === undefined && previousSpec === undefined;
   return (hasCause && updateStatus?.message) || 'rollback completed';
 }

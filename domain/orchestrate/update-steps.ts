@@ -8,7 +8,7 @@ import { isTerminal, isWanted } from '../task-state.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { writerWaitOf } from './sole-writer.ts';
 
-/** The update's newest task in the slot, if there is one. */
+/** Returns the slot's "step" of the update: the newest up-to-date task that an update created in it, if there is one. */
 export const stepOf = (builder: ServicePlanBuilder, slot: Slot): Task | undefined =>
   slot.tasks.findLast((t) => t.byUpdate === true && t.desired !== 'remove' && !builder.isDirty(t));
 
@@ -18,7 +18,7 @@ export const ranAt = (task: Task): number | undefined =>
 export const isOnItsWay = (task: Task): boolean =>
   ranAt(task) === undefined && isWanted(task.desired) && !isTerminal(task.status.state);
 
-/** The slot's task of the present spec has ended and was not restarted. */
+/** Reports whether the slot's task with the present spec has ended and was not restarted. */
 export function hasFailedForGood(builder: ServicePlanBuilder, slot: Slot): boolean {
   const task = newestOf(slot);
   if (task === undefined || isWanted(task.desired) || !endedItself(task)) return false;

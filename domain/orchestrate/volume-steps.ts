@@ -5,7 +5,7 @@ import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { moved } from './plan-volume.ts';
 
-/** What a volume's plugin has to do next, on the leader's node or, for `leave`, on the node itself. */
+/** A call to a volume's CSI plugin. It runs on the leader's node, except for `leave`, which unmounts on the volume's node. */
 export type VolumeStep =
   | { readonly do: 'create' }
   | { readonly do: 'remove' }
@@ -18,7 +18,7 @@ const stepOf = {
   'pending-controller-unpublish': 'unpublish',
 } as const;
 
-/** All steps that are left. */
+/** Returns all steps that are still to be done for a volume. */
 export function stepsOf({ info, isRemoved, publications }: ClusterVolume): readonly VolumeStep[] {
   if (info === undefined) return [{ do: isRemoved === true ? 'remove' : 'create' }];
   if (publications.length === 0) return isRemoved === true ? [{ do: 'remove' }] : [];
@@ -29,10 +29,10 @@ export function stepsOf({ info, isRemoved, publications }: ClusterVolume): reado
 }
 
 /**
- * The steps to begin now. As CSI demands, a volume's controller has one call at a time: a second one could overtake the first.
- * A node that is down is not asked before it is back.
- * @param running steps of this volume
- * @param mayTry false for a step that has failed and rests
+ * Returns the steps to begin. As CSI demands, a volume's controller gets one call at a time, since a second could overtake the first.
+ * A node that is down gets no request until it is back.
+ * @param running the steps of this volume that are in progress
+ * @param mayTry returns false for a step that has failed and is backing off
  */
 export function stepsToBegin(
   view: View,
@@ -55,13 +55,13 @@ export const isDue = (volume: ClusterVolume, step: VolumeStep): boolean =>
 
 const isOfController = (step: VolumeStep): boolean => step.do !== 'leave';
 
-/** What a step has brought: the volume that was created, or that is still to be deleted, or what the controller tells the node. */
+/** The result of a step: the volume that was created, or that is still to be deleted, or the publish context for the node. */
 export interface StepResult {
   readonly info?: VolumeInfo;
   readonly context?: Labels;
 }
 
-/** Changes nothing if the step is not due any longer, for example because of another leader. */
+/** Records a completed step. It changes nothing if the step is not due any longer, for example because another leader has done it. */
 export function stepDone(
   view: View,
   id: string,

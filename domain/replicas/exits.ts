@@ -8,7 +8,8 @@ import type { View } from '../store/view.ts';
 import { type Health, healthOf, outlives, restartDelayMs, withExit } from './health.ts';
 import { isIdle, newestOf, type Slot, slotsOf, wantedOf } from './slot.ts';
 
-/** How the tasks of a slot have ended lately. Each task carries that on, because the task history may be too short to show it. */
+// Derives a replica's health from the recent exits in its slot. Each task passes these exits on to its successor, because the task
+// history may be too short to show them.
 
 const exitOf = ({ status, runningAt, meta }: Task): TaskExit =>
   compact({
@@ -19,14 +20,14 @@ const exitOf = ({ status, runningAt, meta }: Task): TaskExit =>
     reason: status.reason,
   });
 
-/** The last exits of the task's slot, ending with its own if it has ended by itself. */
+/** Returns the last exits of the task's slot, ending with its own if it has ended by itself. */
 export function exitsAfter(task: Task): readonly TaskExit[] {
   const { exits = [], spec, run } = task;
   if (!endedItself(task)) return exits;
   return withExit(exits, exitOf(task), { delayMs: restartDelayMs(spec), isJob: run !== undefined });
 }
 
-/** What the successor of a task carries. A reboot or a lost node does not revive a restart loop that the task has outlived. */
+/** Returns the exits that a task's successor inherits. A reboot or a lost node does not revive a restart loop that the task outlived. */
 export function exitsPassedOn(view: View, task: Task, now: number): Task['exits'] {
   const { exits, runningAt, status, meta, nodeId } = task;
   if (endedItself(task)) return exitsAfter(task);
@@ -36,21 +37,21 @@ export function exitsPassedOn(view: View, task: Task, now: number): Task['exits'
   return outlives(ranUntil - runningAt, exits) ? [] : exits;
 }
 
-/** The task that stands for the slot. A failed successor that was given up does not, while the old task serves. */
+/** Returns the task that represents the slot. While the old task serves, a failed successor that was given up does not. */
 export const currentIn = (slot: Slot): Task | undefined => wantedOf(slot).at(-1) ?? newestOf(slot);
 
-/** The last exits of the slot's present spec, the oldest first. */
+/** Returns the last exits of the slot's present spec, the oldest first. */
 export function exitsIn(slot: Slot): readonly TaskExit[] {
   const current = currentIn(slot);
   if (current === undefined) return [];
   if (current.exits) return exitsAfter(current);
-  // earlier leaders have left only the history
+  // Leaders of earlier versions did not record exits, so the task history has to do.
   return slot.tasks
     .filter((task) => task.specVersion === current.specVersion && endedItself(task))
     .map(exitOf);
 }
 
-/** When the last task stopped running; in a slot where none ever ran, when the first one was created. */
+/** Returns when the slot's last task stopped running or, if none ever ran, when its first task was created. */
 export function lackingSince({ tasks }: Slot): number {
   const ends = tasks.flatMap(({ runningAt, meta }) =>
     runningAt === undefined ? [] : meta.updatedAt,
@@ -58,12 +59,13 @@ export function lackingSince({ tasks }: Slot): number {
   return ends.length > 0 ? Math.max(...ends) : (tasks[0]?.meta.createdAt ?? 0);
 }
 
-/** With a `Window`, a job can be retried beyond its `MaxAttempts`, even for ever. */
+/** Reports whether a job's slot is still within its `MaxAttempts`. With a `Window`, a job can be retried beyond that, even for ever. */
 export function hasAttempts(slot: Slot): boolean {
   const { run, restarts = 0, spec } = currentIn(slot) ?? {};
   return run !== undefined && restarts <= (spec?.RestartPolicy?.MaxAttempts || -1);
 }
 
+/** Returns the health of the replica in a slot. */
 export function healthIn(view: Pick<View, 'node'>, slot: Slot, now: number): Health {
   const {
     status,
@@ -94,7 +96,7 @@ export function healthIn(view: Pick<View, 'node'>, slot: Slot, now: number): Hea
 export const loopIn = (view: View, slot: Slot, now: number): readonly TaskExit[] =>
   healthIn(view, slot, now).loop;
 
-/** Of a job, only the last run counts. */
+/** Returns the slots of a service. For a job, only the tasks of its last run count. */
 export function presentSlots(view: View, service: Service): readonly Slot[] {
   const isPresent = ({ run }: Task): boolean => !isJob(service) || run === jobRunOf(service);
   return [...slotsOf(service, [...view.tasksOfService(service.id)].filter(isPresent)).values()];

@@ -6,11 +6,11 @@ import type { TaskExit } from '../model/objects.ts';
 /** A replica that ends this often within `failureWindowMs` is in a restart loop. */
 export const failuresMin = 3;
 export const failureWindowMs = 10 * 60_000;
-/** A crash after a longer run says nothing about the next one, ms. */
+/** A crash after a longer run than this does not predict another one, ms. */
 export const earlyCrashMs = 60_000;
-/** Clean exits with at least this restart delay are a schedule, ms. */
+/** With at least this restart delay, clean exits count as regular, scheduled runs, ms. */
 const scheduleDelayMs = 60_000;
-/** A shorter run ends no restart loop, and even its clean exit counts towards one, ms. */
+/** A run shorter than this ends no restart loop, and even its clean exit counts towards one, ms. */
 const shortRunMs = 10_000;
 
 export const restartDelayMs = (spec?: Pick<Spec['TaskTemplate'], 'RestartPolicy'>): number =>
@@ -45,20 +45,20 @@ export interface Health {
     | 'down'
     | 'ended'
     | 'unknown';
-  /** Regular runs and the rests between them count together. */
+  /** How long it has been in this state, ms. Regular runs and the pauses between them count together. */
   readonly forMs: number;
   /** The exits of its restart loop, also if the restart policy has given up. */
   readonly loop: readonly TaskExit[];
 }
 
-/** Whether a run of this length shows that the cause of the exits before it is gone. */
+/** Reports whether a run of this length shows that the cause of the exits before it is gone. */
 export function outlives(runMs: number, exits: readonly TaskExit[]): boolean {
   const { state, ranMs = 0 } = exits.at(-1) ?? {};
   // a rejected task lacked something, such as its image, that a running one has
   return state === 'rejected' || runMs >= Math.max(shortRunMs, 2 * ranMs);
 }
 
-/** Whether a crash after a run of this length has nothing to do with the exits before it. */
+/** Reports whether a crash after a run of this length is unrelated to the exits before it. */
 export const endsSeries = (runMs: number, exits: readonly TaskExit[]): boolean =>
   runMs >= failureWindowMs || (runMs >= earlyCrashMs && outlives(runMs, exits));
 
@@ -83,7 +83,7 @@ export function withExit(
 export const seriesStartOf = (exits: readonly TaskExit[]): number | undefined =>
   exits.at(-1)?.seriesSince ?? exits[0]?.at;
 
-/** The clock of a replica stops when its node goes down, because nobody would report an exit. */
+/** Returns a replica's health. Its clock stops when its node goes down, because nobody would report an exit. */
 export function healthOf(replica: Replica, now: number): Health {
   const health = reportedHealthOf(replica, now);
   const needsNode = health.state !== 'ended' && health.state !== 'resting';
@@ -120,11 +120,11 @@ export const isUnknown = ({ state }: Health): boolean => state === 'unknown';
 export const isCrashing = ({ state }: Health): boolean =>
   state === 'recovering' || state === 'restart-loop';
 
-/** Whether all remaining replicas are on nodes that are down. Otherwise, those on live nodes speak for the service. */
+/** Reports whether all remaining replicas are on nodes that are down. Otherwise, those on live nodes decide the service's health. */
 export const areAllUnknown = (replicas: readonly Health[]): boolean =>
   replicas.some(isUnknown) && replicas.every((one) => isUnknown(one) || one.state === 'ended');
 
-/** How long those replicas that run have all been well, ms. */
+/** Returns how long all running replicas have been healthy, ms. It is 0 if any replica is crashing, or if all are unknown. */
 export const wellForMs = (replicas: readonly Health[]): number =>
   replicas.some(isCrashing) || areAllUnknown(replicas)
     ? 0

@@ -34,7 +34,7 @@ export interface QuorumMember {
   readonly isRunning: boolean;
   /** Until when its container may have exited without the leader knowing, ms. */
   readonly reportDueAt: number;
-  /** Continues its name with the reason why it is not up; undefined if it is up. */
+  /** Why it is not up, as text that follows its name, such as "is unhealthy"; undefined if it is up. */
   readonly absence: string | undefined;
 }
 
@@ -48,7 +48,7 @@ export const quorumOfTask = (view: View, task: Pick<Task, 'serviceId'>): string 
 export const quorumsOn = (view: View, nodeId: string): ReadonlySet<string> =>
   new Set([...view.tasksOfNode(nodeId)].flatMap((task) => quorumOfTask(view, task) ?? []));
 
-/** The slots that are recorded as the users of these volumes, as `service.slot`. */
+/** Returns the slots that are recorded as the users of these volumes, as `service.slot`. */
 const usersOf = (view: View, volumes: readonly string[]): readonly string[] =>
   volumes.flatMap((name) => homesOf(view.get('home', name))).flatMap(({ users }) => users);
 
@@ -66,13 +66,13 @@ export const usesAnyOf = (
   volumes: readonly string[],
 ): boolean => usersOf(view, volumes).includes(`${service.spec.Name}.${slot.key}`);
 
-/** Whether the task is a backup that freezes or stops the users of its volumes. */
+/** Reports whether the task is a backup that freezes or stops the users of its volumes. */
 export function interruptsUsers({ spec }: Pick<Task, 'spec'>): boolean {
   const method = backupPlanOf(spec)?.method;
   return method === 'pause' || method === 'stop';
 }
 
-/** Returns the tasks of such backups of a member that have been told to start. Those that have ended are included. */
+/** Returns the backup tasks that freeze or stop a member and were allowed to start. Those that have ended are included. */
 export const backupsOf = (
   view: View,
   member: Pick<QuorumMember, 'service' | 'slot' | 'nodeId'>,
@@ -84,7 +84,7 @@ export const backupsOf = (
       usesAnyOf(view, member, volumesSavedBy(task.spec)),
   );
 
-/** A backup holds the volume's users until its task is `running`, when only the upload remains. */
+/** Reports whether a backup keeps the volume's users frozen or stopped. It does until it is `running`, when only the upload remains. */
 export const holdsUsers = ({ status }: Task): boolean =>
   taskStateRank[status.state] < taskStateRank.running;
 
@@ -93,7 +93,10 @@ export const isHeldByBackup = (
   member: Pick<QuorumMember, 'service' | 'slot' | 'nodeId'>,
 ): boolean => backupsOf(view, member).some(holdsUsers);
 
-/** @param service the caller's working copy, with its `slots`, or else the stored one */
+/**
+ * Returns the members that one service contributes to its cluster, each with its health.
+ * @param service the caller's working copy, with its `slots`, or else the stored one
+ */
 export function membersIn(
   view: View,
   service: Service,
@@ -118,18 +121,21 @@ export function membersIn(
   });
 }
 
-/** A node is ready with its hello, and only then finds out what a reboot has done to its containers. */
+/**
+ * Returns until when the node may still report that the task has exited, ms. A node is ready as soon as it reconnects, and only then
+ * finds out what a reboot has done to its containers.
+ */
 function reportDueAtOf(node: Node | undefined, task: Task | undefined): number {
   if (node?.isUnheard) return Infinity;
   const helloAt = Math.max(node?.heardAt ?? 0, node?.backAt ?? 0);
   return (task?.runningAt ?? Infinity) < helloAt ? helloAt + limits.findingMs : 0;
 }
 
-/** Continues the name of a member whose report is due. */
+/** Returns the text that follows the name of a member whose node has yet to report on it. */
 export const doubtText = (view: View, { nodeId }: QuorumMember): string =>
   `has yet to be reported by node ${hostOfNode(view, nodeId)}`;
 
-/** Includes the replicas that have no task yet, up to a bound that no database reaches. */
+/** Returns the service's slots, including empty ones for replicas that have no task yet, up to a bound that no database reaches. */
 function slotsOfMembers(view: View, service: Service): readonly Slot[] {
   const slots = presentSlots(view, service).filter((slot) => newestOf(slot) !== undefined);
   const count = Math.min(service.spec.Mode.Replicated?.Replicas ?? 1, slots.length + 100);
@@ -160,17 +166,17 @@ export const membersOf = (view: View, quorum: string, now: number): readonly Quo
 
 export const isUp = ({ absence }: QuorumMember): boolean => absence === undefined;
 
-/** When a plan that waits for these members has to look again, ms. A member outlives a crash without any change of a record. */
+/** Returns when a plan that waits for these members must check again, ms. A member recovers from a crash without any stored change. */
 export const nextLookAt = (members: readonly QuorumMember[], now: number): number =>
   members.some(({ health, isRunning }) => isRunning && isCrashing(health)) ? now + 1_000 : Infinity;
 
-/** `2 of 3 members are up`. */
+/** Returns a summary such as "2 of 3 members are up". */
 export function tallyText(members: readonly QuorumMember[]): string {
   const up = members.filter(isUp).length;
   return `${up} of ${members.length} members ${up === 1 ? 'is' : 'are'} up`;
 }
 
-/** `db3 is down with node s3`. */
+/** Lists the members that are not up with their reasons, such as "db3 is down with node s3". */
 export const absenceText = (members: readonly QuorumMember[]): string =>
   listed(members.flatMap(({ name, absence }) => (absence ? `${name} ${absence}` : [])));
 
@@ -201,8 +207,9 @@ export function stopObstacle(
 }
 
 /**
- * Whether the volume belongs to a member, and a majority of its cluster is up without it. The member can then copy its data from the others.
- * Texts in stored tasks depend on this, so it is judged as of the cluster's last change. That can only understate how many are up.
+ * Reports whether the volume belongs to a member, and a majority of its cluster is up without it. The member can then copy its data
+ * from the others. Texts in stored tasks depend on this, so it is judged as of the cluster's last change. That can only understate
+ * how many members are up.
  */
 export function canRefill(view: View, volume: string): boolean {
   const quorums = [...quorumsUsing(view, [volume])];

@@ -26,22 +26,23 @@ export function slotsOf(service: Service, tasks: Iterable<Task>): Map<SlotKey, S
   return slots;
 }
 
+/** Returns the slot's tasks that the leader wants to run, as opposed to those that should stop or be removed. */
 export const wantedOf = (slot: Slot): Task[] => slot.tasks.filter((t) => isWanted(t.desired));
 
-/** The newest task that is not being removed; undefined in a slot that is being removed. */
+/** Returns the newest task that is not being removed, or undefined if the whole slot is being removed. */
 export function newestOf({ tasks }: Slot): Task | undefined {
   const last = tasks[tasks.length - 1];
   return last?.desired === 'remove' ? tasks.findLast((t) => t.desired !== 'remove') : last;
 }
 
-/** The complete task of a job's slot. */
+/** Returns the task that has completed a job's slot, if there is one. */
 export const completionOf = (slot: Slot): Task | undefined =>
   slot.tasks.find(({ status }) => status.state === 'complete');
 
-/** The slot has no wanted task: the newest one ended for good, or the slot is being removed. */
+/** Reports whether the slot has no wanted task: the newest one ended for good, or the slot is being removed. */
 export const isIdle = (slot: Slot): boolean => !slot.tasks.some((t) => isWanted(t.desired));
 
-/** A wanted task of the slot runs, on a node that can serve. */
+/** Reports whether a wanted task of the slot runs on a node that can serve clients. */
 export const runs = (view: View, slot: Slot): boolean =>
   slot.tasks.some(
     (t) => isWanted(t.desired) && t.status.state === 'running' && takesClients(view.node(t.nodeId)),

@@ -17,7 +17,7 @@ export interface Move {
   readonly to: string;
 }
 
-/** A task that is placed by real use moves only to a node that would be this much less in use. */
+/** A task that is placed by measured usage moves only to a node whose utilization would be lower by this much. */
 const gainMin = 0.2;
 
 /**
@@ -29,7 +29,7 @@ export class Balance {
   readonly #now: number;
   readonly #nodes: NodeSet;
   readonly #realUse: RealUse;
-  /** What moved tasks take from the use of each node, or add to it. */
+  /** The change in each node's utilization that the planned moves cause. */
   readonly #moved = new Map<string, number>();
 
   constructor(view: View, now: number, realUse: RealUse = unknownUse) {
@@ -85,7 +85,7 @@ export class Balance {
     }
   }
 
-  /** Undefined where the load of the task or its node is unknown: such a task stays. */
+  /** Returns the task's measured usage, or undefined if that of the task or of its node is unknown. Such a task is not moved. */
   #useOf({ id, nodeId }: Task): Amounts | undefined {
     return this.#realUse.node(nodeId) && this.#realUse.task(id);
   }

@@ -22,7 +22,7 @@ export class Capacity {
     return { nanoCpus: this.#nanoCpus, memoryBytes: this.#memoryBytes };
   }
 
-  /** What is left for reservations; negative where it is overdrawn. */
+  /** Returns what is left for reservations. A value is negative if that resource is overcommitted. */
   free(): Pick<Needs, 'nanoCpus' | 'memoryBytes'> {
     return {
       nanoCpus: this.#total.nanoCpus - this.#nanoCpus,
@@ -30,7 +30,7 @@ export class Capacity {
     };
   }
 
-  /** Whether the reservations fit. Resources that the task does not reserve may be overdrawn. */
+  /** Reports whether the reservations fit. Resources that the task does not reserve may be overcommitted. */
   fits(needs: Needs): boolean {
     return (
       (needs.nanoCpus === 0 || this.#nanoCpus + needs.nanoCpus <= this.#total.nanoCpus) &&
@@ -43,7 +43,7 @@ export class Capacity {
     );
   }
 
-  /** Whether the reservations could fit without the tasks that have reserved `share`. */
+  /** Reports whether the reservations could fit without the tasks that have reserved `share`. */
   couldFit(needs: Needs, share: Pick<Needs, 'nanoCpus' | 'memoryBytes'>): boolean {
     return (
       this.#nanoCpus - share.nanoCpus + needs.nanoCpus <= this.#total.nanoCpus &&

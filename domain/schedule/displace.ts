@@ -12,7 +12,9 @@ import type { LoadedNode } from './node-set.ts';
 import type { PassDraft } from './pass.ts';
 import { neededBy } from './start-order.ts';
 
-/** The tasks that must leave a host to make room for one more. */
+// Preemption: chooses tasks of lower priority to stop, so that waiting tasks fit.
+
+/** The tasks that must leave a host to free capacity for one more. */
 interface Offer {
   readonly host: LoadedNode;
   readonly tasks: readonly Task[];
@@ -23,7 +25,7 @@ interface Offer {
 }
 
 /**
- * Finds hosts where tasks of lower priority can make room for waiting ones: at most one more task on each host, and first where the
+ * Finds hosts where preempting tasks of lower priority lets waiting ones fit: at most one more task on each host, and first where the
  * least important tasks would leave. Tasks that are already leaving count, so a second call before they have stopped returns the
  * same hosts and no further tasks.
  * @param waiting one of the waiting tasks; the others have the same spec
@@ -68,11 +70,11 @@ export function preemptionTest(waiting: Task, view: View): (task: Task) => boole
     quorumOfTask(view, task) === undefined;
 }
 
-/** Whether the task is about to free its resources. */
+/** Reports whether the task is about to free its resources. */
 export const isLeaving = ({ desired, displaced }: Task): boolean =>
   !isWanted(desired) || displaced === true;
 
-/** Returns undefined if there is not enough room even without all tasks of lower priority. */
+/** Returns the tasks to preempt on one host, or undefined if its capacity does not suffice even without all tasks of lower priority. */
 function offerOf(
   host: LoadedNode,
   needs: Needs,
@@ -98,7 +100,7 @@ function offerOf(
     going.push(task);
   }
   const isEnough = fits();
-  // the first ones may have been too small to matter
+  // Spare the tasks whose resources turn out not to be needed. The first ones chosen may have been too small to matter.
   const needed = going.toReversed().filter((task) => {
     take(task);
     if (isEnough && fits()) return false;
@@ -117,7 +119,7 @@ function offerOf(
   };
 }
 
-/** The part of a task's needs that these tasks do not free. */
+/** Returns the part of a task's needs that these tasks do not free. */
 function beyond(needs: Needs, tasks: readonly Task[]): Needs {
   const sum = (of: 'nanoCpus' | 'memoryBytes'): number =>
     tasks.reduce((total, task) => total + loadOf(task).needs[of], 0);
@@ -128,10 +130,10 @@ function beyond(needs: Needs, tasks: readonly Task[]): Needs {
   };
 }
 
-/** A task that is never restarted would be lost. */
+/** Reports whether a preempted task would be replaced. One that is never restarted would be lost. */
 const comesBack = ({ spec }: Task): boolean => spec.RestartPolicy?.Condition !== 'none';
 
 const rankOf = ({ serviceLabels }: Task): number => priorityOf(serviceLabels);
-/** The lowest priority first, and within one the newest, which has done the least work. */
+/** Sorts tasks by lowest priority, and within one priority the newest first, because it has done the least work. */
 const leastFirst = (a: Task, b: Task): number =>
   rankOf(a) - rankOf(b) || b.meta.createdAt - a.meta.createdAt;

@@ -10,7 +10,10 @@ function isRemote({ Type, VolumeOptions }: Mount): boolean {
   return Type === 'cluster' || (Type === 'volume' && !isMemory && !isNodeLocal(Name, Options));
 }
 
-/** Why a task could reach the real swarm's data although its node forwards none of its packets. */
+/**
+ * Returns why a task must not run in a drill, or undefined if it may. A drill is a test restore of the swarm from its backups. Its nodes
+ * forward no packets of their tasks, but the tasks refused here could still reach the real swarm's data.
+ */
 export function drillRefusal(view: View, spec: TaskSpec): string | undefined {
   const bypasses = (id: string): boolean => {
     const driver = view.get('network', id)?.spec.Driver ?? id;

@@ -36,17 +36,17 @@ export interface Avoidance {
 const templateOf = ({ serviceLabels }: Task): string | undefined =>
   serviceLabels[dispatchLabels.template];
 
-/** When the task started, or failed to start, ms. */
+/** Returns when the task started, or failed to start, ms. */
 export const attemptedAt = ({ runningAt, meta }: Task): number => runningAt ?? meta.updatedAt;
 
 /**
  * Remembers the nodes on which a template's jobs could not start. Each job is a service of its own, so the failures of services do not
- * show that, and such a node would always be the emptiest. A job's own exit code says nothing about its node.
+ * show that, and such a node would always be the emptiest. A job's own exit code reveals nothing about its node.
  */
 export class FailedStarts {
   readonly #view: View;
   readonly #nodes: NodeSet;
-  /** By `#keyOf`. */
+  /** The failures of each template and spec, by `#keyOf`. */
   readonly #failures = new Map<string, Failures>();
 
   constructor(view: View, nodes: NodeSet) {
@@ -94,7 +94,10 @@ export class FailedStarts {
     return { nodeIds, exclusion: { filter, until } };
   }
 
-  /** The jobs that have waited for the end of a period try the node one at a time, because it may fail as many as it has room for. */
+  /**
+   * Reports whether a job must wait for another job's trial on a node whose avoidance has just ended. Waiting jobs try that node one at
+   * a time, because it may fail as many as it has capacity for.
+   */
   #awaitsTrial(task: Task, nodeId: string, endsAt: number): boolean {
     const dispatchedAt = this.#view.service(task.serviceId)?.meta.createdAt ?? endsAt;
     const isStarting = (id: string): boolean =>

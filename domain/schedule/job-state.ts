@@ -7,12 +7,13 @@ import { isFailure, isWanted } from '../task-state.ts';
 
 export interface JobState {
   readonly state: 'working' | 'complete' | 'failed';
-  /** Of the task that failed. */
+  /** The error of the task that failed. */
   readonly error?: string;
 }
 
 /**
- * How the present run of a job stands. It has failed when its restart policy gives a task up; if that never happens, at the first failure.
+ * Returns the state of a job's present run. It has failed when its restart policy gives a task up. If the policy never does, it has
+ * failed at the first failure.
  */
 export function jobStateOf(view: Pick<View, 'tasksOfService'>, job: Service): JobState {
   const end = jobEndOf(job);
@@ -42,7 +43,7 @@ export function jobStateOf(view: Pick<View, 'tasksOfService'>, job: Service): Jo
     : { state: 'working' };
 }
 
-/** Whether the job has completed once, in this run or an earlier one, or before a rollback has brought it back. */
+/** Reports whether the job has completed once: in this run, in an earlier one, or before a rollback brought it back. */
 export function hasCompleted(view: Pick<View, 'tasksOfService'>, job: Service): boolean {
   if (jobRunOf(job) === 0 && scheduleOf(job.spec) === undefined) return true;
   for (const { run, status } of view.tasksOfService(job.id))
@@ -50,7 +51,7 @@ export function hasCompleted(view: Pick<View, 'tasksOfService'>, job: Service): 
   return jobStateOf(view, job).state === 'complete';
 }
 
-/** The attempts after which the job has failed; 0: it is restarted without end, but has failed. */
+/** Returns the restart attempts after which the job has failed. With 0 it is restarted without end, but counts as failed at once. */
 const attemptsOf = ({ spec }: Task): number => spec.RestartPolicy?.MaxAttempts ?? 0;
 
 function hasFailed(task: Task): boolean {

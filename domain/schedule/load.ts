@@ -6,11 +6,11 @@ import { holdsPlace } from './claims.ts';
 import { type Needs, needsOf, noNeeds } from '../spec/needs.ts';
 import { type Load, type LoadedNode, NodeSet } from './node-set.ts';
 
-/** The node whose resources a task uses. */
+/** Returns the node whose resources a task occupies, or undefined if it occupies none. */
 export const loadedNodeOf = (nodes: NodeSet, task: Task): LoadedNode | undefined =>
   holdsPlace(task) ? nodes.host(task.nodeId) : undefined;
 
-/** What the task uses there. */
+/** Returns what the task adds to its node's load. */
 export const loadOf = (task: Task): Load => ({
   serviceId: task.serviceId,
   needs: needsKnown(task),
@@ -18,7 +18,7 @@ export const loadOf = (task: Task): Load => ({
   priority: priorityOf(task.serviceLabels),
 });
 
-/** All nodes, with the load of their tasks, or of some of them. */
+/** Returns all nodes with the load of the given tasks, by default that of all tasks. */
 export function loadedNodes(view: View, tasks: Iterable<Task> = view.list('task')): NodeSet {
   const nodes = new NodeSet();
   for (const node of view.list('node')) nodes.put(node);
@@ -29,7 +29,7 @@ export function loadedNodes(view: View, tasks: Iterable<Task> = view.list('task'
   return nodes;
 }
 
-/** The needs of a running task; none if its spec cannot be read. */
+/** Returns the needs of a running task, or none if its spec cannot be read. */
 function needsKnown(task: Task): Needs {
   try {
     return needsOf(task);

@@ -8,7 +8,7 @@ import type { Load, LoadedNode } from './node-set.ts';
 import { type Keepers, Vacancies } from './vacancies.ts';
 import { clusterMounts, Volumes } from './volumes.ts';
 
-/** A pass of the scheduler under way. */
+/** The working state of one scheduler pass: its changes so far, and what it has assigned. */
 export interface PassDraft {
   readonly view: View;
   readonly now: number;
@@ -38,16 +38,17 @@ export const newPass = (
   wakeAt: Number.POSITIVE_INFINITY,
 });
 
+/** Returns how many more changes the pass may make. */
 export const roomIn = ({ changes, homes, changesMax }: PassDraft): number =>
   changesMax - changes.length - homes.size;
 
-/** The task's filters, with what this pass has assigned and what it keeps for other replicas. */
+/** Returns the task's filters, which take into account what this pass has assigned and what it keeps for other replicas. */
 export const filtersIn = (
   { view, volumes, vacancies }: PassDraft,
   task: Task,
 ): readonly Filter[] => [...filtersOf(task, view, volumes), ...vacancies.filtersFor(task)];
 
-/** Most tasks reserve neither generic resources nor volumes. */
+/** Claims generic resources and CSI volumes for a task on its node, and returns the task's fields for them. Most tasks need neither. */
 export const claimed = (
   { claims, volumes }: PassDraft,
   { node }: LoadedNode,
@@ -58,7 +59,7 @@ export const claimed = (
   ...(clusterMounts(task).length > 0 && { volumes: volumes.take(task, node) }),
 });
 
-/** Writes the reason into the task if it is new. */
+/** Stores why a task waits as its error, unless it already has that error or the pass is full. */
 export function explainWait(id: string, err: string, draft: PassDraft): void {
   const task = draft.view.task(id);
   if (task === undefined || task.status.err === err || roomIn(draft) <= 0) return;

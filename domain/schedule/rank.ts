@@ -34,7 +34,7 @@ export interface Ranking {
   readonly membersOn?: (host: LoadedNode) => number;
 }
 
-/** The ranking of nodes for a task and all others with the same spec. */
+/** Returns the ranking of nodes for a task and all others with the same spec. */
 export function rankingFor(
   view: View,
   task: Task,
@@ -75,7 +75,7 @@ export type Picker = Generator<LoadedNode, void>;
 
 export const isFlapping = ({ node }: LoadedNode): boolean => node.restUntil !== undefined;
 
-/** A task that may take what is kept for a pinned replica does so only if no other node has room. */
+/** Picks hosts, first those that `sparing` accepts. A task takes what is kept for a pinned replica only if no other node has capacity. */
 export function* pickSparing(
   set: NodeSet,
   ranking: Ranking,
@@ -88,7 +88,10 @@ export function* pickSparing(
   yield* pickHosts(set, ranking, preferences);
 }
 
-/** For a member, few other members on a node come before every other preference, because its data stays where it first runs. */
+/**
+ * Picks the best host for each further task. For a member of a replicated database, having few other members on the node outranks
+ * every other preference, because its data stays where it first runs.
+ */
 export function* pickHosts(
   set: NodeSet,
   ranking: Ranking,
@@ -107,7 +110,7 @@ export function* pickHosts(
   }
 }
 
-/** Flapping and avoided nodes get only the tasks that no other node accepts. */
+/** Picks hosts so that flapping and avoided nodes get only the tasks that no other node accepts. */
 function* pickSteadyFirst(
   set: NodeSet,
   ranking: Ranking,
@@ -131,7 +134,7 @@ function pickAmong(set: NodeSet, ranking: Ranking, preferences: Placement['Prefe
 
 type Label = (node: Node) => string;
 
-/** The labels over whose values tasks are spread. Unknown descriptors are ignored. */
+/** Returns readers for the labels over whose values tasks are spread. Unknown descriptors are ignored. */
 export const labelsOf = (preferences: Placement['Preferences']): readonly Label[] =>
   (preferences ?? []).flatMap(({ Spread }) => labelReader(Spread?.SpreadDescriptor ?? '') ?? []);
 
@@ -209,7 +212,10 @@ function* packed(hosts: Iterable<LoadedNode>, ranking: Ranking): Generator<Loade
 const ofService = (host: LoadedNode, { serviceId }: Ranking): number =>
   host.activeOf.get(serviceId) ?? 0;
 
-/** Ignores a small number of failures. A low disk and a missing image count for less than those that matter. */
+/**
+ * Returns a host's penalty for the ranking. Recent failures count only from `failuresMax` on. A low disk and an image that was not
+ * prefetched count for less than that.
+ */
 function failures(host: LoadedNode, { failureKey, now, prepared }: Ranking): number {
   const recent = host.recentFailures(failureKey, now);
   const lacksImage = prepared?.has(host.node.id) === false;

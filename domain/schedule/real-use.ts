@@ -11,7 +11,7 @@ export type NodeUse = Readonly<
   Record<
     /** The share of its processors or memory in use, whichever is larger. */
     | 'used'
-    /** What `expectedOn` returned meanwhile. The difference to its present value is of tasks that the reports do not show yet. */
+    /** What `expectedOn` returned during the reports. The difference to its present value is the load of tasks that they do not show yet. */
     | 'expected',
     number
   >
@@ -19,30 +19,30 @@ export type NodeUse = Readonly<
 
 /** What nodes report about their real load. */
 export interface RealUse {
-  /** Undefined for a node that has not reported lately. */
+  /** Returns a node's measured load, or undefined if it has not reported lately. */
   node(id: string): NodeUse | undefined;
-  /** The same for a task of a service that is placed by real use. */
+  /** Returns the measured usage of a task whose service is placed by real use, or undefined if there is no recent report. */
   task(id: string): Amounts | undefined;
 }
 export const unknownUse: RealUse = { node: () => undefined, task: () => undefined };
 
-/** What a node counts as before its reports show its load. */
+/** The utilization that is assumed for a node until its reports show its load. */
 export const usedAtFirst = 0.5;
 /** What a new task is expected to use in addition to its reservation, as a share of its node. */
 const taskShare = 0.05;
 
-/** The larger share of the node's processors or memory. */
+/** Returns these amounts as a share of the node's processors or of its memory, whichever is larger. */
 export function shareOf({ nanoCpus, memoryBytes }: Amounts, { description }: Node): number {
   const all = description?.resources;
   const share = (part: number, whole = 0): number => (whole > 0 ? part / whole : 0);
   return Math.max(share(nanoCpus, all?.nanoCpus), share(memoryBytes, all?.memoryBytes));
 }
 
-/** The share of a host that its tasks let expect. */
+/** Returns the utilization to expect on a host from the number of its tasks and their reservations. */
 const expectedOn = ({ active, capacity, node }: LoadedNode): number =>
   active * taskShare + shareOf(capacity.taken(), node);
 
-/** The same for a node outside of a scheduler. */
+/** Returns the utilization to expect on a node with these tasks, for callers that have no scheduler. */
 export function expectedOf(node: Node, tasks: Iterable<Task>): number {
   const host = new LoadedNode(node, 0);
   for (const task of tasks) {
@@ -54,7 +54,7 @@ export function expectedOf(node: Node, tasks: Iterable<Task>): number {
   return expectedOn(host);
 }
 
-/** The share of a host in use, with the tasks that it got a moment ago. */
+/** Returns a host's measured utilization, plus an estimate for the tasks that it got too recently for its reports. */
 export function usedOn(host: LoadedNode, realUse: RealUse): number {
   const { used, expected } = realUse.node(host.node.id) ?? { used: usedAtFirst, expected: 0 };
   return used + expectedOn(host) - expected;

@@ -23,7 +23,7 @@ import { constraintsAllow } from '../volumes/homes.ts';
 import { pinnedPathsOf } from '../volumes/host-paths.ts';
 import { loadOf } from './load.ts';
 
-/** Whether a volume or a local path ties the replica to a node. */
+/** Reports whether a volume or a local path ties the replica to a node. */
 export const isPinned = (view: View, task: Task): boolean =>
   localClaimsOf(view, task).some((claim) => claim.isPinned) || pinnedPathsOf(view, task).length > 0;
 
@@ -50,7 +50,7 @@ export function rollbackExpectedUntil({ updateStatus }: Service, task: Task): nu
   return provenAt(task);
 }
 
-/** Whether a waiting task may use what an update has freed of the reservation of `keeper`. The update may have been made for that task. */
+/** Reports whether a waiting task may use what an update has freed of `keeper`'s reservation. The update may have been made for it. */
 export function mayUseFreed(view: View, waiting: Task, keeper: Task): boolean {
   // an update also waits for the replicas that it adds
   const isStep =
@@ -61,7 +61,10 @@ export function mayUseFreed(view: View, waiting: Task, keeper: Task): boolean {
   return isStep || waiting.meta.createdAt >= Math.min(changedAt, keeper.meta.createdAt);
 }
 
-/** Returns until when a task that does not fit its node may still get room there, ms. In a rollback, the tasks that got its resources are stopping too. */
+/**
+ * Returns until when a task that does not fit its node may still get capacity there, ms. In a rollback, the tasks that got its
+ * resources are stopping too.
+ */
 export const roomExpectedUntil = ({ byUpdate, meta }: Task): number =>
   byUpdate ? meta.createdAt + earlyCrashMs : 0;
 

@@ -60,16 +60,16 @@ export class Scheduler {
   readonly #held: { readonly host: LoadedNode; readonly needs: Needs }[] = [];
   /** Capacity of tasks that have ended, reserved for their replacements; by the ID of the present holder. */
   readonly #left = new Map<string, { readonly host: LoadedNode; readonly load: Load }>();
-  /** Grows whenever a waiting task might fit that did not fit before. */
+  /** A counter that grows whenever a waiting task might fit that did not fit before. Stuck groups are retried only then. */
   #room = 0;
   readonly #failures: Failure[] = [];
   #isAwaiting = false;
   #isKeeping = false;
-  /** The index of the state from which the waiting tasks are known. */
+  /** The log index of the state from which the waiting tasks are known. */
   #index: number;
   readonly #realUse: RealUse;
 
-  /** @param view the state to which the observed transactions are applied */
+  /** Builds the scheduler's index from `view`, the state to which the observed transactions are applied. */
   constructor(view: View, realUse: RealUse = unknownUse) {
     this.#realUse = realUse;
     this.#index = view.index;
@@ -150,7 +150,7 @@ export class Scheduler {
     return this.#failures.splice(0);
   }
 
-  /** A failure of one group does not affect the others. */
+  /** Tries to schedule one group of waiting tasks. An exception is recorded for this group, and does not affect the others. */
   #try(group: WaitingGroup, draft: PassDraft): void {
     const before = group.stuck?.err;
     try {
@@ -174,7 +174,7 @@ export class Scheduler {
     }
   }
 
-  /** Whether any of these tasks has a reservation that the others may not take. */
+  /** Reports whether any of these tasks has a reservation that the others may not take. */
   #anyKeeps(view: View, ids: readonly string[]): boolean {
     return !this.#keepers.isEmpty && ids.some((id) => view.task(id)?.oldReservation);
   }
@@ -184,7 +184,7 @@ export class Scheduler {
     if (recordError !== undefined) this.#fail('node', node.id, `unreadable record: ${recordError}`);
   }
 
-  /** Ignores a task that cannot be read. */
+  /** Applies a change of a task to the scheduler's index. A task that cannot be read is recorded as a failure, and ignored. */
   #take(id: string, before: Task | undefined, after: Task | undefined): void {
     try {
       this.#keepers.observe(before, after);
@@ -208,6 +208,7 @@ export class Scheduler {
       this.#failures.push({ kind, id, reason });
   }
 
+  /** Undoes the last pass's tentative assignments, which the committed ones replace. Returns whether there were any. */
   #takeBack(): boolean {
     const proposals = this.#proposals;
     this.#proposals = [];
@@ -224,6 +225,7 @@ export class Scheduler {
     for (const { host, needs } of this.#held.splice(0)) host.capacity.give(needs);
   }
 
+  /** Places a group of interchangeable tasks. If some do not fit, it marks the group as stuck and tries a preemption. */
   #assign(group: WaitingGroup, first: Task, ids: readonly string[], draft: PassDraft): void {
     let done = 0;
     if (group.stuck?.room !== this.#room || draft.now >= (group.stuck.until ?? Infinity)) {
@@ -248,6 +250,7 @@ export class Scheduler {
     for (const id of ids.slice(done)) explainWait(id, group.stuck.err, draft);
   }
 
+  /** Places a group's tasks one by one, because their volumes, owners or reservations differ. */
   #assignEach(group: WaitingGroup, first: Task, ids: readonly string[], draft: PassDraft): void {
     const { view, homes, now } = draft;
     const common = filtersOf(first, view, draft.volumes);
@@ -277,7 +280,7 @@ export class Scheduler {
     }
   }
 
-  /** Returns how many of the tasks got a node. */
+  /** Assigns the tasks to the best hosts that pass the filters. Returns how many of them got a node. */
   #place(
     group: WaitingGroup,
     first: Task,
@@ -347,7 +350,7 @@ export class Scheduler {
   }
 
   /**
-   * Stops tasks of lower priority to make room. A later pass uses it, after their containers have stopped; until then it is
+   * Preempts tasks of lower priority. A later pass uses their capacity, after their containers have stopped. Until then it is
    * reserved, so that their replacements do not take it.
    */
   #displace(
@@ -426,7 +429,7 @@ export class Scheduler {
   }
 }
 
-/** Whether a change of a task leaves its load as it was. */
+/** Reports whether a change of a task leaves its load as it was. */
 const countsAlike = (before: Task | undefined, after: Task | undefined): boolean =>
   before !== undefined &&
   after !== undefined &&

@@ -2,14 +2,17 @@
 const everyMs = 10_000;
 /** After this time without a report its sender counts as silent, ms. */
 const validMs = 45_000;
-/** A change that lasts this long counts by half, ms. */
+/** The smoothing time constant, ms. A report that comes this long after the last one gets half of the weight. */
 const halfMs = 50_000;
 
-/** The figures that many senders report, smoothed over about a minute. Callers pass the time, ms, which must not go back. */
+/** The metrics that many senders report, smoothed over about a minute. Callers pass the time, ms, which must not go back. */
 export class SmoothedReports<T extends Readonly<Record<string, number>>> {
   readonly #last = new Map<string, { readonly at: number; readonly figures: T }>();
 
-  /** @param first what counts as reported before the first report */
+  /**
+   * Merges a report into the sender's moving average.
+   * @param first the values from which the average starts if the sender has no recent report
+   */
   add(sender: string, figures: T, now: number, first: T = figures): void {
     const last = this.#fresh(sender, now) ?? { at: now - everyMs, figures: first };
     // weighed by time, so that frequent reports have no more influence
@@ -21,7 +24,7 @@ export class SmoothedReports<T extends Readonly<Record<string, number>>> {
     this.#last.set(sender, { at: now, figures: Object.fromEntries(smooth) as T });
   }
 
-  /** Undefined for silent senders. */
+  /** Returns a sender's smoothed metrics, or undefined if it has not reported lately. */
   of(sender: string, now: number): T | undefined {
     return this.#fresh(sender, now)?.figures;
   }

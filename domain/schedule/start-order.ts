@@ -12,7 +12,9 @@ import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { hasCompleted } from './job-state.ts';
 
-/** A name in a start label, and the service that it means. */
+// Implements the label `natswarm.start-after`: a task is not scheduled until the services that it names are running.
+
+/** A name in the label, and the service that it refers to. */
 type Dependency = readonly [name: string, service: Service | undefined];
 
 const dependenciesIn = (labels: Labels, view: View): readonly Dependency[] =>
@@ -59,11 +61,11 @@ function restoredBehindJobs(
   return restored;
 }
 
-/** All services that the rollback of a release restores have the same start time. */
+/** Returns when the service's rollback began. All services that the rollback of a release restores have the same time. */
 const rollbackStartOf = ({ updateStatus }: Service): number | undefined =>
   updateStatus?.state.startsWith('rollback') ? updateStatus.startedAt : undefined;
 
-/** Names a service that must run before the task and does not; undefined if there is none. */
+/** Returns a message about a service that must run before the task and does not, or undefined if there is none. */
 export function awaitedBy(task: Task, view: View): string | undefined {
   for (const [name, service] of namedBy(task, view)) {
     if (service === undefined) return `waiting for service ${name}, which does not exist`;
@@ -74,11 +76,11 @@ export function awaitedBy(task: Task, view: View): string | undefined {
   return undefined;
 }
 
-/** IDs of the services that the task requires. */
+/** Returns the IDs of the services that the task requires. */
 export const neededBy = (task: Task, view: View): ReadonlySet<string> =>
   new Set([...namedBy(task, view)].flatMap(([, service]) => service?.id ?? []));
 
-/** IDs of the services that the task requires, directly or through their waiting tasks. */
+/** Returns the IDs of the services that the task requires, directly or through their waiting tasks. */
 export function startedBefore(task: Task, view: View): ReadonlySet<string> {
   const ids = new Set(neededBy(task, view));
   for (const id of ids) {
@@ -88,7 +90,7 @@ export function startedBefore(task: Task, view: View): ReadonlySet<string> {
   return ids;
 }
 
-/** Whether the service has a running task, which is then also healthy, has done its work, or gets a task when a client connects. */
+/** Reports whether a service satisfies the tasks that wait for it: it has a healthy task, has done its work, or is scaled to zero. */
 function runs({ id, spec }: Service, view: View): boolean {
   if (isAsleep(spec)) return true;
   for (const task of view.tasksOfService(id))

@@ -35,7 +35,7 @@ const hasStarted = ({ runningAt, status }: Task): boolean =>
 const isHomeOn = (home: Home, id: string): boolean =>
   homesOf(home).some(({ nodeId }) => nodeId === id);
 
-/** Whether the anonymous volumes of the source's slot are on this node, or may yet be created there. */
+/** Reports whether the anonymous volumes of the source's slot are on this node, or may yet be created there. */
 function mayHaveVolumesOn(view: View, source: Task, nodeId: string): boolean {
   const homes = anonymousHomesOf(view, source);
   return homes.length > 0
@@ -43,7 +43,7 @@ function mayHaveVolumesOn(view: View, source: Task, nodeId: string): boolean {
     : [nodeId, ''].includes(source.nodeId);
 }
 
-/** Why a task of a global service must not open this volume on its node at present. */
+/** Returns why a task of a global service must not open this volume on its node at present, or undefined if it may. */
 function waitOnOwnNode(view: View, task: Task, home: Home): Wait | undefined {
   const copy = copyOn(home, task.nodeId);
   return (
@@ -52,7 +52,7 @@ function waitOnOwnNode(view: View, task: Task, home: Home): Wait | undefined {
   );
 }
 
-/** The tasks of a source whose volumes `task` could mount, the best first. */
+/** Returns the tasks of a source whose volumes `task` could mount, the best first. */
 function candidates(view: View, task: Task, source: Service): readonly Task[] {
   const all = [...view.tasksOfService(source.id)].toSorted(
     (a, b) => a.slot - b.slot || b.meta.createdAt - a.meta.createdAt,
@@ -67,6 +67,7 @@ function candidates(view: View, task: Task, source: Service): readonly Task[] {
   return all.filter(isUsable).toSorted((a, b) => compareText(a.nodeId, b.nodeId));
 }
 
+/** Returns the mounts and node filters for a task that mounts other services' volumes, or what it has to wait for. */
 export function volumesFrom(view: View, task: Task): VolumesFrom | Wait {
   const sources = volumeSourcesIn(task.spec.ContainerSpec.Labels);
   const isPreassigned = sources.length > 0 && task.nodeId !== '';
@@ -104,7 +105,7 @@ export function volumesFrom(view: View, task: Task): VolumesFrom | Wait {
   return { required, preferred, mounts: [...mounts.values()] };
 }
 
-/** Whether a volume of its sources has arrived on the node of a global service's task, which must restart to mount it. */
+/** Reports whether a source's volume has arrived on the node of a global service's task, which must restart to mount it. */
 export function lacksSourceVolume(view: View, task: Task): boolean {
   // this runs for every node, so sources without records, such as global ones, are ruled out first
   const hasRecords = volumeSourcesIn(task.spec.ContainerSpec.Labels)

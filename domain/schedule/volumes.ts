@@ -16,7 +16,7 @@ interface VolumeUser {
 export const clusterMounts = ({ spec }: Pick<Task, 'spec'>): readonly Mount[] =>
   (spec.ContainerSpec.Mounts ?? []).filter(({ Type }) => Type === 'cluster');
 
-/** Chooses volumes for tasks. What a pass of the scheduler has assigned counts as used. */
+/** Chooses CSI volumes for tasks. What a pass of the scheduler has assigned counts as used. */
 export class Volumes {
   readonly #view: View;
   readonly #users = new Map<string, VolumeUser[]>();
@@ -25,7 +25,7 @@ export class Volumes {
     this.#view = view;
   }
 
-  /** A volume for each mount of type cluster, or undefined if the node does not get all of them. */
+  /** Returns a volume for each mount of type cluster, or undefined if the node cannot get all of them. */
   choose(task: Pick<Task, 'spec'>, node: Node): readonly VolumeAttachment[] | undefined {
     const chosen: VolumeAttachment[] = [];
     for (const { Source = '', Target = '', ReadOnly = false } of clusterMounts(task)) {
@@ -42,7 +42,7 @@ export class Volumes {
     return chosen;
   }
 
-  /** Why a node that `choose` has refused does not get all volumes. What all nodes have in common comes first. */
+  /** Explains why `choose` has refused a node. Causes that apply to all nodes come first. */
   refusal(task: Pick<Task, 'spec'>, node: Node): string {
     for (const { Source = '', ReadOnly = false } of clusterMounts(task)) {
       const [volume, ...others] = this.#called(Source);
@@ -79,7 +79,7 @@ export class Volumes {
       : `is used by ${taskName(user)}: ${mode}`;
   }
 
-  /** Chooses and takes them. Requires that `choose` finds them. */
+  /** Chooses the task's volumes, and marks them as used. Call it only for a node that `choose` accepts. */
   take(task: Pick<Task, 'spec'>, node: Node): readonly VolumeAttachment[] {
     const chosen = this.choose(task, node) ?? [];
     for (const { id, target } of chosen) {
@@ -109,7 +109,7 @@ export class Volumes {
   }
 }
 
-/** The volume exists, takes tasks, and the node has its plugin and reaches it. */
+/** Reports whether the volume exists and accepts tasks, and whether the node has its plugin and can reach it. */
 function isUsable({ spec, info, isRemoved }: ClusterVolume, node: Node): boolean {
   const plugin = csiPluginOf(node.description?.csi, spec.Driver.Name);
   return (
@@ -121,7 +121,7 @@ function isUsable({ spec, info, isRemoved }: ClusterVolume, node: Node): boolean
   );
 }
 
-/** Why the volume takes no tasks at all. */
+/** Returns why the volume accepts no tasks on any node, or undefined if it does accept them. */
 function closedBecause(view: View, volume: ClusterVolume): string | undefined {
   const { spec, info, isRemoved } = volume;
   if (info === undefined || isRemoved === true) return volumeWait(view, volume);
@@ -135,7 +135,7 @@ function farFrom({ id, description }: Node, { spec: { Driver } }: ClusterVolume)
     : `cannot be reached from node ${name}`;
 }
 
-/** Whether a place has all segments of one of the topologies. A plugin without topologies reaches everything. */
+/** Reports whether a node's topology has all segments of one of the volume's. A plugin without topologies reaches everything. */
 const isWithin = (
   place: Topology | undefined,
   accessible: readonly Topology[] | undefined,

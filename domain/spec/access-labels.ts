@@ -31,20 +31,20 @@ export const devicesOf = (labels: Labels = {}): readonly Device[] =>
 export const isPrivileged = (labels: Labels = {}): boolean =>
   labelOf(labels, names.privileged) === 'true';
 
-/** The permissions that the container needs, as in the daemon's `--allow`. */
+/** Returns the permissions that the container needs, written as in the daemon's `--allow`. */
 export const accessNeeded = (labels: Labels = {}): readonly string[] => [
   ...devicesOf(labels).map(({ path }) => path),
   ...(isPrivileged(labels) ? [privileged] : []),
 ];
 
-/** The first permission that is not allowed. A directory allows everything in it. */
+/** Returns the first needed permission that is not allowed, or undefined if all are. A directory allows everything in it. */
 export const accessDenied = (
   needed: readonly string[],
   allowed: readonly string[] = [],
 ): string | undefined =>
   needed.find((one) => !allowed.some((other) => one === other || one.startsWith(`${other}/`)));
 
-/** Whether this is a valid value of the daemon's `--allow`. */
+/** Reports whether this is a valid value of the daemon's `--allow`. */
 export const isAccess = (word: string): boolean =>
   word === privileged || (deviceForm.test(word) && !word.includes(':'));
 

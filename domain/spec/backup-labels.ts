@@ -33,19 +33,20 @@ export const isKeepRule = (rule: string): boolean =>
 export interface BackupPlan {
   /** The first of `volumes`. */
   readonly volume: string;
-  /** Several only for `pause`: they share one freeze. A label of its mount gives a volume its own retention. */
+  /** The volumes to back up. Only `pause` allows several, which share one freeze. A label on a mount gives its volume its own retention. */
   readonly volumes: readonly { readonly name: string; readonly keep: readonly string[] }[];
   readonly secret: string;
   readonly method: BackupMethod;
   readonly command: readonly string[];
   /** The service in whose container the command runs; by default the only one with the volume. */
   readonly service: string | undefined;
-  /** Such as `daily=7`. */
+  /** The retention rules, such as `daily=7`. */
   readonly keep: readonly string[];
   /** How long the users may be frozen or stopped; 0 for no limit, undefined if it is invalid. */
   readonly maxDowntimeMs: number | undefined;
 }
 
+/** Reads what a backup job has to do from its task spec. Returns undefined if the spec is not that of a backup. */
 export function backupPlanOf(spec: TaskSpec | undefined): BackupPlan | undefined {
   const { Labels: labels, Mounts, Secrets, Args: command = [] } = spec?.ContainerSpec ?? {};
   const method = labels && backupMethods.find((one) => one === labels[backupLabels.method]);
@@ -68,11 +69,14 @@ export function backupPlanOf(spec: TaskSpec | undefined): BackupPlan | undefined
   };
 }
 
-/** Only a backup's node can say so: any other could keep a service from being restarted elsewhere. */
+/**
+ * Reports whether a backup has failed in a way that a retry would only repeat. The mark counts only for backups, because a node could
+ * otherwise keep any service from being restarted elsewhere.
+ */
 export const hasFailedForGood = ({ spec, status }: Pick<Task, 'spec' | 'status'>): boolean =>
   status.isFinal === true && backupPlanOf(spec) !== undefined;
 
-/** The volumes that a backup job covers; none for other services. */
+/** Returns the volumes that a backup job covers, or none for any other service. */
 export const volumesSavedBy = (spec: TaskSpec | undefined): readonly string[] =>
   backupPlanOf(spec)?.volumes.map(({ name }) => name) ?? [];
 

@@ -13,13 +13,13 @@ export const canaryLabels = Object.values(names);
 const waitMsMax = 24 * 3_600_000;
 
 export interface Canary {
-  /** How many of so many tasks are replaced first: at least one, and never all. */
+  /** Returns how many of `total` tasks are replaced first: at least one, and never all. */
   readonly countOf: (total: number) => number;
   /** How long they must run before the others follow, ms; undefined: as long as the update is monitored. */
   readonly waitMs: number | undefined;
 }
 
-/** Parses `3` and `10%`. */
+/** Parses a count or a percentage, such as `3` or `10%`. Returns undefined for an invalid one. */
 function shareIn(text: string): Canary['countOf'] | undefined {
   const [, digits, percent] = /^(\d{1,6})\s*(%?)$/.exec(text) ?? [];
   const given = Number(digits);

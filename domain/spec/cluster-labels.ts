@@ -16,14 +16,17 @@ const settings = {
   'natswarm.logs.size': { least: 0, most: 100_000 },
   'natswarm.logs.files': { least: 1, most: 1_000 },
 } as const;
-/** An upgrade of the daemon on a busy machine takes about ten seconds. */
+/** The default of `natswarm.stops.grace`, s. An upgrade of the daemon on a busy machine takes about ten seconds. */
 const stopGraceSDefault = 60;
 type Setting = keyof typeof settings;
 export const clusterLabels = Object.keys(settings) as readonly Setting[];
 
 export const swarmNameLabel = 'natswarm.name';
 
-/** It becomes part of the subjects of messages, so it has no markup. Docker allows only `default` as a swarm's own name. */
+/**
+ * Returns the swarm's name from its label, or undefined without a valid one. It becomes part of the subject lines of messages, so it
+ * must have no markup. It is a label because Docker allows only `default` as a swarm's own name.
+ */
 export const swarmNameIn = (labels: Labels): string | undefined =>
   /^[\p{L}\p{N}][\p{L}\p{N} ._-]{0,39}$/u.exec(labelOf(labels, swarmNameLabel) ?? '')?.[0];
 
@@ -41,17 +44,17 @@ export function checkClusterLabels(labels: Labels): void {
   }
 }
 
-/** Returns undefined without a limit. */
+/** Returns the maximum number of nodes, or undefined if there is no limit. */
 export const nodesMax = (labels: Labels): number | undefined =>
   numberOf(labels, 'natswarm.nodes.max');
 
-/** The disk usage above which nodes remove unused images; undefined for never. */
+/** Returns the disk usage, in percent, above which nodes remove unused images, or undefined if they never do. */
 export const cleanupPercent = (labels: Labels): number | undefined =>
   numberOf(labels, 'natswarm.images.cleanup');
 
 export const defaultLogLimit: LogLimit = { megabytes: 20, files: 5 };
 
-/** Undefined for the default. */
+/** Returns the log rotation that the labels set, or undefined if the default applies. */
 export function logLimitIn(labels: Labels): LogLimit | undefined {
   const [megabytes, files] = [
     numberOf(labels, 'natswarm.logs.size'),
@@ -70,7 +73,7 @@ export const joinsPerS = (labels: Labels): number =>
 export const stopGraceMs = (labels: Labels): number =>
   (numberOf(labels, 'natswarm.stops.grace') ?? stopGraceSDefault) * 1_000;
 
-/** Ignores invalid values, which earlier versions may have stored. */
+/** Returns the number in a label, or undefined if it is absent or invalid. Earlier versions may have stored invalid values. */
 function numberOf(labels: Labels, name: Setting): number | undefined {
   const text = labelOf(labels, name);
   if (text === undefined || !/^\d{1,7}$/.test(text)) return undefined;

@@ -80,7 +80,7 @@ const initType = struct('swarm.InitRequest', {
   SubnetSize: always(uint32(), 39),
 });
 
-/** The body of POST /swarm/init with all fields. `Spec` can be given to `clusterSpecForInit`. */
+/** Decodes the body of POST /swarm/init, with all fields. Its `Spec` can be passed to `clusterSpecForInit`. */
 export const decodeInitRequest = (input: unknown, apiVersion: string): TypeOf<typeof initType> =>
   decode(initType, input, apiVersion);
 
@@ -121,7 +121,7 @@ const blank: ClusterSpec = {
   CAConfig: { NodeCertExpiry: 0 },
 };
 
-/** The protocol in Docker's spelling; `checkWire` has accepted it in any case. */
+/** Returns the CA with its protocol in Docker's spelling. `checkWire` has accepted it in upper or lower case. */
 const externalCaFrom = (ca: ExternalCa): ExternalCa => ({ ...ca, Protocol: 'cfssl' });
 
 /** Merges `wire` into `base`. Zero means unchanged, except for fields that can distinguish null from zero. */
@@ -190,7 +190,7 @@ const caRequestOf = ({ CAConfig }: Wire): CaRequest => ({
   externalCas: CAConfig.ExternalCAs?.map(externalCaFrom) ?? [],
 });
 
-/** Refuses changes of the CA without tools for them. `rotations` is the cluster's present ForceRotate count. */
+/** Refuses external CAs and root rotations, for callers that cannot perform them. `rotations` is the cluster's ForceRotate count. */
 export function refuseCaRequest(request: CaRequest, rotations: number): void {
   if (request.externalCas.length > 0) throw notSupportedYet('external CAs are');
   refuseRotation(request, rotations);

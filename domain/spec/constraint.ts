@@ -16,7 +16,7 @@ const keyPattern = /^[a-z_][a-z0-9\-_.]+$/i;
 /** Excludes `<`, `>`, `~` and the like, which are reserved for future operators. */
 const valuePattern = /^[a-z0-9:\-_\t\n\f\r .*()?+[\]\\^$|/]+$/i;
 
-/** Throws `Fault('Unknown')` with Swarm's texts, which HTTP clients see as 500. */
+/** Parses placement constraints. An invalid one throws `Fault('Unknown')` with Swarm's text, which HTTP clients see as 500. */
 export function parseConstraints(expressions: readonly string[]): readonly Constraint[] {
   return expressions.map(parseConstraint);
 }
@@ -44,16 +44,19 @@ function parseConstraint(text: string): Constraint {
   return { key, operator, value, matches };
 }
 
-/** A node label: constraints that the node meets because it replaces a lost one. With `K==V`, it no longer meets `K!=V` unless that is listed too. */
+/**
+ * A node label that lists the constraints which the node meets because it replaces a lost one. With `K==V` in it, the node does not meet
+ * `K!=V` unless that is listed too.
+ */
 export const satisfiesLabel = 'natswarm.satisfies';
 
-/** Stops a global service that a release is about to remove. */
+/** A constraint that no node meets. It stops a global service that a release is about to remove. */
 export const prunedConstraint = 'node.id==pruned';
 
 export const constraintText = ({ key, operator, value }: Omit<Constraint, 'matches'>): string =>
   `${key}${operator}${value}`.toLowerCase();
 
-/** Whether the node satisfies all of them. */
+/** Reports whether the node satisfies all of the constraints. */
 export const nodeMatches = (constraints: readonly Constraint[], node: Node): boolean =>
   constraints.every((constraint) => constraint.matches(node));
 
@@ -70,7 +73,7 @@ function matcher(key: string, operator: Constraint['operator'], value: string): 
   return (node) => isEqual(node) && node.borrowed?.includes(name) !== true;
 }
 
-/** The name by which the constraint selects a single node; undefined for labels and address ranges. */
+/** Returns the attribute by which the constraint selects a single node, or undefined for labels and address ranges. */
 function nameIn(key: string, value: string): NodeName | undefined {
   if (key === 'node.hostname') return 'hostname';
   return key === 'node.ip' && parseAddress(value) !== undefined ? 'addr' : undefined;
@@ -82,7 +85,7 @@ function textEquals(key: string, value: string): Matcher | undefined {
   return read === undefined ? undefined : (node) => read(node).toLowerCase() === lower;
 }
 
-/** The value is an address or a CIDR. */
+/** Returns a test of a node's address against an address or a CIDR, or undefined if the value is neither. */
 function addressEquals(value: string): Matcher | undefined {
   const single = parseAddress(value);
   const network = single === undefined ? parseNetwork(value) : { address: single, bits: 128 };
@@ -93,7 +96,7 @@ function addressEquals(value: string): Matcher | undefined {
   };
 }
 
-/** Missing attributes read as ''. */
+/** Reads one attribute of a node. A missing attribute reads as ''. */
 type Reader = (node: Node) => string;
 
 const readers: ReadonlyMap<string, Reader> = new Map<string, Reader>([

@@ -11,7 +11,7 @@ import type { containerType } from '../model/task-types.ts';
 
 type Wire = TypeOf<typeof containerType>;
 
-/** Unknown modes silently become the default, as in Docker. */
+/** Normalizes the seccomp and AppArmor modes. Unknown modes silently become the default, as in Docker. */
 function privilegesFrom(wire: Wire['Privileges']): Wire['Privileges'] {
   if (wire === undefined) return undefined;
   const { Seccomp, AppArmor } = wire;
@@ -24,7 +24,7 @@ function privilegesFrom(wire: Wire['Privileges']): Wire['Privileges'] {
 const oneOf = (value: string, known: readonly string[]): string =>
   known.includes(value) ? value : 'default';
 
-/** Swarm stores retries as a 32-bit integer. */
+/** Truncates a health check's retries to a 32-bit integer, as Swarm does when it stores them. */
 function healthcheckFrom(wire: Wire['Healthcheck']): Healthcheck | undefined {
   if (wire?.Retries === undefined) return wire;
   const Retries = wire.Retries | 0;
@@ -69,7 +69,7 @@ const dummy = {
   Task: { ID: '', Name: 'taskname', Slot: '1' },
 } as const;
 
-/** Whether a service may have this text as the value of a variable. */
+/** Reports whether a service may have this text as the value of a variable, which is so unless it is an invalid template. */
 export function isExpandable(text: string): boolean {
   try {
     expandContainer({ Image: '', Env: [`=${text}`] }, dummy);

@@ -1,4 +1,4 @@
-/** Classifies the paths at which images declare a `VOLUME`, because nothing else tells data from code and caches (docs/volumes.md). */
+// Classifies the paths at which images declare a `VOLUME`. Only the path distinguishes data from code and caches (docs/volumes.md).
 
 /** A `database` is kept and pins its replica. `data` is kept, but may be a cache, as in Redis, so it pins nothing. */
 export type DataKind = 'database' | 'data';
@@ -18,7 +18,7 @@ const dataPaths: readonly (readonly [RegExp, DataKind])[] = [
   [/\/data\//, 'data'],
 ];
 
-/** Returns undefined for any other path in a container, such as `/var/www/html` or `/tmp`. */
+/** Returns the kind of data at a path in a container, or undefined for a path without data, such as `/var/www/html` or `/tmp`. */
 export const dataKindOf = (path: string): DataKind | undefined =>
   dataPaths.find(([pattern]) => pattern.test(`${path}/`))?.[1];
 

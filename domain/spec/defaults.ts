@@ -12,7 +12,7 @@ const updateDefaults: UpdateConfig = {
 const updateConfig = (config: UpdateConfig | undefined): UpdateConfig =>
   config === undefined ? updateDefaults : { ...config, Monitor: config.Monitor ?? 5 * second };
 
-/** The defaults that `insertDefaults=true` shows (swarm-compat §3.2); only missing parts are filled. */
+/** Fills the missing parts of a spec with the defaults that the API shows for `insertDefaults=true` (swarm-compat §3.2). */
 export function insertDefaults(spec: ServiceSpec): ServiceSpec {
   const { TaskTemplate } = spec;
   const { ContainerSpec, RestartPolicy } = TaskTemplate;

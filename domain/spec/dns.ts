@@ -9,11 +9,11 @@ type DnsConfig = NonNullable<ContainerSpec['DNSConfig']>;
 /** The zone of a link-local IPv6 address. */
 const zone = /%(?=[\w.:-]+$)(?<=:.*).+/;
 
-/** Name servers must be IP addresses. */
+/** Reports whether the text is a valid name server, which must be an IP address. */
 export const isNameserver = (text: string): boolean =>
   parseAddress(text.replace(zone, '')) !== undefined;
 
-/** Refuses values that Swarm accepts, and with which tasks fail to start or the file gets extra lines. */
+/** The rules for each field. They refuse values that Swarm accepts, but that make tasks fail to start or add lines to the file. */
 const rules: readonly (readonly [
   field: keyof DnsConfig,
   isRight: (value: string) => boolean,
@@ -28,7 +28,10 @@ const rules: readonly (readonly [
   ['Options', isPrintable, (value) => `bad DNS option ${value}: it has control characters`],
 ];
 
-/** @param before the present config, which earlier versions accepted, and which does not block other changes */
+/**
+ * Throws if the spec adds an invalid DNS setting.
+ * @param before the present spec. Its settings, which earlier versions may have accepted, do not block other changes.
+ */
 export function checkDns(spec: ServiceSpec, before?: ServiceSpec): void {
   const { DNSConfig = {} } = spec.TaskTemplate.ContainerSpec;
   const known = before?.TaskTemplate.ContainerSpec.DNSConfig ?? {};
@@ -40,7 +43,7 @@ export function checkDns(spec: ServiceSpec, before?: ServiceSpec): void {
   }
 }
 
-/** The valid parts of a stored config; earlier versions did not check it. */
+/** Returns the valid parts of a stored config. Earlier versions did not check it. */
 export const usableDns = (config: DnsConfig = {}): DnsConfig =>
   Object.fromEntries(
     rules.flatMap(([field, isRight]) => {

@@ -4,7 +4,7 @@ import { invalid } from './faults.ts';
 import { httpRoutesOf } from './http-labels.ts';
 import { labelOf } from './labels.ts';
 
-/** It belongs to the service, not to one of its routes. */
+/** Sets how long a task may finish its HTTP requests before it is stopped. It applies to the whole service, not to one route. */
 export const drainLabel = 'natswarm.http.drain';
 
 const drainMs = { usual: 30_000, most: 3_600_000 } as const;
@@ -19,6 +19,6 @@ export function checkDrainLabel(labels: Labels): void {
     throw invalid(`label ${drainLabel} must be a duration of up to 1h, such as 90s`);
 }
 
-/** How long a task may finish the proxy's requests before its stop signal, ms; 0 for a service without routes. */
+/** Returns how long a task may finish the proxy's requests before its stop signal, ms, or 0 for a service without routes. */
 export const drainLimitOf = (labels: Labels): number =>
   httpRoutesOf(labels) ? (drainMsIn(labels) ?? drainMs.usual) : 0;

@@ -17,7 +17,7 @@ export const engineLabels = {
 export const isSecurityOption = (option: string): boolean =>
   /^(?:apparmor=\S+|label=(?:disable|(?:user|role|type|level|filetype):\S+))$/.test(option);
 
-/** Separated by spaces only, because SELinux levels contain commas. */
+/** Returns the container's security options. Only spaces separate them, because SELinux levels contain commas. */
 export const securityOptionsIn = (labels: Labels = {}): readonly string[] =>
   itemsOf(labels, engineLabels.securityOptions, /\s+/);
 
@@ -25,7 +25,7 @@ const bindingForm = /^(\d{1,5}:\d{1,5}\/(?:tcp|udp|sctp))=(.+)$/;
 const isAddress = (text: string): boolean =>
   ipv4Number(text) !== undefined || /^(?:[\da-f]{0,4}:){2,7}[\da-f.]{0,15}$/i.test(text);
 
-/** The addresses to which a host-mode port is bound; empty for all addresses. */
+/** Returns the addresses to which a host-mode port is bound. An empty list means all addresses. */
 export function hostAddressesOf(port: PortConfig, labels: Labels = {}): readonly string[] {
   const key = `${port.PublishedPort ?? 0}:${port.TargetPort}/${port.Protocol}=`;
   return itemsOf(labels, engineLabels.hostPorts)
@@ -39,7 +39,7 @@ export interface VolumeSource {
   readonly isReadOnly: boolean;
 }
 
-/** The services whose anonymous volumes these containers mount. For the same path, the last one wins. */
+/** Returns the services whose anonymous volumes these containers mount. For the same path, the last one wins. */
 export const volumeSourcesIn = (labels: Labels = {}): readonly VolumeSource[] =>
   itemsOf(labels, engineLabels.volumesFrom).map((word) => ({
     name: word.replace(/:ro$/, ''),

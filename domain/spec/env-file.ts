@@ -1,15 +1,18 @@
 /** The syntax of secrets with `NAME=VALUE` lines: those of backups and of alert targets. Nothing is expanded. */
 
 export interface EnvLine {
-  /** The first line is 1. */
+  /** The line number, starting at 1. */
   readonly number: number;
-  /** Absent if the line is not an assignment. */
+  /** The variable's name; undefined if the line is not an assignment. */
   readonly name: string | undefined;
   /** The text after `=`, or the whole line. It still has its quotes and its comment. */
   readonly raw: string;
 }
 
-/** Skips blank lines and comments, and the lone quote that closes a multi-line certificate. `trim` also removes a BOM. */
+/**
+ * Splits the text into its assignments and other lines. It skips blank lines, comments, and the lone quote that closes a multi-line
+ * certificate. `trim` also removes a BOM.
+ */
 export const envLines = (text: string, lineEnd = /(?<!\r)\r*\n|\r/): readonly EnvLine[] =>
   text.split(lineEnd).flatMap((whole, i) => {
     const line = whole.trim();
@@ -18,7 +21,7 @@ export const envLines = (text: string, lineEnd = /(?<!\r)\r*\n|\r/): readonly En
     return { number: i + 1, name, raw };
   });
 
-/** As a shell reads it: a comment begins with `#` after a space, outside of quotes. */
+/** Returns a value without its quotes and its comment. As in a shell, a comment begins with `#` after a space, outside of quotes. */
 export function envValue(raw: string): string {
   // A value can contain U+2028, which `.` does not match. `(?=.*$)` tests for that once, instead of at each `#`.
   // If it does, only the last quote before it can close the value, and only a `#` after it can begin a comment.
@@ -26,5 +29,5 @@ export function envValue(raw: string): string {
   return quoted?.[2] ?? raw.replace(/(?<!.)(?=.*$)(.*?)(?<=\s)#.*/, '$1').trim();
 }
 
-/** Earlier versions only removed the quotes, and took a comment for a part of the value. */
+/** Returns a value as earlier versions read it: without its quotes, but with a comment as part of the value. */
 export const unquoted = (raw: string): string => raw.replace(/^(["'])(.*)\1$/, '$2');

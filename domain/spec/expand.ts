@@ -8,7 +8,7 @@ import { quote } from './go-text.ts';
 import { TemplateBudget } from './template/budget.ts';
 import { expandTemplate, isTemplate, type TemplateData } from './template/template.ts';
 
-/** Adds the expanded field to errors, as Go's wrapped errors do. */
+/** Runs an expansion, and prefixes its error with the field that was being expanded, as Go's wrapped errors do. */
 function during<T>(what: () => string, run: () => T): T {
   try {
     return run();
@@ -19,7 +19,7 @@ function during<T>(what: () => string, run: () => T): T {
 
 type Expand = (text: string) => string;
 
-/** Expands the texts of one container, within limits, because it blocks the leader. */
+/** Returns a function that expands the texts of one container. They share limits, because an expansion blocks the leader. */
 function expander(data: TemplateData): Expand {
   let total = 0;
   const budget = new TemplateBudget();

@@ -1,8 +1,8 @@
 const number = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
 
 /**
- * Reads a service's own figure from an answer: a plain number, or the sum of a metric's samples in Prometheus' text format. Returns undefined
- * without one, and for a negative one.
+ * Parses a service's custom autoscaling metric from an HTTP response: a plain number, or the sum of a metric's samples in Prometheus'
+ * text format. Returns undefined if there is no value, or if it is negative.
  */
 export function figureIn(text: string, metric: string | undefined): number | undefined {
   const samples = metric === undefined ? [text.trim()] : samplesOf(text, metric);

@@ -15,11 +15,11 @@ export const jobBeforeLabel = names.before;
 export const gateLabels = Object.values(names);
 const timeoutMs = { default: 60_000, least: 1_000, most: 24 * 3_600_000 } as const;
 
-/** The name of the job that runs before the service is updated. */
+/** Returns the name of the job that runs before the service is updated. */
 export const jobBefore = (labels: Labels): string | undefined => labelOf(labels, names.before);
 
 export interface UpdateCheck extends ProbeUrl {
-  /** How long the address may take until it answers well, ms. */
+  /** How long the update waits for a successful response from the URL, ms. */
   readonly timeoutMs: number;
 }
 

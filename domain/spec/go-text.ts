@@ -12,14 +12,14 @@ const escapes: Readonly<Record<string, string>> = {
   '\\': '\\\\',
 };
 
-/** Go's `%q` of a string. */
+/** Quotes a string like Go's `%q`. */
 export const quote = (text: string): string =>
   `"${text.replaceAll(/["\\]|\p{Cc}/gu, (c) => escapes[c] ?? escaped(c.charCodeAt(0)))}"`;
 
 const escaped = (code: number): string =>
   code < 0x80 ? `\\x${code.toString(16).padStart(2, '0')}` : `\\u00${code.toString(16)}`;
 
-/** Go's `%g` of a float: exponents below -4 and from 6 on in scientific form with two digits. */
+/** Formats a float like Go's `%g`: in scientific form, with a two-digit exponent, if the exponent is below -4 or at least 6. */
 export function formatG(x: number): string {
   const [mantissa, power = '0'] = x.toExponential().split('e');
   const exponent = Number(power);

@@ -12,8 +12,8 @@ function* leavesOf(value: unknown, path: Path = []): Generator<Path> {
 }
 
 /**
- * Decodes a marker at the path, because the decoder also drops the zero values of known fields. A known field keeps the marker, or
- * refuses its type.
+ * Reports whether the decoder knows the field at this path. It decodes a marker there, because the decoder also drops the zero values
+ * of known fields. A known field either keeps the marker or refuses its type.
  */
 function isKnown(type: GoType<unknown>, path: Path): boolean {
   const marker = '<marker>';
@@ -28,7 +28,7 @@ function isKnown(type: GoType<unknown>, path: Path): boolean {
   }
 }
 
-/** The first paths in `given` that the decoder ignores. */
+/** Returns the paths of the fields in `given` that the decoder silently ignores, at most `listedMax` of them. */
 export function ignoredFields(type: GoType<unknown>, given: object): readonly string[] {
   const ignored: string[] = [];
   for (const path of leavesOf(given))

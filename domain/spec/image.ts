@@ -15,7 +15,7 @@ const pathLengthMax = 255;
 /** Longer than any valid reference, since host names and paths have at most 255 characters. */
 const referenceLengthMax = 1024;
 
-/** Whether the first part of a name is a registry's host. */
+/** Reports whether the first part of a name is a registry's host. */
 const isHost = (part: string): boolean =>
   part === 'localhost' || /[.:]/.test(part) || part !== part.toLowerCase();
 
@@ -28,13 +28,13 @@ function normalised(image: string): string {
 
 export const registryOf = (image: string): string => normalised(image).split('/', 1)[0] as string;
 
-/** The same in the form under which logins are stored. */
+/** Returns the host of an image's registry in the normalized form under which logins are stored. */
 export const registryHostOf = (image: string): string =>
   registryOf(image)
     .toLowerCase()
     .replace(/^(?:index|registry-1)\.(?=docker\.io$)/, '');
 
-/** Accepts a host or a URL, like `docker login`. */
+/** Returns the normalized registry host for a host or a URL, as `docker login` accepts them, or undefined if it is invalid. */
 export function registryHostIn(server: string): string | undefined {
   const [name = ''] = server.replace(/^https?:\/\//, '').split('/', 1);
   return isHost(name) && isImageReference(`${name}/image`)
@@ -48,7 +48,7 @@ export function registryHostFrom(server: string): string {
   throw invalid('the registry must be a host such as ghcr.io or registry.example.org:5000');
 }
 
-/** The name as engines show it: `docker.io/library/nginx` is `nginx:latest`. */
+/** Returns the name as engines show it: `docker.io/library/nginx` becomes `nginx:latest`. */
 export function shortImageName(image: string): string {
   const short = image.replace(/^(?:index\.)?docker\.io\/(?:library\/)?/, '');
   return /[:@]/.test(short.slice(short.lastIndexOf('/') + 1)) ? short : `${short}:latest`;

@@ -1,13 +1,13 @@
 import type { IpamConfig } from '../model/network.ts';
 import { blockSize, blockText, ipBlock, type IpBlock, ipNumber, isWithin } from '../ip.ts';
 
-/** The subnet needs room for a gateway and at least one container. */
+/** The smallest subnet, in addresses. It must hold a gateway and at least one container. */
 const subnetSizeMin = 4n;
 
 export const isIpv6 = ({ Subnet, IPRange, Gateway }: IpamConfig): boolean =>
   [Subnet, IPRange, Gateway].some((text) => text?.includes(':') === true);
 
-/** Networks have as many subnets of IPv4 as of IPv6, if they have any of these. The cluster chooses the missing ones. */
+/** Returns how many subnets a network needs per IP version. With IPv6, both have equally many, and the cluster picks the missing ones. */
 export function subnetCount(all: readonly IpamConfig[]): number {
   const ofIpv6 = all.filter(isIpv6).length;
   return Math.max(1, ofIpv6, all.length - ofIpv6);
@@ -35,7 +35,7 @@ export function ipamFlaws(config: IpamConfig): readonly string[] {
   ];
 }
 
-/** Ranges of IPv6 for hosts: global ones, and unique local ones. */
+/** The IPv6 ranges for hosts: global addresses, and unique local ones. */
 const forHosts = ['2000::/3', 'fc00::/7'].flatMap((cidr) => ipBlock(cidr) ?? []);
 
 function subnetFlaw(text: string, subnet: IpBlock): string | undefined {

@@ -16,15 +16,15 @@ export const defaultRetention = { [jobLabels.retain]: '1h' } as const;
 type Setting = keyof typeof jobLabels;
 const settings = ['timeout', 'retain'] as const;
 
-/** A waiting client needs a moment to read the result. */
+/** The minimum of each setting. That of `retain` gives a waiting client a moment to read the result. */
 const leastMs = { timeout: 1, retain: 1_000 } as const;
 const mostMs = 365 * 86_400_000;
 
-/** ms; undefined if the label is absent or invalid. */
+/** Returns a job's timeout or retention, ms, or undefined if the label is absent or invalid. */
 export const jobDurationIn = (labels: Labels, setting: Setting): number | undefined =>
   durationWithin(labelOf(labels, jobLabels[setting]) ?? '', leastMs[setting], mostMs);
 
-/** Whether the leader records the outcome of the service's runs. A template only passes its labels on. */
+/** Reports whether the leader records the outcome of the service's runs. A template only passes its labels on. */
 export const hasOutcome = ({ spec, jobDigest }: Pick<Service, 'spec' | 'jobDigest'>): boolean =>
   spec.Mode.ReplicatedJob !== undefined &&
   !isJobTemplate(spec) &&
@@ -32,8 +32,8 @@ export const hasOutcome = ({ spec, jobDigest }: Pick<Service, 'spec' | 'jobDiges
     settings.some((setting) => jobDurationIn(spec.Labels, setting) !== undefined));
 
 /**
- * Why the leader must not remove this job.
- * @param isOneOff a program has created it, so no stack file has it
+ * Returns why the leader must not remove this job, or undefined if it may.
+ * @param isOneOff whether a bus client has created the job, so that no stack file has it
  */
 export function removalObstacle(spec: ServiceSpec, isOneOff: boolean): string | undefined {
   if (scheduleOf(spec) !== undefined) return 'removing a scheduled job would end its schedule';

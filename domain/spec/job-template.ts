@@ -8,7 +8,10 @@ export const jobTemplateLabels = {
   concurrency: 'natswarm.job.concurrency',
 } as const;
 
-/** The leader sets these on each dispatched job. They are for filters; permissions rely on `Service.dispatch`, because a copy of a spec has them too. */
+/**
+ * The labels that the leader sets on each dispatched job. They are only for filters. Permissions rely on `Service.dispatch`, because a
+ * copy of a spec has these labels too.
+ */
 export const dispatchLabels = {
   template: 'natswarm.job.template',
   key: 'natswarm.job.key',
@@ -20,7 +23,7 @@ export const isJobTemplate = (spec: { readonly Labels?: Labels | null | undefine
 export const parametersIn = (labels: Labels): readonly string[] =>
   itemsOf(labels, jobTemplateLabels.parameters);
 
-/** Returns undefined if the label is invalid. Without it, only the limit of unfinished jobs applies. */
+/** Returns how many jobs of a template may run at once, or undefined for an invalid label. The default is the limit of unfinished jobs. */
 export function concurrencyIn(labels: Labels): number | undefined {
   const text = labelOf(labels, jobTemplateLabels.concurrency);
   if (text === undefined) return limits.unfinishedJobsMax;
@@ -28,7 +31,7 @@ export function concurrencyIn(labels: Labels): number | undefined {
   return isValid ? Number(text) : undefined;
 }
 
-/** A template has no completions, so that no client waits for them, not even the docker CLI. `MaxConcurrent` keeps its replicas. */
+/** Returns a template's mode without completions, so that no client, not even the docker CLI, waits. `MaxConcurrent` keeps its replicas. */
 export function templateMode(mode: ServiceMode): ServiceMode {
   const { ReplicatedJob: job } = mode;
   const isPlain = job !== undefined && job.TotalCompletions === job.MaxConcurrent;

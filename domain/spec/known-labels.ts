@@ -80,7 +80,7 @@ const hints: Readonly<Record<Holder, string>> = {
   network: '',
 };
 
-/** A label within two edits of a known one counts as misspelled: `natswam.schedule`, `natswarm-schedule`. */
+/** Reports whether a label has natswarm's prefix, or is within two edits of a known label: `natswam.schedule`, `natswarm-schedule`. */
 const isOurs = (name: string): boolean =>
   /^\s*natswarm\./i.test(name) || nearest(name, all, 2) !== undefined;
 
@@ -105,7 +105,7 @@ export function checkLabelNames(holder: Holder, labels: Labels, before: Labels =
   }
 }
 
-/** The same for a service and its containers. `before` has its present and previous specs. */
+/** Throws for unknown natswarm labels on a service or its containers. The labels in `before`, its present and previous specs, may stay. */
 export function checkServiceLabelNames(
   { Labels: labels, TaskTemplate }: ServiceSpec,
   ...before: readonly (ServiceSpec | undefined)[]

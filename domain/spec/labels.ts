@@ -2,15 +2,15 @@ import type { Labels, ServiceSpec } from '../model/spec.ts';
 import { invalid } from './faults.ts';
 import { stackOf } from './stack-label.ts';
 
-/** The trimmed value of a label. Ignores properties of the object's prototype. */
+/** Returns the trimmed value of a label. It ignores properties of the object's prototype. */
 export const labelOf = (labels: Labels, name: string): string | undefined =>
   Object.hasOwn(labels, name) ? labels[name]?.trim() : undefined;
 
-/** The same in lower case, for labels with fixed values. */
+/** Returns the trimmed value of a label in lower case, for labels with a fixed set of values. */
 export const wordOf = (labels: Labels, name: string): string | undefined =>
   labelOf(labels, name)?.toLowerCase();
 
-/** The items of a label that is a list. */
+/** Returns the items of a label whose value is a list. */
 export const itemsOf = (labels: Labels, name: string, separator = /[\s,]+/): readonly string[] =>
   labelOf(labels, name)?.split(separator).filter(Boolean) ?? [];
 
@@ -24,7 +24,7 @@ export const placementLabel = 'natswarm.placement';
 /** `pack` prefers nodes with many tasks, so that others stay empty; `use` those whose real load is low. */
 const ways = ['spread', 'pack', 'use'] as const;
 
-/** Unknown ones that an earlier version accepted count as `spread`. */
+/** Returns a service's placement strategy. An unknown one, which an earlier version may have accepted, counts as `spread`. */
 export const placementOf = (labels: Labels): (typeof ways)[number] => {
   const way = wordOf(labels, placementLabel);
   return ways.find((one) => one === way) ?? 'spread';
@@ -39,7 +39,7 @@ export function checkPlacementLabel(labels: Labels): void {
 export const priorityLabel = 'natswarm.priority';
 const form = /^[+-]?\d{1,3}$/;
 
-/** 0 by default. Tasks of a higher priority may displace those of a lower one. */
+/** Returns a service's priority, which is 0 by default. Tasks of a higher priority may preempt those of a lower one. */
 export const priorityOf = (labels: Labels): number => {
   const value = labelOf(labels, priorityLabel) ?? '';
   return form.test(value) ? Number(value) : 0;
@@ -65,5 +65,5 @@ export function checkStartLabel({ Name, Labels: labels }: ServiceSpec): void {
     throw invalid(`label ${startLabel}: service ${Name} cannot wait for itself`);
 }
 
-/** Label of a node: the live page groups nodes by its value. */
+/** A node label. The dashboard groups nodes by its value. */
 export const zoneLabel = 'natswarm.zone';

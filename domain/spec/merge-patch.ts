@@ -2,9 +2,9 @@ import { isRecord } from '../same-data.ts';
 import type { JsonSchema } from '../model/json-schema.ts';
 
 /**
- * The document with the changes of a JSON merge patch (RFC 7396): null removes a field, objects are merged, all else is replaced. As in
- * Docker's API, a field of the schema may be named in any case.
- * @param keepsNulls for a document that is a patch itself
+ * Applies a JSON merge patch (RFC 7396) to a document: null removes a field, objects are merged, and all else is replaced. As in
+ * Docker's API, the names of the schema's fields are case-insensitive.
+ * @param keepsNulls whether nulls are stored instead of removing fields, for a document that is itself a patch
  */
 export function mergePatch(
   schema: JsonSchema | undefined,

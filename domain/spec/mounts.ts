@@ -19,7 +19,7 @@ function bindOptionsFrom(wire: TypeOf<typeof mountType>['BindOptions']): BindOpt
   return compact({ Propagation: propagation === '' ? 'rprivate' : propagation, NonRecursive });
 }
 
-/** Omits fields that Docker's daemon does not store (Consistency, CreateMountpoint, …). */
+/** Converts a decoded mount to its stored form, without the fields that Docker's daemon drops (Consistency, CreateMountpoint, …). */
 export function mountFrom(wire: TypeOf<typeof mountType>): Mount {
   const type = wire.Type?.toLowerCase() ?? 'bind';
   if (!types.has(type)) throw badRequest(`invalid MountType: ${quote(wire.Type ?? '')}`);

@@ -4,7 +4,7 @@ import { invalid } from './faults.ts';
 /** A DNS label, or one with `_`. */
 const dnsName = /^[a-zA-Z0-9](?:[a-zA-Z0-9_-]*[a-zA-Z0-9])?$/;
 
-/** The rule for names of services (swarm-compat §3.1). */
+/** Throws unless this is a valid service name (swarm-compat §3.1). */
 export function checkName(name: string): void {
   if (name === '') throw invalid('meta: name must be provided');
   if (!dnsName.test(name)) throw invalid('name must be valid as a DNS name component');
@@ -14,7 +14,7 @@ export function checkName(name: string): void {
 
 const tries = 10;
 
-/** A name such as `quiet_noether` for a service without one. After several taken names, a number is added. */
+/** Generates a name such as `quiet_noether` for a service without one. After several taken names, a number is added. */
 export function newServiceName(random: () => number, isTaken: (name: string) => boolean): string {
   const pick = (words: readonly string[]): string =>
     words[Math.floor(random() * words.length)] ?? '';
