@@ -40,7 +40,7 @@ export class Client {
   /** Sends one of natswarm's own operations. */
   readonly call: Call<HttpOperation> = (name, request) => {
     const send = callsOver(this.ask);
-    // A volume may be identified by a directory path, which cannot be part of a route, so it is converted to an ID.
+    // A directory's path cannot be part of a route, so it is converted to the name under which the swarm tracks it.
     return name.startsWith('volume.') && 'id' in request
       ? send(name, { ...request, id: volumeMeant(String(request.id)) })
       : send(name, request);

@@ -91,7 +91,7 @@ export async function rollBack(
   return failures;
 }
 
-/** Restores a service's spec. It prefers the swarm's rollback, which restores credentials and pinned images, and skips gates and windows. */
+/** Restores a service's spec, if possible by a swarm rollback, which restores credentials and image pins, and skips gates and windows. */
 async function restore(api: StackApi, id: string, spec: ApiService['Spec']): Promise<void> {
   const present = await api.get<ApiService>(`/services/${id}`);
   if (!isSameSpec(spec, present.Spec))

@@ -5,7 +5,7 @@ import { stopSurvivors } from '../../workflows/shutdown/survivors.ts';
 import { thisMachine } from '../../workflows/socket/service-manager.ts';
 import { reporting } from '../reporting.ts';
 
-/** Reports whether the host is shutting down. The timeout is long: systemd is busy then, and a timeout would look like an engine restart. */
+/** Reports whether the host is shutting down. It waits long: systemd is busy then, and a timeout would look like an engine restart. */
 const isShutdown = (): Promise<boolean> => isShuttingDown({ timeoutMs: 30_000 });
 
 export async function runSystemdHook(name: string | undefined): Promise<void> {

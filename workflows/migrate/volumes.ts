@@ -12,7 +12,7 @@ import { clusterVolumes, idsOf } from './read.ts';
  * one has left it.
  */
 export interface MovedVolume {
-  /** For `POST /volumes/create`, with names of secrets and nodes instead of their IDs. */
+  /** The body for `POST /volumes/create`, with the names of secrets and nodes instead of their IDs. */
   readonly Body: {
     readonly Name: string;
     readonly ClusterVolumeSpec: Details['Spec'];

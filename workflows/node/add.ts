@@ -32,14 +32,14 @@ import { admit, isSwarmEncrypted, joinUnchecked, optOutObstacle } from './tunnel
 export interface AddOptions extends JoinOptions, SocketOptions {
   readonly host?: string;
   readonly init?: boolean;
-  /** Undefined keeps the swarm's setting, which is on in a new swarm. */
+  /** `--encrypt` or `--no-encrypt`. Without either, the swarm keeps its setting, which is on in a new swarm. */
   readonly encrypt?: boolean;
   readonly verbose?: boolean;
 }
 
 const unchanged = 'No server was changed.';
 
-/** `natswarm node add`. Checks all servers before it changes one, and skips the steps that an earlier run has completed. */
+/** Runs `natswarm node add`. It checks all servers before it changes any, and skips the steps that an earlier run has completed. */
 export async function addNodes(
   destinations: readonly string[],
   options: AddOptions,
@@ -108,7 +108,7 @@ async function enter(server: Server, manager: Ask, options: JoinOptions): Promis
   await ((await isSwarmEncrypted(manager)) ? joinUnchecked : join)(server, manager, options);
 }
 
-/** Why `--encrypt` or `--no-encrypt` cannot apply to an existing swarm, with the remedy. */
+/** Returns why `--encrypt` or `--no-encrypt` cannot apply to an existing swarm, with the remedy, or undefined if it can. */
 async function encryptionObstacle(
   { manager, members }: Target,
   { encrypt, init }: AddOptions,
@@ -135,7 +135,7 @@ async function applyEncryption(founder: Server, { encrypt }: AddOptions): Promis
   founder.say(`the swarm ${encrypt ? 'encrypts all' : 'does not encrypt'} overlay traffic`);
 }
 
-/** Taking the socket restarts the daemon, so a member gets the precautions of an upgrade. */
+/** Installs natswarm and takes the Docker socket if needed. Taking it restarts the daemon, so a node gets an upgrade's precautions. */
 async function provide(
   server: Server,
   { manager, members }: Target,
@@ -195,7 +195,7 @@ function joinObstacle(
   return undefined;
 }
 
-/** A new manager gets this client's version, and must read the swarm's state with it. Workers may be older than the swarm. */
+/** Returns why the server cannot join as a manager: it gets this client's version, which must read the swarm's state. Workers need not. */
 async function managerObstacle(
   { facts }: Server,
   { manager, members }: Target,
@@ -207,7 +207,7 @@ async function managerObstacle(
   return levelObstacle(members, log.FeatureLevel ?? levelBefore, version);
 }
 
-/** Of several addresses, the one that SSH has reached is advertised. */
+/** Creates a swarm on the server. If the server has several addresses, the one that SSH connected to is advertised. */
 async function create(server: Server, AdvertiseAddr: string): Promise<void> {
   server.say(`creating the swarm${AdvertiseAddr && ` on ${AdvertiseAddr}`}`);
   try {

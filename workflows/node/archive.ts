@@ -8,14 +8,14 @@ const installer = ['install', 'lib.sh', ...unitFiles.map((file) => `systemd/${fi
 
 const near = (path: string): URL => new URL(path, import.meta.url);
 
-/** Installations have no dist/, unlike clones and the npm package. */
+/** Returns the relative path of deploy/. It differs because installations have no dist/, unlike clones and the npm package. */
 const deployDir = (): string =>
   existsSync(near('../deploy/install')) ? '../deploy' : '../../deploy';
 
-/** The installer's shell functions. */
+/** Returns the installer's shell functions. */
 export const installerLibrary = (): string => readFileSync(near(`${deployDir()}/lib.sh`), 'utf8');
 
-/** The running program and its installer as a tar.gz. It contains no native code, so it suits every server. */
+/** Packs the running program and its installer as a tar.gz. It contains no native code, so it suits every server. */
 export function programArchive(): Promise<Buffer> {
   const tar = pack();
   const add = (from: string, to: string, names = readdirSync(near(from))): void => {

@@ -1,4 +1,5 @@
-/** The last step of `natswarm node upgrade`. Earlier releases stored no `--off`, so only a user can decide to encrypt their swarms. */
+// The last step of `natswarm node upgrade` offers to encrypt the swarm. Earlier versions did not store a choice of `--off`, so only the
+// user can decide whether such a swarm should be encrypted.
 import { type Ask, callsOver } from '../../client/client.ts';
 import { answerTo } from '../../client/confirm.ts';
 import { progress } from '../../client/progress.ts';
@@ -55,7 +56,7 @@ export async function settleEncryption(
   }
 }
 
-/** There is no default, because a key that was pressed during the upgrade must not decide. */
+/** Prompts whether to encrypt; undefined means undecided. There is no default, so that a key pressed during the upgrade cannot decide. */
 async function promptForChoice(): Promise<boolean | undefined> {
   if (!process.stdin.isTTY || !process.stderr.isTTY) return undefined;
   const answer = await answerTo(offer);
@@ -66,7 +67,7 @@ async function promptForChoice(): Promise<boolean | undefined> {
 async function turnOn(manager: Ask): Promise<Summary> {
   const onceKnown = async (): Promise<true | undefined> =>
     (await membersAt(manager)).every(({ Status }) => Status.State !== 'unknown') || undefined;
-  // the switch names the nodes that stay away
+  // A timeout is ignored, because `switchEncryption` names the nodes that are still unreachable.
   await waitFor('the nodes to reconnect', onceKnown, reconnectS).catch(() => undefined);
   return switchEncryption(callsOver(manager), false);
 }

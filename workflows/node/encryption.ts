@@ -19,7 +19,7 @@ const lagTexts: Readonly<Record<NodeMode['Mode'], string>> = {
   down: 'is down, and switches when it returns',
 };
 
-/** `natswarm swarm encrypt`. If the setting is in force already, it only checks the nodes. */
+/** Runs `natswarm swarm encrypt`: turns encryption on or off and waits for the nodes. If nothing changes, it only checks them. */
 export async function switchEncryption(call: Client['call'], off: boolean): Promise<Summary> {
   const set = call('encryption.set', { off });
   const { Changed } = await during(off ? 'turning encryption off' : checking, set);

@@ -1,6 +1,6 @@
 import { isOlder } from '../../domain/requirements.ts';
 
-/** Prints a server's facts, and changes nothing: a request to a stopped engine would start it, so its settings are read instead. */
+/** A script that prints a server's facts and changes nothing. It reads a stopped engine's settings, because a request would start it. */
 export const factsScript = `
 engine_flag() { systemctl show docker --property ExecStart | sed -n "s/.* --$1[= ]\\([^ ]*\\).*/\\1/p"; }
 config=$(engine_flag config-file)
@@ -30,17 +30,18 @@ state=$(cat /var/lib/natswarm/state-dir 2>/dev/null || echo /var/lib/natswarm)
 [ ! -e "$state/node.json" ] || dd of="$state/node.json" conv=nocreat,notrunc count=0 2>/dev/null </dev/null || echo "readOnlyState=$state"
 [ ! -e /var/lib/natswarm/node.json ] || echo "nodeId=$(sed -n 's/.*"nodeId": *"\\([a-z0-9]*\\)".*/\\1/p' /var/lib/natswarm/node.json)"`;
 
-/** Reads the installer's functions from its input. An unsupported system may lack bash. */
+/** Returns a script that prints the installer's obstacles, reading its functions from stdin. An unsupported system may lack bash. */
 export const obstaclesScript = (version: string): string => `! command -v bash >/dev/null || {
   cat
   echo 'OWN_VERSION=${version}'
   echo 'echo "engineObstacle=$(engine_obstacle)"; echo "stateObstacle=$(state_obstacle)"'
 } | bash --norc`;
 
-/** Runs without sudo, which hides these. */
+/** A script that prints the facts about the SSH login. It runs without sudo, which would hide them. */
 export const loginScript =
   'set -- $SSH_CONNECTION; echo "sshAddress=$3"; echo "uid=$(id -u)"; echo "user=$(id -un)"; echo "groups=$(id -Gn)"';
 
+/** What the scripts above report about a server, plus the state of its daemon. */
 export interface Facts {
   readonly os?: string;
   readonly release?: string;
@@ -59,12 +60,12 @@ export interface Facts {
   readonly stateObstacle?: string;
   /** The node's state directory, if its file system is read-only. */
   readonly readOnlyState?: string;
-  /** On the disk of the engine's data. */
+  /** The free space on the disk that holds the engine's data. */
   readonly freeKiB?: string;
   /** The engine's volumes that have data, separated by spaces. */
   readonly volumes?: string;
   readonly volumesDir?: string;
-  /** Changes with each boot, also that of a system container. */
+  /** An ID that changes with each boot, even that of a system container. */
   readonly boot?: string;
   readonly hostname?: string;
   /** `INTERFACE=ADDRESS`, separated by spaces; empty without iproute2. */
@@ -90,7 +91,7 @@ const oldestVersions = new Map([
   ['ubuntu', '22.04'],
 ]);
 
-/** Why this version cannot be installed on a server, with the remedy. */
+/** Returns why this version cannot be installed on a server, with the remedy, or undefined if it can. */
 export function installObstacle(facts: Facts, version: string): string | undefined {
   const { os = 'unknown', release = '', cpu = 'unknown' } = facts;
   const oldest = oldestVersions.get(os);
@@ -104,7 +105,7 @@ export function installObstacle(facts: Facts, version: string): string | undefin
     return `systemd is not running. Use a server with systemd, ${manually}`;
   if (facts.readOnlyState !== undefined)
     return `${facts.readOnlyState} is read-only, so natswarm would not start again. Check the disk with dmesg, and run "natswarm node reboot" or "systemctl reboot" first`;
-  // before the package, whose remedy would be to install this version
+  // This precedes the package check, whose remedy would be to install this version.
   if (facts.stateObstacle) return `${facts.stateObstacle} on this workstation`;
   if (facts.package !== undefined && facts.package !== version)
     return `natswarm ${facts.package} is installed as a Debian package. Install the package of ${version} with apt-get, or run "apt-get remove natswarm" there, which keeps the node's state`;
@@ -113,7 +114,7 @@ export function installObstacle(facts: Facts, version: string): string | undefin
   return (facts.package === undefined && facts.engineObstacle) || undefined;
 }
 
-/** Why a node's server cannot be upgraded to this version, with the remedy. */
+/** Returns why a node's server cannot be upgraded to this version, with the remedy, or undefined if it can. */
 export function upgradeObstacle(facts: Facts, version: string): string | undefined {
   const runsWithoutSystemd = facts.swarmState !== undefined && facts.service === undefined;
   if (!runsWithoutSystemd) return installObstacle(facts, version);

@@ -1,6 +1,7 @@
 /**
- * The rules for nodes that are older than the last release. Upgraded managers refuse such workers, and stop such managers as soon as one
- * of them leads. So an upgrade takes along every outdated node that it can, and must leave a majority of working managers.
+ * The rules for upgrading outdated nodes: those below the floor, which is the last release's feature level. Upgraded managers refuse
+ * outdated workers, and outdated managers stop once an upgraded one leads. So an upgrade includes every outdated node that it can, and
+ * must leave a majority of working managers.
  */
 import { majorityOf } from '../../domain/majority.ts';
 import { floorVersion } from '../../domain/version.ts';
@@ -9,16 +10,16 @@ import { runsOldVersion, isReachable, type Member, nameOfMember } from './member
 /** An outdated node that the command cannot upgrade. */
 export interface Skipped {
   readonly node: Member;
-  /** With the remedy. */
+  /** Why it cannot be upgraded, with the remedy. */
   readonly reason: string;
 }
 
 export const isManager = ({ ManagerStatus }: Member): boolean => ManagerStatus !== undefined;
 
-/** A node whose state is unknown may be up. */
+/** Reports whether the node is known to be down. A node whose state is unknown may be up. */
 export const isDown = ({ Status }: Member): boolean => Status.State === 'down';
 
-/** Whether an upgrade of these nodes would put this version and an outdated one on the two ends of a session. */
+/** Reports whether upgrading these nodes could put this version and an outdated one at the two ends of a node's session. */
 export const crossesFloor = (nodes: readonly Member[], upgraded: readonly Member[]): boolean =>
   upgraded.some(isManager) || (upgraded.length > 0 && nodes.filter(isManager).some(runsOldVersion));
 
@@ -29,7 +30,7 @@ export const selectionRefusal = (omitted: readonly Member[]): string =>
 export const skippedLines = (skipped: readonly Skipped[]): readonly string[] =>
   skipped.map(({ node, reason }) => `  ${nameOfMember(node)}: ${reason}`);
 
-/** Why no upgraded manager could lead after an upgrade of these nodes, with the remedy. */
+/** Returns why no upgraded manager could lead after an upgrade of these nodes, with the remedy, or undefined if one could. */
 export function majorityObstacle(
   nodes: readonly Member[],
   upgraded: readonly Member[],
@@ -55,7 +56,7 @@ const consequences = {
     'Until it is upgraded, such a manager stops serving. If it leads, it continues, and the upgraded managers refuse changes. Its containers keep running.',
 } as const;
 
-/** The lines that name the skipped nodes, and what happens to them. */
+/** Returns warning lines that name the skipped nodes and the consequences for them. */
 export function skippedWarning(skipped: readonly Skipped[]): readonly string[] {
   if (skipped.length === 0) return [];
   const roles = new Set(skipped.map(({ node }) => (isManager(node) ? 'manager' : 'worker')));

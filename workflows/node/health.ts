@@ -9,7 +9,7 @@ import type { Server } from './server.ts';
 /** How long the swarm may need to notice that a node has failed. */
 const detectionS = 15;
 
-/** The address that a check of a connection has probed. */
+/** Returns the address that a connection check probed, or undefined for other findings. */
 const peerOf = ({ of }: Finding): string | undefined =>
   /^(?:path MTU to )?\[?([\da-f.:]+?)\]?(?::\d+(?:\/tcp|\/udp))?$/.exec(of)?.[1];
 
@@ -18,7 +18,7 @@ const addressesOf = ({ Status, ManagerStatus }: Member): readonly (string | unde
   splitHostPort(ManagerStatus?.Addr ?? '')?.host,
 ];
 
-/** The warnings and problems, without the failed probes of nodes that are down. */
+/** Returns the warnings and problems, without the failed probes of nodes that are down. */
 export function relevantFindings(
   findings: readonly Finding[],
   members: readonly Member[],

@@ -4,24 +4,26 @@ import { addressText } from '../../domain/address.ts';
 import type { Facts } from './facts.ts';
 import type { Member } from './members.ts';
 
+// Checks the hostname and advertise address of a server that is about to join a swarm.
+
 interface Candidate {
   readonly name: string;
   readonly facts: Facts;
 }
 
-/** Placement constraints ignore case. */
+/** Compares hostnames case-insensitively, as placement constraints do. */
 const hasHostname = ({ hostname }: Facts, other = ''): boolean =>
   hostname?.toLowerCase() === other.toLowerCase();
 
-/** A pending join may complete at any moment, and its node would then be taken for a namesake. */
+/** Reports whether the server is in no swarm and not joining one. A pending join may complete, and its own node would be a namesake. */
 const isNew = ({ nodeId, swarmState }: Facts): boolean =>
   nodeId === undefined && swarmState !== 'pending';
 
-/** The nodes that have the hostname of a server that is about to join. */
+/** Returns the nodes that have the same hostname as a server that is about to join. */
 export const namesakes = (facts: Facts, members: readonly Member[]): readonly Member[] =>
   isNew(facts) ? members.filter(({ Description }) => hasHostname(facts, Description.Hostname)) : [];
 
-/** A node that is down is no obstacle: the server may be its replacement. */
+/** Returns an error message if a new server's hostname is taken. A node that is down does not count, because the server may replace it. */
 export function hostnameObstacle(
   server: Candidate,
   servers: readonly Candidate[],
@@ -36,7 +38,7 @@ export function hostnameObstacle(
   return `its hostname ${facts.hostname} is also that of ${owner}, so node names would be ambiguous. Run "hostnamectl set-hostname NAME" there, and restart Docker Engine if it is running`;
 }
 
-/** Why `--advertise-addr` cannot take effect on a server. */
+/** Returns why `--advertise-addr` cannot take effect on a server, or undefined if it can. */
 export function addressObstacle(
   { nodeId, nodeAddr, addresses = '' }: Facts,
   members: readonly Member[],

@@ -41,7 +41,7 @@ export async function join(server: Server, manager: Ask, options: JoinOptions): 
     });
 }
 
-/** Waits for the node, and labels it with its destination. An existing one is kept, because a server could claim another node's ID. */
+/** Waits for the node, and labels it with its SSH destination. An existing label stays, because a server could claim another node's ID. */
 export const register = (server: Server, manager: Ask): Promise<Member> =>
   changeSpec(server, manager, ({ Labels }) => ({
     Labels: { [destinationLabel]: server.name, ...Labels },

@@ -6,9 +6,10 @@ import { shellWord } from '../../domain/shell.ts';
 import { floorVersion } from '../../domain/version.ts';
 import { printable, type SshAddress, sshAddress } from '../../client/ssh-address.ts';
 
-/** A node's SSH destination. Workers cannot set node labels. Older managers would reject a name that starts with `natswarm.`. */
+/** The label with a node's SSH destination. Workers cannot set node labels. Older managers would reject the prefix `natswarm.`. */
 export const destinationLabel = 'ssh.destination';
 
+/** A node of the swarm, as `GET /nodes` returns it. It is unrelated to the members of replicated databases. */
 export type Member = ApiNode & {
   readonly Description: { readonly Engine?: { readonly EngineVersion?: string } };
   readonly Status: { readonly Message?: string };
@@ -24,28 +25,28 @@ export const isReachable = ({ ManagerStatus }: Member): boolean =>
 export const isHealthy = (node: Member): boolean =>
   node.Status.State === 'ready' && (node.Spec.Role === 'worker' || isReachable(node));
 
-/** The inverse of `versionShown`, except that the plus sign stays a dot. */
+/** Returns a node's natswarm version from its engine version. It reverses `versionShown`, except that the plus sign stays a dot. */
 const versionOf = ({ Description }: Member): string =>
   Description.Engine?.EngineVersion?.split('natswarm-')[1] ?? '';
 
 export const runsVersion = (node: Member, version: string): boolean =>
   versionOf(node) === version.replace('+', '.');
 
-/** The numbers of a version, without its commit. Nodes of the first builds report no version. */
+/** Returns a version's numbers without its commit, or '0' for the first builds, which report no version. */
 const numberOf = (version: string): string => /^\d+\.\d+\.\d+/.exec(version)?.[0] ?? '0';
 
-/** Whether the node is below the floor. Docker's API shows a node's version, but not its level. */
+/** Reports whether the node is older than the oldest supported version. Docker's API shows a node's version, but not its feature level. */
 export const runsOldVersion = (node: Member): boolean =>
   isOlder(numberOf(versionOf(node)), floorVersion);
 
-/** Why installing `version` on the node would be a downgrade, with the remedy. Builds of one release are not ordered. */
+/** Returns an error message if installing `version` on the node would be a downgrade. Builds of one release are not ordered. */
 export function downgradeObstacle(node: Member, version: string): string | undefined {
   const running = numberOf(versionOf(node));
   if (!isOlder(numberOf(version), running)) return undefined;
   return `it runs ${running}, which is later than this client's ${version}; upgrade this client first`;
 }
 
-/** Why `version` cannot be a manager of a swarm at this feature level, with the remedy. */
+/** Returns why `version` cannot run a manager of a swarm at this feature level, with the remedy, or undefined if it can. */
 export function levelObstacle(
   nodes: readonly Member[],
   level: number,
@@ -67,7 +68,7 @@ export function serverAddress(destination: string): SshAddress {
 export const labelCommand = ({ ID }: Member): string =>
   `docker node update --label-add ${destinationLabel}=USER@HOST ${shellWord(ID)}`;
 
-/** Throws if the node has no valid SSH destination. */
+/** Returns the SSH address in a node's label. Throws if it is missing or invalid. */
 export function addressOf(node: Member): SshAddress {
   const destination = node.Spec.Labels?.[destinationLabel];
   if (!destination) throw new Error(`no SSH destination; run: ${labelCommand(node)}`);
@@ -83,7 +84,7 @@ function named(nodes: readonly Member[], name: string): Member {
   );
 }
 
-/** Managers first, because workers may be older than managers: unreachable ones, then followers, then the leader. */
+/** Returns a node's sort key for upgrades and reboots: unreachable managers, followers, the leader, then workers, which may be older. */
 export function rank(node: Member): number {
   if (node.ManagerStatus === undefined) return 3;
   // a leader whose replica is stalled is unreachable too
@@ -96,7 +97,7 @@ export interface Step {
   readonly address: SshAddress;
 }
 
-/** The named nodes, or else all. */
+/** Returns the named nodes, or all nodes if no name is given. */
 export const selectNodes = (
   nodes: readonly Member[],
   names: readonly string[],
@@ -104,8 +105,8 @@ export const selectNodes = (
   names.length === 0 ? nodes : [...new Set(names.map((name) => named(nodes, name)))];
 
 /**
- * Puts nodes in order. Throws if one has no valid destination, or if `check` throws for one.
- * @param done such as `upgraded`
+ * Returns the nodes in `rank` order with their SSH addresses. Throws if one has no valid destination, or if `check` throws for one.
+ * @param done Completes the error "no node was …", for example `upgraded`.
  */
 export function stepsFor(
   nodes: readonly Member[],
@@ -128,7 +129,7 @@ export function stepsFor(
   return steps;
 }
 
-/** The nodes to upgrade. Throws if one runs a later release. */
+/** Returns the nodes to upgrade, in order. Throws if one runs a later version. */
 export function planUpgrade(
   nodes: readonly Member[],
   names: readonly string[],
@@ -144,7 +145,7 @@ export function planUpgrade(
   });
 }
 
-/** Why restarting a node would lose the quorum. With one or two managers that is unavoidable, and allowed. */
+/** Returns an error message if restarting a node would lose the quorum. With one or two managers that is unavoidable, and allowed. */
 export function quorumObstacle(nodes: readonly Member[], id: string): string | undefined {
   const managers = nodes.filter(({ ManagerStatus }) => ManagerStatus !== undefined);
   const others = managers.filter(({ ID }) => ID !== id);
@@ -155,7 +156,7 @@ export function quorumObstacle(nodes: readonly Member[], id: string): string | u
   return [refusal, ...lost.flatMap((node) => localRemedy(node) ?? [])].join('\n');
 }
 
-/** Explains a manager that runs outside the quorum. Its disk may be too broken for a drain or an installation. */
+/** Returns advice for a manager that is up but outside the quorum. Its disk may be too broken for a drain or an installation. */
 export function localRemedy(node: Member): string | undefined {
   const { ManagerStatus, Status } = node;
   // without a leader, every node's state is unknown

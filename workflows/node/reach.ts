@@ -16,7 +16,7 @@ import {
 import { destinationsOf, record } from './record.ts';
 import { Server } from './server.ts';
 
-/** The checks before a node is upgraded, rebooted or retired. */
+// Connects to nodes' servers over SSH, and runs the checks that precede an upgrade, a reboot or a retirement.
 
 export interface Reaching {
   readonly manager: Ask;
@@ -64,8 +64,8 @@ export async function reach(
 }
 
 /**
- * The address comes from a label, which may lead anywhere, and the server there may claim any node ID. So it gets a password, and
- * is recorded, only if the user has named it for this node.
+ * Connects to a node's server, and reports whether its destination is trusted. The address comes from a label, which may lead anywhere,
+ * and the server may claim any node ID. So it gets a password, and is recorded, only if the user has named or confirmed it for this node.
  */
 async function connect(
   node: Member,
@@ -112,7 +112,7 @@ export async function beforeRestart(
   return unlockKeyOf(server);
 }
 
-/** The key is read from the server itself, so that a wrong destination cannot obtain it. Only a serving manager has it. */
+/** Reads the unlock key from the server itself, so that a wrong destination cannot obtain it. Only a serving manager returns one. */
 export const unlockKeyOf = (server: Server): Promise<object | undefined> =>
   server.ask<object>('GET', '/swarm/unlockkey').catch(() => undefined);
 

@@ -10,7 +10,7 @@ import { type JobWait, pauseForJobs } from './running-jobs.ts';
 export const labelOf = ({ Spec }: Member, name: keyof typeof rebootLabels): string | undefined =>
   Spec.Labels?.[rebootLabels[name]];
 
-/** What happens to a node's tasks before and after the reboot of its server. */
+/** Moves or stops one node's tasks before its reboot (`vacate`), and brings them back afterwards (`refill`). */
 export class RebootTurn {
   readonly #swarm: Maintenance<SwarmAccess>;
   readonly #node: Member;
@@ -25,7 +25,7 @@ export class RebootTurn {
       const dependents = await swarm.call('node.dependents', { id: node.ID });
       return new RebootTurn(swarm, node, await swarm.healthAround(node, dependents));
     }
-    // the node's own services may be stopped already
+    // An interrupted reboot may have stopped the node's services already, so their earlier health is read from a label.
     return new RebootTurn(swarm, node, awaitedIn(labelOf(node, 'services')));
   }
 
@@ -46,7 +46,7 @@ export class RebootTurn {
       undo: () => this.#restore(Object.keys(labels)),
     });
     await swarm.evacuate(node, this.#before).catch(async (error: unknown) => {
-      // what has failed elsewhere may need this node. It is still to be rebooted
+      // A service that failed elsewhere may need this node, so it is reactivated. It stays marked for the reboot.
       const late = await this.#giveBack(Object.keys(labels)).then(
         () => '',
         (second: unknown) => `; then ${errorText(second)}`,
@@ -60,7 +60,7 @@ export class RebootTurn {
     return this.#giveBack(Object.values(rebootLabels));
   }
 
-  /** @param labels to remove when the services run again */
+  /** Restores the node's earlier availability, and removes `labels` once the services run again. */
   async #giveBack(labels: readonly string[]): Promise<void> {
     const [swarm, node, Availability] = [this.#swarm, this.#node, this.#availability];
     // its tasks can only return to an active node

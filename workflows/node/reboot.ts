@@ -30,7 +30,7 @@ export interface RebootOptions extends MaintenanceOptions {
 
 const limitS = { boot: 900, daemon: 120 } as const;
 
-/** `natswarm node reboot`. Node labels record its progress. */
+/** Runs `natswarm node reboot`. Node labels record its progress, so that an interrupted run can be resumed. */
 export async function rebootNodes(
   names: readonly string[],
   options: RebootOptions,
@@ -52,7 +52,7 @@ export async function rebootNodes(
     )
       throw new Error('this command runs on that node; run it on a workstation or another manager');
   });
-  // the one that was interrupted may be needed for the quorum
+  // An interrupted node goes first, because it may be needed for the quorum.
   const ordered = steps.toSorted(
     (a, b) => Number(!labelOf(a.node, 'availability')) - Number(!labelOf(b.node, 'availability')),
   );
@@ -134,7 +134,7 @@ async function planFor(swarm: Maintenance, node: Member): Promise<string> {
   return `${nameOfMember(node)}: ${[...steps.filter(Boolean), 'reboot'].join('; ')}`;
 }
 
-/** @param isOwn the command uses this node's API */
+/** Empties, reboots and refills one node, or resumes that. `isOwn` is true if the command itself uses this node's API. */
 async function reboot(
   swarm: Maintenance,
   before: Server,
@@ -162,7 +162,7 @@ async function reboot(
   server.say('rebooted and ready');
 }
 
-/** Resolves with the server after its boot. */
+/** Reboots a server, and resolves with a new connection to it after its boot. */
 async function restart(before: Server): Promise<Server> {
   before.say('rebooting');
   const outcome = await outcomeOf(before.start(['systemctl', 'reboot']));
@@ -178,7 +178,7 @@ async function restart(before: Server): Promise<Server> {
       last = 'it has not shut down';
     } catch (error) {
       last = userMessage(error);
-      // without the remedy, because most errors pass when the server has booted
+      // The remedy is cut off, because most errors go away once the server has booted.
       showStatus(`… ${last.replace(/\. [A-Z].*/s, '')}`);
     }
     return undefined;

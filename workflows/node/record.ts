@@ -8,7 +8,7 @@ import type { Ask } from '../../client/client.ts';
 import { type Member, nameOfMember } from './members.ts';
 import type { Server } from './server.ts';
 
-/** The destinations that this workstation has recorded for a node. */
+/** Returns the SSH destinations that this workstation has recorded for a node. */
 export const destinationsOf = ({ ID }: Member): readonly string[] =>
   knownServers()
     .all()
@@ -25,7 +25,10 @@ export async function record(destination: string, node: Member, manager: Ask): P
   knownServers().add({ destination, swarmId, nodeId: node.ID, isManager });
 }
 
-/** A server can claim any node's ID. A manager proves its role with the join token; a worker gets only its first destination. */
+/**
+ * Records an added server's destination if its node ID is credible, because a server can claim any ID. A manager proves its role by
+ * knowing the join token. A worker is recorded only if it has no destination yet.
+ */
 export async function recordAdded(server: Server, node: Member, manager: Ask): Promise<void> {
   const tokenAt = async (ask: Ask): Promise<string> => (await swarmAt(ask)).JoinTokens.Manager;
   const isCredible =

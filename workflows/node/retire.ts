@@ -41,7 +41,7 @@ export interface RetireOptions extends MaintenanceOptions {
 
 const unchanged = 'The node was not retired.';
 
-/** `natswarm node retire`. Each step finds out from the swarm what is left to do. */
+/** Runs `natswarm node retire`. Each step reads from the swarm what is left to do, so an interrupted run can be resumed. */
 export async function retireNode(name: string, options: RetireOptions): Promise<string> {
   const swarm = new Maintenance(new ManagerAccess(await findHost(options.host)), options);
   const nodes = await swarm.nodes();
@@ -116,6 +116,7 @@ function downText(name: string, node: Member, { Warnings = [] }: Dependents): st
   return `node ${name} ${cause}. ${restore} volumes with "natswarm volume restore --from ${shellWord(name)}", and run "docker node rm --force ${shellWord(name)}"`;
 }
 
+/** Throws if the node has unmovable data that the user has not abandoned, or services that fit no other node. */
 function requireDispensable(dependents: Dependents, { abandon = [] }: RetireOptions): void {
   const data = dependents.Unmovable.filter(
     ({ Name }) => !abandon.some((one) => relative(one, Name) === ''),

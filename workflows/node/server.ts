@@ -18,8 +18,8 @@ const installLog = '/var/log/natswarm-install.log';
 export const installLock = '/run/natswarm-install.lock';
 
 /**
- * `tee -p` lets the installer finish if the connection is lost; the next attempt waits for its lock.
- * The command itself reports the nodes that are too old, so the installer need not.
+ * Unpacks the archive on stdin and runs the installer. `tee -p` lets it finish if the connection is lost; the next attempt waits for its
+ * lock. `SWARM_IS_CHECKED` skips the installer's check for outdated nodes, because the command reports those itself.
  */
 const installScript = `
 set -eo pipefail
@@ -39,7 +39,7 @@ export function outputOf({ code, stdout, stderr }: Outcome, what: string): strin
   if (code === 0) return stdout;
   if (code === sshFailed)
     throw new Error(`the SSH connection was lost during ${what}, whose result is unknown`);
-  // the last line of a killed program is no cause
+  // The last output line of a killed program does not explain its failure.
   if (code === killedCode) throw new Error(`${what} was killed; the server may be out of memory`);
   throw new Error(`${what} failed: ${(stderr || stdout).trim().split('\n').at(-1)}`);
 }
@@ -63,8 +63,8 @@ export class Server {
   }
 
   /**
-   * Changes nothing on the server.
-   * @param isBatch fails instead of prompting for an SSH or sudo password
+   * Logs in, becomes root and collects the server's facts. It changes nothing on the server.
+   * @param isBatch If true, it fails instead of prompting for an SSH or sudo password.
    */
   static async connect(
     address: SshAddress,
@@ -99,7 +99,7 @@ export class Server {
     return new Server(name, facts, host, asRoot);
   }
 
-  /** The docker CLI for its daemon, for messages. */
+  /** Returns the docker command that reaches this server's daemon, for use in messages. */
   get docker(): string {
     return `docker -H ${shellWord(`ssh://${this.name}${defaultSocket}`)}`;
   }
@@ -108,7 +108,7 @@ export class Server {
     progress(`${this.name}: ${printable(line)}`);
   }
 
-  /** An error that names this server. */
+  /** Returns an error that names this server, the cause and the consequence. */
   failure(cause: unknown, consequence: string): Error {
     return new Error(`${this.name}: ${printable(userMessage(cause))}\n${consequence}`, { cause });
   }
@@ -122,13 +122,13 @@ export class Server {
     return Labels?.includes(`natswarm.version=${version}`) === true;
   }
 
-  /** Whether it is in no swarm, and is not joining one. */
+  /** Reports whether the server is in no swarm and is not joining one. */
   async isOutside(): Promise<boolean> {
     const { NodeID, LocalNodeState } = await this.swarm();
     return NodeID === '' && LocalNodeState !== 'pending';
   }
 
-  /** Installs this version unless it runs. Only `node upgrade` restarts members, because it checks the quorum. */
+  /** Installs this version unless it already runs or the server is a node. Only `node upgrade` restarts nodes, as it checks the quorum. */
   async provide(isVerbose = false): Promise<void> {
     if (this.facts.nodeId === undefined && !(await this.runsThisVersion().catch(() => false)))
       await this.install(isVerbose);
@@ -174,7 +174,7 @@ export class Server {
     outputOf(await outcomeOf(this.start(['usermod', '-aG', 'docker', '--', user])), 'usermod');
   }
 
-  /** The findings of `natswarm doctor`. */
+  /** Runs `natswarm doctor` on the server and returns its findings. */
   async doctor(): Promise<readonly Finding[]> {
     this.say('running natswarm doctor');
     const doctor = ['natswarm', 'doctor', '--json', '--host', defaultSocket];

@@ -10,7 +10,7 @@ export interface SocketOptions {
 /** `tee -p` lets the command finish if the connection is lost. */
 const script = `set -o pipefail; flock -o ${installLock} ${takeSocketCommand} "$@" 2>&1 | tee -p /dev/null`;
 
-/** By default, only an engine that this run installs is moved, because nothing can depend on it yet. */
+/** Reports whether to take the Docker socket. The default is yes only if this run installs the engine, so nothing depends on it yet. */
 export const takesSocket = ({ dockerSocket }: Facts, { takeSocket }: SocketOptions): boolean =>
   dockerSocket !== 'natswarm' && (takeSocket ?? dockerSocket === undefined);
 

@@ -13,8 +13,8 @@ export const isSwarmEncrypted = async (manager: Ask): Promise<boolean> =>
   (await swarmAt(manager)).TrafficEncrypted === true;
 
 /**
- * Why `--no-encrypt` may not turn encryption off in a swarm of these nodes, with the remedy. The option is for a swarm that is being
- * created: a repeated setup script must not expose one that is in use. Nodes that are paused for their tunnel carry no traffic yet.
+ * Returns why `--no-encrypt` may not turn encryption off in a swarm of these nodes, or undefined if it may. The option is for new swarms:
+ * a repeated setup script must not expose one that is in use. Nodes that are paused for their tunnel check carry no traffic yet.
  */
 export const optOutObstacle = (nodes: readonly Member[]): string | undefined =>
   nodes.filter((node) => !isUnchecked(node)).length > 1

@@ -26,7 +26,7 @@ import { type Reached, reach, reachAll } from './reach.ts';
 import type { Server } from './server.ts';
 
 export interface Selection {
-  /** None selects all nodes. */
+  /** The IDs or hostnames of the nodes. An empty list selects all nodes. */
   readonly names: readonly string[];
   readonly reinstall: boolean;
   readonly trust: readonly string[];
@@ -41,7 +41,7 @@ const unchanged = 'No node was upgraded. To skip a node, list the others as argu
 
 const obstacleOn = ({ facts }: Server): string | undefined => upgradeObstacle(facts, version);
 
-/** Throws if a selected node cannot be upgraded, or if the selection breaks a rule of `floor.ts`. */
+/** Returns the servers to upgrade and the skipped nodes. Throws if a selected node cannot be upgraded, or a rule of floor.ts is broken. */
 export async function upgradeScope(
   nodes: readonly Member[],
   selection: Selection,

@@ -28,7 +28,7 @@ export interface UpgradeOptions extends OfferOptions {
   readonly verbose?: boolean;
 }
 
-/** `natswarm node upgrade`. */
+/** Runs `natswarm node upgrade`: upgrades the nodes one at a time, and then offers to encrypt the swarm. */
 export async function upgradeNodes(
   names: readonly string[],
   options: UpgradeOptions,
@@ -78,8 +78,8 @@ async function confirmDormantRules(
 }
 
 /**
- * When an upgraded manager takes the lead, the outdated ones stop serving. So their unlock keys are read first, any manager may answer
- * in place of the selected one, and the order is decided anew before each node.
+ * Upgrades the servers one at a time. Outdated managers stop serving when an upgraded one takes the lead. So their unlock keys are read
+ * first, any manager may respond in place of the selected one, and the order is recomputed before each node.
  */
 async function upgradeInTurn(
   reached: readonly Reached[],
@@ -119,7 +119,7 @@ function firstDue(pending: readonly Reached[], nodes: readonly Member[]): Reache
   return pending.reduce((first, one) => (rankOf(one) < rankOf(first) ? one : first));
 }
 
-/** Repeats a failed request on each of the servers, so it is only for reads. Rejects with the selected manager's error. */
+/** Returns a request function that retries a failure on each server, so use it only for reads. It rejects with the first error. */
 const withFallbacks =
   (selected: Ask, servers: readonly Server[]): Ask =>
   async <T>(method: string, path: string): Promise<T> => {

@@ -31,7 +31,7 @@ export interface Prepared {
 const unchanged = 'No server was changed.';
 const leaderLimitS = 60;
 
-/** Times are shown in seconds, and `--before` includes the one that it names. */
+/** Returns the latest accepted backup time, ms. Times are shown in seconds, so `--before` includes the whole second that it names. */
 const limitOf = ({ before }: PlanOptions): number =>
   before ? before.getTime() + 999 : Number.POSITIVE_INFINITY;
 
@@ -94,7 +94,7 @@ export async function prepare(
   return { plan, saved, isResumed: false };
 }
 
-/** The plan that servers in a swarm have stored. Rejects unless it is that of the same command. */
+/** Returns the plan that an interrupted restore stored in the servers' swarm. Rejects unless it belongs to the same command. */
 async function begunPlan(
   file: RecoveryFile,
   servers: readonly Server[],

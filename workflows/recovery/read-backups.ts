@@ -31,7 +31,7 @@ export interface SavedState {
 }
 
 const scope = new AbortController().signal;
-/** sshd allows ten sessions for each connection. */
+/** The number of concurrent restic sessions. sshd allows ten sessions per connection. */
 const sessionsMax = 4;
 const statesReadMax = 32;
 
@@ -45,7 +45,7 @@ export async function openState(file: RecoveryFile, restic: RemoteRestic) {
       { cause: error },
     );
   });
-  // the images are saved between the reading of the state and its snapshot
+  // A snapshot's time is when the state was read. The snapshot itself is made later, after the images are saved.
   const snapshots = completeSnapshots(stored).map((one) => ({
     ...one,
     at: Number(tagOf(one, 'read') ?? one.at),
@@ -53,7 +53,7 @@ export async function openState(file: RecoveryFile, restic: RemoteRestic) {
   return { repository, snapshots };
 }
 
-/** @param before ms */
+/** Loads the latest backup of the swarm's state that was made at or before the time `before`, ms. */
 export async function readState(
   file: RecoveryFile,
   restic: RemoteRestic,
@@ -79,7 +79,7 @@ export async function readState(
     );
   });
   requireRestorable(saved.store, newestLevel);
-  // the password that was set last may open nothing, or only the newer repositories, so all since the file's are collected
+  // The latest password may open nothing, or only newer repositories, so all passwords since the recovery file's are collected.
   const secrets = [];
   for (const { id } of snapshots.toReversed().slice(0, statesReadMax)) {
     const state = id === snapshot.id ? saved : await load(id).catch(() => undefined);
@@ -105,8 +105,8 @@ function secretIn(store: Store): readonly { readonly at: number; readonly text: 
 }
 
 /**
- * Each volume's snapshots, or why they are unknown. One broken repository must not prevent the recovery of everything else, but this
- * rejects if the password opens none.
+ * Returns each volume's snapshots, or an error message in their place, because one broken repository must not prevent the recovery of
+ * everything else. Rejects if the password opens no repository.
  */
 export async function readVolumes(
   file: RecoveryFile,

@@ -8,7 +8,7 @@ import type { RemoteRestic } from '../../storage/volumes/restic.ts';
 import { installerLibrary } from '../node/archive.ts';
 import type { Server } from '../node/server.ts';
 
-/** Prints the path of a restic. One that it had to download is removed when its input ends, which it does with this process. */
+/** A script that prints restic's path, and downloads it if needed. The download is deleted when this process exits and closes stdin. */
 const findScript = `
 for restic in "$NATSWARM_BIN/restic" /usr/lib/natswarm/restic "$(command -v restic)"; do
   [ ! -x "$restic" ] || { echo "restic=$restic"; exit; }
@@ -22,8 +22,8 @@ echo "restic=$NATSWARM_BIN/restic"
 cat >/dev/null`;
 
 /**
- * The environment has passwords, so it comes as the input's first line, base64-encoded. The end of the input kills the program, because
- * SSH passes no signal.
+ * A script that runs a program. Its environment contains passwords, so it arrives base64-encoded as the first line of stdin. Closing
+ * stdin kills the program, because SSH forwards no signals.
  */
 const runScript = `
 read -r line; eval "$(echo "$line" | base64 -d)"
@@ -31,7 +31,7 @@ exec 3<&0
 { cat <&3; kill -KILL $$; } >/dev/null 2>&1 &
 exec "$@" </dev/null 3<&-`;
 
-/** Runs restic on a server, where the repository must be reachable anyway. It installs nothing there. */
+/** Returns a launcher that runs restic on a server, from which the repository must be reachable anyway. It installs nothing there. */
 export async function resticOn(server: Server): Promise<RemoteRestic> {
   const holder = server.start(['bash', '--norc', '-c', installerLibrary() + findScript]);
   for await (const line of createInterface(holder.stdout)) {

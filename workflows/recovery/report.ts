@@ -20,7 +20,7 @@ import type { ServiceState } from './services.ts';
 import type { TunnelProblem } from '../../domain/model/tunnel.ts';
 import { problemLines } from '../../domain/network/tunnel-checks.ts';
 
-/** The plan of a restore and its result, for people. */
+// Formats the plan and the result of `natswarm recovery restore` for the terminal.
 
 const timeText = (at: number): string =>
   `${new Date(at).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
@@ -105,7 +105,7 @@ export interface Result {
   readonly domains: readonly ApiDomain[];
   readonly tunnelProblems: readonly TunnelProblem[];
   readonly founder: Server;
-  /** `--before` has chosen the backups. */
+  /** The backups were chosen with `--before`. */
   readonly isEarlier: boolean;
 }
 

@@ -14,7 +14,7 @@ export const isLost = ({ Copies }: LocalVolume): boolean => Copies.some(({ Lost 
 /**
  * Restores the volumes that are still lost, and joins the transfers of an interrupted run. Resolves with the errors by volume.
  * A directory inside another one comes after that one, whose restore would displace it.
- * @param nodes the node of each destination
+ * @param nodes The node IDs by SSH destination.
  */
 export async function restoreData(
   client: Client,

@@ -48,7 +48,7 @@ const step = <T>(server: Server, work: Promise<T>): Promise<T> =>
     throw server.failure(error, 'Fix the cause and run the same command again to continue.');
   });
 
-/** `natswarm recovery restore`. Each step finds out from the servers whether an earlier run has completed it. */
+/** Runs `natswarm recovery restore`. Each step checks on the servers whether an earlier run has completed it. */
 export async function restoreSwarm(
   path: string,
   destinations: readonly string[],
@@ -76,7 +76,7 @@ export async function restoreSwarm(
   if (!isResumed && !options.force && !(await isConfirmed(consequence, 'restore this plan')))
     return 'No server was changed.';
   const nodes = await formSwarm(servers, prepared, options);
-  // a drill has the real swarm's ID, so commands would fail over to it
+  // A drill's servers are not recorded: a drill has the real swarm's ID, so commands would fail over to it.
   if (useContext) {
     knownServers().update((all) => all.filter(({ swarmId }) => swarmId !== file.swarmId));
     for (const [server, node] of nodes) await record(server.name, node, founder.ask);

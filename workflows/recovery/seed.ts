@@ -10,8 +10,9 @@ import { installLock, outputOf, type Server } from '../node/server.ts';
 import type { SavedState } from './read-backups.ts';
 
 /**
- * Runs `natswarm restore` with the daemon's settings. Its input is the key and the backup, which stay in memory. Once it has both, it
- * ends with a running daemon even if the connection is lost. Arguments: the backup's length, the address to advertise, and a fallback.
+ * A script that runs `natswarm restore` with the daemon's settings. It reads the key and the backup from stdin, and keeps them in memory.
+ * Once it has both, it leaves a running daemon even if the connection is lost. Its arguments are the backup's length, the address to
+ * advertise, and a fallback address.
  */
 const seedScript = `
 set -e
@@ -58,7 +59,7 @@ export async function seed(
 
 const startLimitS = 60;
 
-/** Waits for a member's daemon. With autolock, a manager starts locked. */
+/** Waits for a node's daemon, and unlocks it with the backup's key. With autolock, a manager starts locked. */
 export async function untilUnlocked(server: Server, { store }: SavedState): Promise<void> {
   const look = () => server.swarm().catch(() => undefined);
   const { LocalNodeState } = await waitFor(`the daemon of ${server.name}`, look, startLimitS);

@@ -32,12 +32,12 @@ import { ownAddresses } from '../../daemon/node/own-addresses.ts';
 import { keysOfCertificate } from '../../daemon/node/own-certificate.ts';
 
 const purpose = 'backup';
-/** Added to generations and numbers, because the cluster may have continued for long after the backup: numbers are never reused. */
+/** Added to the backup's log index, so that no index is reused even if the cluster continued for long after the backup. */
 const recordsGap = 1e9;
 
 export const sealBackup = (bytes: Uint8Array, key: Buffer): Buffer => wrap(bytes, key, purpose);
 
-/** Throws an Error that names the problem with the file or the key. */
+/** Decrypts and unpacks a backup. Throws an error that names the problem with the file or the key. */
 export function openBackup(sealed: Uint8Array, key: Buffer): Backup {
   try {
     return unpackBackup(unwrap(sealed, key, purpose));
@@ -47,7 +47,7 @@ export function openBackup(sealed: Uint8Array, key: Buffer): Backup {
   }
 }
 
-/** The content of a backup, for people. */
+/** Returns a one-line summary of a backup's content. */
 export function describeBackup({ data, seq, at }: Backup): string {
   const { objects } = decodeCheckpoint(data);
   const { node, service, task } = objects;
@@ -58,9 +58,8 @@ export function describeBackup({ data, seq, at }: Backup): string {
 }
 
 /**
- * Checks whether this host can take the backup, before the user is asked for the key. Returns the addresses of this host. Rejects with an
- * Error.
- * @param interfaces of this machine
+ * Checks that the backup can be restored on this host, before the user is prompted for the key. Returns the host's addresses.
+ * @param interfaces This machine's network interfaces.
  */
 export async function prepareRestore(
   files: NodeFiles,
@@ -86,7 +85,7 @@ export async function prepareRestore(
 }
 const engineMs = 5_000;
 
-/** Throws an Error unless a natswarm of this feature level can continue the swarm. */
+/** Throws unless a daemon at this feature level can continue the swarm. Returns the cluster and its certificate authority. */
 export function requireRestorable(store: Store, level: number) {
   const cluster = store.cluster();
   requireLevel(cluster, level);
@@ -99,8 +98,8 @@ export function requireRestorable(store: Store, level: number) {
 }
 
 /**
- * Makes this host the only manager of the restored cluster, as a new node: writes the files from which the daemon starts. The identity
- * comes last, so an interrupted restore leaves the host outside of the swarm. Throws an Error.
+ * Writes the files from which the daemon starts as a new node, the only manager of the restored cluster. The identity is written last,
+ * so an interrupted restore leaves the host outside the swarm.
  */
 export async function restoreBackup(
   backup: Backup,

@@ -45,7 +45,10 @@ export async function beforeEngineStops(
 const hasLiveRestore = async (get: Get): Promise<boolean> =>
   (await get<ApiInfo>('/info')).LiveRestoreEnabled === true;
 
-/** The engine reloads a copy of its configuration that is mounted over the file, so a power cut cannot leave the setting changed. */
+/**
+ * Turns off `live-restore` in the running engine. The engine reloads a copy of its configuration that is mounted over the file, so a
+ * power cut cannot leave the setting changed.
+ */
 async function disableLiveRestore(machine: ServiceMachine, pid: string, get: Get): Promise<void> {
   if (!(await hasLiveRestore(get))) return;
   const path = configPathIn(machine.commandOf(pid));
@@ -67,7 +70,7 @@ async function disableLiveRestore(machine: ServiceMachine, pid: string, get: Get
   }
 }
 
-/** This is the last step, so that a task that finishes before its stop signal is not recorded as interrupted. */
+/** Records the task containers' states. It runs last, so that a task that finishes before its stop signal is not marked interrupted. */
 async function recordTasks(get: Get): Promise<void> {
   const path = `${filtered('/containers/json', { label: [swarmLabels.taskId] })}&all=true`;
   const containers = await get<ContainerList>(path);
@@ -75,7 +78,7 @@ async function recordTasks(get: Get): Promise<void> {
   if (states.length > 0) writeExitRecord(recordExits(readExitRecord(), states));
 }
 
-/** The machine may shut down before the engine runs again. */
+/** Records the containers that will outlive the engine, because the machine may shut down before the engine runs again. */
 async function listSurvivors(get: Get): Promise<void> {
   const running = await get<ContainerList>('/containers/json');
   const results = await Promise.allSettled(

@@ -1,6 +1,6 @@
 /**
- * Containers that outlive their engine in a shutdown: it was stopped earlier, or `live-restore` is on its command line, where a reload
- * cannot change it. They get their stop signal and grace period from here.
+ * Stops the containers that outlive their engine in a shutdown, with their own stop signal and grace period. That happens if the engine
+ * was stopped earlier, or has `live-restore` on its command line, where a reload cannot change it.
  */
 import { readFileSync } from 'node:fs';
 import { poll } from '../../client/wait.ts';
@@ -29,7 +29,7 @@ export function rememberSurvivors(containers: readonly InspectedContainer[]): vo
   );
 }
 
-/** Stops them in parallel, and records that they were interrupted. */
+/** Stops the remembered containers in parallel, and records that they were interrupted. */
 export async function stopSurvivors(): Promise<void> {
   const running = survivors.read().filter(isRunning);
   if (running.length === 0) return;
@@ -42,7 +42,7 @@ export async function stopSurvivors(): Promise<void> {
   }
 }
 
-/** The cgroup shows that the process ID has not been reused. */
+/** Reports whether the container's process still runs. Its cgroup proves that the process ID has not been reused. */
 function isRunning({ id, pid }: Survivor): boolean {
   try {
     return readFileSync(`/proc/${pid}/cgroup`, 'utf8').includes(id);

@@ -1,4 +1,4 @@
-/** Moving the socket restarts the engine and the daemon. Neither would start again with an invalid configuration file. */
+// Validates the engine's and the daemon's configuration files. Moving the socket restarts both, and neither starts with an invalid file.
 import { checkConfigText, defaultConfigFile } from '../../daemon/config.ts';
 import { errorText } from '../../domain/errors.ts';
 import { engineConfigPath } from './engine-place.ts';
@@ -6,7 +6,7 @@ import { settingsIn } from './settings-file.ts';
 
 /** What the checks need of a machine with systemd. */
 export interface ConfigSource {
-  /** Content of a file; '' if it is missing. */
+  /** Returns a file's content, or '' if it is missing. */
   read(path: string): string;
   /** Returns the output of systemctl. Rejects with its message if it fails. */
   systemctl(...args: readonly string[]): Promise<string>;

@@ -1,6 +1,8 @@
 import { dockerSocket, isDockerSocket, movedSocket } from '../../domain/spec/docker-socket.ts';
 import { parseJson } from '../../lib/parse-json.ts';
 
+// Computes the file changes that move Docker Engine to another socket, so that natswarm can serve the default one.
+
 /** How the engine is started. */
 export interface EngineUnits {
   /** docker.service with its drop-ins, as `systemctl cat` prints it. */
@@ -18,7 +20,7 @@ export interface FileChange {
   readonly text: string;
 }
 
-/** Drop-ins are read in the order of their names: this one follows an administrator's `override.conf`. */
+/** Returns the path of natswarm's drop-in for a unit. Drop-ins apply in name order, so it follows an administrator's `override.conf`. */
 const dropIn = (unit: string): string => `/etc/systemd/system/${unit}.d/zz-natswarm.conf`;
 export const engineDropIns = [dropIn('docker.socket'), dropIn('docker.service')] as const;
 
@@ -27,7 +29,7 @@ const hostsIn = (command: string): readonly string[] =>
   [...command.matchAll(hostFlag)].map(([, host = '']) => host);
 const isDefaultHost = (host: string): boolean => isDockerSocket(host) || host === 'unix://';
 
-/** The last command counts: an empty `ExecStart=` cancels the previous ones. */
+/** Returns a unit's command line. The last `ExecStart` counts, because an empty `ExecStart=` cancels the previous ones. */
 function commandOf(service: string): string {
   // oxlint-disable-next-line regex/linear-time -- only root can write the engine's unit file
   const lines = service.replaceAll(/\s*\\\n\s*/g, ' ').matchAll(/^ExecStart=(.+)$/gm);
@@ -36,13 +38,13 @@ function commandOf(service: string): string {
   return command;
 }
 
-/** The configuration file of an engine with this command line. */
+/** Returns the path of the configuration file of an engine with this command line. */
 export const configPathIn = (command: string): string =>
   /\s--config-file[=\s]+(\S+)/.exec(command)?.[1] ?? '/etc/docker/daemon.json';
 
 export const engineConfigPath = (service: string): string => configPathIn(commandOf(service));
 
-/** The files that make the engine listen on the other socket. Throws if the engine's start cannot be changed, and says what to do. */
+/** Returns the file changes that make the engine listen on the moved socket. Throws with a remedy if its startup cannot be changed. */
 export function moveEngine(engine: EngineUnits): readonly FileChange[] {
   const { service, listens, running, config } = engine;
   const command = commandOf(service);
@@ -90,7 +92,7 @@ function listensElsewhere(listens: readonly string[]): string {
   return `# Written by natswarm install --take-socket\n[Socket]\nListenStream=\n${lines.join('')}`;
 }
 
-/** Changes only the addresses and leaves the rest of the file as it was. */
+/** Replaces the socket name `from` with `to` in a configuration file, and leaves the rest of its text unchanged. */
 const swapped = (config: string, from: string, to: string): string =>
   config.replaceAll(`/run/${from}.sock"`, `/run/${to}.sock"`);
 

@@ -1,4 +1,4 @@
-/** The engine's `live-restore`, with which containers survive the restart that moves its socket. */
+// Manages the engine's `live-restore` setting, which lets containers survive the restart that moves its socket.
 import type { ApiInfo } from '../../api/view/info.ts';
 import { waitFor } from '../../client/wait.ts';
 import { errorText } from '../../domain/errors.ts';
@@ -17,11 +17,11 @@ const engineInfo = async (machine: ServiceMachine): Promise<ApiInfo> =>
 const configPath = async (machine: ServiceMachine): Promise<string> =>
   engineConfigPath(await machine.systemctl('cat', 'docker.service'));
 
-/** Reloads the engine, which stops no container. Returns whether that was necessary. */
+/** Sets `live-restore` and reloads the engine, which stops no container. Returns whether the setting changed. */
 export async function setLiveRestore(machine: ServiceMachine, isOn: boolean): Promise<boolean> {
   const info = await engineInfo(machine);
   if ((info.LiveRestoreEnabled === true) === isOn) return false;
-  // an engine with both would not start again
+  // An engine with both live-restore and swarm mode would not start again.
   requireNoSwarm(info);
   const path = await configPath(machine);
   const before = machine.read(path);
@@ -41,7 +41,7 @@ export async function setLiveRestore(machine: ServiceMachine, isOn: boolean): Pr
   }
 }
 
-/** An administrator's `false` stays. */
+/** Enables `live-restore` permanently, unless an administrator has set it to `false`. */
 export async function enableLiveRestore(machine: ServiceMachine): Promise<void> {
   await requireValidEngineConfig(machine);
   const path = await configPath(machine);

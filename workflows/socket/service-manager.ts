@@ -10,10 +10,10 @@ import { askHost, engineHost } from '../../client/ask-daemon.ts';
 import { runProcess } from '../../lib/process.ts';
 import type { ServiceMachine } from './take-socket.ts';
 
-/** Limit for an engine with many containers, ms. */
+/** Timeouts, ms. They are long enough for an engine with many containers. */
 const limitsMs = { systemctl: 180_000, answer: 60_000 } as const;
 
-/** Also removes a folder of drop-ins that is empty afterwards. */
+/** Removes a file, and its drop-in directory if that is then empty. */
 export function removeFile(path: string): void {
   rmSync(path, { force: true });
   const dir = dirname(path);
@@ -24,7 +24,7 @@ export async function systemctl(...args: readonly string[]): Promise<string> {
   const { code, stdout, stderr } = await runProcess(['systemctl', ...args], {
     timeoutMs: limitsMs.systemctl,
     env: { ...process.env, LC_ALL: 'C' },
-    // in a separate session: Ctrl-C must only reach this command, which then undoes its work
+    // systemctl runs in its own session, because Ctrl-C must reach only this command, which then undoes its work.
     detached: true,
   });
   if (code !== 0) throw new Error(`systemctl ${args.join(' ')}: ${stderr || 'no answer'}`);
@@ -55,7 +55,7 @@ export const answers = (socketPath: string): Promise<boolean> =>
     () => false,
   );
 
-/** A signal only aborts the scope, so that `work` undoes or completes its changes before the command ends. */
+/** Runs `work` so that Ctrl+C and similar signals only abort its scope. It can then undo or complete its changes before exiting. */
 export async function holdingSignals(work: (scope: AbortSignal) => Promise<void>): Promise<void> {
   const scope = new AbortController();
   const abort = (): void => scope.abort(new Error('interrupted'));
@@ -69,7 +69,7 @@ export async function holdingSignals(work: (scope: AbortSignal) => Promise<void>
   scope.signal.throwIfAborted();
 }
 
-/** @param isAgreed answers every question with yes */
+/** Returns the `ServiceMachine` for this host. If `isAgreed` is true, every confirmation is accepted without a prompt. */
 export const thisMachine = (isAgreed: boolean): ServiceMachine => ({
   read: (path) => (existsSync(path) ? readText(path) : ''),
   write(path, text) {

@@ -18,20 +18,20 @@ import { settingsIn, withSetting } from './settings-file.ts';
 export interface ServiceMachine extends ConfigSource {
   /** Replaces a whole file; '' removes it. */
   write(path: string, text: string): void;
-  /** Arguments of a process; '' if it has ended. */
+  /** Returns a process's command line, or '' if it has exited. */
   commandOf(pid: string): string;
-  /** JSON body of a GET request to the API on a socket. Rejects if there is none within a minute. */
+  /** Sends a GET request to the API on a socket and returns its JSON. Rejects if there is no response within a minute. */
   get(socket: string, path: string): Promise<unknown>;
-  /** Whether something listens on the socket now. */
+  /** Reports whether a server responds on the socket. */
   answers(socket: string): Promise<boolean>;
   confirm(warning: string): Promise<boolean>;
   say(line: string): void;
 }
 
 const ownUnit = 'natswarm-docker.socket';
-/** Exists while natswarm has Docker's socket. */
+/** The socket unit's file, which exists while natswarm has Docker's socket. */
 const unitFile = `/etc/systemd/system/${ownUnit}`;
-/** How often the daemon is stopped for its new socket: a client may start it again in between. */
+/** The maximum number of attempts to stop the daemon for its new socket. A client may start it again in between. */
 const stopsMax = 5;
 
 const unitText = `# Written by natswarm install --take-socket
@@ -51,7 +51,7 @@ WantedBy=sockets.target
 
 export const isTaken = (machine: ServiceMachine): boolean => machine.read(unitFile) !== '';
 
-/** Serves Docker's socket, and moves the engine to another one; back if a step fails or `scope` aborts. */
+/** Makes natswarm serve Docker's socket, and moves the engine to another one. Undoes that if a step fails or `scope` aborts. */
 export async function takeSocket(machine: ServiceMachine, scope: AbortSignal): Promise<void> {
   requireValidDaemonConfig(machine);
   const isRunning = await runs(machine, 'natswarm.service');
@@ -65,7 +65,7 @@ export async function takeSocket(machine: ServiceMachine, scope: AbortSignal): P
   const engine = await findEngine(machine);
   await requireValidEngineConfig(machine);
   const changes = [
-    // written first and removed last: it marks the others
+    // The unit file is written first and removed last, because it marks that the other files were changed.
     { path: unitFile, text: unitText },
     ...moveEngine(engine),
     { path: settingsFile, text: withEngine(machine.read(settingsFile)) },
@@ -121,7 +121,7 @@ export async function returnSocket(machine: ServiceMachine): Promise<void> {
   sayHolders(machine, holders);
 }
 
-/** Undefined if the engine is stopped. After an interruption, it can be at either place. */
+/** Returns the socket that the engine listens on, or undefined if it is stopped. After an interrupted move, it can be either one. */
 export async function engineSocket(machine: ServiceMachine): Promise<string | undefined> {
   if (!(await runs(machine, 'docker.service'))) return undefined;
   if (!isTaken(machine)) return dockerSocket;
@@ -146,7 +146,7 @@ async function findEngine(machine: ServiceMachine): Promise<Parameters<typeof mo
   };
 }
 
-/** Asks before containers stop. Returns commands that restart those that keep the old socket mounted. */
+/** Prompts if the engine's restart would stop containers. Returns commands that restart those which keep the old socket mounted. */
 async function prepareRestart(
   machine: ServiceMachine,
   socket: string,
@@ -174,7 +174,7 @@ export function requireNoSwarm({ Swarm }: ApiInfo): void {
     );
 }
 
-/** A mount of the directory sees the new socket. */
+/** Reports whether a container mounts the socket file itself. One that mounts its directory sees the new socket. */
 const holdsSocket = ({ Mounts = [] }: ApiContainer): boolean =>
   Mounts.some(({ Source = '' }) => isDockerSocket(Source));
 
@@ -197,10 +197,10 @@ async function switchOver(machine: ServiceMachine, scope: AbortSignal): Promise<
   machine.say(`Moving the engine to ${movedSocket}.`);
   await machine.systemctl('daemon-reload');
   const engine = await engineUnits(machine);
-  // while natswarm runs, no client starts it, and the engine with it
+  // natswarm is started first. Otherwise a client could activate it, which would also start the engine.
   await machine.systemctl('start', 'natswarm.service');
   await stopEngine(machine, engine);
-  // before the engine starts its containers, some of which mount it
+  // The socket must exist before the engine starts its containers, because some of them mount it.
   await startOwnSocket(machine);
   await restartEngine(machine, engine, 'start', movedSocket);
   scope.throwIfAborted();
@@ -209,7 +209,7 @@ async function switchOver(machine: ServiceMachine, scope: AbortSignal): Promise<
   scope.throwIfAborted();
 }
 
-/** systemd starts no socket of a running service, and a client may start the service in between. */
+/** Stops the daemon and starts its socket unit, with retries: systemd refuses if the service runs, and a client may restart it. */
 async function startOwnSocket(machine: ServiceMachine): Promise<void> {
   for (let stops = 1; ; stops += 1)
     try {
@@ -221,7 +221,7 @@ async function startOwnSocket(machine: ServiceMachine): Promise<void> {
     }
 }
 
-/** Stops everything that clients could start again in between. */
+/** Moves the engine back to Docker's socket. It stops everything that clients could start again in between. */
 async function moveBack(machine: ServiceMachine, isRunning: boolean): Promise<void> {
   const engine = await engineUnits(machine);
   // By default, the daemon would stop with its socket, and containers would have no DNS while the engine restarts.
@@ -241,7 +241,7 @@ async function engineUnits(machine: ServiceMachine): Promise<readonly string[]> 
   return hasSocket ? ['docker.socket', 'docker.service'] : ['docker.service'];
 }
 
-/** By default, systemd would also stop users' units with `Requires=docker.service`, and their containers, and not start them again. */
+/** Stops only the engine. By default, systemd would also stop units with `Requires=docker.service`, and their containers, for good. */
 const stopEngine = (machine: ServiceMachine, units: readonly string[]): Promise<string> =>
   machine.systemctl('stop', ...units, '--job-mode=ignore-requirements');
 
@@ -272,7 +272,7 @@ async function restoreFiles(machine: ServiceMachine): Promise<void> {
 
 const property = async (machine: ServiceMachine, unit: string, name: string): Promise<string> =>
   (await machine.systemctl('show', '--value', `--property=${name}`, unit)).trim();
-/** systemd restarts a service that has just failed. */
+/** Reports whether a unit is neither inactive nor failed. A service that has just crashed counts, because systemd is restarting it. */
 const runs = async (machine: ServiceMachine, unit: string): Promise<boolean> =>
   !['inactive', 'failed'].includes(await property(machine, unit, 'ActiveState'));
 

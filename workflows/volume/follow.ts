@@ -39,7 +39,7 @@ export const changeVolume = async <Name extends Change>(
   request: RequestOf<Name>,
 ): Promise<string> => accepted((await client.call(name, request)) as Accepted);
 
-/** Reads until `decide` has a result. The operation goes on without this command, so an outage leaves its result unknown. */
+/** Polls `read` until `decide` returns a result. The operation continues without this command, so an outage leaves its result unknown. */
 export function untilResult<T, Result>(
   read: () => Promise<T>,
   decide: (answer: T) => Result | undefined,
@@ -58,7 +58,7 @@ export function untilResult<T, Result>(
   return poll(async () => decide(await retry(read, patience).catch(explain)), 200);
 }
 
-/** Says on Ctrl+C that the operation continues without this command. */
+/** Runs `work`. On Ctrl+C, it prints that the operation continues in the background, and exits. */
 export function interruptible<T>(
   operation: string,
   name: string,

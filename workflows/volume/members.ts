@@ -1,4 +1,4 @@
-/** The members of replicated databases that use a volume which moves. */
+// Finds and waits for the members (replicas) of replicated databases whose volume is being moved.
 import type { Client } from '../../client/client.ts';
 import { showStatus } from '../../client/progress.ts';
 import { waitFor, WaitTimeout } from '../../client/wait.ts';

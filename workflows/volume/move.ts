@@ -16,6 +16,7 @@ interface MoveOptions {
   readonly overwrite?: boolean;
 }
 
+/** Runs `natswarm volume move`: moves the named volume, or without a name all volumes whose data is on the node `from`. */
 export async function moveVolumes(
   client: Client,
   name: string,
@@ -46,7 +47,7 @@ export async function moveVolumes(
   return 'The source keeps its copy until you run "natswarm volume prune".';
 }
 
-/** The other active nodes: first those with the fewest members of the clusters that use `volumes`, and then those with the least data. */
+/** Returns the other active nodes, best first: the fewest members of the databases that use `volumes`, and then the least data. */
 export async function targetsBeside(
   client: Client,
   nodeId: string | undefined,
@@ -66,7 +67,7 @@ export async function targetsBeside(
     .sort((a, b) => membersOn(a) - membersOn(b) || dataOn(a) - dataOn(b));
 }
 
-/** Uses the first target that the swarm accepts. */
+/** Moves a volume to the first target that the swarm accepts, and waits for the transfer. */
 async function moveTo(
   client: Client,
   volume: LocalVolume,
@@ -95,7 +96,7 @@ async function moveTo(
   await untilRejoined(client, volume, members);
 }
 
-/** Otherwise the target would download them while the services are stopped. */
+/** Sends the images of a volume's services to the target first, so that it does not download them while the services are stopped. */
 async function sendImages(
   client: Client,
   volume: LocalVolume,
