@@ -12,7 +12,7 @@ const bytesMax = 1_024;
 /** Nodes report every 10 s; more frequent messages are dropped unread. */
 const everyMsMin = 1_000;
 
-/** Receives what nodes report every 10 s until the manager's connection ends. */
+/** Subscribes to the nodes' periodic load or usage reports, with a rate limit for each node. */
 export function watchReports(
   { bus, clock }: LoadPorts,
   verb: 'load' | 'usage',

@@ -22,20 +22,20 @@ import type { CaPorts } from './leader/reconcile/ca.ts';
 export interface SecretDrivers {
   /** Rejects with a `Fault` if there is no such driver. */
   check(driver: string): Promise<void>;
-  /** The content of a secret, base64, within Docker's bounds. Rejects with an error that does not contain it. */
+  /** Returns a secret's base64-encoded content, within Docker's size limits. Errors never contain the content. */
   fetch(driver: string, request: SecretRequest, scope: AbortSignal): Promise<string>;
 }
 
-/** Docker plugins that make networks, as far as this manager has them. */
+/** The Docker network plugins that this manager has. */
 export interface NetworkDrivers {
-  /** Resolves with undefined if there is no such plugin. Rejects with a `Fault`. */
+  /** Looks up a plugin. Resolves with undefined if there is none. Rejects with a `Fault`. */
   find(driver: string): Promise<NetworkPlugin | undefined>;
-  /** Resolves with the options with which nodes create the network. */
+  /** Has the plugin allocate a network, and resolves with the options with which nodes create it. */
   allocate(network: Network, scope: AbortSignal): Promise<Labels>;
   free(network: Network, scope: AbortSignal): Promise<void>;
 }
 
-/** What a step concerns. `node` is the plugin's ID of the node, '' for steps without one. */
+/** The arguments of a CSI controller call. `node` is the plugin's ID of the node, or '' for steps without one. */
 export interface VolumeAsk {
   readonly volume: ClusterVolume;
   readonly secrets: Labels;
@@ -61,7 +61,7 @@ export interface ManagerOptions extends Runtime {
   readonly nodeId: string;
   readonly generation: number;
   readonly form: LogForm['form'];
-  /** This manager begins the generation: it gives the log up when no record can be written to it. */
+  /** Whether this manager begins the generation. If so, it abandons the log when no record can be written to it. */
   readonly isFounder?: boolean;
   readonly bus: Bus;
   readonly stateLog: StateLog;
@@ -70,32 +70,32 @@ export interface ManagerOptions extends Runtime {
   readonly newUnlockKey: CommandContext['newUnlockKey'];
   /** Since when this node has supported no leader's lease, on the clock. Default: since the manager's start. */
   readonly noGrantSince?: number;
-  /** Without it no host answers. */
+  /** Checks whether a node's host is reachable. If absent, no host counts as reachable. */
   readonly probeHost?: ProbeHost;
-  /** Without it the CA stays as it is. */
+  /** The tools for CA rotation. If absent, the CA stays as it is. */
   readonly ca?: CaPorts;
   /** Signs a bus client's request, and resolves with the certificate. Rejects with a `Fault`. Without it tasks get no credentials. */
   readonly signClient?: (cluster: Cluster, name: string, request: string) => Promise<string>;
-  /** Loaded when the HTTPS proxy is enabled. */
+  /** Loads the certificate issuer when the HTTPS proxy is enabled. */
   readonly siteCertificates?: () => Promise<SiteCertificates>;
-  /** Loaded when recovery is enabled. */
+  /** Loads the backup store when disaster recovery is enabled. */
   readonly recoveryStore?: () => Promise<RecoveryStore>;
   readonly sendAlert?: (to: Destination, message: Envelope) => Promise<Delivery>;
-  /** What only this manager knows of its state directory and its certificate. */
+  /** Returns what only this manager knows about its state directory and its certificate. */
   readonly ownFigures?: () => Promise<Pick<KnownState, 'disk' | 'certificates' | 'writeError'>>;
-  /** Without it secrets have no drivers. */
+  /** The secret driver plugins. If absent, secrets cannot use drivers. */
   readonly secretDrivers?: SecretDrivers;
-  /** Without it there are no networks of Docker plugins. */
+  /** The Docker network plugins. If absent, networks cannot use them. */
   readonly networkDrivers?: NetworkDrivers;
-  /** Without it no volumes of the cluster are created. */
+  /** The CSI controller plugins. If absent, no cluster volumes are created. */
   readonly volumeControllers?: VolumeControllers;
-  /** Without it the log's servers stay as they are. */
+  /** Controls the nats-servers that hold the state log. If absent, they stay as they are. */
   readonly group?: LogGroup;
-  /** Records between two checkpoints of the journal, where not `limits.checkpointEveryRecords`. */
+  /** The number of records between two checkpoints of the journal. Defaults to `limits.checkpointEveryRecords`. */
   readonly checkpointEvery?: number;
-  /** The space on this manager's disk; absent: enough for everything. */
+  /** Returns the level of free space on this manager's disk. If absent, there is always enough. */
   readonly diskRoom?: () => Room;
-  /** Why this manager's nats-server has stopped writing, if it has. */
+  /** Returns why this manager's nats-server has stopped writing, if it has. */
   readonly writeError?: () => KnownState['writeError'];
   /** Where the leader's actors are reached. */
   readonly registry: Registry;
@@ -104,9 +104,9 @@ export interface ManagerOptions extends Runtime {
 
 /** Events about which a manager notifies its node. */
 export type ManagerEvent =
-  /** A rule was broken, or the log holds what this natswarm does not support: the manager has stopped working. */
+  /** The manager has stopped working, because an invariant was violated or the log holds data that this version does not support. */
   | { readonly type: 'crashed'; readonly error: unknown }
-  /** State and log contradict each other, and that has lasted. Until someone decides, the manager answers nothing. Sent once. */
+  /** The state has diverged from the log for some time. The manager serves nothing until an operator decides. Sent once. */
   | { readonly type: 'contradicted'; readonly why: string }
   /** Up to which record each manager has its journal on its disk. Sent with every heartbeat. */
   | { readonly type: 'kept'; readonly kept: Readonly<Record<string, number>> }
@@ -117,10 +117,10 @@ export type ManagerEvent =
   /** The log's servers are lost, and no other manager has counted yet: this one must continue alone. Sent once. */
   | { readonly type: 'stranded' };
 
-/** Certificates for the sites of the HTTPS proxy. Failures are results. */
+/** Obtains certificates for the HTTPS proxy's sites. Failures are returned as results, not thrown. */
 export interface SiteCertificates {
   newAccount(): AcmeAccount;
-  /** Never rejects. */
+  /** Registers the account with the ACME server. Never rejects. */
   register(acme: AcmeSettings & AcmeAccount): Promise<Registration>;
   order(host: string, acme: AcmeSettings & AcmeAccount, steps: OrderSteps): Promise<OrderResult>;
   /** Validates a user's own chain and key. */
@@ -129,7 +129,7 @@ export interface SiteCertificates {
 
 /** The repositories of the state and the images, as this manager reaches them. Errors contain no credentials. */
 export interface RecoveryStore {
-  /** The tags of the complete snapshots of images. Creates their repository. */
+  /** Returns the tags of the complete image snapshots. Creates their repository if necessary. */
   savedImageTags(access: RecoveryAccess, scope: AbortSignal): Promise<ReadonlySet<string>>;
   /** Stores the state, reads it back, and applies the retention. `neededTags` are those of the snapshots that remain. */
   saveState(
@@ -150,7 +150,7 @@ export interface RecoveryStore {
     neededTags: ReadonlySet<string>,
     scope: AbortSignal,
   ): Promise<string | undefined>;
-  /** Reads each image to its end. */
+  /** Tests the saved images by reading each to its end. */
   readImages(
     access: RecoveryAccess,
     images: readonly SavedImage[],
@@ -159,6 +159,6 @@ export interface RecoveryStore {
 }
 
 export interface ReadOptions {
-  /** Waits through an election, but fails at once in a longer outage. For requests that the engine can answer without the swarm. */
+  /** Waits through an election, but fails at once in a longer outage. Meant for requests that the engine can serve without the swarm. */
   readonly failFast?: boolean;
 }

@@ -13,7 +13,7 @@ export function followTraces({ changes, traces = [] }: LogEntry): void {
       tracer.follow(changedId(change), traceparent);
 }
 
-/** An assignment that names the spans which its tasks follow from. Without traces it stays as it is. */
+/** Adds to an assignment the trace spans that its tasks follow from. Without traces it is returned unchanged. */
 export function withTraces(assign: Assign, node: string): Assign {
   const spans = tracer.continue('assign', () => assign.put.map(({ id }) => id), { node });
   if (spans.length === 0) return assign;

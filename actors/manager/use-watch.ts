@@ -21,8 +21,8 @@ export interface UseWatchPorts extends LoadPorts {
 }
 
 /**
- * Receives the real load of nodes and tasks while there are services that are placed by it. Every manager does so: `natswarm rebalance`
- * asks any, and a new leader knows the load at once.
+ * Collects the measured load of nodes and tasks while any service is placed by usage. Every manager does so, because
+ * `natswarm rebalance` may query any of them, and so that a new leader knows the load at once.
  */
 export class UseWatch implements RealUse {
   readonly #ports: UseWatchPorts;
@@ -36,7 +36,7 @@ export class UseWatch implements RealUse {
     this.#ports = ports;
   }
 
-  /** Returns what ends it. */
+  /** Starts watching, and returns the function that stops it. */
   start(): Unsubscribe {
     const { replica } = this.#ports;
     for (const service of replica.store.list('service')) this.#note(service.id, service);
@@ -96,7 +96,7 @@ export class UseWatch implements RealUse {
     this.#nodes.add(nodeId, { used, expected }, clock.now(), { used: usedAtFirst, expected });
   }
 
-  /** A node reports on its own tasks only. */
+  /** Stores a node's usage report. Entries for other nodes' tasks are ignored. */
   #receiveUsage({ subject, body }: BusMessage): void {
     const { clock, replica } = this.#ports;
     const nodeId = subjects.agentOf(subject);

@@ -22,19 +22,19 @@ export class Awaitable<T> {
     this.#changes.notify();
   }
 
-  /** Callers that wait read their patience again: it may be shorter now. */
+  /** Makes waiting callers read their timeout again, because it may have become shorter. */
   reconsider(): void {
     this.#changes.notify();
   }
 
-  /** Rejects for all callers that wait: it will not come. */
+  /** Rejects all waiting callers, because the value will not come. */
   refuse(error: unknown): void {
     this.#changes.notify(error);
   }
 
   /**
-   * Resolves as soon as it runs. Rejects with Docker's 503 text when it does not come up.
-   * @param patienceMs called at the beginning and again at the end: a change that began meanwhile may take longer
+   * Resolves with the value as soon as there is one. Rejects with Docker's 503 text after the timeout.
+   * @param timeoutMs returns the timeout; it is called again at the end, because a change that began meanwhile may take longer
    */
   async up(patienceMs: () => number): Promise<T> {
     const began = this.#clock.now();

@@ -7,9 +7,9 @@ export interface NodeIdentity extends LogMembership {
   readonly listenAddr: string;
   readonly advertiseHost: string;
   readonly advertisePort: string;
-  /** The advertised host was an address of this machine when it was chosen: it is replaced when it no longer is. */
+  /** Set if the advertised host was an address of this machine when it was chosen. It is then replaced if the machine loses it. */
   readonly advertisesOwn?: true;
-  /** The address or interface that the user has named for it: no other replaces it. */
+  /** The address or interface that the user has chosen to advertise. No other one replaces it. */
   readonly advertiseNamed?: string;
   /** Earlier addresses of the node, the oldest first: it returns to one of them when the machine has it again. */
   readonly advertisedBefore?: readonly string[];

@@ -10,9 +10,9 @@ export interface HandoverPorts extends Pick<Runtime, 'clock' | 'report'> {
   readonly managers: () => readonly string[];
   readonly replica: Pick<Replica, 'store'>;
   readonly group?: Pick<LogGroup, 'survey' | 'handLead'>;
-  /** When the last heartbeat was sent that a manager has acknowledged, on the clock; undefined for none. */
+  /** Returns when the last heartbeat that a manager has acknowledged was sent, on the clock, or undefined if there is none. */
   readonly acknowledgedAt: (manager: string) => number | undefined;
-  /** Takes no more commands. Resolves when the record in flight has its outcome. */
+  /** Stops accepting commands. Resolves when the record in flight has its outcome. */
   readonly finish: () => Promise<void>;
 }
 
@@ -20,9 +20,9 @@ export interface HandoverPorts extends Pick<Runtime, 'clock' | 'report'> {
 const limitMs = { logLead: 500, record: 500 } as const;
 
 /**
- * Prepares the end of a leader's term. The log's servers get another leader first, if it is on this node, while commands go on. Then this
- * leader takes no more commands, and ends its last record. Resolves with the manager that should lead next, undefined without one that
- * has acknowledged the last heartbeats. Never rejects.
+ * Prepares the end of a leader's term. If the log stream's JetStream leader is on this node, it is moved first, while commands continue.
+ * Then this leader stops accepting commands, and finishes its last record. Resolves with the manager that should lead next, or with
+ * undefined if none has acknowledged the last heartbeats. Never rejects.
  */
 export async function handOver(ports: HandoverPorts): Promise<string | undefined> {
   const { clock, finish, group, managers, nodeId, report } = ports;
@@ -40,13 +40,13 @@ export async function handOver(ports: HandoverPorts): Promise<string | undefined
     group?.survey().then(({ leader }) => leader),
   );
   const [first, second] = candidates(ports, logLeader);
-  // two hosts are better than one: the swarm's next leader is on the other
+  // If possible, the stream's leader goes to another host than the swarm's next leader.
   if (logLeader === nodeId) await within(limitMs.logLead, group?.handLead(second ?? first));
   await within(limitMs.record, finish());
   return first;
 }
 
-/** Managers that may lead next, the best one first: not on the host of the log's leader, with the newest acknowledgement. */
+/** Returns the managers that may lead next, best first: not on the host of the stream's leader, and with the newest acknowledgement. */
 function candidates(
   { acknowledgedAt, clock, managers, nodeId, replica }: HandoverPorts,
   logLeader: string | undefined,

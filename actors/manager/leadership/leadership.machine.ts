@@ -6,18 +6,18 @@ import { provided, providedCallback, providedStep } from '../../../supervisors/p
 import { termMs } from './quorum.ts';
 
 export interface LeadershipSteps {
-  /** 0 ≤ x < 1; spreads the attempts of several followers. */
+  /** Returns a random number in [0, 1), which spreads the attempts of several followers. */
   readonly random: () => number;
-  /** Time since the last heartbeat of a leader, or since this manager began, ms. */
+  /** Returns the time since a leader's last heartbeat, or since this manager began, ms. */
   readonly silenceMs: () => number;
   readonly isAlone: () => boolean;
   /** Brings this manager's replica to the end of the log. */
   readonly catchUp: (scope: AbortSignal) => Promise<void>;
-  /** Keeps the replica there until the returned function is called. */
+  /** Keeps the replica at the end of the log until the returned function is called. */
   readonly follow: () => () => void;
   /** Resolves when this manager has this record. */
   readonly reach: (index: number) => Promise<void>;
-  /** Asks the other managers; true when a majority receives no leader's heartbeats. */
+  /** Polls the other managers, and resolves with whether a majority receives no leader's heartbeats. */
   readonly preVote: (scope: AbortSignal) => Promise<boolean>;
   /** Writes the record that names this node leader; rejects when another manager was first. */
   readonly claim: (scope: AbortSignal) => Promise<void>;
@@ -44,17 +44,17 @@ const hurryMsMax = 30;
 /** How long a leader's successor may take until the others try to lead, ms. */
 const successionMs = 400;
 const retryMs = { least: 200, spread: 400 } as const;
-/** From this failure in a row on, a warning is logged. Earlier ones are normal: another manager was faster, or the log is starting. */
+/** After this many consecutive failures, a warning is logged. Earlier ones are normal: another manager won, or the log is starting. */
 const failuresBeforeWarning = 3;
 
-/** The rest of the time of silence. One that ended before this manager followed the log does not count. */
+/** Returns the rest of the election timeout. If it ran out before this manager followed the log, it starts again. */
 const silenceLeft = (silentMs: number): number =>
   silentMs < termMs.silence ? termMs.silence - silentMs : termMs.silence;
 
 const errorOf = ({ event }: { event: { error: unknown } }): string => String(event.error);
 const recordFailure = ['countFailure', { type: 'reportFailure', params: errorOf }] as const;
 
-/** A step that ends with its state, or with the manager. */
+/** Wraps a step as an actor that is aborted when its state exits or the manager stops. */
 const step = <T>(work: (scope: AbortSignal) => Promise<T>) =>
   fromPromise<T, Context>(({ input, signal }) => inScope([signal, input.scope], work));
 
@@ -121,7 +121,7 @@ export const leadershipMachine = setup({
           },
         },
         hurrying: { after: { hurry: 'preVoting' } },
-        /** No majority needs to be asked: the leader itself has said that it is over. */
+        /** No pre-vote is needed, because the leader itself has announced the end of its term. */
         succeeding: {
           invoke: {
             src: 'reach',

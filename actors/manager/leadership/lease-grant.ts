@@ -2,12 +2,12 @@ import type { Abdication, LeaderHeartbeat } from '../../../bus/bodies.ts';
 import { termMs } from './quorum.ts';
 
 const never = Number.NEGATIVE_INFINITY;
-/** Including an election among the servers of the log. */
+/** The longest time that an election takes, ms, including one among the log's nats-servers. */
 const electionMsMax = 12_000;
 
 /**
- * Which leader's heartbeats arrive, and whether this manager supports its lease. It supports the newest epoch only, and a newer one only
- * `grantGap` after its last grant to an older one. It remembers nothing across a restart, so it waits as long after one.
+ * Tracks which leader's heartbeats arrive, and whether this manager supports ("grants") its lease. It supports only the newest epoch,
+ * and only from `grantGap` after its last grant to an older one. It remembers nothing across a restart, so it waits as long after one.
  */
 export class LeaseGrant {
   readonly #generation: number;
@@ -19,10 +19,10 @@ export class LeaseGrant {
   #grantedAt: number;
   #grantedEpoch = 0;
   #grantedTo = '';
-  /** The newest leader gets grants from here on. */
+  /** The time from which the newest leader gets grants. */
   #from: number;
 
-  /** @param now on the monotonic clock, ms, as everywhere here */
+  /** All times in this class are ms on the monotonic clock. */
   constructor(generation: number, now: number, noGrantSince = now) {
     this.#generation = generation;
     this.#lastAt = now;
@@ -30,17 +30,18 @@ export class LeaseGrant {
     this.#from = noGrantSince + termMs.grantGap;
   }
 
-  /** Highest epoch known from heartbeats. */
+  /** Returns the highest epoch known from heartbeats. */
   get epoch(): number {
     return this.#epoch;
   }
 
+  /** Returns the time from which this manager may hold a lease itself, because its last grant to another one has expired. */
   get ownFrom(): number {
     return this.#grantedAt + termMs.grantGap;
   }
 
   /**
-   * Takes a leader's heartbeat; true when its lease may count on this manager.
+   * Records a leader's heartbeat, and returns whether its lease may count on this manager.
    * @param logEpoch highest epoch that this manager has seen in the log
    */
   hear(heartbeat: LeaderHeartbeat, logEpoch: number, now: number): boolean {
@@ -55,8 +56,8 @@ export class LeaseGrant {
   }
 
   /**
-   * The leader has stepped down, so no manager must wait for the end of its lease. True when it was the newest leader. If the next one was
-   * faster than this message, its lease counts from now on.
+   * Records that a leader has stepped down, so that no manager needs to wait for its lease to expire. Returns whether it was the newest
+   * leader. If the next leader was faster than this message, its lease counts from this moment.
    */
   release(abdication: Abdication, logEpoch: number): boolean {
     const { generation, epoch, nodeId } = abdication;
@@ -75,27 +76,27 @@ export class LeaseGrant {
     return true;
   }
 
-  /** No heartbeat has arrived for as long as a lease may last. */
+  /** Reports whether no heartbeat has arrived for as long as a lease may last. */
   isSilent(now: number): boolean {
     return now - this.#lastAt >= termMs.grantGap;
   }
 
-  /** A leader was heard no longer ago than an election takes. */
+  /** Reports whether a leader was heard within the time that an election takes. */
   hadLeader(now: number): boolean {
     return now - this.#heardAt < electionMsMax;
   }
 
-  /** Time since the last heartbeat, or since this manager began, ms. */
+  /** Returns the time since the last heartbeat, or since this manager began, ms. */
   silenceMs(now: number): number {
     return now - this.#lastAt;
   }
 
-  /** The leader whose heartbeats arrive; '' for none. */
+  /** Returns the leader whose heartbeats arrive, or '' for none. */
   leader(now: number): string {
     return now - this.#lastAt < termMs.silence + termMs.silenceJitter ? this.#nodeId : '';
   }
 
-  /** Notes the newest epoch; false for a message of an older one or of another leader. */
+  /** Records the newest epoch and its leader. Returns false for a message of an older epoch or of another leader. */
   #take({ generation, epoch, nodeId }: Abdication, logEpoch: number): boolean {
     if (generation !== this.#generation || epoch < this.#epoch || epoch < logEpoch) return false;
     if (epoch === this.#epoch) return nodeId === this.#nodeId;

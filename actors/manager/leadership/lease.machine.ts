@@ -11,22 +11,22 @@ export interface LeaseMachinePorts {
   readonly nodeId: string;
   readonly epoch: number;
   readonly managers: () => readonly string[];
-  /** The nodes that get heartbeats: the managers, and those that are about to be. */
+  /** Returns the nodes that get heartbeats: the managers, and those that are about to become one. */
   readonly listeners: () => readonly string[];
-  /** The log's last record. */
+  /** Returns the index of the log's last record. */
   readonly index: () => number;
   /** When this manager began to grant itself the lease. */
   readonly ownFrom: number;
-  /** Sends a heartbeat to a manager; undefined without a reply. Never rejects. */
+  /** Sends a heartbeat to a manager. Resolves with undefined if there is no reply. Never rejects. */
   readonly heartbeat: (manager: string) => Promise<HeartbeatReply | undefined>;
   readonly report: Report;
-  /** The lease was acquired or lost. */
+  /** Called when the lease is acquired or lost. */
   readonly onLease: (held: boolean) => void;
-  /** Another manager leads, or no majority supports this term. */
+  /** Called when another manager leads, or no majority supports this term. */
   readonly onEnd: (why: 'newer epoch' | 'no majority') => void;
 }
 export type LeaseEvent =
-  /** The replies of a majority give the lease, or no longer do. */
+  /** Quorum gained or lost. */
   | { readonly type: 'acquired' }
   | { readonly type: 'lost' }
   /** A manager knows of a newer epoch. */
@@ -35,13 +35,13 @@ interface Context {
   readonly scope: AbortSignal;
   /** When the newest heartbeat was sent that a manager has acknowledged. Written without a transition, as most heartbeats need none. */
   readonly sentAt: Map<string, number>;
-  /** The last record on each other manager's disk, likewise. */
+  /** The last record on each other manager's disk. Also written without a transition. */
   readonly kept: Map<string, number>;
-  /** The space on their disks. */
+  /** The level of free disk space on each other manager. */
   readonly rooms: Map<string, Room>;
 }
 
-/** Whether the lease holds at this moment, even if the machine has not noticed a change yet. */
+/** Reports whether the lease holds at this moment, even if the machine has not noticed a change yet. */
 export function holdsLease(ports: LeaseMachinePorts, { sentAt }: Context): boolean {
   const { clock, managers, nodeId, ownFrom } = ports;
   const ids = managers();
@@ -99,8 +99,8 @@ const heartbeats = (ports: LeaseMachinePorts) =>
   });
 
 /**
- * The leader's lease: while a majority of the managers acknowledges its heartbeats, the leader may answer for the cluster. Without the
- * lease it answers no requests but keeps leading, because there may be no other leader; after `stepDown` it gives up.
+ * The leader's lease: while a majority of the managers acknowledges its heartbeats, the leader may serve the cluster. Without the
+ * lease it serves no requests but keeps leading, because there may be no other leader; after `stepDown` it gives up.
  */
 export const leaseMachine = setup({
   types: { context: {} as Context, events: {} as LeaseEvent, input: {} as AbortSignal },

@@ -25,15 +25,15 @@ export interface LeasePorts
 }
 export type LeaseChange =
   | { readonly type: 'lease'; readonly held: boolean }
-  /** Another manager leads, or no majority has answered for too long. */
+  /** Another manager leads, or no majority has responded for too long. */
   | { readonly type: 'over' }
   | { readonly type: 'heartbeat' }
-  /** A manager no longer answers: its server may be down, and with it the connections of nodes. */
+  /** A manager has stopped responding. Its server may be down, and with it the connections of nodes. */
   | { readonly type: 'silent'; readonly manager: string }
   | { readonly type: 'kept'; readonly kept: Readonly<Record<string, number>> }
   | { readonly type: 'crashed'; readonly error: unknown };
 
-/** The lease of one term, and what the answers to its heartbeats say about the other managers. */
+/** The leader's lease for one term. It also tracks what heartbeat responses reveal about the other managers. */
 export class Lease {
   readonly #ports: LeasePorts;
   readonly #machinePorts: LeaseMachinePorts;
@@ -41,7 +41,7 @@ export class Lease {
   /** Number of heartbeats without a subscriber since the manager acknowledged one. */
   readonly #undelivered = new Map<string, number>();
   readonly #silent = new Set<string>();
-  /** Whether a manager has acknowledged the last heartbeat; without those that have not answered it. */
+  /** Whether each manager has acknowledged the last heartbeat. Those that have not responded to it are absent. */
   readonly #support = new Map<string, boolean>();
   readonly #answered = new ChangeSignal();
   #isOver = false;
@@ -83,17 +83,17 @@ export class Lease {
     return this.#child.stop();
   }
 
-  /** A majority of the managers supports this leader at this moment. */
+  /** Reports whether a majority of the managers supports this leader at this moment. */
   isHeld(): boolean {
     return !this.#isOver && holdsLease(this.#machinePorts, this.#answers);
   }
 
-  /** When the last heartbeat was sent that this manager has acknowledged; undefined for none. */
+  /** Returns when the last heartbeat that a manager has acknowledged was sent, or undefined if there is none. */
   acknowledgedAt(manager: string): number | undefined {
     return this.#answers.sentAt.get(manager);
   }
 
-  /** Whether the manager has no subscription on the bus: it has ended, or lost its connection. */
+  /** Reports whether a manager has no subscription on the bus, because it has exited or lost its connection. */
   isAbsent(manager: string): boolean {
     return (this.#undelivered.get(manager) ?? 0) >= termMs.absentHeartbeats;
   }
@@ -106,7 +106,7 @@ export class Lease {
       await this.#answered.pause(clock, deadline - clock.now());
   }
 
-  /** The space on the disks of a majority. */
+  /** Returns the level of free disk space that a majority of the managers has. */
   room(): Room {
     const { managers, nodeId, diskRoom } = this.#ports;
     const { rooms } = this.#answers;
@@ -117,7 +117,7 @@ export class Lease {
     ]);
   }
 
-  /** Where the log must continue from: every other manager has the records before on its own disk. */
+  /** Returns the first record that the log must retain. Every other manager has the earlier ones on its own disk. */
   neededFrom(): number {
     return keptByAll(this.#ports.managers(), this.#ports.nodeId, this.#answers.kept);
   }
@@ -141,7 +141,7 @@ export class Lease {
     if (reply === undefined) this.#support.delete(manager);
     else this.#support.set(manager, reply.ok);
     this.#answered.notify();
-    // one that joins misses heartbeats until it has the state, and is there before it acknowledges any
+    // A joining manager misses heartbeats until it has the state, and is present before it acknowledges any.
     const isJoining = !managers().includes(manager);
     if (isJoining || reply?.ok === true || (reply && this.acknowledgedAt(manager) === undefined))
       this.#undelivered.delete(manager);

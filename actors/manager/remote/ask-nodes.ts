@@ -2,18 +2,18 @@ import { limits } from '../../../domain/limits.ts';
 import { Queue } from '../../../lib/async.ts';
 import { aborted, type Clock } from '../../../lib/clock.ts';
 
-/** In an urgent search the others have as long as half of the nodes took, times this, and at least `stragglerMs`. */
+/** In an urgent query, the remaining nodes get this multiple of the time that the first half took, and at least `stragglerMs`. */
 const stragglerFactor = 4;
 
 export interface Patience {
-  /** A command waits: nodes that take much longer than half of all are left out. */
+  /** Whether a command is waiting. If so, nodes that take much longer than the first half are left out. */
   readonly isUrgent?: boolean;
-  /** Further nodes, whose answer is known. */
+  /** The number of further nodes whose response is already known. They count towards the first half. */
   readonly known?: number;
   readonly stragglerMs?: number;
 }
 
-/** Asks nodes about their images, some at a time. Resolves with what was answered in time. Never rejects. */
+/** Queries nodes, a few at a time. Resolves with the responses that arrived in time. Never rejects. */
 export async function askNodes<N, A>(
   clock: Clock,
   nodes: readonly N[],

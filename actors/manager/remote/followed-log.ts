@@ -20,7 +20,7 @@ interface Reopened {
   readonly lines: readonly LogChunk[];
 }
 
-/** The engine searches a log from its start, unless it has a tail. So a reopened log's tail grows until it includes the last line. */
+/** The `tail` values to try when reopening a log, until one includes the last line. Without a tail, the engine scans the whole log. */
 const tails = [16_384, 65_536, 262_144, limits.logTailLinesMax, 'all'].map(String);
 
 /**
@@ -66,7 +66,10 @@ export class FollowedLog {
     }
   }
 
-  /** @param isChecked whether the first line is known to be the next one that can be had */
+  /**
+   * Splits a batch before the first line that may follow a gap.
+   * @param isChecked whether the first line is known to be the next available one
+   */
   #takeUntilSuspect(
     batch: readonly LogChunk[],
     isChecked: boolean,

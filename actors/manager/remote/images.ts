@@ -19,7 +19,7 @@ import { inTurn } from './trees.ts';
 
 type Requests = Pick<Bus, 'request'>;
 
-/** The images of one node; `error` says why they are unknown. */
+/** The images of one node, or an `error` if they are unknown. */
 export interface ImagesOfNode extends ImageList {
   readonly nodeId: string;
   readonly error?: string;
@@ -28,17 +28,17 @@ export interface PushOfNode extends PushState {
   readonly nodeId: string;
   /** The build that is pushed. Callers send it back, so that the push continues with the same one. */
   readonly pin?: PinnedImage;
-  /** A node did not respond, so the failure may pass. */
+  /** Whether the failure may be temporary, because a node did not respond. */
   readonly isTemporary?: boolean;
 }
 
 const answerLimitMs = 5_000;
-/** A node may inspect each of its images, ms. */
+/** Timeout for finding unused images, for which a node may inspect each of its images, ms. */
 const findLimitMs = 20_000;
-/** Large images take a while, ms. */
+/** Timeout for removing images, which takes a while for large ones, ms. */
 const removeLimitMs = 60_000;
 
-/** Asks the agents of these nodes for their images. In the order of the nodes. Never rejects. */
+/** Lists the images of these nodes, in the order of the nodes. Never rejects. */
 export const imagesOf = (
   bus: Requests,
   nodeIds: readonly string[],
@@ -63,8 +63,8 @@ const listsOf = (
   });
 
 /**
- * Removes the images of these nodes that natswarm has brought there and that nothing uses. Resolves with what was removed, or with what would be.
- * Never rejects.
+ * Removes the unused images that natswarm has pulled or fetched on these nodes. Resolves with what was removed, or with what would be
+ * in a dry run. Never rejects.
  */
 export async function pruneImages(
   bus: Requests,
@@ -97,8 +97,8 @@ export async function pruneImages(
 }
 
 /**
- * Lets these nodes fetch an image from those that have it, or returns how far they are: callers repeat it until no node is fetching. Throws a
- * `Fault` if no node has it.
+ * Has these nodes fetch an image from those that have it, and returns their progress. Callers repeat the call until no node is
+ * fetching. Throws a `Fault` if no node has the image.
  */
 export async function pushImage(
   bus: Requests,
@@ -142,7 +142,7 @@ export async function pushImage(
   });
 }
 
-/** Resolves with the response, or with the text of the error. */
+/** Sends an image request to a node. Resolves with the response, or with the error's text as a string. */
 async function answerOf(
   bus: Requests,
   nodeId: string,

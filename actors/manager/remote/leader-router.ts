@@ -15,9 +15,9 @@ export interface LeaderRouterPorts<Leader extends Serving>
   readonly bus: Bus;
   readonly replica: Replica;
   readonly generation: number;
-  /** This manager as the leader, while it may answer for the cluster. */
+  /** Returns this manager's leader while it holds the lease, and otherwise undefined. */
   readonly here: () => Leader | undefined;
-  /** Another manager that seems to lead, '' for none, and the newest epoch known from heartbeats. */
+  /** Returns the other manager that seems to lead, or '' for none, and the newest epoch known from heartbeats. */
   readonly elsewhere: () => Elsewhere;
 }
 interface Elsewhere {
@@ -34,14 +34,14 @@ const indexTimeoutMs = 1_000;
 const ownTimeoutMs = 20_000;
 /** How long this manager's copy may take to catch up with the leader, ms. */
 const catchUpMs = 5_000;
-/** Interval between looks for a leader without any notice of one. */
+/** Interval between checks for a leader while no notice of one arrives. */
 const lookAgain = { firstMs: 10, maxMs: 100 } as const;
 
 /** Finds the leader for commands and reads. Only a request that was certainly not carried out is repeated. */
 export class LeaderRouter<Leader extends Serving> {
   readonly #ports: LeaderRouterPorts<Leader>;
   readonly #forwards: PendingForwards;
-  /** A reply is valid for all callers that came before the request was sent. */
+  /** Fetches the leader's index. One reply is shared by all callers that came before the request was sent. */
   readonly #index = new Rounds(() => this.#retry(() => this.#tryIndex()));
   /** Wakes requests that wait for a leader. */
   readonly #changes = new ChangeSignal();
@@ -65,7 +65,7 @@ export class LeaderRouter<Leader extends Serving> {
     this.wake();
   }
 
-  /** Durable, and in this manager's copy, when it resolves. Rejects with a Fault. */
+  /** Runs a command on the leader. Its changes are durable, and normally in this manager's copy, when it resolves. Rejects with a Fault. */
   async command(name: string, body: unknown): Promise<Committed<unknown>> {
     const { replica, clock } = this.#ports;
     const done = await this.#retry(() => this.#tryCommand(name, body));
@@ -74,7 +74,7 @@ export class LeaderRouter<Leader extends Serving> {
     return done;
   }
 
-  /** Rejects with `noAnswer` after the time limit, though the work may still complete. */
+  /** Limits the wait for `work`. Rejects with `noResponse` after the timeout, though the work may still complete. */
   #inTime<T>(work: Promise<T>): Promise<T> {
     const { clock } = this.#ports;
     return new Promise((resolve, reject) => {
@@ -91,12 +91,12 @@ export class LeaderRouter<Leader extends Serving> {
     if (!(await replica.reached(index, clock, catchUpMs))) throw noLeader();
   }
 
-  /** This manager as the leader. Rejects with a Fault unless it leads soon. */
+  /** Waits until this manager leads, and returns its leader. Rejects with a Fault unless that happens soon. */
   lead(): Promise<Leader> {
     return this.#retry(() => Promise.resolve(this.#ports.here()));
   }
 
-  /** Undefined: the leader certainly did nothing, so another one may be asked. */
+  /** Sends a command to the current leader once. The result is undefined if it certainly did nothing, so that a retry is safe. */
   #tryCommand(
     name: string,
     body: unknown,
@@ -148,13 +148,16 @@ export class LeaderRouter<Leader extends Serving> {
     return this.#forwards.run(command, ask, commandTimeoutMs);
   }
 
-  /** Undefined on every failure: a read may be repeated safely. */
+  /** Requests the index of a remote leader's state. Resolves with undefined on every failure, because a read can be repeated safely. */
   async #askIndex(manager: string): Promise<ForwardOutcome<number>> {
     const reply = indexReplyFrom(await this.#request(manager, 'index', {}, indexTimeoutMs));
     return reply?.ok === true ? reply.index : undefined;
   }
 
-  /** Undefined without a reply: the outcome is unknown then. Rejects with a Fault when the request cannot be sent. */
+  /**
+   * Sends a request to another manager. Resolves with `notTaken` if it was certainly not delivered, and with undefined if the outcome is
+   * unknown. Rejects with a Fault if it is too large to send.
+   */
   async #request(
     manager: string,
     verb: 'command' | 'index',

@@ -9,7 +9,7 @@ export interface NodeAway {
 export interface LinesDeleted {
   /** The time of the line before them, ms. */
   readonly deletedAfter: number;
-  /** The lines around them are deleted too, so nothing can confirm the gap. */
+  /** Set if nothing can confirm the gap, because the lines around it are deleted too. */
   readonly isGuess?: true;
 }
 

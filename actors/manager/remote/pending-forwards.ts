@@ -5,15 +5,15 @@ import { isLostLeadership, noAnswer } from '../faults.ts';
 import type { Committed } from '../leader/committer.ts';
 import type { Replica } from '../replica/replica.ts';
 
-/** The result from one manager; undefined when it certainly did nothing, so that another may be asked. */
+/** The result from one manager, or undefined if it certainly did nothing, so that the request may be sent to another. */
 export type ForwardOutcome<T> = T | undefined;
 
-/** How long the leader's reply may follow the record, ms. Afterwards the leader is asked for its index, at this interval. */
+/** How long the leader's reply may lag behind the record, ms. Afterwards the leader's index is polled at this interval. */
 const replyPatienceMs = 250;
 
 export interface PendingForwardsPorts extends Pick<Runtime, 'clock' | 'report'> {
   readonly replica: Replica;
-  /** The index of the leader's state; undefined without a reply. */
+  /** Requests the index of the leader's state. Resolves with undefined if there is no reply. */
   readonly leaderIndex: () => Promise<number | undefined>;
 }
 
@@ -25,10 +25,12 @@ interface PendingForward {
 }
 
 /**
- * Commands sent to another manager. If a reply is lost with a connection, this manager's own copy of the log has the result: a command
- * is for the leader of one epoch, its record names it, and after a record of a newer epoch none of an older one follows. While that
- * leader leads, the result counts only when the leader's state has the record, too: the leader's clients must not see an older state
- * than was acknowledged here.
+ * Tracks the commands that this follower has forwarded to the leader. If a reply is lost, the outcome is read from the local copy of
+ * the log. A command is addressed to one epoch's leader, and its record names it. So once a record of a newer epoch arrives, a command
+ * without a record was not applied.
+ *
+ * While that leader still leads, a result counts only when the leader's own state has the record too. Otherwise the leader's clients
+ * could see an older state than was acknowledged here.
  */
 export class PendingForwards {
   readonly #ports: PendingForwardsPorts;
@@ -41,8 +43,8 @@ export class PendingForwards {
   }
 
   /**
-   * Rejects with `noAnswer` when the outcome is unknown after `limitMs`, and as `ask` does.
-   * @param ask sends the command; resolves with undefined when its outcome is unknown
+   * Sends a command and waits for its outcome. Rejects with `noResponse` if that is still unknown after `limitMs`, and as `send` does.
+   * @param send sends the command; resolves with undefined when its outcome is unknown
    */
   run(
     { id, epoch }: { readonly id: string; readonly epoch: number },

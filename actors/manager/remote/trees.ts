@@ -5,7 +5,7 @@ import { limits } from '../../../domain/limits.ts';
 import { plainFields } from '../../../domain/same-data.ts';
 import { ask, type Reach } from '../../mailboxes.ts';
 
-/** The actors of one node; `error` says why they are unknown. */
+/** The actors of one node, or an `error` if they are unknown. */
 export interface NodeTree extends TreeAnswer {
   readonly nodeId: string;
   /** The client of the bus that runs them, instead of a node. */
@@ -17,7 +17,7 @@ export interface NodeTree extends TreeAnswer {
 
 const answerLimitMs = 3_000;
 
-/** Asks the agents of these nodes for their actors, a few at a time. In the order of the nodes. Never rejects. */
+/** Returns the actor trees of these nodes, in the order of the nodes. They are queried a few at a time. Never rejects. */
 export async function treesOf(
   reach: Reach,
   nodeIds: readonly string[],
@@ -28,7 +28,7 @@ export async function treesOf(
   return inTurn(nodeIds, (nodeId) => treeOfNode(reach, nodeId, rows, wallNow));
 }
 
-/** Asks a few at a time; answers in their order. */
+/** Calls `query` for each name, a few at a time, and returns the results in the same order. */
 export async function inTurn<Name, T>(names: readonly Name[], ask: (name: Name) => Promise<T>) {
   const answers: T[] = [];
   for (let at = 0; at < names.length; at += limits.treesAskedMax)
@@ -36,7 +36,7 @@ export async function inTurn<Name, T>(names: readonly Name[], ask: (name: Name) 
   return answers;
 }
 
-/** The actors of these clients of the bus. Clients without actors, or not connected, are left out. Never rejects. */
+/** Returns the actor trees of these bus clients. Clients without actors or without a connection are left out. Never rejects. */
 export async function treesOfClients(
   { bus }: Pick<Reach, 'bus'>,
   names: readonly string[],
@@ -48,7 +48,7 @@ export async function treesOfClients(
       if (answer !== undefined && answer.rows.length > 0)
         return [{ nodeId: '', client, ...answer }];
     } catch {
-      // one that is gone runs nothing
+      // A client that does not respond has no actors to show.
     }
     return [];
   });

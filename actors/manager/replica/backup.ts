@@ -34,7 +34,7 @@ const recoveryBody = v.object({
   images: v.array(v.object({ name: text, key: text, platform: text })),
 });
 
-/** What recovery stores: a backup, and the images that were saved with it. */
+/** Encodes what disaster recovery stores: a backup, and the list of the images that were saved with it. */
 export const packRecovery = (backup: Uint8Array, images: readonly SavedImage[]): Uint8Array =>
   pack({ backup, images });
 

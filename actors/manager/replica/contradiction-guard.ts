@@ -10,7 +10,7 @@ export interface ContradictionPorts extends Pick<Runtime, 'clock' | 'report'> {
 /** A newly elected leader of the log may not have all of it yet: only what lasts this long is a contradiction, ms. */
 const lastingMs = 5_000;
 
-/** Refuses answers while the manager's state and the log contradict each other. */
+/** Blocks reads and commands while the manager's state has diverged from the state log. */
 export class ContradictionGuard {
   readonly #ports: ContradictionPorts;
   readonly #end = new ChangeSignal();
@@ -47,7 +47,7 @@ export class ContradictionGuard {
     emit({ type: 'contradicted', why });
   }
 
-  /** State and log are of one history again. */
+  /** Records that the state and the log agree again. */
   clear(): void {
     this.#why = undefined;
     this.#end.notify();

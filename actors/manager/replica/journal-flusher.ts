@@ -6,7 +6,7 @@ export interface JournalFlusherPorts extends Pick<Runtime, 'clock' | 'report'> {
   readonly journal: Journal;
   readonly stateLog: StateLog;
   readonly replica: Replica;
-  /** Where the log must continue from, for all managers. */
+  /** Returns the first record that any manager may still need from the log. */
   readonly neededFrom: () => number;
 }
 
@@ -40,7 +40,7 @@ export class JournalFlusher {
     await Promise.all([replica.flush(), replica.compact(stateLog, neededFrom)]);
   }
 
-  /** Records that the journal lacks are in the log. */
+  /** Closes the journal. A failure is only logged, because any records that the journal lacks are in the log. */
   async close(): Promise<void> {
     const { clock, journal } = this.#ports;
     this.#isClosed = true;

@@ -12,7 +12,7 @@ export class JournalWriter {
     this.#journal = journal;
   }
 
-  /** The journal lacks records, and a checkpoint is due. */
+  /** Reports whether the journal lacks records, so that a checkpoint is due. */
   get isBehind(): boolean {
     return this.#isBehind;
   }
@@ -31,7 +31,7 @@ export class JournalWriter {
     return this.#journal.flush();
   }
 
-  /** @param checkpoint contains all records appended so far */
+  /** Writes a checkpoint, which must contain all records appended so far. If the journal was behind, appending then resumes. */
   async checkpoint(checkpoint: Checkpoint): Promise<void> {
     if (this.#isBehind) this.#since = [];
     try {
@@ -45,7 +45,7 @@ export class JournalWriter {
     }
   }
 
-  /** If there are too many, the next checkpoint contains them. */
+  /** Buffers a record while a checkpoint is being written. If there are too many, they are left to the next checkpoint. */
   #keep(record: LogRecord): void {
     this.#since?.push(record);
     if ((this.#since?.length ?? 0) > limits.checkpointEveryRecords) this.#since = undefined;

@@ -17,7 +17,7 @@ import { decodeCheckpoint, encodeCheckpoint } from './checkpoint.ts';
 import { JournalWriter } from './journal-writer.ts';
 import { type LeftOut, sanitizedChange, sanitizedObjects } from './sanitize.ts';
 
-/** The log has lost or other records than this copy of the state. An operator must decide which one is valid. */
+/** The log lacks records that this copy of the state has applied, or has different ones. An operator must decide which is valid. */
 export class LogContradiction extends Error {
   override readonly name = 'LogContradiction';
 }
@@ -25,7 +25,7 @@ export class LogContradiction extends Error {
 /** Receives every transaction, in log order, after it is in the store. */
 export type Watcher = (applied: readonly Applied[], entry: LogEntry) => void;
 
-/** Like `Watcher`, with the state after the transaction. */
+/** Receives a transaction together with the state after it. */
 export type RecordListener = (applied: readonly Applied[], entry: LogEntry, view: View) => void;
 
 /** The records at the end of a journal that `onRecent` receives span this time, ms. */
@@ -91,7 +91,7 @@ export class Replica {
   get epoch(): number {
     return this.#epoch;
   }
-  /** Hash of the last record, which the next one must carry. */
+  /** Returns the hash of the last record, which the next one must carry. */
   get hash(): string {
     return this.#hash;
   }
@@ -99,6 +99,7 @@ export class Replica {
     return this.#at;
   }
 
+  /** Returns the index of the last record that is safe on the journal's disk. */
   get kept(): number {
     return this.#kept;
   }
@@ -108,13 +109,13 @@ export class Replica {
     return () => this.#watchers.delete(watcher);
   }
 
-  /** Applies the next record of the log. Known ones are skipped; a gap breaks a rule. */
+  /** Applies the next record of the log. Known records are skipped, and a gap fails an assertion. */
   accept(record: LogRecord): void {
     if (record.seq <= this.#store.index) return;
     this.commit(record, decodeEntry(record.data));
   }
 
-  /** As `accept`, for the record's writer. The journal gets the record first, because a watcher may throw. */
+  /** Applies a record that is already decoded, as its writer has it. The journal gets it before the watchers, because one may throw. */
   commit(record: LogRecord, entry: LogEntry): void {
     const applied = this.#apply(record, entry);
     this.#journal.append(record);
@@ -127,8 +128,8 @@ export class Replica {
   }
 
   /**
-   * As `accept`, but a record that contradicts this copy is confirmed with the log's leader first. False when that fails, or `isOver`.
-   * Rejects with `LogContradiction`.
+   * Applies records that were read from the log. One that contradicts this copy is first confirmed with the stream's leader. Returns
+   * false if there is no confirmation, or if `isOver`. Rejects with `LogContradiction` if the confirmed record contradicts it too.
    */
   async acceptFrom(
     stateLog: StateLog,
@@ -177,7 +178,7 @@ export class Replica {
     this.#kept = Math.max(this.#kept, seq);
   }
 
-  /** A checkpoint of this copy, to begin another journal with. */
+  /** Returns a checkpoint of this copy, to begin another journal with. */
   snapshot(): Checkpoint {
     const { index: seq } = this.#store;
     const data = encodeCheckpoint({
@@ -282,8 +283,8 @@ export interface OnLogPorts {
 const patienceMs = 1_000;
 
 /**
- * Whether another manager's journal that ends with this record agrees with the log: true, or the contradiction. Undefined when that is
- * unknown: without a leader, and when the record was purged. Never rejects.
+ * Checks whether another manager's journal, which ends with this record, agrees with the log. Resolves with true, or with a description
+ * of the contradiction. Resolves with undefined if there is no leader or the record was purged. Never rejects.
  */
 export async function isOnLog(
   { clock, stateLog, replica, read }: OnLogPorts,

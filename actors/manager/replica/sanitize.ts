@@ -12,6 +12,7 @@ import type { Change } from '../../../domain/store/changes.ts';
 export type LeftOut = (what: string) => void;
 type Fields = Partial<Omit<Node, 'meta'>>;
 
+/** Returns a change without the malformed node and task status fields that old versions may have committed. */
 export function sanitizedChange(change: Change, leftOut: LeftOut): Change {
   if (change.kind === 'node' && change.op === 'put')
     return { ...change, object: sanitizedNode(change.object.id, change.object, leftOut) };
@@ -42,7 +43,7 @@ function sanitizedNode<T extends Fields>(id: string, fields: T, leftOut: LeftOut
   return {
     ...fields,
     ...('description' in fields && { description }),
-    // texts of its agent and its engine, and its address
+    // The message comes from the node's agent or engine, and the address from the node.
     ...(status !== undefined && {
       status: { ...status, message: textOf(status.message), addr: textOf(status.addr) },
     }),

@@ -46,13 +46,13 @@ export interface AgentFiles {
   writeRoots(pem: string): void;
   certifiedRole(): NodeRole | undefined;
   tls(): NodeTls;
-  /** Called after each change of the certificate or the roots. Returns how to end that. */
+  /** Calls `listener` after each change of the certificate or the roots. Returns the function that unsubscribes. */
   onCertificates(listener: () => void): () => void;
 }
 
-/** A connection that goes to another server when it is lost. */
+/** A bus connection that fails over to another server when it is lost. */
 export interface AgentBus extends Bus {
-  /** `host:port` of the servers to choose from, with the next connection. */
+  /** Sets the servers (`host:port`) to choose from for the next connection. */
   setServers(servers: readonly string[]): void;
   close(): Promise<void>;
 }
@@ -60,18 +60,18 @@ export interface AgentBus extends Bus {
 export interface AgentPorts {
   readonly files: AgentFiles;
   readonly executor: Executor;
-  /** By the node's ID. Without it tasks are on the engine's own networks only. */
+  /** Returns the network data plane for a node ID. If absent, tasks can use only the engine's own networks. */
   readonly netplane?: (nodeId: string) => NodeNetplane;
   readonly fileStore?: FileStore;
-  /** Without it the node mounts no volumes of the cluster. */
+  /** Creates the client of the CSI plugins. If absent, the node mounts no cluster volumes. */
   readonly volumes?: (report: Report) => NodeVolumes;
   readonly storage?: VolumeStorage;
-  /** Without it images come from registries only. */
+  /** Creates the image exchange with other nodes. If absent, images come from registries only. */
   readonly images?: (identity: NodeIdentity, report: Report, scope: AbortSignal) => NodeImages;
   readonly connectTo?: AgentOptions['connect'];
-  /** Without it updates cannot check addresses from here. */
+  /** Sends HTTP requests from a task's network. If absent, updates cannot check URLs from this node. */
   readonly probe?: Probe;
-  /** Resolves when one of these servers has accepted the node. Ends with the scope. */
+  /** Connects to the bus, and resolves when one of these servers has accepted the node. Gives up when the scope is aborted. */
   connect(
     identity: NodeIdentity,
     servers: readonly string[],
@@ -79,9 +79,9 @@ export interface AgentPorts {
     scope: AbortSignal,
   ): Promise<AgentBus>;
   readonly ownServer: (identity: NodeIdentity) => string;
-  /** The node's new addresses when the present ones are no longer valid; undefined while they are. */
+  /** Returns the node's new addresses if the present ones have become invalid, and otherwise undefined. */
   readonly movedAddresses: (before: OwnAddresses) => Promise<OwnAddresses | undefined>;
-  /** The load of this machine; absent where it is unknown. */
+  /** Returns this machine's load. Absent where it is unknown. */
   readonly load?: () => Promise<NodeLoad>;
   /** Whether the node's metrics have the usage of its services. */
   readonly hasServiceMetrics?: boolean;
@@ -124,12 +124,12 @@ interface Answering {
   readonly agent: Pick<Agent, 'mayUseVolume'>;
 }
 
-/** Answers requests of managers that concern neither tasks nor the session. Returns how to end that. */
+/** Subscribes to the managers' requests that concern neither tasks nor the session. Returns the functions that unsubscribe. */
 const answerManagers = (
   { bus, nodeId, report, handler, prober, volumes, storage, agent }: Answering,
   scope: AbortSignal,
 ): readonly ((() => void) | undefined)[] => [
-  // without a subscriber, the bus tells the manager at once that no answer will come
+  // Without a subscriber, the manager's request fails at once.
   handler &&
     bus.subscribe(subjects.node(nodeId, 'image'), (message) =>
       background(handler.answer(message), report, 'image_not_offered'),
@@ -146,7 +146,7 @@ const answerManagers = (
   ),
 ];
 
-/** Gives the node's images to others as long as the agent runs. */
+/** Returns the request handler and the actors that serve this node's images to others while the agent runs. */
 function shareImages(
   images: NodeImages,
   prefetcher: Prefetcher,
@@ -269,7 +269,7 @@ function meterOf(
   return meter;
 }
 
-/** Ends where the load cannot be read: that does not change. */
+/** Publishes the machine's load periodically. It stops at the first failure to read the load, because that is permanent. */
 async function publishLoad(
   { load }: Pick<AgentPorts, 'load'>,
   { bus, nodeId, clock }: Pick<AgentPartOptions['runtime'], 'clock'> & { bus: Bus; nodeId: string },
@@ -293,7 +293,7 @@ async function watchAddress(
   }
 }
 
-/** A failed check is followed by the next one. */
+/** Returns an error handler that only logs a warning, because another check follows. */
 const reportTo =
   (report: Report, event: string) =>
   (error: unknown): undefined => {
@@ -301,7 +301,7 @@ const reportTo =
     return undefined;
   };
 
-/** Takes over the leader's information about the cluster. */
+/** Stores the managers and root certificates from the leader's membership notice, and triggers a certificate renewal if one is needed. */
 export function applyNotice(
   {
     ports,
@@ -326,7 +326,7 @@ export function applyNotice(
     runtime.registry.send(renewalAddress, { type: 'renew' });
 }
 
-/** A manager with a place in the log connects to its own server, all others to the managers that they know. */
+/** Returns the servers for the agent: a manager's own once it has joined the state log, and otherwise those of all known managers. */
 function serversOf(
   { files, ownServer }: Pick<AgentPorts, 'files' | 'ownServer'>,
   identity: NodeIdentity,
@@ -338,7 +338,7 @@ function serversOf(
 const isOf = (issuer: MembershipNotice['issuer'], held: NodeTls): boolean =>
   issuer?.subject === held.issuerSubject && issuer.publicKey === held.issuerPublicKey;
 
-/** The engine's description with what only the node knows: its address, and the certificate in use. */
+/** Returns the engine's description, extended by what only the node knows, such as its address and its certificate. */
 async function describe(
   { ports: { executor, files, netplane }, identity, emit }: AgentPartOptions,
   volumes: NodeVolumes | undefined,

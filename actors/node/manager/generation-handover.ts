@@ -69,8 +69,8 @@ export async function untilForgotten(
 const joinersMs = { every: 250, lost: 1_500 } as const;
 
 /**
- * True when no server at these routes has accepted a connection for a while: processes, hosts or links are lost. A slow
- * server accepts connections all the same. False when `isOver`, or when the scope ends.
+ * Watches the servers of joining managers. Resolves with true when none has accepted a connection for a while, which even a slow server
+ * does. Resolves with false when `isOver`, or when the scope ends.
  */
 export async function areJoinersLost(
   { answers }: Pick<LogGroup, 'answers'>,
@@ -97,7 +97,7 @@ const createRetryMs = 100;
 export interface LogServers extends Pick<ManagerLinks, 'ready' | 'create'> {
   /** Resolves when the log has an up-to-date copy on this manager's server. */
   copied(scope: AbortSignal): Promise<void>;
-  /** Ends when a generation that has not begun must be given up. */
+  /** Returns a signal that is aborted when a generation that has not begun must be abandoned. */
   foundingPatience(): AbortSignal;
 }
 
@@ -111,13 +111,15 @@ export interface GenerationHandoverOptions {
 }
 
 /**
- * A manager's way from one generation of the log to the next. At each moment its disk has all that is needed to continue
- * from there: a generation's journal is durable before the place in it, and the files of the generation before are removed
- * only when the new one has a log, or this manager a place in it.
+ * Moves a manager from one generation of the state log to the next. A generation is one JetStream stream; a new one begins when the log
+ * changes between standalone and clustered. The "founder" creates it from its own state, and the other managers join it.
+ *
+ * At each moment, the disk has all that is needed to continue. A generation's journal is durable before the membership in it is stored.
+ * The previous generation's files are removed only when the new one has a log, or this manager has joined it.
  */
 export class GenerationHandover {
   readonly #options: GenerationHandoverOptions;
-  /** This manager moves to another generation: what becomes of its place in this one no longer matters. */
+  /** Whether this manager is moving to another generation, so that its membership in this one does not matter any more. */
   #isLeaving = false;
 
   constructor(options: GenerationHandoverOptions) {
@@ -125,9 +127,9 @@ export class GenerationHandover {
   }
 
   /**
-   * Makes the log where it begins, fetches the state where it is elsewhere. False when this manager gave the generation up.
-   * Rejects when the scope ends.
-   * @param isFirst this is the very first log
+   * Creates the log if this manager is the founder, or fetches the state if it is joining. Returns false if this manager abandoned the
+   * generation. Rejects when the scope ends.
+   * @param isFirst whether this is the swarm's very first log
    */
   async open(isFirst: boolean, scope: AbortSignal): Promise<boolean> {
     const { own, files, servers, others } = this.#options;
@@ -143,7 +145,7 @@ export class GenerationHandover {
   }
 
   /**
-   * Makes the log of several managers. False when the others did not come, or were lost meanwhile.
+   * Creates a clustered log. Returns false if the other managers did not come, or were lost meanwhile.
    * Failures are retried here: a restart of the manager would reset the time limit, and writes wait until it ends.
    */
   async #foundWithOthers(first: number, scope: AbortSignal): Promise<boolean> {
@@ -163,7 +165,7 @@ export class GenerationHandover {
     return false;
   }
 
-  /** This generation has its first record: what is acknowledged from here on may be in its log only. */
+  /** Records that this generation has its first record. Writes that are acknowledged from then on may exist only in its log. */
   begun(): void {
     const { own } = this.#options;
     const { founding, ...begun } = own.membership;
@@ -176,7 +178,7 @@ export class GenerationHandover {
     await this.#found(this.#options.own.membership.generation + 1, 'alone', manager.snapshot());
   }
 
-  /** The founder of a generation counts in it, whether or not it knows that it counted in the one before. */
+  /** Makes this manager a new generation's founder. A founder is always a voter, even if it was still joining the previous generation. */
   async #found(generation: number, form: LogForm['form'], checkpoint: Checkpoint): Promise<void> {
     const { own, files } = this.#options;
     await files.beginGeneration(generation, checkpoint);
@@ -184,7 +186,7 @@ export class GenerationHandover {
     own.moveTo({ ...rest, generation, form, founding: { after: checkpoint.seq } });
   }
 
-  /** The other managers did not come, and nothing was written: the log continues here, in one more generation. */
+  /** Abandons an empty generation that no other manager has joined, and continues standalone in the next one. */
   async #giveUp(): Promise<void> {
     const { own, files, report } = this.#options;
     const { generation } = own.membership;
@@ -197,8 +199,8 @@ export class GenerationHandover {
   }
 
   /**
-   * This generation is closed: its founder begins the next one. The others stay until it has: without their servers it
-   * may never learn that its last record was written. Rejects when the scope ends.
+   * Moves on from a closed generation. The next one's founder begins it. The other managers wait until it has, because without their
+   * servers it may never learn that its last record was written. Rejects when the scope ends.
    */
   async advance(manager: Pick<Manager, 'view' | 'snapshot'>, scope: AbortSignal): Promise<void> {
     const { own, files, others } = this.#options;
@@ -214,7 +216,7 @@ export class GenerationHandover {
     await this.#found(next.generation, next.form, checkpoint);
   }
 
-  /** Registers this manager as one that counts, as soon as its server has a copy of the log. */
+  /** Registers this manager as a voter, as soon as its server has a copy of the log. */
   async confirm(manager: Pick<Manager, 'command'>, scope: AbortSignal): Promise<void> {
     const { own, files, servers, report } = this.#options;
     while (!scope.aborted)

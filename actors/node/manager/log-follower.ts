@@ -9,8 +9,8 @@ import type { OwnManager } from './own-manager.ts';
 import type { ManagerFiles, ManagerPorts } from './ports.ts';
 
 /**
- * Between two requests, ms: while this manager has no place, while it checks for another generation, and for a new
- * certificate because a manager has refused this one.
+ * Pauses between two requests, ms: while this manager has not joined the log, while it checks for another generation, and between
+ * requests for a new certificate after a manager has refused this one.
  */
 const pauseMs = { seeking: 500, watching: 2_000, refused: 3_000 } as const;
 
@@ -30,7 +30,7 @@ export function otherManagers(
   return [...byAddr.values()];
 }
 
-/** This manager, as the others get to know it. */
+/** The parts of this node's manager that `LogFollower` uses. */
 type Follower = Pick<OwnManager, 'membership' | 'moveTo' | 'applyLock' | 'renew' | 'told'> & {
   readonly ports: Pick<ManagerPorts, 'client' | 'clock'> & {
     readonly files: Pick<
@@ -45,10 +45,14 @@ interface Found {
   readonly offer: LogOffer;
 }
 
-/** Asks other managers where the log continues, registers this one there, and notices when it continues without it. */
+/**
+ * Finds the current generation of the state log through other managers, registers this manager in it, and detects when the log continues
+ * without it. Another manager responds with an "offer", which has everything that is needed to join.
+ */
 export class LogFollower {
   readonly #own: Follower;
   readonly #report: Report;
+  /** The earliest time at which another refusal is verified, on the clock. */
   #believeFrom = Number.NEGATIVE_INFINITY;
 
   constructor(own: Follower, report: Report) {
@@ -57,9 +61,9 @@ export class LogFollower {
   }
 
   /**
-   * For a manager without a place: requests one until it gets an offer, then registers this manager there. An offer of
-   * another generation is taken at once. Resolves when the manager has its place, or the scope ends: with a place it may be
-   * the founder of the next generation, and must not look for it elsewhere.
+   * Requests offers for a manager that has not joined the log, and registers it there. An offer of another generation is accepted at
+   * once. Resolves when the manager has joined, or the scope ends. It must stop searching then, because a member may be the founder of
+   * the next generation.
    */
   async seek(scope: AbortSignal): Promise<void> {
     const own = this.#own;
@@ -82,7 +86,7 @@ export class LogFollower {
     }
   }
 
-  /** Fetches the state from the first manager of this generation that gives it. Rejects when the scope ends. */
+  /** Fetches the state from the first manager of this generation that serves it. Rejects when the scope ends. */
   async fetchState(scope: AbortSignal): Promise<void> {
     const { files, client, clock } = this.#own.ports;
     const { nodeId, generation } = this.#own.membership;
@@ -115,9 +119,9 @@ export class LogFollower {
   }
 
   /**
-   * For a manager with a place: while something is wrong, checks whether the log continues elsewhere, or without this
-   * manager, or whether others have keys that it does not know. Without these keys it receives nothing by the log. The
-   * manager that gets the request admits this one's own key; where the state lacks it, this manager has it recorded.
+   * Watches over a manager that has joined the log. While something is wrong, it checks whether the log continues elsewhere or without
+   * this manager, and whether others have keys that it does not know, without which it receives no records. The queried manager admits
+   * this one's own key. If the state lacks that key, this manager has it recorded.
    */
   async watch(manager: Pick<Manager, 'view' | 'leaderId'>, scope: AbortSignal): Promise<void> {
     for (let known = 0; !scope.aborted;) {
@@ -192,7 +196,7 @@ export class LogFollower {
     own.moveTo({ ...rest, generation: offer.generation, form: 'several', joining: true });
   }
 
-  /** Whether the other manager, or the state that it has, knows this one's addresses and key. */
+  /** Registers this manager's addresses and key through another manager, unless its offer has them. Returns whether they are registered. */
   async #enroll({ addr, offer }: Found, scope: AbortSignal): Promise<boolean> {
     const own = this.#own;
     const { files, client } = own.ports;
@@ -213,7 +217,7 @@ export class LogFollower {
     );
   }
 
-  /** The offers of all managers that answer, in no order. */
+  /** Returns the offers of all managers that respond, in no particular order. */
   async #offers(scope: AbortSignal): Promise<readonly Found[]> {
     const { files, client } = this.#own.ports;
     const found: Found[] = [];
@@ -230,7 +234,7 @@ export class LogFollower {
     return found;
   }
 
-  /** A refusal counts as soon as the certificate confirms it. */
+  /** Verifies another manager's refusal by requesting a new certificate, at a limited rate. Only the certificate can confirm it. */
   #verify(refusedBy: string): void {
     const now = this.#own.ports.clock.now();
     if (now < this.#believeFrom) return;

@@ -2,20 +2,20 @@ import { type RoutePeer, routePeers, upcoming } from '../../../domain/members/fo
 import type { LogForm } from '../../../domain/model/objects.ts';
 import type { View } from '../../../domain/store/view.ts';
 
-/** A manager's place in the log, as its disk has it. */
+/** A manager's place in the state log, as stored on its disk: the generation, the topology, and whether it is founding or joining. */
 export interface LogMembership {
   readonly nodeId: string;
   /** Generation of the log that this manager's store belongs to (docs/internals/state-log.md); 0 while none is known. */
   readonly generation: number;
-  /** Absent: `alone`. */
+  /** The topology: `alone` (standalone, the default) or `several` (clustered). */
   readonly form?: LogForm['form'];
-  /** The generation begins here, behind this sequence: its log does not exist yet. */
+  /** Set while this manager begins the generation and its log does not exist yet. `after` is the last sequence of the previous one. */
   readonly founding?: { readonly after: number };
-  /** This manager has no state yet: it gets it from another one. */
+  /** Set while this manager is joining, and gets its state from another one. */
   readonly joining?: true;
 }
 
-/** Whether the new place requires another server or another copy of the log. */
+/** Reports whether a new membership requires another server or another copy of the log. */
 export const isElsewhere = (from: LogMembership, to: LogMembership): boolean =>
   to.generation !== from.generation ||
   to.form !== from.form ||
@@ -24,11 +24,11 @@ export const isElsewhere = (from: LogMembership, to: LogMembership): boolean =>
 /** How managers must keep their keys on the disk, by the cluster's `version`. */
 export interface KeyLock {
   readonly version: number;
-  /** `SWMKEY-1-…`; absent: in the clear. */
+  /** The unlock key, `SWMKEY-1-…`. If absent, the keys are stored unencrypted. */
   readonly unlockKey?: string;
 }
 
-/** Where the log continues, from another manager: all that a manager needs to get a place in it. */
+/** Another manager's description of the current log, with everything that is needed to join it. */
 export interface LogOffer extends LogForm {
   /** Signs the bus' user JWTs: every manager authenticates clients for the others' servers. */
   readonly busIssuerSeed: string;
@@ -47,7 +47,7 @@ export function lockOf(view: View): KeyLock {
   return { version: meta.version, ...(unlockKey !== undefined && { unlockKey }) };
 }
 
-/** @param current the generation of the manager whose state `view` is */
+/** Returns the offer for other managers. `current` is the generation of the manager whose state `view` is. */
 export function logOffer(view: View, current: number): LogOffer {
   const { generation, form } = upcoming(view);
   return {

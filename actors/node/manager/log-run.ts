@@ -46,7 +46,7 @@ export class LogRun {
     this.#follower = new LogFollower(own, this.#report);
   }
 
-  /** Resolves when the manager has its state and can start. */
+  /** Connects, creates or fetches the state, and loads it. Resolves when the manager can start. */
   open(): Promise<void> {
     this.#opening = this.#open(this.#end.signal);
     return this.#opening;
@@ -59,7 +59,7 @@ export class LogRun {
     this.#links = links;
     if (form === 'several' && founding !== undefined)
       background(this.#watchJoiners(links, scope), this.#report, 'joiners_not_watched');
-    // only now: a single manager stops its log for a joiner as soon as any program listens at the joiner's address
+    // This must follow the connect, because a single manager stops its log as soon as any program listens at the joiner's address.
     if (joining === true) this.#follower.seek(scope).catch(this.#crash);
     const handover = this.#handoverOf(links);
     this.#handover = handover;
@@ -71,7 +71,7 @@ export class LogRun {
     scope.throwIfAborted();
   }
 
-  /** One of several managers fetches its state again if its journal is damaged. */
+  /** Opens the manager from its journal. If that is damaged and there are other managers, the state is fetched from them first. */
   async #openManager(links: ManagerLinks, scope: AbortSignal): Promise<Manager> {
     const { dirs, space, clock } = this.#own.ports;
     const report = this.#report;
@@ -144,7 +144,7 @@ export class LogRun {
           const onWaiting = (waitsFor: string): void =>
             own.emit({ type: 'part.status', status: { waitsFor } });
           await untilCopied(links.group, nodeId, clock, scope, onWaiting);
-          // as soon as it counts the cluster needs it: by then nothing else of its join may be pending
+          // The cluster depends on this manager once it is a voter, so nothing else of its join may be pending by then.
           await own.untilSession();
         },
         foundingPatience: () =>
@@ -156,7 +156,7 @@ export class LogRun {
     });
   }
 
-  /** Takes part in the cluster from now on. */
+  /** Starts the opened manager, which then takes part in the cluster. */
   start(): void {
     const own = this.#own;
     const { ports, identity } = own;
@@ -178,12 +178,12 @@ export class LogRun {
     if (this.#joinersLost.signal.aborted) manager.retreat();
   }
 
-  /** Resolves when this manager counts. */
+  /** Completes a join, and resolves when this manager is a voter. */
   async join(scope: AbortSignal): Promise<void> {
     await this.#handover?.confirm(this.#mustManager(), scope);
   }
 
-  /** The duties of a manager beside its work, until the scope ends. */
+  /** Runs the manager's background jobs (duties.ts) until the scope ends. */
   async serve(scope: AbortSignal): Promise<void> {
     const own = this.#own;
     const report = this.#report;
@@ -198,11 +198,11 @@ export class LogRun {
     ]);
   }
 
-  /** This generation has ended: into the next one. */
+  /** Moves to the next generation after this one was closed. */
   async handOver(scope: AbortSignal): Promise<void> {
     await this.#handover?.advance(this.#mustManager(), scope);
   }
-  /** This generation is given up: into one of this manager alone. */
+  /** Abandons this generation, and moves to a new standalone one. */
   async retreat(): Promise<void> {
     await this.#handover?.retreat(this.#mustManager());
   }
@@ -230,7 +230,7 @@ export class LogRun {
     return this.#manager;
   }
 
-  /** A group of two accepts no record without both: if the joiner is lost, this manager continues alone. */
+  /** Makes this manager continue alone if the joining managers are lost, because a group of two accepts no record without both. */
   async #watchJoiners({ group }: ManagerLinks, scope: AbortSignal): Promise<void> {
     const { identity, ports } = this.#own;
     const isOther = ({ nodeId }: { readonly nodeId: string }): boolean =>
@@ -247,7 +247,7 @@ export class LogRun {
     if (this.#isStarted) this.#manager?.retreat();
   }
 
-  /** A server that was removed from the log's group while it was away is replaced by one with another name. */
+  /** Waits until this manager's server was removed from the log's group during an absence, and then rejoins under another server name. */
   async #awaitForgotten({ group }: ManagerLinks, scope: AbortSignal): Promise<void> {
     const { ports, identity } = this.#own;
     // it rejects with the scope only
@@ -257,7 +257,7 @@ export class LogRun {
     this.#own.joinAgain();
   }
 
-  /** Several managers continue without this one until an operator decides; a single one keeps checking its log. */
+  /** Handles a divergence from the log. Other managers continue without this one until an operator decides. A single one keeps checking. */
   #standAside(why: string): void {
     const { identity, starts, emit } = this.#own;
     if (identity.form !== 'several') {

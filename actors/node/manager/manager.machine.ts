@@ -7,13 +7,13 @@ import type { LogMembership } from './log-membership.ts';
 export type ManagerLifeEvent =
   /** nats-server is ready. */
   | { readonly type: 'serverUp' }
-  /** The manager begins again: at another place in the log, or with what is on its disk now. */
+  /** The manager must restart: with another log membership, or with what is on its disk now. */
   | { readonly type: 'moved' }
   /** The manager has stopped working. */
   | { readonly type: 'crashed'; readonly error: unknown }
   /** This generation of the log has ended. */
   | { readonly type: 'closed' }
-  /** The log's servers are lost, and no other manager counted yet. */
+  /** The log's servers are lost, and no other manager has become a voter yet. */
   | { readonly type: 'stranded' };
 
 type Part = 'server' | 'log';
@@ -43,7 +43,7 @@ const manager = setup({
   actors: {
     /** Sends the events of the steps. */
     events: fromCallback<ManagerLifeEvent>(() => undefined),
-    /** Requests a place in the log from other managers. Its end changes nothing: a place comes with `moved`. */
+    /** Requests log membership from other managers. Its completion changes nothing, because the result arrives as `moved`. */
     findLog: providedStep(),
     /** Resolves when the server may start with what is on the disk. */
     checkDisk: providedStep(),
@@ -51,16 +51,16 @@ const manager = setup({
     runServer: providedStep(),
     /** Connects, makes the log or fetches the state, and loads it. */
     openLog: providedStep<LogMembership>(),
-    /** Resolves when this manager has a whole copy of the log, and counts. */
+    /** Resolves when this manager has a whole copy of the log, and is a voter. */
     joinLog: providedStep(),
-    /** The duties of a manager with a place in the log. */
+    /** Runs the background jobs of a manager that has joined the log. */
     serve: providedStep(),
     handOver: providedStep(),
     /** Continues alone, in the next generation. */
     retreat: providedStep(),
     /** Stops the manager, but not its server. */
     closeLog: providedStep(),
-    /** Stops manager and server, and writes the new place to the disk. */
+    /** Stops the manager and its server, and writes the new log membership to the disk. */
     move: providedStep<LogMembership>(),
   },
   actions: {
@@ -90,7 +90,7 @@ const manager = setup({
   },
 });
 
-/** What follows a failure of a part. */
+/** Returns the transition for a part's failure, which counts and reports it. */
 const failed = (part: Part, target: string) =>
   ({
     target,
@@ -113,7 +113,7 @@ const failed = (part: Part, target: string) =>
     ],
   }) as const;
 
-/** nats-server. It ends and starts again without the manager, whose connections come back by themselves. */
+/** The states of nats-server. It restarts independently of the manager, whose connections come back by themselves. */
 const server = manager.createStateConfig({
   initial: 'checkingDisk',
   states: {
@@ -179,7 +179,7 @@ const log = manager.createStateConfig({
       },
     },
     resting: { after: { logPause: 'followingLog' } },
-    /** Its server keeps the log, and its agent the tasks, until another version is installed. */
+    /** This version cannot run the manager. Its server keeps the log, and its agent the tasks, until another version is installed. */
     unsupported: {
       entry: {
         type: 'reportUnsupported',
@@ -189,7 +189,7 @@ const log = manager.createStateConfig({
   },
 });
 
-/** A manager's life. Its server and its part in the log restart separately; a new place in the log restarts both. */
+/** A manager's lifecycle. Its nats-server and its part in the state log restart separately. A new log membership restarts both. */
 export const managerMachine = manager.createMachine({
   id: 'manager',
   context: ({ input }) => ({
@@ -205,7 +205,7 @@ export const managerMachine = manager.createMachine({
     findingLog: { invoke: { src: 'findLog' } },
     placed: { type: 'parallel', states: { server, log } },
     moving: {
-      // the place that was chosen last counts
+      // Further moves are ignored, because the step stores whichever membership was chosen last.
       on: { moved: {} },
       invoke: {
         src: 'move',

@@ -29,7 +29,7 @@ import type { PlanOutcome } from './reconciler.machine.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
 
 export interface AutoscalerPorts extends AdmissionPorts, ReconcilerPorts {
-  /** Makes a plan at once. */
+  /** Makes the named reconciler plan at once. */
   readonly wake: (name: string) => void;
 }
 
@@ -38,30 +38,30 @@ interface Reported extends TaskUsage {
 }
 
 interface History {
-  /** The version of the service that the demands are of: a user's change begins a new history. */
+  /** The service version that the demands belong to. A user's change begins a new history. */
   readonly specVersion: number;
   readonly demands: readonly Demand[];
-  /** Why the service's own figure was unknown, since it was known last. */
+  /** The errors from reading the service's custom metric since it was last known. */
   readonly errors?: readonly string[] | undefined;
-  /** When it may have had connections, ms. */
+  /** The last time at which the service may have had connections, ms. */
   readonly usedAt: number;
 }
 
-/** An older report does not count, ms. */
+/** Maximum age of a usage report that still counts, ms. */
 const reportValidMs = 2.5 * scaleEveryMs;
 
-/** Scales services by their load, which is in memory only: a new leader first collects enough of it. */
+/** Autoscales services on the load that nodes report. Reports are kept in memory only, so a new leader first collects enough of them. */
 export class Autoscaler implements ClusterReconciler {
   readonly name = 'autoscaler';
   readonly #ports: AutoscalerPorts;
   readonly #admission: Admission;
   readonly #reported = new Map<string, Reported>();
-  /** The last figure that a program has sent for each service. */
+  /** The last custom metric that a bus client has sent for each service. */
   readonly #sent = new Map<string, { readonly load: number; readonly at: number }>();
-  /** The state of each service that scales by its load. */
+  /** The state of each autoscaled service. */
   readonly #histories = new Map<string, History>();
   readonly #counts: ConnectionCounts;
-  /** Sleeping services for which a client waits. */
+  /** Services that are scaled to zero and for which a client waits. */
   readonly #held = new Set<string>();
   #measuredAt = Number.NEGATIVE_INFINITY;
 
@@ -178,7 +178,7 @@ export class Autoscaler implements ClusterReconciler {
     };
   }
 
-  /** A node reports on its own tasks, and on connections through it. */
+  /** Stores a node's usage report, and wakes services for which a client waits. A node may report only its own tasks and connections. */
   #receive({ subject, body }: BusMessage): void {
     const nodeId = subjects.agentOf(subject);
     const { view, now, wake } = this.#ports;

@@ -30,7 +30,7 @@ export class CaReconciler implements ClusterReconciler {
   readonly name = 'ca';
   readonly #ports: CaReconcilerPorts;
   #notified: Membership | undefined;
-  /** When nodes were asked to renew, ms: a plan runs with every change, and a node needs some time. */
+  /** When each node was last sent a renewal request, ms. This limits repeats: a plan runs with every change, and a node needs some time. */
   readonly #asked = new Map<string, number>();
 
   constructor(ports: CaReconcilerPorts) {
@@ -38,7 +38,7 @@ export class CaReconciler implements ClusterReconciler {
     this.#notified = membershipOf(ports.view);
   }
 
-  /** Asks external CAs for what a command needs to know of them. */
+  /** Dry-runs a command to collect its requests to external CAs, sends them, and returns the responses for the real decision. */
   async inquire(
     command: Command,
     body: unknown,
@@ -55,7 +55,7 @@ export class CaReconciler implements ClusterReconciler {
     return inquiry.knowing();
   }
 
-  /** Advances a rotation: asks the next nodes to renew, or ends it. */
+  /** Advances a root CA rotation: requests renewals from the next nodes, or finishes it. */
   readonly plan = async (): Promise<PlanOutcome> => {
     const { tools, newJoinToken } = this.#ports;
     let renewals: readonly string[] = [];

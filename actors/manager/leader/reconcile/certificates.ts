@@ -29,7 +29,7 @@ export interface CertificatesPorts extends ReconcilerPorts {
   readonly wake: (name: string) => void;
 }
 
-/** The wait for the proxies to load a token, ms. One that is slower may not be the one that the CA asks. */
+/** Poll interval and timeout for the proxies to load an ACME token, ms. The order then proceeds, as the CA may reach a faster proxy. */
 const tokenMs = { look: 250, limit: 20_000 } as const;
 
 /** Obtains and renews the certificates of the proxy's sites. Orders run beside the plans, so a slow one delays no other. */

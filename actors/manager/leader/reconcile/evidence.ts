@@ -2,7 +2,7 @@ import { planEvidence } from '../../../../domain/orchestrate/evidence.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
 
-/** Deletes the kept failed tasks when their time is over. All of them share one timer. */
+/** Deletes expired evidence: the one failed task that a service keeps beyond its task history. All of them share one timer. */
 export function evidenceOf(ports: ReconcilerPorts): ClusterReconciler {
   const { view } = ports;
   const name = 'evidence';

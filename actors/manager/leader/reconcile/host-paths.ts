@@ -28,7 +28,7 @@ export function hostPathsOf(ports: Omit<StoragePorts, 'term'>): ClusterReconcile
   const { bus, view, now } = ports;
   const name = 'host-paths';
   const ids = new Set([...view.list('service')].filter(mayHaveHostPaths).map(({ id }) => id));
-  /** By the task's ID. */
+  /** The nodes' latest reports, by task ID. */
   let reports = new Map<string, Report>();
 
   const servicesIn = (state: View): readonly Service[] =>

@@ -16,10 +16,10 @@ export interface HostProbePorts {
 
 export const probeEveryMs = 2_000;
 const hostTries = 3;
-/** The node ends a probe earlier, ms. */
+/** Timeout of a probe request, ms. The node's own timeout for the probe is shorter. */
 const answerMs = limits.probeMs + 2_000;
 
-/** Resolves with whether the probe's target answers, or with undefined if the probe itself fails. */
+/** Resolves with whether the probe's target responds, or with undefined if the probe itself fails. */
 export async function taskAnswers(
   { bus }: HostProbePorts,
   { from, url }: TaskProbe,
@@ -40,7 +40,7 @@ export async function hostAnswers(
   return false;
 }
 
-/** Whether a node has fallen silent or has returned, which starts or ends its probes. */
+/** Reports whether a node has fallen silent or has returned, which starts or ends its probes. */
 export const changesSilence = (applied: readonly Applied[]): boolean =>
   applied.some(
     ({ kind, before, after }) => kind === 'node' && isSilent(before) !== isSilent(after),

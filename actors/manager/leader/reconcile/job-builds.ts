@@ -12,7 +12,7 @@ import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reco
 const pauseMs = { least: 30_000, perBuild: 2_000 } as const;
 const answerMs = 5_000;
 
-/** Asks the nodes whether they still have the local builds of job templates. While one has it, only that node is asked. */
+/** Checks whether any node still has the locally built images of job templates. While one has an image, only that node is queried. */
 export function jobBuildsOf(
   ports: ReconcilerPorts & { readonly bus: Pick<Bus, 'request'> },
 ): ClusterReconciler {
@@ -21,7 +21,7 @@ export function jobBuildsOf(
   /** The last node that had each build. */
   const holders = new Map<string, string>();
 
-  /** Resolves with undefined if the node does not respond. */
+  /** Resolves with whether a node has the build, or with undefined if it does not respond. */
   const hasBuild = async (id: string, build: ContainerSpec): Promise<boolean | undefined> => {
     const ask = { locate: build.Image, pins: build.LocalImages };
     const node = view.node(id);

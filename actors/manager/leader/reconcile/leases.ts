@@ -6,8 +6,8 @@ import type { PlanOutcome } from './reconciler.machine.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
 
 /**
- * Ends the leases of consumers and actors whose holder is silent. Renewals are only in this leader's memory, so a new leader gives
- * each holder its full time.
+ * Expires the leases that bus clients hold on consumers and actors, when the holder stops renewing them. Renewals are only in this
+ * leader's memory, so a new leader gives each holder its full time.
  */
 export class Leases implements ClusterReconciler {
   readonly name = 'client-leases';
@@ -19,8 +19,8 @@ export class Leases implements ClusterReconciler {
   }
 
   /**
-   * Called when `lease.hold` arrives, before it is decided. Otherwise the lease could end between its decision and this note, although
-   * its holder is told that it has been renewed. Returns the lease if the sender holds it.
+   * Records a renewal, and returns the lease if the sender holds it. It is called before `lease.hold` is decided. Otherwise the lease
+   * could expire between the decision and this call, although its holder receives a confirmation.
    */
   renew(body: unknown): Lease | undefined {
     const { client, purpose, name, holder } = (body ?? {}) as Record<string, string | undefined>;

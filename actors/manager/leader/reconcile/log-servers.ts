@@ -18,11 +18,11 @@ import { type ClusterReconciler, type ReconcilerPorts } from './reconciler.ts';
 
 export interface LogServersPorts extends ReconcilerPorts, Pick<Runtime, 'clock'> {
   readonly nodeId: string;
-  /** Without it the log's servers are left as they are. */
+  /** Controls the nats-servers that hold the state log. If absent, they are left as they are. */
   readonly group?: LogGroup;
-  /** When the last heartbeat was sent that a manager has acknowledged, on the clock; undefined for none. */
+  /** Returns when the last heartbeat that a manager has acknowledged was sent, on the clock, or undefined if there is none. */
   readonly acknowledgedAt: (manager: string) => number | undefined;
-  /** The manager has no subscription on the bus: it has ended, or lost its connection. */
+  /** Reports whether a manager has no subscription on the bus, because it has exited or lost its connection. */
   readonly isAbsent: (manager: string) => boolean;
   readonly emit: (event: LogServersEvent) => void;
 }
@@ -31,12 +31,12 @@ export type LogServersEvent =
   /** The log's servers are lost, and this is the only manager that counts: it continues alone. */
   | { readonly type: 'stranded' };
 
-/** Interval between looks at the log's servers, while a manager joins, during other changes, after them, and at the most, ms. */
+/** Intervals between checks of the log's servers, ms: while a manager joins, during other changes, after them, and at most. */
 const lookMs = { joining: 50, busy: 300, idle: 2_000, settled: 10_000 } as const;
-/** A joiner whose server is down for this long has failed, ms: the log continues without it. */
+/** A joining manager whose server is down for this long has failed, ms. The log then continues without it. */
 const strandedMs = 8_000;
 
-/** Marks managers as reachable or not, and moves the log to the right servers, one step at a time. */
+/** Marks managers as reachable or not, and moves the state log's replicas to the right nats-servers, one step at a time. */
 export class LogServersReconciler implements ClusterReconciler {
   readonly name = 'log-servers';
   readonly #ports: LogServersPorts;
@@ -44,8 +44,9 @@ export class LogServersReconciler implements ClusterReconciler {
   #votersSince: ReadonlyMap<string, number> = new Map();
   /** Since when the log's servers have neither replied nor taken a record, on the clock. */
   #strandedSince: number | undefined;
-  /** The log's last record then. */
+  /** The log's index at the previous check for lost servers. */
   #strandedAt = 0;
+  /** The earliest time of the next such check, on the clock. */
   #lookStrandedFrom = 0;
   /** When the managers last changed, on the clock. */
   #changedAt: number;
@@ -55,7 +56,7 @@ export class LogServersReconciler implements ClusterReconciler {
     this.#changedAt = ports.clock.now();
   }
 
-  /** Rejects when a step fails: it is retried. */
+  /** Plans and carries out the next step. Rejects if the step fails, and is then retried. */
   readonly plan = async (): Promise<PlanOutcome> => {
     try {
       return await this.#plan();
@@ -145,7 +146,7 @@ export class LogServersReconciler implements ClusterReconciler {
     }
   }
 
-  /** The point of no return: after this record only the next generation counts, which begins at this manager. */
+  /** Closes this generation of the log, irreversibly. After this record only the next generation counts, which begins at this manager. */
   async #close(form: LogForm['form'], survey: LogSurvey | undefined): Promise<void> {
     const { nodeId, view, report } = this.#ports;
     if (form === 'several' && !(await this.#joinerAnswers())) return;
@@ -160,7 +161,7 @@ export class LogServersReconciler implements ClusterReconciler {
     report('generation_closed', { index: view.index });
   }
 
-  /** A log on two servers needs both: with a joiner that is down the cluster would stop. */
+  /** Reports whether a joining manager's server responds. A log on two servers needs both, so one that is down would stop the cluster. */
   async #joinerAnswers(): Promise<boolean> {
     const { group, view, nodeId } = this.#ports;
     const asked = placedManagers(view)
@@ -169,7 +170,7 @@ export class LogServersReconciler implements ClusterReconciler {
     return (await Promise.all(asked)).some(Boolean);
   }
 
-  /** Commits the step, if the state still asks for it. */
+  /** Commits the step, if the state still requires it. */
   async #commit(
     survey: LogSurvey | undefined,
     step: MemberStep,
@@ -183,7 +184,7 @@ export class LogServersReconciler implements ClusterReconciler {
     }));
   }
 
-  /** Whether a plan is due because a manager's reachability differs from the state. Called with each heartbeat. */
+  /** Reports whether a plan is due because a manager's reachability differs from the state. Called with each heartbeat. */
   isPlanDue(): boolean {
     background(this.#lookWhetherStranded(), this.#ports.report, 'stranding_not_looked_at');
     return placedManagers(this.#ports.view).some((node) => this.#differs(node));
@@ -201,7 +202,10 @@ export class LogServersReconciler implements ClusterReconciler {
     return isAbsent(id) || now - lastMs >= termMs.unreachable ? 'unreachable' : 'reachable';
   }
 
-  /** While no other manager counts, no other one can have written to this generation's log. */
+  /**
+   * Emits `stranded` if this is the only voter and the log's servers have been unavailable for `strandedMs`. Giving up the generation is
+   * safe then, because no other manager can have written to it.
+   */
   async #lookWhetherStranded(): Promise<void> {
     const { view, nodeId, group, clock, emit, report } = this.#ports;
     const now = clock.now();

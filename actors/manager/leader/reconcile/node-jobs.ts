@@ -16,7 +16,7 @@ interface NodeJob {
   readonly job: VolumeJob;
 }
 
-/** Repeating the job would not help. */
+/** Reports whether an error is final, so that repeating the job would not help. */
 export const isRefusal = (error: unknown): boolean =>
   error instanceof Fault && error.code === 'FailedPrecondition';
 
@@ -29,7 +29,7 @@ export class NodeJobs {
     this.#ports = ports;
   }
 
-  /** Starts the job, or reports how far it is. */
+  /** Starts the job, or returns its progress if it is already running. */
   step(nodeId: string, job: NodeJob): Promise<StepReport> {
     const { bus, term } = this.#ports;
     return askStorage(bus, nodeId, { ask: 'run', term, ...job });

@@ -4,7 +4,10 @@ import type { View } from '../../../../domain/store/view.ts';
 import { type ObjectReconciler } from './reconciler.ts';
 import { nodeMattersToPlans } from './services.ts';
 
-/** @param mayBeBack whether a node that is down in the store may have returned */
+/**
+ * Returns the reconciler for the tasks and grace periods of drained, lost and stopped nodes.
+ * @param mayBeBack reports whether a node that is down in the store may have returned
+ */
 export const nodePlans = (mayBeBack: (nodeId: string) => boolean): ObjectReconciler => ({
   name: 'node-plans',
   field: 'member',
@@ -15,7 +18,7 @@ export const nodePlans = (mayBeBack: (nodeId: string) => boolean): ObjectReconci
     for (const change of applied)
       if (change.kind === 'node' && nodeMattersToPlans(change)) yield change.id;
       else if (change.kind === 'task') yield* inGrace([view.node(change.before?.nodeId ?? '')]);
-    // their labels set the grace periods
+    // The labels of services and of the cluster set the grace periods.
     if (applied.some(({ kind }) => kind === 'service' || kind === 'cluster'))
       yield* inGrace(view.list('node'));
   },
@@ -29,7 +32,7 @@ function* inGrace(nodes: Iterable<Node | undefined>): Iterable<string> {
   for (const node of nodes) if (node?.heldUntil !== undefined) yield node.id;
 }
 
-/** A node without tasks needs no plan: the scheduler already avoids nodes by their state. */
+/** Reports whether a node has tasks or a pending deadline. Others need no plan, as the scheduler already avoids nodes by their state. */
 function needsActor(view: View, id: string): boolean {
   const node = view.node(id);
   if ((node?.heldUntil ?? node?.restUntil ?? node?.refusedAt) !== undefined) return true;

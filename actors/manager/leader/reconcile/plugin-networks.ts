@@ -48,7 +48,7 @@ export class PluginNetworks implements ClusterReconciler {
     return { gone: false, idle: waiting.length === 0, wakeAt };
   };
 
-  /** Resolves with whether the plugin has done it. */
+  /** Has the plugin allocate a network, records the result, and resolves with whether it succeeded. */
   async #allocate(network: Network): Promise<boolean> {
     const { propose, report } = this.#ports;
     const { id, spec } = network;

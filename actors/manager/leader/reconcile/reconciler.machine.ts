@@ -7,9 +7,9 @@ import type { ChildActor } from '../../../../supervisors/registry.ts';
 export interface PlanOutcome {
   /** The log's time, ms, of the next plan even if nothing changes (restart delay, update delay, monitor). */
   readonly wakeAt?: number | undefined;
-  /** The plan's object no longer exists, and nothing of it is left to clean up. */
+  /** Whether the plan's object no longer exists, and nothing of it is left to clean up. */
   readonly gone: boolean;
-  /** The plan changed nothing, and the next one probably will not either. */
+  /** Whether the plan changed nothing, so that the next one probably will not either. */
   readonly idle: boolean;
   readonly reasons?: readonly Reason[] | undefined;
 }
@@ -24,7 +24,7 @@ export interface PlanPacing {
 
 export interface Planner extends PlanPacing {
   readonly plan: (key: string) => Promise<PlanOutcome>;
-  /** The log's time, ms. */
+  /** Returns the state log's time, ms. */
   readonly now: () => number;
   /** Receives the reasons for pending work, whenever they change. */
   readonly onReasons: (reasons: readonly Reason[], key: string) => void;
@@ -69,7 +69,7 @@ export const reconcilerMachine = setup({
         src: 'plan',
         input: ({ context }) => context.key,
         onDone: [
-          // a change since then may have brought it back
+          // A change during the plan may have brought the object back.
           { guard: ({ context, event }) => event.output.gone && !context.dirty, target: 'gone' },
           {
             target: 'settling',
@@ -104,7 +104,7 @@ export const reconcilerMachine = setup({
   },
 });
 
-/** `provide` copies the machine, so all actors of one kind share the result. */
+/** Returns the machine for one kind of reconciler. All its actors should share the result, because `provide` copies the machine. */
 export const reconcilerLogic = ({ plan, now, onReasons, settleMs, retryMs }: Planner) =>
   reconcilerMachine.provide({
     actors: { plan: fromPromise(({ input }) => plan(input)) },
@@ -124,7 +124,7 @@ export const reconcilerLogic = ({ plan, now, onReasons, settleMs, retryMs }: Pla
 const contextOf = (reconciler: ChildActor): ReconcilerContext | undefined =>
   (reconciler.getSnapshot() as { readonly context?: ReconcilerContext }).context;
 
-/** Whether the last plan changed nothing and left nothing undone. */
+/** Reports whether the last plan changed nothing and left nothing undone. */
 export function isSettled(reconciler: ChildActor | undefined): boolean {
   const context = reconciler && contextOf(reconciler);
   return context?.idle === true && context.reasons.length === 0;
@@ -135,6 +135,6 @@ export function wake(reconciler: ChildActor): void {
   if (contextOf(reconciler)?.dirty !== true) reconciler.send({ type: 'dirty' });
 }
 
-/** Ignores counts, which change with every step of a long update. */
+/** Reports whether two lists of reasons are equal. It ignores counts, which change with every step of a long update. */
 const areSame = (a: readonly Reason[], b: readonly Reason[]): boolean =>
   a.length === b.length && a.every((reason, i) => b[i] !== undefined && isSameReason(reason, b[i]));

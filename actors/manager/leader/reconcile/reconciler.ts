@@ -25,23 +25,23 @@ import {
 
 /** A controller for all objects of a kind, as data. Each object gets an actor that makes its plans. */
 export interface ObjectReconciler {
-  /** Its place below the leader in the tree. */
+  /** Its name below the leader in the actor tree. */
   readonly name: string;
   /** Field that names an object of the kind in log events. */
   readonly field: string;
-  /** The objects for which a new leader makes plans. */
+  /** Returns the keys of the objects for which a new leader makes plans. */
   readonly all: (view: View) => Iterable<string>;
-  /** The objects whose plan may change with this transaction. */
+  /** Returns the keys of the objects whose plan may change with this transaction. */
   readonly keys: (applied: readonly Applied[], view: View) => Iterable<string>;
-  /** False while an object without an actor needs none. */
+  /** Reports whether an object without an actor needs one. Defaults to true. */
   readonly needsActor?: (view: View, key: string) => boolean;
-  /** Pure and idempotent: a plan on its own result changes nothing. Each prefix of its changes is safe. */
+  /** Plans an object's changes. It must be pure and idempotent, and each prefix of its changes must be safe to commit. */
   readonly plan: (view: View, key: string, ctx: Context) => Plan;
-  /** Whether work on the object is under way. A plan that waits for a deadline is then repeated every `busyPlanMs`. */
+  /** Reports whether work on the object is under way. A plan that waits for a deadline is then repeated every `busyPlanMs`. */
   readonly isBusy?: (view: View, key: string) => boolean;
-  /** The object's phase, for the tree of actors. `isSettled`: the last plan changed nothing and left nothing undone. */
+  /** Returns the object's phase for the actor tree. `isSettled` means that the last plan changed nothing and left nothing undone. */
   readonly phase?: (view: View, key: string, isSettled: boolean) => string;
-  /** The object is deleted and nothing of it is left: its actor ends after a plan without changes. */
+  /** Reports whether the object is deleted and nothing of it is left. Its actor then exits after a plan without changes. */
   readonly isGone: (view: View, key: string) => boolean;
 }
 
@@ -50,20 +50,20 @@ export interface ClusterReconciler {
   readonly name: string;
   /** Defaults to `commonPace`. */
   readonly pace?: PlanPacing;
-  /** Whether a plan may be due after this transaction. */
+  /** Receives each applied transaction, and returns whether a plan may be due. */
   readonly observe: (applied: readonly Applied[]) => boolean;
-  /** Rejects when a step fails: it is retried. */
+  /** Makes one plan and carries it out. Rejects if a step fails, and is then retried. */
   readonly plan: () => Promise<PlanOutcome>;
 }
 
 export interface ReconcilerPorts extends Pick<Runtime, 'report'> {
   readonly view: View;
-  /** The log's time, ms. */
+  /** Returns the state log's time, ms. */
   readonly now: () => number;
   readonly propose: <T>(decide: Decide<T>, origin?: Origin) => Promise<Committed<T>>;
 }
 
-/** Work under way may wait for a change of another object, which does not wake its plan. Objects at rest sleep until their deadline. */
+/** How often a busy object is planned again, ms. Its work may wait for a change of another object, which does not wake its plan. */
 const busyPlanMs = 15_000;
 
 /** The pacing of most plans. */
@@ -116,7 +116,7 @@ export interface ReconcilersOptions extends ReconcilerPorts, Pick<Runtime, 'cloc
   readonly objects: readonly ObjectReconciler[];
   readonly cluster: readonly ClusterReconciler[];
   readonly supervision: (name: string) => SupervisorPorts;
-  /** The running actor of a row of the cluster; undefined between two incarnations. */
+  /** Returns the actor of a cluster reconciler, or undefined while it restarts. */
   readonly actor: (name: string) => ChildActor | undefined;
 }
 
@@ -126,7 +126,7 @@ interface Row {
   readonly actors: Supervisor;
 }
 
-/** Drives a table of reconcilers: an actor for each object of each row, and one for each row of the whole cluster. */
+/** Runs the leader's reconcilers: an actor for each object of an `ObjectReconciler`, and one for each `ClusterReconciler`. */
 export class Reconcilers {
   readonly #options: ReconcilersOptions;
   readonly #rows: readonly Row[];
@@ -143,7 +143,7 @@ export class Reconcilers {
     }));
   }
 
-  /** The rows of the cluster, for the leader's tree. */
+  /** Returns the actor specs of the cluster reconcilers, which the leader's supervisor starts. */
   children(): readonly ActorSpec[] {
     return this.#options.cluster.map(({ name, pace = commonPace, plan }) => {
       const timed = () => stopwatches.plan.time(this.#options.clock, plan, name);
@@ -181,7 +181,7 @@ export class Reconcilers {
     for (const { name, observe } of cluster) if (observe(applied)) this.wake(name);
   };
 
-  /** Wakes a row of the cluster. One that is being restarted begins with a plan anyway. */
+  /** Wakes a cluster reconciler. One that is being restarted begins with a plan anyway. */
   wake(name: string): void {
     const actor = this.#options.actor(name);
     if (actor !== undefined) wake(actor);
@@ -225,7 +225,7 @@ export class Reconcilers {
     return isRepeated ? { ...outcome, wakeAt: repeatAt } : outcome;
   }
 
-  /** @param field the name of an actor's key in log lines */
+  /** Returns the actor logic for one reconciler. `field` is the name of an actor's key in log lines. */
   #logic(pace: PlanPacing, field: string, plan: Planner['plan']): ActorSpec['logic'] {
     const { now, report } = this.#options;
     const onReasons: Planner['onReasons'] = (reasons, key) =>

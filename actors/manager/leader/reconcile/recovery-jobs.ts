@@ -3,7 +3,7 @@ import type { Applied } from '../../../../domain/store/changes.ts';
 import { nextRun } from '../next-run.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
 
-/** Whether a change can alter which volumes there are, or what their labels say. */
+/** Reports whether a change can alter which volumes exist, or their backup labels. */
 export const affectsCoverage = (change: Applied): boolean =>
   change.kind === 'service'
     ? change.before?.spec !== change.after?.spec

@@ -76,7 +76,7 @@ export class RecoveryState implements ClusterReconciler {
     }));
   }
 
-  /** Never rejects. */
+  /** Backs up the state and the local images, and logs the outcome. Never rejects: errors are part of the result. */
   async #backUp(began: Recovery, store: RecoveryStore): Promise<StateRun> {
     const { view, now, report } = this.#ports;
     const run = { began, at: now(), secretId: secretIdOf(view, began) };
@@ -91,7 +91,7 @@ export class RecoveryState implements ClusterReconciler {
     return { ...run, ...result };
   }
 
-  /** The state is read first and stored last, so that the repository has every image that a stored state names. */
+  /** Writes one backup. The state is read first and stored last, so that the repository has every image that a stored state names. */
   async #save(
     recovery: Recovery,
     store: RecoveryStore,
@@ -113,7 +113,7 @@ export class RecoveryState implements ClusterReconciler {
       at,
       imageKeys: images.saved.map(({ key }) => key),
       keep: keepRulesIn(recovery.settings.keep),
-      // one that has held a backup may only be unmounted
+      // A missing repository that has held a backup may merely be unmounted, so it is not created again.
       mayCreate: recovery.state?.repository !== repository,
     };
     const { warning, neededTags } = await store.saveState(access, state, scope);

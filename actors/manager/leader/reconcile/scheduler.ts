@@ -53,7 +53,10 @@ export function schedulerOf(
   };
 }
 
-/** A node, a volume or its policy changed, a task waits for a node, or one freed resources: it ended, or has ended and is no longer wanted. */
+/**
+ * Reports whether a change needs a scheduling pass: a node, a volume or its policy has changed, a task waits for a node, or a task has
+ * freed resources. That happens when it ends, and when an ended task is no longer wanted.
+ */
 function concernsScheduler({ kind, before, after }: Applied): boolean {
   if (kind === 'task') return needsPass(before, after);
   if (kind === 'service' || kind === 'cluster')
@@ -63,7 +66,7 @@ function concernsScheduler({ kind, before, after }: Applied): boolean {
   return kind === 'node' || kind === 'volume' || kind === 'home' || kind === 'hostPaths';
 }
 
-/** A dependency runs, or a service names other dependencies or joins their cluster. */
+/** Reports whether a change may unblock tasks that wait for dependencies: a task became healthy, or a start or quorum label changed. */
 function mayEndWait({ kind, before, after }: Applied): boolean {
   if (kind === 'service')
     return [startLabel, quorumLabel].some(
@@ -72,7 +75,7 @@ function mayEndWait({ kind, before, after }: Applied): boolean {
   return kind === 'task' && runsHealthy(after) && !runsHealthy(before);
 }
 
-/** An update has ended, a service has changed, or a replacement has been assigned or given up. */
+/** Reports whether a change may free resources that are reserved for a replacement: a service or such a replacement has changed. */
 const mayEndReservation = ({ kind, before }: Applied): boolean =>
   kind === 'service' || (kind === 'task' && before?.oldReservation !== undefined);
 

@@ -8,7 +8,7 @@ import type { Context, View } from '../../../../domain/store/view.ts';
 import { nextRun } from '../next-run.ts';
 import { type ObjectReconciler } from './reconciler.ts';
 
-/** Sets the next run of scheduled jobs, and the next update window of services; the plans of the services keep to these. */
+/** Stores the next run of scheduled jobs, and the next update window of services. The `services` reconciler follows these times. */
 export const schedules: ObjectReconciler = {
   name: 'schedules',
   field: 'service',
@@ -45,7 +45,7 @@ function planSchedule(
   const service = view.service(id);
   if (service === undefined || !isOpen(service)) return { changes: [] };
   if (needsRun(service) && isDrill(view)) return { changes: [] };
-  // stored times may then come from a clock that was ahead
+  // After the wall clock was set back, stored times may come from a clock that was ahead.
   const isSetBack = now - wallNow > setBackMsMin;
   const { wakeAt, ...plan } = (needsRun(service) ? planRun : planWindow)(
     service,

@@ -45,22 +45,22 @@ export const services: ObjectReconciler = {
   isGone: (view, id) => view.service(id) === undefined && !hasTasks(view, id),
 };
 
-/** Yields the service of each task that is stranded on this node. */
+/** Yields the service of each task that is stranded on this node: the node is down, but the task cannot be replaced elsewhere. */
 function* strandedOn(view: View, node: Node | undefined): Iterable<string> {
   for (const task of node && isDown(node) ? view.tasksOfNode(node.id) : [])
     if (task.isStranded) yield task.serviceId;
 }
 
-/** The task is starting, stopping or stranded, or is a job's and has not finished. */
+/** Reports whether a task is starting, stopping or stranded, or belongs to a job and has not finished. */
 function isUnderWay({ status, desired, isStranded }: Task): boolean {
   const isServing = status.state === 'running' && desired === 'running' && !isStranded;
   return !isServing && !isTerminal(status.state);
 }
 
 /**
- * The services whose plan may change with a task. From its acceptance by a node to its end that is only the case for updates and
- * the proxy, which wait until it runs, and for displaced tasks. A task that gets no node or address may block others, or have a
- * stand-in.
+ * Returns the services whose plan may change with a task. Between its acceptance by a node and its end, a task matters only to updates
+ * and the proxy, which wait until it runs, and when it is preempted. A task that gets no node or address matters too, because it may
+ * block others or have a substitute.
  */
 function ofTask(view: View, { before, after }: TaskChange): readonly string[] {
   const task = after ?? before;
@@ -92,7 +92,7 @@ function hasTasks(view: View, serviceId: string): boolean {
   return false;
 }
 
-/** A node has changed, or the swarm's default policy for volumes. */
+/** Reports whether a change may affect any service: a node has changed, or the swarm's default volume policy. */
 function concernsAllPlans(change: Applied): boolean {
   const { kind, before, after } = change;
   if (kind === 'node') return nodeMattersToPlans(change);

@@ -12,7 +12,7 @@ import {
 import { changesSilence, type HostProbePorts, hostAnswers, taskAnswers } from './host-probes.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
 
-/** Each probe of a task starts a process, and an outage can last for days. */
+/** Pause between probe rounds, ms. Each probe of a task starts a process, and an outage can last for days. */
 const roundEveryMs = 5_000;
 
 /** Probes the only writers of shared storage on silent nodes. It runs apart from `silent-hosts`, whose rounds would delay a failover. */
@@ -22,7 +22,7 @@ export function soleWritersOf(ports: ReconcilerPorts & HostProbePorts): ClusterR
   /** Since when the probes of each writer have failed, ms. A new leader counts anew. */
   let silentSince = new Map<string, number>();
 
-  /** The writers beyond the limit are judged by their host. */
+  /** Probes a node's host and its writer tasks. Writers beyond the limit are judged by their host. */
   async function probe(node: Node, writers: readonly Task[]): Promise<ProbeRound> {
     const results = writers.slice(0, limits.stoppedTaskProbesMax).map(async (writer) => {
       const probes = writerProbes(view, writer).map((one) => taskAnswers(ports, one));
@@ -32,7 +32,7 @@ export function soleWritersOf(ports: ReconcilerPorts & HostProbePorts): ClusterR
     return { hostResponds, results: new Map(entries) };
   }
 
-  /** Resolves with the entries of `silentSince` for this node. */
+  /** Probes a node's writers and records the result. Resolves with the new entries of `silentSince` for this node. */
   async function check(node: Node): Promise<readonly (readonly [string, number])[]> {
     const startedAt = now();
     const writers = soleWritersOn(view, node);

@@ -2,7 +2,7 @@ import { needsPlan, planStack } from '../../../../domain/commands/stacks/plan-st
 import { stackOf } from '../../../../domain/spec/stack-label.ts';
 import type { ObjectReconciler } from './reconciler.ts';
 
-/** Carries releases through, reviews them, and expires the histories of removed stacks. */
+/** Advances and reviews releases (the deploys and rollbacks of stacks), and expires the release histories of removed stacks. */
 export const stacks: ObjectReconciler = {
   name: 'stacks',
   field: 'stack',

@@ -4,7 +4,7 @@ import type { Node } from '../../../../domain/model/objects.ts';
 import { hostAnswers, type HostProbePorts, probeEveryMs, taskAnswers } from './host-probes.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
 
-/** Watches nodes whose daemon was stopped. Their tasks get clients during the stop grace, but only while they answer. */
+/** Probes nodes whose daemon was stopped. During the stop grace period, their tasks keep getting clients only while they respond. */
 export function stoppedHostsOf(ports: ReconcilerPorts & HostProbePorts): ClusterReconciler {
   const { view, now } = ports;
   const name = 'stopped-hosts';

@@ -49,7 +49,10 @@ function descriptionOf(
   };
 }
 
-/** Has nodes carry out the steps of transfers, and erase pruned copies. */
+/**
+ * Has nodes carry out the steps of volume transfers (moves, restores and imports), and erase pruned copies. A "home" is the record of
+ * where a local volume's data is, and a "spare" is a second Docker volume that receives the incoming data.
+ */
 export class VolumeTransfers implements ClusterReconciler {
   readonly name = 'volume-transfers';
   readonly pace = promptPace;
@@ -119,7 +122,7 @@ export class VolumeTransfers implements ClusterReconciler {
     return new Map([...reports].map(([id, one]) => [id, warning ? { ...one, warning } : one]));
   }
 
-  /** @param bytes of all volumes that move together */
+  /** Starts or polls the current step of one volume's transfer. `bytes` is the size of all volumes that move together. */
   async #step(home: Transferred, bytes: number): Promise<StepReport> {
     const { bus, view, term } = this.#ports;
     const { id: volume, transfer } = home;
@@ -168,7 +171,7 @@ export class VolumeTransfers implements ClusterReconciler {
       await this.#commit((state) => transferFailed(state, id, errorText(error)));
   }
 
-  /** Each request to the node follows a new confirmation, because the home may be lost between two of them. */
+  /** Erases a copy. The erasure is confirmed again before each request to the node, because the home may be lost between two requests. */
   async #erase(home: VolumeHome, asked: VolumeCopy): Promise<void> {
     const { bus, view, propose } = this.#ports;
     const witnesses = witnessesOf(view, home, asked).map((one) => [home, one] as const);
@@ -195,7 +198,7 @@ export class VolumeTransfers implements ClusterReconciler {
       );
   }
 
-  /** Unlike a plan, the changes are never split over several records. */
+  /** Commits changes atomically. Unlike a plan's, they are never split over several records. */
   #commit(decide: (state: View) => readonly Change[]): Promise<unknown> {
     return this.#ports.propose((state) => ({ changes: decide(state), result: undefined }));
   }

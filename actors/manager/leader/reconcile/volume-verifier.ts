@@ -118,7 +118,7 @@ export class VolumeVerifier implements ClusterReconciler {
     });
   }
 
-  /** The first node that reads the repository, and has room for the copies. Rejects with the reason of the last one. */
+  /** Returns the first node that can read the repository and has space for the snapshots. Rejects with the last node's reason. */
   async #choose(
     home: VolumeHome,
     labels: VolumeLabels,
@@ -151,7 +151,7 @@ export class VolumeVerifier implements ClusterReconciler {
     return snapshotsOn(bus, nodeId, { volume, settings, timeoutMs: limits.snapshotsTimeoutMs });
   }
 
-  /** Leaves out the nodes that do not respond. */
+  /** Returns the disk space of each eligible node that responds. */
   async #spaces(): Promise<ReadonlyMap<string, DiskSpace>> {
     const { bus, view } = this.#ports;
     const spaces = new Map<string, DiskSpace>();

@@ -28,7 +28,7 @@ import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reco
 export interface VolumeReconcilerPorts
   extends ReconcilerPorts,
     Pick<TermPorts, 'bus' | 'clock' | 'mayServe'> {
-  /** Without it volumes are not created. */
+  /** The CSI controller plugins. If absent, volumes are not created. */
   readonly volumeControllers?: VolumeControllers | undefined;
   /** Makes the next plan due. */
   readonly wake: (name: string) => void;
@@ -50,7 +50,7 @@ interface Failure {
 export class VolumeReconciler implements ClusterReconciler {
   readonly name = 'volumes';
   readonly #ports: VolumeReconcilerPorts;
-  /** By volume. */
+  /** The steps in progress, by volume ID. */
   readonly #running = new Map<string, readonly VolumeStep[]>();
   readonly #failed = new Map<string, Failure>();
   readonly #queues = new KeyedQueue(limits.volumeStepsMax);
@@ -66,7 +66,7 @@ export class VolumeReconciler implements ClusterReconciler {
         (change.kind === 'node' && isOtherPlace(change)) ||
         (change.kind === 'task' && (change.before?.volumes ?? change.after?.volumes) !== undefined),
     );
-    // what has failed there may work now
+    // Steps that failed on a node may succeed after its state or its plugins have changed.
     for (const change of applied)
       if (change.kind === 'node' && isOtherPlace(change))
         for (const [key, { nodeId }] of this.#failed)
@@ -125,7 +125,7 @@ export class VolumeReconciler implements ClusterReconciler {
   async #run(id: string, step: VolumeStep): Promise<void> {
     const { propose, mayServe, clock, view } = this.#ports;
     const volume = view.get('volume', id);
-    // it may have waited for others
+    // The step may have become obsolete while it waited in the queue.
     if (!mayServe() || volume === undefined || !isDue(volume, step)) return;
     const scope = timeoutOn(clock, limits.volumeStepMs);
     const late = (): Error => new Error(`no response within ${limits.volumeStepMs / 1_000} s`);
@@ -142,7 +142,7 @@ export class VolumeReconciler implements ClusterReconciler {
   async #ask(volume: ClusterVolume, step: VolumeStep, scope: AbortSignal): Promise<StepResult> {
     if (step.do === 'leave') return this.#leave(volume, step.nodeId);
     const { volumeControllers, view } = this.#ports;
-    // a call without an answer may have created it: the same call says what to delete, and fails where there is nothing
+    // An earlier create without a response may have succeeded. Repeating it reveals what to delete, and a failure means there is nothing.
     if (step.do === 'remove' && volume.info === undefined)
       return this.#ask(volume, { do: 'create' }, scope).catch(() => ({}));
     if (volumeControllers === undefined)
@@ -166,7 +166,7 @@ export class VolumeReconciler implements ClusterReconciler {
 const keyOf = ({ id }: ClusterVolume, step: VolumeStep): string =>
   [id, step.do, nodeOfStep(step)].join(' ');
 
-/** The node has come, gone or changed its state or its plugins. */
+/** Reports whether a node was added or removed, or has changed its state or its CSI plugins. */
 const isOtherPlace = ({ before, after }: Extract<Applied, { kind: 'node' }>): boolean =>
   before?.status.state !== after?.status.state ||
   before?.description?.csi !== after?.description?.csi;
