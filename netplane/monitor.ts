@@ -2,7 +2,8 @@ import { readFileSync } from 'node:fs';
 import { follow, runTool } from './run.ts';
 
 /**
- * - `port`: of a bridge's port, as when a container starts.
+ * The kinds of change in this machine's network:
+ * - `port`: a bridge's port has changed, as when a container starts.
  * - `flush`: the engine's table or rules that DNS needs are gone, as after `nft flush ruleset`.
  * - `jump`: the jump to DOCKER-USER has moved, as when the engine starts.
  */
@@ -10,11 +11,11 @@ export type Change = 'port' | 'flush' | 'jump' | 'other';
 
 export interface MonitorListener {
   readonly onChange: (change: Change) => void;
-  /** Not called after the end of the scope. */
+  /** Called when a monitoring program exits, unless the scope has aborted. */
   readonly onFailure: (error: Error) => void;
 }
 
-/** Watches until the scope ends. The returned function tells whether every change from now on is reported. */
+/** Watches until the scope aborts. The returned function reports whether monitoring is complete, so that no later change is missed. */
 export type Monitor = (listener: MonitorListener, scope: AbortSignal) => () => boolean;
 
 /** Output of `nft monitor` that needs no check. */
@@ -40,7 +41,7 @@ const port = [
 const matches = (line: string, patterns: readonly RegExp[]): boolean =>
   patterns.some((pattern) => pattern.test(line));
 
-/** Follows changes of devices, routes and nftables. Both programs complain of lost events, which counts as a change. */
+/** Follows changes of devices, routes and nftables. Both `ip` and `nft` print a line about lost events, which counts as a change. */
 export const monitorChanges: Monitor = ({ onChange, onFailure }, scope) => {
   // IPv6 addresses and routes are not repaired, and router advertisements renew them often
   const ip = ['ip', '-4', '-oneline', 'monitor', 'link', 'address', 'route', 'rule', 'netconf'];
@@ -64,7 +65,7 @@ export const monitorChanges: Monitor = ({ onChange, onFailure }, scope) => {
   return () => (isComplete ||= seesIptables && pids.every(isSubscribed));
 };
 
-/** The programs do not print when they are ready. A process's first netlink socket is named by its PID. */
+/** Reports whether a monitor is subscribed, which it does not print. A process's first netlink socket is named after its PID. */
 function isSubscribed(pid: number | undefined): boolean {
   try {
     // oxlint-disable-next-line regex/linear-time -- the PID is a number, and the kernel's lines are short

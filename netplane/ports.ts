@@ -33,7 +33,7 @@ export interface NetworkDevice {
   readonly isLoose: boolean;
   /** IPv4, `address/length`. */
   readonly addresses: readonly string[];
-  /** Without their lengths. */
+  /** The IPv6 addresses, without prefix lengths. */
   readonly ipv6Addresses?: readonly string[];
   readonly vxlan?: { readonly vni: number; readonly port: number; readonly local?: string };
 }
@@ -49,6 +49,7 @@ export interface PortMtu extends Pick<NetworkDevice, 'name' | 'index' | 'mtu'> {
   readonly subnet: string;
 }
 
+/** A route of this machine. */
 export interface Way {
   /** An address, or a CIDR. */
   readonly to: string;
@@ -66,7 +67,7 @@ export interface Routing {
 export interface Firewall {
   /** Openings for natswarm; absent for an engine without iptables. */
   readonly open?: ReadonlySet<Opening>;
-  /** The same in ip6tables; absent if they were not requested. */
+  /** The openings in ip6tables; absent if they were not requested. */
   readonly openInIpv6?: ReadonlySet<Opening>;
   /** Ports of containers that the engine itself publishes, `ADDRESS . PROTOCOL . PORT`. */
   readonly published: readonly string[];
@@ -78,33 +79,33 @@ export interface Listener extends HeldPort {
   readonly address: string;
 }
 
-/** The programs and files of this machine. Texts are in these programs' own languages. Rejections have their error messages. */
+/** The port to this machine's network tools and files. Texts use those programs' syntax, and rejections carry their error messages. */
 export interface Machine {
   links(): Promise<ReadonlyMap<string, NetworkDevice>>;
-  /** The device with `address`, one of this machine. */
+  /** Returns the name of the local device that has `address`. */
   uplink(address: string): string | undefined;
-  /** The peers of VXLAN devices: `neigh ADDRESS` → MAC, `fdb MAC` → address of a node. */
+  /** Returns the peers of each VXLAN device: `neigh ADDRESS` → MAC, and `fdb MAC` → a node's address. */
   peers(): Promise<ReadonlyMap<string, ReadonlyMap<string, string>>>;
   ip(lines: readonly string[]): Promise<void>;
   bridge(lines: readonly string[]): Promise<void>;
-  /** One transaction for `nft -f`. */
+  /** Runs the text as one `nft -f` transaction. */
   nft(text: string): Promise<void>;
-  /** The families of nftables with a table of natswarm, or with one that is not flushed. */
+  /** Returns the nftables families that have natswarm's table. With `withRules`, a flushed table does not count. */
   tables(withRules?: boolean): Promise<readonly string[]>;
-  /** Arguments of `conntrack`, one line for each call. */
+  /** Runs `conntrack` with each line of arguments. */
   conntrack(lines: readonly string[]): Promise<void>;
-  /** Connections with this bit in their mark, or all. */
+  /** Lists the connections that have this bit in their mark, or all connections. */
   connections(mark: string | undefined, hasIpv6: boolean): Promise<ConnectionList>;
   /** Watches for clients that rules hold. Returns the function that stops it. */
   arrivals(listener: ArrivalListener): () => void;
   /** Watches for changes of devices, routes and firewalls. */
   readonly monitor: Monitor;
-  /** @param withPrograms whether to find their names, which reads the files of every process */
+  /** Lists the listening sockets. `withPrograms` adds their programs' names, which requires reading the files of every process. */
   listeners(withPrograms: boolean): Promise<readonly Listener[]>;
   routing(): Promise<Routing>;
-  /** The main routing table of a family (IPv4 when absent) without default routes. */
+  /** Returns the main routing table of a family (IPv4 by default), without default routes. */
   routes(family?: 'ipv6'): Promise<readonly Way[]>;
-  /** @param needsIpv6 whether a failure of ip6tables is an error */
+  /** Repairs the engine's firewall and returns its state. A failure of ip6tables is an error only with `needsIpv6`. */
   firewall(needsIpv6: boolean): Promise<Firewall>;
   open(opening: Opening): Promise<void>;
   close(opening: Opening): Promise<void>;
@@ -126,7 +127,7 @@ export interface Machine {
   resize(ports: readonly PortMtu[]): Promise<void>;
   /** Sends one probe to the node with this tunnel address. Never rejects. */
   probeTunnel(address: string): Promise<ProbeOutcome>;
-  /** Begins to answer the probes of other nodes at the VXLAN port. Rejects if its socket cannot be opened. */
+  /** Starts responding to the probes of other nodes at the VXLAN port. Rejects if its socket cannot be opened. */
   openEcho(options: EchoOptions): Promise<Echo>;
   /** Accepts packets of the bridge although the main routes lead elsewhere. */
   loosen(bridge: string): Promise<void>;

@@ -39,7 +39,7 @@ export class Presence {
   isOverIpv6 = false;
   /** Whether the engine's network has IPv6, which an engine may be set to give to every network. */
   hasIpv6 = false;
-  /** Why it is incomplete. */
+  /** Why the network is incomplete on this machine. */
   problem: EngineError | undefined;
   /** Why its packets cannot reach other nodes, if it is encrypted. Only the proxy may join it then, for its other sites. */
   unsealed: EngineError | undefined;
@@ -61,7 +61,7 @@ export class Presence {
     this.subnet = subnet;
   }
 
-  /** Whether the device's peers are known without reading them. */
+  /** Reports whether the device's peers are known without reading them. */
   get isKnown(): boolean {
     return this.device === this.#told || this.device === this.#created;
   }
@@ -78,7 +78,7 @@ export class Presence {
 
   /**
    * Returns the changes for the device; `done` must be called when they were applied.
-   * @param found its peers; necessary only if `isKnown` is false
+   * @param found the device's actual peers; needed only if `isKnown` is false
    */
   news(found: ReadonlyMap<string, string> = new Map()): {
     readonly changes: EntryChanges;
@@ -105,7 +105,7 @@ function reachable(changes: EntryChanges, isOverIpv6: boolean): EntryChanges {
   );
 }
 
-/** Whether this node has tasks on the network, or must publish ports. */
+/** Reports whether this node needs the network, because it has tasks on it or must publish ports. */
 export function isNeeded(table: Table, self: string): boolean {
   const { network } = table;
   if (table.isForgotten || network === undefined) return false;
@@ -116,6 +116,6 @@ export function isNeeded(table: Table, self: string): boolean {
   );
 }
 
-/** Whether the subnet's VXLAN device is still that from before encryption was turned on or off. */
+/** Reports whether the subnet's VXLAN device dates from before encryption was turned on or off. */
 export const isSwitching = ({ table, isSealed }: Presence): boolean =>
   isSealed !== undefined && isSealed !== table.network?.isEncrypted;

@@ -2,6 +2,7 @@ import { limits } from '../domain/limits.ts';
 import { shortenedInTests } from '../domain/test-waits.ts';
 import type { Report } from '../lib/report.ts';
 
+/** Remedies for the operator, by the pattern of an error message. */
 const advice: readonly (readonly [words: RegExp, todo: string])[] = [
   [/nft ENOENT/, 'install nftables'],
   [/conntrack ENOENT/, 'install conntrack: connections to lost tasks hang without it'],
@@ -57,7 +58,7 @@ const lasting = new Set([
   'tunnel output',
 ]);
 
-/** How long a failure must last before the swarm is told, ms. */
+/** How long a failure must last before it is reported to the swarm. */
 const failingMs = shortenedInTests(60_000);
 
 /** Logs each problem once, until it changes or ends. */
@@ -75,13 +76,13 @@ export class Problems {
     return [...this.#told.keys()].some((of) => !lasting.has(of));
   }
 
-  /** The oldest failure, if it has lasted long enough to need a person. */
+  /** Returns the oldest failure, if it has lasted long enough to need an operator. */
   get lastingFailure(): { readonly of: string; readonly reason: string } | undefined {
     const [of = '', at = Infinity] = [...this.#failedAt][0] ?? [];
     if (performance.now() - at < failingMs) return undefined;
     const told = this.#told.get(of) ?? '';
     const todo = todoFor(told);
-    // the advice must fit behind it
+    // Truncate the reason, so that the remedy fits after it.
     const reason = told.slice(0, limits.networkErrorLengthMax / 2);
     return { of, reason: todo && !reason.includes(todo) ? `${reason} (${todo})` : reason };
   }
@@ -92,7 +93,7 @@ export class Problems {
     this.report(of, error);
   }
 
-  /** @param of the affected part: a network's ID, or a part of this machine */
+  /** Logs a problem unless it is unchanged. `of` names the affected part: a network's ID, or a part of this machine. */
   report(of: string, error: unknown): void {
     const reason = error instanceof Error ? error.message : String(error);
     if (this.#told.get(of) === reason) return;
@@ -101,7 +102,7 @@ export class Problems {
     this.#report('network_trouble', { of, reason, ...(todo !== undefined && { todo }) }, 'warn');
   }
 
-  /** The result of the work. If it rejects, reports a failure and resolves with false. */
+  /** Resolves with the result of `work`. If that rejects, it reports a failure and resolves with false. */
   guard(of: string, work: Promise<boolean>): Promise<boolean> {
     return work.catch((error: unknown) => {
       this.fail(of, error);

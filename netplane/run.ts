@@ -24,7 +24,7 @@ const runner =
 
 export const run: RunProgram = runner(runProcess);
 
-/** For the programs that each change of a network starts. They leave no process behind, and get no secrets. */
+/** Runs a program through a launcher, which is cheaper than `run`. Use it only for programs that leave no process and get no secrets. */
 export const runTool: RunProgram = runner(launch);
 
 /** Follows both outputs of a program until the scope or this process ends. Returns its PID. */
@@ -43,7 +43,7 @@ export function follow(
   return child.pid;
 }
 
-/** Whether a program ended without a result: it lacked permissions, or timed out. */
+/** Reports whether a program failed without a result, because it lacked permissions or timed out. */
 export function isInconclusive(error: unknown): boolean {
   const { message, cause } = error as Error;
   return (
@@ -52,7 +52,7 @@ export function isInconclusive(error: unknown): boolean {
   );
 }
 
-/** A rejection handler for listing firewall rules: a missing program, table or chain has none. */
+/** Handles a failure to list firewall rules. Returns '' for a missing program, table or chain, and rethrows an inconclusive error. */
 export function ifNoRules(error: unknown): string {
   if (isInconclusive(error)) throw error;
   return '';

@@ -29,7 +29,7 @@ export interface TrafficOptions extends Omit<PlaneParts, 'machine'> {
   readonly localBridges: () => readonly string[];
 }
 
-/** Directs packets: by the peers of the VXLAN devices and by natswarm's nftables. */
+/** Keeps the peers of the VXLAN devices and natswarm's nftables in line with the network tables, so that packets reach their tasks. */
 export class Traffic {
   readonly #options: TrafficOptions;
   readonly #rules: Rules;
@@ -116,14 +116,14 @@ export class Traffic {
     for (const presence of this.#options.presences.values()) presence.invalidate();
   }
 
-  /** Rejects with nft's error. */
+  /** Removes all of natswarm's rules. Rejects with nft's error. */
   async removeAll(): Promise<void> {
     await this.#rounds.next();
     this.#rules.invalidate();
     await this.#rules.remove();
   }
 
-  /** After a failure the state is unknown, so the second attempt reads it first. */
+  /** Applies the settings, with one retry. After a failure the kernel's state is unknown, so the retry reads it first. */
   async #direct(): Promise<boolean> {
     return (await this.#attempt()) || (await this.#attempt());
   }
@@ -140,7 +140,7 @@ export class Traffic {
     }
   }
 
-  /** Resolves with the UDP ports that lead to tasks for the first time. */
+  /** Updates the peers and the rules. Resolves with the UDP ports that lead to tasks for the first time. */
   async #update(): Promise<readonly string[]> {
     const { presences, hostPorts, names, localBridges } = this.#options;
     await hostPorts.review();
@@ -162,7 +162,7 @@ export class Traffic {
     return udpPorts;
   }
 
-  /** Conntrack zones make this unnecessary (dns-rules.ts). Never rejects. */
+  /** Deletes the DNS flows that began without the redirect. Conntrack zones make this unnecessary (dns-rules.ts). Never rejects. */
   async #cutStrayQueries(): Promise<void> {
     const { presences, self, machine, problems } = this.#options;
     const gateways = [...presences.values()].flatMap(
@@ -179,7 +179,7 @@ export class Traffic {
     }
   }
 
-  /** One batch has all networks. It stops at its first error, so after one, each network gets its own. */
+  /** Updates the peers of all networks in one batch. A batch stops at its first error, so after one, each network gets its own. */
   async #updatePeers(): Promise<void> {
     const { presences, machine, problems } = this.#options;
     const here = [...presences.values()].filter(({ device }) => device !== undefined);
@@ -248,7 +248,7 @@ export class Traffic {
     };
   }
 
-  /** All networks use the same port and this node's one address. */
+  /** Returns the address family and port of VXLAN packets. All networks use the same port and this node's one address. */
   #underlay(): Underlay | undefined {
     const { presences, self } = this.#options;
     for (const { table } of presences.values()) {
@@ -259,7 +259,7 @@ export class Traffic {
     return undefined;
   }
 
-  /** @param subnets those of the ingress network */
+  /** Returns this node's place in the routing mesh, given the ingress network's subnets, or undefined if it has no address there. */
   #mesh(subnets: readonly Presence[]): Mesh | undefined {
     const { self, names } = this.#options;
     const table = subnets[0]?.table;

@@ -9,6 +9,8 @@ import { isNeeded, isSwitching, type PlaneParts } from './presence.ts';
 import type { TableStore } from './tables/tables.ts';
 import type { Traffic } from './traffic.ts';
 
+/* The node's side of switching the swarm's traffic encryption: it probes the WireGuard tunnel, and reports which mode it is in. */
+
 export interface TunnelParts extends Pick<PlaneParts, 'self' | 'machine' | 'presences'> {
   readonly tables: Pick<TableStore, 'all' | 'nodes'>;
   readonly encryption: Pick<Encryption, 'hold' | 'error'>;

@@ -12,7 +12,7 @@ import { generateKeys, privateKeyFromPem, privateKeyToPem } from './keys.ts';
 import { normalizeCertificates, pemDecodeOne, pemEncode } from './pem.ts';
 import { readRequest } from './request.ts';
 
-/** Who gets a certificate; another machine's key comes in a request, our own as it is. */
+/** Who gets a certificate. Another machine's key comes in a certificate request; this machine's is passed directly. */
 export type SignOptions = {
   readonly nodeId: string;
   readonly role: Role;
@@ -20,7 +20,7 @@ export type SignOptions = {
   readonly nowMs: number;
 } & ({ readonly publicKey: KeyObject } | { readonly requestPem: string });
 
-/** A fresh root for a new cluster, or for `swarm ca --rotate`: P-256, 20 years. Throws `bad-name`. */
+/** Creates a root CA for a new cluster or for `swarm ca --rotate`: P-256, valid for 20 years. Throws `bad-name`. */
 export function createCluster(options: {
   readonly clusterId: string;
   readonly nowMs: number;
@@ -42,7 +42,7 @@ export class Authority {
   readonly #intermediatePem: string;
 
   /**
-   * The key must be the certificate's and the certificate a CA's. Throws `bad-pem`, `bad-certificate`,
+   * Checks that the certificate is a CA's and that the key belongs to it. Throws `bad-pem`, `bad-certificate`,
    * `not-a-ca`, `bad-key`, `key-mismatch`, `bad-name`.
    */
   constructor(material: SigningRoot) {
@@ -55,7 +55,7 @@ export class Authority {
   }
 
   /**
-   * A certificate as PEM, followed by the intermediate while a rotation runs. Name, role and validity
+   * Issues a certificate as PEM, followed by the intermediate while a rotation runs. Name, role and validity
    * are the caller's decision; a request gives its key only. Throws `bad-request`, `bad-key`, `bad-pem`,
    * `bad-der` for a bad request, `bad-name`, `bad-validity` for bad arguments.
    */
@@ -70,7 +70,7 @@ export class Authority {
     return leaf + this.#intermediatePem;
   }
 
-  /** The new root as an intermediate of this one; see `crossSignRoot`. */
+  /** Returns the new root as an intermediate of this one; see `crossSignRoot`. */
   crossSign(newRootPem: string): string {
     return crossSignRoot(this.#issuer, newRootPem);
   }

@@ -5,7 +5,7 @@ import { generateKeys, privateKeyFromPem, privateKeyToPem } from './keys.ts';
 import { hasOnlyCertificates, normalizeCertificates } from './pem.ts';
 import { issuerOf, readUserRoot } from './user-root.ts';
 
-/** Cryptography for decisions about the CA; `nowMs` is called on every use. */
+/** Returns the cryptographic operations that the domain's decisions about the CA need. `nowMs` is called on every use. */
 export function caTools(nowMs: () => number): LocalCaTools {
   return {
     normalize: (pem) =>

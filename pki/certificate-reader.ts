@@ -41,20 +41,20 @@ const oidHex = {
   subjectKeyId: '551d0e',
 } as const;
 
-/** The first certificate of a PEM text (a chain has the leaf first). Throws `bad-pem`, `bad-certificate`. */
+/** Parses the first certificate of a PEM text, which in a chain is the leaf. Throws `bad-pem`, `bad-certificate`. */
 export function readCertificate(pem: string): Certificate {
   const [der] = pemDecode('CERTIFICATE', pem);
   if (der === undefined) throw new PkiError('bad-pem', 'no certificate');
   return readCertificateDer(der);
 }
 
-/** Every certificate of a PEM text, in order. Throws `bad-pem`, `bad-certificate`. */
+/** Parses every certificate of a PEM text, in order. Throws `bad-pem`, `bad-certificate`. */
 export function readCertificates(pem: string): readonly Certificate[] {
   return pemDecode('CERTIFICATE', pem).map(readCertificateDer);
 }
 
 /**
- * TLSInfo as the Docker API shows it: the trusted root(s) as PEM, and subject and key of the
+ * Returns TLSInfo as the Docker API shows it: the trusted root(s) as PEM, and subject and key of the
  * certificate that issues. For the cluster `issuerPem` is the current root; for a node it is the root
  * that signed the node's certificate, which is how `docker swarm ca --rotate` counts renewed nodes.
  */
@@ -68,7 +68,7 @@ export function tlsInfo(trustRootPem: string, issuerPem: string): TlsInfo {
 }
 
 /**
- * TLSInfo of a node: which of its trusted roots has issued its certificate, and the first of them, the cluster's present root
+ * Returns a node's TLSInfo: the trusted root that has issued its certificate, and the first one, which is the cluster's current root
  * (`trustedRootsPem`). Throws `bad-certificate` if none of them has.
  */
 export function nodeTlsInfo(certificatePem: string, rootsPem: string): TlsInfo {
@@ -83,7 +83,7 @@ export function nodeTlsInfo(certificatePem: string, rootsPem: string): TlsInfo {
   );
 }
 
-/** Names do not distinguish roots (every generated one is `CN=swarm-ca`); signatures do. */
+/** Returns the root that signed a certificate. It verifies the signature, because every generated root is named `CN=swarm-ca`. */
 function issuerAmong(
   { issuerDer, x509 }: Certificate,
   roots: readonly Certificate[],
@@ -93,18 +93,18 @@ function issuerAmong(
   );
 }
 
-/** A certificate's pin as nats-server's `pinned_certs` wants it: SHA-256 of its SPKI, lower-case hex. */
+/** Returns a certificate's pin for nats-server's `pinned_certs`: the SHA-256 of its SPKI, in lower-case hex. */
 export function publicKeyPin(certificatePem: string): string {
   return createHash('sha256').update(readCertificate(certificatePem).publicKeyDer).digest('hex');
 }
 
-/** As `publicKeyPin`, of a key. */
+/** Returns a public key's pin: the SHA-256 of its SPKI, in lower-case hex. */
 export const pinOfKey = (key: KeyObject): string =>
   createHash('sha256')
     .update(key.export({ type: 'spki', format: 'der' }))
     .digest('hex');
 
-/** Parsing costs more than verifying a signature, and a node reads its own certificate, its roots and those of its peers again and again. */
+/** A cache of parsed certificates. Parsing costs more than verifying a signature, and a node reads the same few repeatedly. */
 const lastRead = new Map<string, Certificate>();
 const lastReadMax = 32;
 
@@ -153,7 +153,7 @@ function only(values: readonly string[] | undefined): string | undefined {
   return values?.length === 1 ? values[0] : undefined;
 }
 
-/** Attribute values of a name by the hex of their type; kinds of string that we never write are ''. */
+/** Returns a name's attribute values by their type's OID in hex. String types that natswarm never writes are read as ''. */
 function readName(name: Der): ReadonlyMap<string, readonly string[]> {
   const found = new Map<string, string[]>();
   for (const relative of readChildren(name, tags.sequence)) {

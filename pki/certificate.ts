@@ -56,7 +56,7 @@ export interface SigningCa {
   readonly scheme: SignatureScheme;
 }
 
-/** Throws `not-a-ca`, `key-mismatch` for a key of another certificate, and `bad-key` for a key that cannot sign. */
+/** Pairs a CA certificate with its key. Throws `not-a-ca`, `key-mismatch` for another's key, and `bad-key` for one that cannot sign. */
 export function makeIssuer(certificatePem: string, key: KeyObject): SigningCa {
   const certificate = readCertificate(certificatePem);
   if (!certificate.isCa) throw new PkiError('not-a-ca', 'the certificate is not of a CA');
@@ -74,7 +74,7 @@ export interface RootOptions {
   readonly name?: string;
 }
 
-/** A self-signed root, as PEM. Throws `bad-key`, `bad-validity`. */
+/** Issues a self-signed root, as PEM. Throws `bad-key`, `bad-validity`. */
 export function issueRoot(options: RootOptions): string {
   const validityMs = requireValidity(options.validityMs ?? rootValidityMs);
   const spki = spkiOf(options.key);
@@ -96,7 +96,7 @@ interface LeafOptions {
   readonly issuer: SigningCa;
   readonly publicKey: KeyObject;
   readonly nowMs: number;
-  /** From `nowMs`, without the time that backdating adds. Ends at the latest with the issuer's certificate. */
+  /** The lifetime from `nowMs`, not counting the backdating. The certificate expires with the issuer's at the latest. */
   readonly validityMs: number;
 }
 
@@ -107,7 +107,7 @@ export interface NodeCertificateOptions extends LeafOptions {
 }
 
 /**
- * A certificate for a node or client, as PEM: CN node ID, OU role, O cluster; DNS names by role; for TLS servers and clients.
+ * Issues a node's or client's certificate, as PEM: CN node ID, OU role, O cluster; DNS names by role; for TLS servers and clients.
  * The caller decides all of it; a request only gives the key. Throws `bad-name`, `bad-key`, `bad-validity` (also if the issuer
  * has expired).
  */
@@ -125,7 +125,7 @@ export function issueNodeCertificate(options: NodeCertificateOptions): string {
 }
 
 /**
- * A certificate for one end of a TLS connection other than the bus, as PEM. A server's certificate does not work for clients.
+ * Issues a certificate for one end of a TLS connection other than the bus, as PEM. A server's certificate does not work for clients.
  * @param names host names and IP addresses of a server; none for a client
  */
 export function issueEndCertificate(
@@ -160,7 +160,7 @@ function issueLeaf(
 }
 
 /**
- * The new root as an intermediate of the old one: same subject, key and validity, signed by `issuer`.
+ * Issues the new root as an intermediate of the old one: same subject, key and validity, signed by `issuer`.
  * While a root rotation runs, nodes that trust only the old root accept certificates of the new one
  * through it. Throws `not-a-ca`, `bad-certificate`.
  */
@@ -213,14 +213,14 @@ function signCertificate(body: Body): string {
   return pemEncode('CERTIFICATE', encode(certificate));
 }
 
-/** 126 random bits: positive, never shorter than 16 bytes, far below RFC 5280's 20. */
+/** Returns a serial number with 126 random bits: positive, and always 16 bytes long, below RFC 5280's limit of 20. */
 function serialNumber(): Buffer {
   const bytes = randomBytes(16);
   bytes[0] = (bytes.readUInt8(0) & 0x7f) | 0x40;
   return bytes;
 }
 
-/** SHA-1 of the key's bits, RFC 5280 §4.2.1.2 method 1; an identifier, not a protection. */
+/** Returns the SHA-1 of the key's bits (RFC 5280 §4.2.1.2, method 1). It is only an identifier, so SHA-1's weakness does not matter. */
 function keyIdOf(spki: Buffer): Buffer {
   const [, bitString] = readChildren(readDer(spki), tags.sequence);
   if (bitString === undefined) throw new PkiError('bad-key', 'malformed key');

@@ -2,6 +2,8 @@ import forge from 'node-forge';
 import { PkiError } from './errors.ts';
 
 /**
+ * Writes and reads DER, the binary encoding of certificates.
+ *
  * Writing goes through node-forge's ASN.1 encoder. Reading does not: forge's parser is lenient and
  * recursive, and what is read here comes from the network. The reader below takes strict DER only,
  * never recurses, and hands out the exact bytes that were signed.
@@ -18,7 +20,7 @@ export interface Der {
   readonly raw: Buffer;
 }
 
-/** Identifier octets this project meets. */
+/** The identifier octets that natswarm uses. */
 export const tags = {
   boolean: 0x01,
   integer: 0x02,
@@ -35,7 +37,7 @@ export const tags = {
   set: 0x31,
 } as const;
 
-/** Identifier octet of a constructed context-specific `[number]`. */
+/** Returns the identifier octet of a constructed context-specific `[number]`. */
 export function contextTag(number: number): number {
   return 0xa0 | number;
 }
@@ -51,7 +53,7 @@ export function seq(...values: Asn1[]): Asn1 {
   return asn1.create(Class.UNIVERSAL, Type.SEQUENCE, true, values);
 }
 
-/** SET of the given values; the caller keeps DER's order (all our sets have one member). */
+/** Builds a SET. The caller must supply the values in DER's order; all of natswarm's sets have one member. */
 export function set(...values: Asn1[]): Asn1 {
   return asn1.create(Class.UNIVERSAL, Type.SET, true, values);
 }
@@ -64,12 +66,12 @@ export function utf8String(text: string): Asn1 {
   return primitive(Type.UTF8, Buffer.from(text, 'utf8'));
 }
 
-/** INTEGER from big-endian two's complement bytes (a positive one has its top bit clear). */
+/** Builds an INTEGER from big-endian two's complement bytes. A positive one has its top bit clear. */
 export function integer(bytes: Uint8Array): Asn1 {
   return primitive(Type.INTEGER, bytes);
 }
 
-/** BOOLEAN TRUE; DER leaves FALSE out where it is the default. */
+/** Builds BOOLEAN TRUE. FALSE is not needed, because DER omits it where it is the default. */
 export function booleanTrue(): Asn1 {
   return primitive(Type.BOOLEAN, Uint8Array.of(0xff));
 }
@@ -82,22 +84,22 @@ export function octets(bytes: Uint8Array): Asn1 {
   return primitive(Type.OCTETSTRING, bytes);
 }
 
-/** BIT STRING of whole bytes, or with `unused` trailing bits. */
+/** Builds a BIT STRING of whole bytes, or with `unused` trailing bits. */
 export function bits(bytes: Uint8Array, unused = 0): Asn1 {
   return primitive(Type.BITSTRING, Buffer.concat([Uint8Array.of(unused), bytes]));
 }
 
-/** Constructed context-specific `[number]`. */
+/** Builds a constructed context-specific `[number]`. */
 export function context(number: number, ...values: Asn1[]): Asn1 {
   return asn1.create(Class.CONTEXT_SPECIFIC, number, true, values);
 }
 
-/** Primitive context-specific `[number]` (IMPLICIT strings, as in a DNS name). */
+/** Builds a primitive context-specific `[number]`, for IMPLICIT strings such as a DNS name. */
 export function contextPrimitive(number: number, bytes: Uint8Array): Asn1 {
   return asn1.create(Class.CONTEXT_SPECIFIC, number, false, binary(bytes));
 }
 
-/** One DER element put in as it is, byte for byte (names and keys made by others). */
+/** Embeds an encoded DER element byte for byte, such as a name or key that another program made. */
 export function embed(raw: Uint8Array): Asn1 {
   const der = readDer(raw);
   // forge writes `class | type` as the identifier when the value is bytes, so the octet can be given whole.
@@ -110,7 +112,7 @@ export function encode(node: Asn1): Buffer {
 }
 
 /**
- * Time of a certificate by RFC 5280 §4.1.2.5: UTCTime up to 2049, GeneralizedTime from 2050; whole
+ * Builds a certificate time by RFC 5280 §4.1.2.5: UTCTime up to 2049, GeneralizedTime from 2050; whole
  * seconds, so the part below a second is dropped. Throws `bad-time` outside the years 1950–9999.
  */
 export function time(atMs: number): Asn1 {
@@ -146,7 +148,7 @@ export function readDer(bytes: Uint8Array): Der {
   return element;
 }
 
-/** The elements directly inside `der`. One pass over the content, no recursion. Throws `bad-der`. */
+/** Returns the elements directly inside `der`, in one pass and without recursion. Throws `bad-der`. */
 export function readChildren(der: Der, tag: number): readonly Der[] {
   expectTag(der, tag);
   const children: Der[] = [];

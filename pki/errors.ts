@@ -26,7 +26,7 @@ export class PkiError extends Error {
   }
 }
 
-/** The result of `make`, or `otherwise` if it throws a `PkiError`. */
+/** Returns the result of `make`, or `otherwise` if it throws a `PkiError`. */
 export function orElse<T>(otherwise: T, make: () => T): T {
   try {
     return make();

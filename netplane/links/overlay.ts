@@ -12,13 +12,13 @@ import { sealedPort } from '../../domain/network/swarm-ports.ts';
 
 /** A network on this machine: a bridge of the engine with a VXLAN device to the other nodes. */
 export interface LocalOverlay extends StandInNetwork {
-  /** Of the bridge. */
+  /** The bridge's MAC address. */
   readonly mac: string;
   readonly vxlan: string;
   readonly vni: number;
   /** UDP port for packets between nodes. */
   readonly port: number;
-  /** Their source address, by which other nodes know this one; undefined: by the routes of IPv4, `::`: by those of IPv6. */
+  /** The packets' source address, by which other nodes know this one. Undefined leaves it to the IPv4 routes, and `::` to the IPv6 routes. */
   readonly local: string | undefined;
   readonly isIngress: boolean;
   /** Whether packets of the network's other subnets are routed to it. */
@@ -27,11 +27,11 @@ export interface LocalOverlay extends StandInNetwork {
 
 export interface ObservedNetworks {
   readonly links: ReadonlyMap<string, NetworkDevice>;
-  /** The engine's stand-ins; undefined if they were not requested or the engine does not respond. */
+  /** The engine's bridge networks that stand in for swarm networks. Undefined if they were not requested or the engine did not respond. */
   readonly networks: readonly StandInNetwork[] | undefined;
-  /** Undefined if it was not read. */
+  /** The engine's firewall, or undefined if it was not read. */
   readonly firewall: Firewall | undefined;
-  /** Undefined where it was not looked at. */
+  /** The routing rules and natswarm's routes, or undefined if they were not read. */
   readonly routing: Routing | undefined;
 }
 
@@ -48,7 +48,7 @@ export type OverlayStep =
   /** Marks connections that containers began before natswarm's rules existed. */
   | { readonly do: 'adopt'; readonly subnet: string };
 
-/** Undefined while this node's address on the network is unknown. */
+/** Returns the desired local setup of a network's subnet, or undefined while this node's address on the network is unknown. */
 export function overlayOf(
   presence: Pick<Presence, 'id' | 'table' | 'subnet'>,
   self: string,
@@ -85,7 +85,7 @@ export function overlayOf(
   };
 }
 
-/** Plans the steps for one network: none if it is complete, or if only the engine could continue and is away. */
+/** Plans the steps for one network. There are none if it is complete, or if its bridge is missing and the engine is unreachable. */
 export function planOverlay(wanted: LocalOverlay, found: ObservedNetworks): readonly OverlayStep[] {
   const { links, networks, firewall, routing } = found;
   const network = networks?.find(({ id }) => id === wanted.id);
@@ -130,12 +130,12 @@ export function planOverlay(wanted: LocalOverlay, found: ObservedNetworks): read
   return steps;
 }
 
-/** Whether the engine's network can stay. The MTU is not compared, because it is changed in place (mtu.ts). */
+/** Reports whether the engine's network can stay. The MTU is not compared, because it is changed in place (mtu.ts). */
 const isSame = (network: StandInNetwork | undefined, wanted: LocalOverlay): boolean =>
   network !== undefined &&
   network.subnet === wanted.subnet &&
   network.gateway === wanted.gateway &&
-  // an engine may be set to give every network a subnet of IPv6
+  // An unwanted IPv6 subnet is tolerated, because an engine may be configured to give one to every network.
   (wanted.ipv6 === undefined ||
     (network.ipv6?.subnet === wanted.ipv6.subnet &&
       network.ipv6.gateway === wanted.ipv6.gateway)) &&
@@ -163,7 +163,7 @@ const linkLines = ({ name, isDown, mtu }: NetworkDevice, wantedMtu: number): rea
   ...(mtu === wantedMtu ? [] : [`link set dev ${name} mtu ${wantedMtu}`]),
 ];
 
-/** The gateway's address with the subnet, as engines add it. */
+/** Returns the bridge's gateway addresses that have a subnet prefix, which is how engines add them. */
 const engineAddresses = (
   { gateway }: LocalOverlay,
   bridge: NetworkDevice | undefined,
@@ -171,8 +171,8 @@ const engineAddresses = (
   (bridge?.addresses ?? []).filter((one) => one.startsWith(`${gateway}/`) && !one.endsWith('/32'));
 
 /**
- * An address without its subnet creates no route in the main table. For networks of an earlier version the engine adds the
- * subnet when it starts.
+ * Returns the `ip` commands that give the bridge a /32 gateway address, which creates no route in the main table, and a route in
+ * natswarm's table. For networks of an earlier version, the engine adds the address with its subnet when it starts; that is removed.
  */
 function routeLines(
   wanted: LocalOverlay,
@@ -195,14 +195,14 @@ function routeLines(
   ];
 }
 
-/** The engine adds the gateway's IPv6 address only once. A bridge loses it when it is set down, or when its MTU is too small. */
+/** Returns the command that restores the gateway's IPv6 address. The engine adds it once; a down bridge or a small MTU loses it. */
 function ipv6Lines({ ipv6, bridge }: LocalOverlay, found: NetworkDevice): readonly string[] {
   if (ipv6 === undefined || found.ipv6Addresses?.includes(addressText(ipv6.gateway)) !== false)
     return [];
   return [`address replace ${ipv6.gateway}/${ipv6.subnet.split('/')[1]} dev ${bridge} nodad`];
 }
 
-/** `proxy`: the device answers ARP requests for known addresses, and never forwards others. */
+/** Returns the commands that create or update the VXLAN device. With `proxy`, it responds to ARP for known addresses and forwards none. */
 function vxlanLines(
   wanted: LocalOverlay,
   found: NetworkDevice | undefined,
@@ -225,7 +225,7 @@ function vxlanLines(
   ];
 }
 
-/** A task's request to its service may go to the task itself: such frames return through the same port. */
+/** Returns the commands that enable hairpin mode on containers' ports, because a task's request to its service may reach itself. */
 const portLines = (
   { bridge, vxlan }: LocalOverlay,
   links: ReadonlyMap<string, NetworkDevice>,

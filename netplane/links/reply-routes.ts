@@ -61,7 +61,7 @@ function replyLines(
   ];
 }
 
-/** By number, because `ip` looks names up in /etc/protocols, which a host may lack. */
+/** IP protocol numbers. `ip` would look names up in /etc/protocols, which a host may lack. */
 const ipProtocols = { tcp: 6, udp: 17, sctp: 132 } as const;
 
 export class ReplyRoutes {
@@ -73,7 +73,7 @@ export class ReplyRoutes {
     this.#options = options;
   }
 
-  /** Never rejects: the task's ports still work through its own node, and `retry` repeats a failure. */
+  /** Adds the reply rules to a task that needs them. It never rejects: the ports still work through this node, and `retry` tries again. */
   async add(task: RoutedTask): Promise<void> {
     const { ipInTask, problems } = this.#options;
     const route = this.#routeOf(task);
@@ -102,7 +102,7 @@ export class ReplyRoutes {
     if (this.#failed.delete(taskId)) this.#options.problems.resolve(`routes of ${taskId}`);
   }
 
-  /** Undefined if the engine's default route is right. Whether a network of the node itself has IPv6 is not known here. */
+  /** Returns the route for a task's replies, or undefined if the engine's default is right. Node-local networks are assumed to have IPv6. */
   #routeOf(task: RoutedTask): ReplyRoute | undefined {
     const { tables, self } = this.#options;
     const places = (task.addresses ?? []).flatMap(({ networkId, address }) => {

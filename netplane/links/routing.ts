@@ -29,7 +29,7 @@ const last = 40_000;
 const mark = `fwmark ${routingMarks.toContainer}/${routingMarks.toContainer}`;
 
 /**
- * Commands that correct the rules. A VPN without explicit priorities inserts its rules before all others and would take the
+ * Returns the `ip` commands that correct the rules. A VPN without explicit priorities inserts its rules first and would take the
  * marked packets: then natswarm's rule moves before them again.
  */
 export function ruleLines(found: readonly RoutingRule[], isNeeded: boolean): readonly string[] {

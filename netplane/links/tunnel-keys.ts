@@ -41,7 +41,7 @@ export class TunnelKeys {
     this.#findObstacle = findObstacle;
   }
 
-  /** The public key to announce. */
+  /** Returns the public key to announce, generating the next key if a renewal is due. Returns undefined without WireGuard. */
   async newest(): Promise<string | undefined> {
     if (!(await this.#hasWireguard())) return undefined;
     let keys = this.#load();
@@ -53,7 +53,7 @@ export class TunnelKeys {
     return keysOf(keys.next ?? keys.used).publicKey;
   }
 
-  /** Makes the next call look for WireGuard again. */
+  /** Makes the next call probe for WireGuard again. */
   retry(): void {
     this.#probe = undefined;
   }
@@ -63,7 +63,7 @@ export class TunnelKeys {
     this.#options.keyStore.remove();
   }
 
-  /** The keys that other nodes expect. */
+  /** Returns the key pair to use, given the public key that other nodes expect. It switches to the next key once they expect that. */
   async knownAs(publicKey: string | undefined): Promise<WireguardKeys | undefined> {
     if (!(await this.#hasWireguard())) return undefined;
     const { used, next, renewAt } = this.#load();

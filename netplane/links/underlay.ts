@@ -2,7 +2,7 @@ import { addressText, parseAddress } from '../../domain/address.ts';
 
 /* Packets between nodes use IPv4 or IPv6, like the nodes' addresses; their content is IPv4. */
 
-/** An address to which packets of networks can be sent, as the kernel writes it; undefined for invalid and multicast addresses. */
+/** Returns a node's address as the kernel writes it, or undefined if overlay packets cannot go to it, such as a multicast address. */
 export function underlayAddress(addr: string): string | undefined {
   const isOne = addr.includes(':')
     ? !/^(::|0|fe[89ab]|ff)/i.test(addr)

@@ -42,7 +42,7 @@ exec wg syncconf "$1" "$dir/natswarm.conf"`;
 /** Shorter than the 30 s after which stateful firewalls forget a UDP flow. */
 const keepaliveS = 25;
 
-/** Any 32 bytes are a private key (RFC 7748, 6.1); see `generateKeys` for why not `generateKeyPairSync`. */
+/** Generates a key pair. Any 32 bytes are a private key (RFC 7748, 6.1); `generateKeys` explains why `generateKeyPairSync` is avoided. */
 export const newWireguardKeys = (): WireguardKeys => keysOf(randomBytes(32).toString('base64'));
 
 /** The prefix of an X25519 private key in PKCS #8 (RFC 8410). */
@@ -65,7 +65,7 @@ export function keysOf(privateKey: string): WireguardKeys {
   };
 }
 
-/** A node's address within the tunnel, by its index on the mesh, in `tunnelSubnet`. */
+/** Returns a node's address in `tunnelSubnet`, from its index on the mesh. */
 export function tunnelAddress(index: number): string {
   const first = 64;
   return `169.254.${first + (index >> 8)}.${index & 0xff}`;
@@ -88,9 +88,9 @@ export class Tunnel {
     return this.#options.linkMtu - tunnelOverheadBytes;
   }
 
-  /** Why this machine cannot have a tunnel; undefined if a device could be created and configured. */
+  /** Returns why this machine cannot have a tunnel, or undefined if a test device could be created and configured. */
   async obstacle(): Promise<string | undefined> {
-    // the daemon and `doctor` may try at the same time
+    // The name is random, because the daemon and `doctor` may probe at the same time.
     const device = `nsprobe${randomBytes(4).toString('hex')}`;
     const probe = new Tunnel({ ...this.#options, device, port: 0 });
     probe.#privateKey = newWireguardKeys().privateKey;
@@ -102,7 +102,7 @@ export class Tunnel {
     return obstacle;
   }
 
-  /** Whether the device exists, is up, and has its peers' routes. Another program may have changed that. */
+  /** Reports whether the device exists, is up, and has its peers' routes. Another program may have changed that. */
   async isUp(): Promise<boolean> {
     const { device, run } = this.#options;
     const commands = `link show dev ${device}\nroute show dev ${device}\n`;

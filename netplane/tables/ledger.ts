@@ -2,9 +2,9 @@
 export type Entries = readonly (readonly [name: string, value: string])[];
 
 export interface EntryChange {
-  /** Undefined if it did not exist. */
+  /** The previous value, or undefined if the setting did not exist. */
   readonly was: string | undefined;
-  /** Undefined if it should be removed. */
+  /** The desired value, or undefined if the setting should be removed. */
   readonly now: string | undefined;
 }
 export type EntryChanges = ReadonlyMap<string, EntryChange>;
@@ -77,7 +77,7 @@ export class Ledger {
   }
 }
 
-/** The changes from the existing to the desired settings. */
+/** Returns the changes from the existing to the desired settings. */
 export function changesFrom(
   found: ReadonlyMap<string, string>,
   wanted: ReadonlyMap<string, string>,

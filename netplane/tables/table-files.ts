@@ -22,7 +22,7 @@ export class TableFiles {
   readonly #dir: string;
   readonly #changes = new Map<string, number>();
 
-  /** @param dir a folder of the daemon; it need not survive a restart of the machine, which ends all containers */
+  /** Creates the folder `dir`. It need not survive a reboot, which stops all containers. */
   constructor(dir: string) {
     this.#dir = dir;
     mkdirSync(dir, { recursive: true, mode: 0o700 });
@@ -33,7 +33,7 @@ export class TableFiles {
     return files.flatMap((name) => changesIn(readFileSync(join(this.#dir, name), 'utf8')));
   }
 
-  /** @param table the table after the change */
+  /** Appends a change to its table's file, or rewrites the file from `table`, which already includes the change. */
   add(change: TableChange, table: { readonly size: number; whole(): TableChange }): void {
     const { networkId, isWhole } = change;
     const count = this.#changes.get(networkId) ?? Number.POSITIVE_INFINITY;

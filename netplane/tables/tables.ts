@@ -13,6 +13,7 @@ import type { TableFiles } from './table-files.ts';
 type RowOf<K extends TableRow['kind']> = Extract<TableRow, { readonly kind: K }>;
 type Rows = { readonly [K in TableRow['kind']]: Map<string, RowOf<K>> };
 
+/** What a change of a table has affected. */
 export interface Touched {
   /** Keys of changed rows, and of rows that depend on them. */
   readonly keys: ReadonlySet<string>;
@@ -21,7 +22,7 @@ export interface Touched {
   /** Addresses of tasks that receive no new clients: clients without a response yet should connect to another one. */
   readonly leaving: ReadonlySet<string>;
 }
-/** The same while it is filled. */
+/** A mutable `Touched`, used while it is being filled. */
 type Touching = { readonly [K in keyof Touched]: Set<string> };
 
 const isServing = (row: TableRow | undefined): boolean => row?.kind === 'task' && row.isServing;
@@ -29,6 +30,7 @@ const isServing = (row: TableRow | undefined): boolean => row?.kind === 'task' &
 /** The fields of a node's row from which the routes to its tasks follow. */
 const routeFields = ['addr', 'mesh', 'encryptsTraffic'] as const;
 
+/** This node's copy of one network's table, which the leader sends: rows for the network and for its nodes, services and tasks. */
 export class Table {
   readonly id: string;
   /** Whether the leader no longer sends it: it keeps its last state. */
@@ -69,7 +71,7 @@ export class Table {
     return this.count(kind) === 0;
   }
 
-  /** In the order of arrival. */
+  /** Returns the tasks of a service or a node, in the order of their arrival. */
   tasksOf(owner: Pick<TableRow, 'id'> & { readonly kind: 'service' | 'node' }): readonly TaskRow[] {
     return [...(this.#tasks.get(rowKey(owner)) ?? [])].flatMap((id) => this.get('task', id) ?? []);
   }
@@ -114,7 +116,7 @@ export class Table {
     if (row.kind === 'node') this.#touchNode(before as NodeRow, after as NodeRow, touched);
   }
 
-  /** Nodes' rows contain the targets for their tasks' packets, and this node's gateway. */
+  /** Marks the rows that depend on a changed node. A node's row has the destination of its tasks' packets, and this node's gateway. */
   #touchNode(
     before: NodeRow | undefined,
     after: NodeRow | undefined,
@@ -167,7 +169,7 @@ export class TableStore {
     return this.#tables.values();
   }
 
-  /** The table that has a row for every node. */
+  /** Returns the table that has a row for every node. */
   nodes(): Table | undefined {
     return (
       this.get(nodesTableId) ??
@@ -175,7 +177,7 @@ export class TableStore {
     );
   }
 
-  /** Undefined for a change of an unknown table. */
+  /** Applies and stores a change, and returns what it affected. Returns undefined for an incremental change of an unknown table. */
   apply(change: TableChange): Touched | undefined {
     const { networkId, isWhole } = change;
     if (!isWhole && !this.#tables.has(networkId)) return undefined;

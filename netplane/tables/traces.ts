@@ -16,7 +16,7 @@ import type { Table } from './tables.ts';
 import { underlayAddress } from '../links/underlay.ts';
 import { tunnelAddress } from '../links/wireguard.ts';
 
-/** The settings of this machine that follow from one row of a table. */
+/** The kernel settings that follow from one row of a network's table. They are unrelated to OpenTelemetry traces. */
 export interface Traces {
   /** On the network's VXLAN device: `neigh ADDRESS` → its MAC, `fdb MAC` → its node. */
   readonly peers: Entries;
@@ -27,6 +27,7 @@ export interface Traces {
 const none: Traces = { peers: [], elements: [] };
 
 /**
+ * Returns the VXLAN peers and nftables elements that one row requires on this node.
  * @param key key of the row, which may have been removed
  * @param self ID of this node
  * @param subnet position of the subnet whose devices are meant
@@ -54,14 +55,14 @@ export function tracesOf(table: Table, key: string, self: string, subnet = 0): T
   }
 }
 
-/** The network as if it had only this subnet. */
+/** Returns the network as if it had only this subnet. */
 function ofSubnet(network: NetworkRow, subnet: number): NetworkRow {
   const overlay =
     network.overlay.more === undefined ? undefined : subnetsOf(network.overlay)[subnet];
   return overlay === undefined ? network : { ...network, overlay };
 }
 
-/** Position of the subnet with the address. */
+/** Returns the index of the network's subnet that contains the address. */
 export function subnetWith({ network }: Table, address: string): number {
   if (network?.overlay.more === undefined) return 0;
   const number = ipv4Number(address) ?? -1;
@@ -74,7 +75,7 @@ export function subnetWith({ network }: Table, address: string): number {
 const isOn = (table: Table, address: string | undefined, subnet: number): boolean =>
   address !== undefined && subnetWith(table, address) === subnet;
 
-/** This node's address on the subnet. On one subnet of the ingress network, nodes have different ones, so that responses return. */
+/** Returns this node's address on the subnet. On one subnet of the ingress network each node has its own, so that responses return. */
 export function gatewayOf(table: Table, self: string, subnet = 0): string | undefined {
   if (table.network === undefined) return undefined;
   const { gateway } = ofSubnet(table.network, subnet).overlay;
@@ -83,25 +84,25 @@ export function gatewayOf(table: Table, self: string, subnet = 0): string | unde
   return own === undefined || isOn(table, own, subnet) ? own : gateway;
 }
 
-/** The MAC of this node's bridges. It follows from the gateway's address, because containers remember it. */
+/** Returns the MAC of this node's bridges. It is derived from the gateway's address, because containers cache it. */
 export const gatewayMac = (table: Table, self: string, gateway: string): string => {
   const own = table.network?.isIngress === true ? table.get('node', self)?.mesh : undefined;
   return macOf(own?.address ?? gateway);
 };
 
-/** The address of a node for packets of the network. */
+/** Returns the address to which the network's packets for a node are sent: its tunnel address if the network is encrypted. */
 export function remoteOf({ addr, mesh }: NodeRow, isEncrypted = false): string | undefined {
   return isEncrypted ? mesh && tunnelAddress(mesh.index) : underlayAddress(addr);
 }
 
-/** Virtual addresses are for containers of all subnets, between which packets are routed. */
+/** Returns the elements that let one subnet use the virtual IPs of another, and that route packets between different subnets. */
 function between(family: 'ip' | 'ip6', from: string | undefined, to: string | undefined): Entries {
   if (from === undefined || to === undefined) return [];
   const within = [`${family} within ${from} . ${to}`, ''] as const;
   return from === to ? [within] : [within, [`${family} across ${from} . ${to}`, '']];
 }
 
-/** @param whole the network with all of its subnets */
+/** Returns the settings for one subnet of a network. `whole` is the network with all of its subnets. */
 const ofNetwork = (
   { overlay, isEncrypted, isProxied }: NetworkRow,
   gateway: string | undefined,
@@ -124,7 +125,7 @@ const ofNetwork = (
   ],
 });
 
-/** Responses to clients that connected to this node return through it: their connections have its mark. */
+/** Returns the settings for another node. Responses to clients that connected to it return through it, by their connections' mark. */
 function ofNode(node: NodeRow, network: NetworkRow): Traces {
   const { isIngress, isEncrypted, overlay } = network;
   const { mesh } = node;
@@ -148,7 +149,7 @@ function ofNode(node: NodeRow, network: NetworkRow): Traces {
   };
 }
 
-/** An element of the set in the address's family. `rest` completes its key. */
+/** Returns an element of the set in the address's family. `rest` completes its key. */
 const member = (set: string, address: string, ...rest: readonly string[]): Entries[number] => [
   `${isIPv4(address) ? 'ip' : 'ip6'} ${set} ${[address, ...rest].join(' . ')}`,
   '',
@@ -159,7 +160,7 @@ export const markBits = { mask: '0xfff00000', value: '0x5aa00000' } as const;
 const markOf = (index: number): string =>
   `0x${(Number(markBits.value) + index).toString(16).padStart(8, '0')}`;
 
-/** The address, and its counterpart where the network has IPv6. */
+/** Returns an IPv4 address and, if the network has IPv6, its IPv6 counterpart. */
 function bothOf({ overlay }: NetworkRow, address: string): readonly string[] {
   const ipv6 = ipv6Of(overlay, address);
   return ipv6 === undefined ? [address] : [address, ipv6];
@@ -171,6 +172,8 @@ const ofTask = (table: Table, network: NetworkRow, { address, nodeId }: TaskRow)
 });
 
 /**
+ * Returns the settings for a task on this node.
+ *
  * A task that reaches itself by a virtual address would receive packets from its own address and respond to itself. A user's
  * container is its own service: `docker network connect` gives it a MAC that cannot be chosen (moby#48192).
  */
@@ -185,7 +188,7 @@ function ofOwnTask({ id, serviceId, address: own }: TaskRow, network: NetworkRow
   return { peers: [], elements };
 }
 
-/** @param addresses of one device, the first one of IPv4 */
+/** Returns the neighbor and forwarding entries for a device on another node. `addresses` are that device's, with IPv4 first. */
 function peer(
   addresses: readonly string[],
   node: NodeRow | undefined,
@@ -200,7 +203,7 @@ function peer(
   ];
 }
 
-/** The gateway has the virtual addresses: there packets get the address of a task. */
+/** Returns the settings for a service's virtual IP. It resolves to the gateway's MAC, where packets are translated to a task's address. */
 function ofService(table: Table, network: NetworkRow, service: ServiceRow): Traces {
   const { virtualIp } = service;
   if (virtualIp === undefined) return none;
@@ -247,7 +250,7 @@ function ofPublished(table: Table, network: NetworkRow, service: ServiceRow, sel
   return { peers: [], elements: [...targetsOf(table, network, service), ...elements] };
 }
 
-/** The ports at which the service's tasks accept connections on the ingress network: from anyone, or only from nodes. */
+/** Returns the ports at which the service's tasks accept connections on the ingress network: from anyone, or only from nodes. */
 function targetsOf(table: Table, network: NetworkRow, service: ServiceRow): Entries {
   const addresses = table.tasksOf(service).flatMap(({ address }) => bothOf(network, address));
   const elements = publishedPortsOf(service).flatMap(({ Protocol, TargetPort, bind }) => {
@@ -258,7 +261,7 @@ function targetsOf(table: Table, network: NetworkRow, service: ServiceRow): Entr
   return [...new Map(elements)];
 }
 
-/** Clients of a sleeping service wait at its port. */
+/** Returns the elements that hold clients at the published port of a service that is scaled to zero. */
 function heldPort(
   { overlay }: NetworkRow,
   service: ServiceRow,
@@ -274,7 +277,7 @@ function heldPort(
   ]);
 }
 
-/** Where a node publishes a port: on all addresses, on one address, or on one interface. */
+/** Returns where a node publishes a port: on all addresses, on one address, or on one interface. */
 function placeOf(bind: string | undefined): typeof anywhere {
   if (bind === undefined) return anywhere;
   return isIPv4(bind)
@@ -293,7 +296,7 @@ function publishedBackends(table: Table, service: ServiceRow, self: string): rea
 const backendsOf = (table: Table, service: ServiceRow): readonly string[] =>
   table.tasksOf(service).flatMap(({ isServing, address }) => (isServing ? [address] : []));
 
-/** The chain for their number selects a backend for each connection. */
+/** Returns the elements that balance a target over its backends. The chain for their number selects one for each connection. */
 const spread = (
   kind: string,
   target: string,

@@ -15,6 +15,9 @@ import { readSiteCertificate } from '../site-certificate.ts';
 
 export { readSiteCertificate as read };
 
+/* Orders the HTTPS proxy's certificates from an ACME CA, such as Let's Encrypt. */
+
+/** An error response of the CA. */
 class Refusal extends Error {
   readonly problem: AcmeProblem;
 
@@ -24,9 +27,9 @@ class Refusal extends Error {
   }
 }
 
-/** Let's Encrypt allows 20 new nonces a second, and the library fetches one for each request, ms. */
+/** The pause between nonce requests. Let's Encrypt allows 20 per second, and the library fetches one for each request. */
 const nonceEveryMs = 70;
-/** An overloaded CA asks for a short pause. Longer ones end the order. */
+/** Limits for the pauses that an overloaded CA requests. A longer pause fails the order. */
 const pauses = { countMax: 8, firstMs: 1_000, maxMs: 30_000 } as const;
 
 let nextNonceAt = 0;

@@ -1,4 +1,4 @@
-/** The network to external CAs: the only code in pki that does I/O. */
+/** The HTTPS client for external CAs that speak the CFSSL protocol. */
 import { type IncomingMessage } from 'node:http';
 import { request } from 'node:https';
 import { isIP } from 'node:net';
@@ -9,14 +9,14 @@ import { PkiError } from '../errors.ts';
 import type { CfsslClient, CfsslConnect } from '../external-ca.ts';
 
 export interface CfsslOptions {
-  /** By these the external CA identifies the manager; read for each connection, since they are renewed. */
+  /** Returns the manager's client certificate and key. It is called for each connection, since they are renewed. */
   readonly identity: () => { readonly certificatePem: string; readonly keyPem: string };
-  /** For one whole exchange. */
+  /** The timeout of one whole exchange. */
   readonly timeoutMs: number;
   readonly answerBytesMax: number;
 }
 
-/** Clients that trust exactly the roots they are given: neither the system's, nor any address that is not https. */
+/** Returns a factory of clients that trust only the roots they are given, not the system's, and that accept only https URLs. */
 export function cfsslConnect(options: CfsslOptions): CfsslConnect {
   return (trustedRootsPem) => {
     const tls = () => {
@@ -48,7 +48,7 @@ function httpsUrl(text: string): URL {
 const failed = (why: string, cause?: unknown): PkiError =>
   new PkiError('external-ca', `external CA: ${why}`, cause === undefined ? {} : { cause });
 
-/** Redirections are not followed: their targets were not configured by the user. */
+/** Posts JSON and returns the response's body. Redirects are not followed, because the user has not configured their targets. */
 async function post(url: URL, body: string, exchange: Exchange): Promise<string> {
   const { timeoutMs, answerBytesMax, ...tls } = exchange;
   const signal = AbortSignal.timeout(timeoutMs);
@@ -88,7 +88,7 @@ async function reach(url: URL, exchange: Exchange): Promise<void> {
     };
     const timer = setTimeout(() => end(new Error('timed out')), timeoutMs);
     socket.once('secureConnect', () => end());
-    // permanent: a closing socket may emit further errors
+    // This listener stays, because a closing socket may emit further errors.
     socket.on('error', end);
   });
 }
