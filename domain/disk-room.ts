@@ -31,13 +31,13 @@ export function roomOf(disk: DiskSpace, before: Room): Room {
   return isBelow(reports, before !== 'enough') ? 'low' : 'enough';
 }
 
-/** Returns the cluster's free-space level. The log needs a majority of the managers' disks, so it is the worst level of the best majority. */
+/** Returns the cluster's free-space level: the worst one within the best majority, because the log needs a majority of the disks. */
 export function roomOfMajority(all: readonly Room[]): Room {
   const best = all.toSorted((a, b) => rooms.indexOf(b) - rooms.indexOf(a));
   return best[majorityOf(all.length) - 1] ?? 'enough';
 }
 
-/** Commands that can add to the state. The others remove something, or are needed to add and remove managers. */
+/** The commands that are refused on a full disk, because they add to the state. Removals and changes of managers must stay possible. */
 const growing: ReadonlySet<string> = new Set([
   'service.create',
   'service.update',

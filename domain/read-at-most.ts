@@ -1,4 +1,4 @@
-/** The whole content of a stream. Beyond the limit, the stream is closed, and this rejects with `tooLarge`. */
+/** Reads the whole content of a stream. If it exceeds `bytesMax`, closes the stream and rejects with `tooLarge`. */
 export async function readAtMost(
   stream: AsyncIterable<Uint8Array>,
   bytesMax: number,

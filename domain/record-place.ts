@@ -4,22 +4,23 @@ export interface RecordPlace {
   readonly part?: number | undefined;
 }
 
+/** One change in the state log: the `part`th of the record `index`. */
 export interface PlacedChange {
   readonly index: number;
   readonly part: number;
-  /** ms. */
+  /** The time of the change, ms. */
   readonly at: number;
 }
 
-/** Whether it follows the position. */
+/** Reports whether the change comes after the position. */
 export const isBehind = ({ index, part }: PlacedChange, from: RecordPlace): boolean =>
   index > from.after || (index === from.after && from.part !== undefined && part > from.part);
 
-/** Whether a copy that is complete from this record on has everything after the position. */
+/** Reports whether a history that has all changes after `record` has everything after the position. */
 export const isKnownFrom = (record: number, { after, part }: RecordPlace): boolean =>
   after > record || (after === record && part === undefined);
 
-/** The position from which to continue after it. */
+/** Returns the position from which to continue after this change. */
 export const recordPlaceOf = ({ index, part }: PlacedChange): RecordPlace => ({
   after: index,
   part,

@@ -6,6 +6,7 @@ export interface Requirement {
   readonly name: string;
   /** The oldest version with which the tests pass. */
   readonly oldest: string;
+  /** What to tell the user if the program is missing or too old. */
   readonly todo: string;
 }
 
@@ -48,7 +49,7 @@ export const requirements = {
 export const versionIn = (text: string): string | undefined =>
   /(?<![0-9.])[0-9]+(?:\.[0-9]+)+/.exec(text)?.[0];
 
-/** Compares number by number; missing numbers are 0. */
+/** Reports whether `version` is older than `than`. It compares number by number, and missing numbers are 0. */
 export function isOlder(version: string, than: string): boolean {
   const [own, other] = [version, than].map((one) => one.split('.').map(Number));
   const at = [0, 1, 2].find((i) => (own?.[i] ?? 0) !== (other?.[i] ?? 0));

@@ -1,4 +1,4 @@
-/** Deep equality of JSON values, in which undefined fields count as absent. */
+/** Reports whether two JSON values are deeply equal. Undefined fields count as absent. */
 export function sameData(a: unknown, b: unknown): boolean {
   if (a === b) return true;
   if (Array.isArray(a))
@@ -11,15 +11,15 @@ export function sameData(a: unknown, b: unknown): boolean {
   );
 }
 
-/** Equality of the JSON texts, in which the order of fields counts. */
+/** Reports whether two values have the same JSON text, in which the order of fields counts. */
 export const sameJson = (a: unknown, b: unknown): boolean =>
   JSON.stringify(a) === JSON.stringify(b);
 
-/** Whether the value is a JSON object, not a list or null. */
+/** Reports whether the value is a JSON object, not a list or null. */
 export const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** The fields of a JSON object; undefined for any other value. */
+/** Returns the value if it is a JSON object, and undefined otherwise. */
 export const plainFields = (value: unknown): Readonly<Record<string, unknown>> | undefined =>
   isRecord(value) ? value : undefined;
 

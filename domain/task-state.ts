@@ -25,15 +25,15 @@ export const taskStates = Object.keys(taskStateRank) as readonly TaskState[];
 export const isAdvance = (from: TaskState, to: TaskState): boolean =>
   taskStateRank[to] > taskStateRank[from];
 
-/** The task ended: its container does not run and will not be started again. */
+/** Reports whether the task has ended: its container does not run and will not be started again. */
 export const isTerminal = (state: TaskState): boolean =>
   taskStateRank[state] > taskStateRank.running;
 
 export const isFailure = (state: TaskState): boolean => state === 'failed' || state === 'rejected';
-/** The task should run now or soon; a job's task until it is complete. */
+/** Reports whether the task should run now or soon. A job's task should until it is complete. */
 export const isWanted = (desired: DesiredState): boolean =>
   taskStateRank[desired] <= taskStateRank.complete;
 
-/** Before `starting` a failure means that the node rejected the task; later, that the task failed. */
+/** Returns the state for a task that fails in this state: `rejected` by its node before `starting`, and `failed` from then on. */
 export const failureState = (at: TaskState): 'rejected' | 'failed' =>
   taskStateRank[at] >= taskStateRank.starting ? 'failed' : 'rejected';

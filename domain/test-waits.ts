@@ -1,6 +1,6 @@
 /**
- * Set only by code that a test preloads into its daemons (test/support/short-waits.ts). No flag, variable of natswarm or
- * configuration file can set it.
+ * The factor by which tests shorten waits. Only code that a test preloads into its daemons sets it (test/support/short-waits.ts).
+ * No flag, variable of natswarm or configuration file can.
  */
 const { natswarmTestWaitDivisor: divisor = 1 } = globalThis as { natswarmTestWaitDivisor?: number };
 

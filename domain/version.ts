@@ -5,7 +5,7 @@ declare const NATSWARM_VERSION: string | undefined;
 export const builtVersion: string = typeof NATSWARM_VERSION === 'string' ? NATSWARM_VERSION : '';
 
 /**
- * The engine version that a node reports, with natswarm's own, because `docker node ls` shows no other field:
+ * Returns the engine version that a node reports, with natswarm's own, because `docker node ls` shows no other field:
  * `28.5.2+natswarm-0.1.0.584065b`. Comparisons of versions ignore the part after the plus sign.
  */
 export const versionShown = (engine: string, natswarm: string): string =>

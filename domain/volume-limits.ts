@@ -1,3 +1,4 @@
+/** The part of `limits` for local volumes and bind mounts. */
 export const volumeLimits = {
   /** Local volumes that the swarm tracks, and that a node lists. */
   volumeHomesMax: 10_000,
@@ -11,7 +12,7 @@ export const volumeLimits = {
   hostPathLengthMax: 1_024,
   /** Removed services whose bind mounts stay recorded. */
   removedHostPathsMax: 1_000,
-  /** Tracked for each slot. */
+  /** Anonymous volumes that are tracked for each slot. */
   anonymousVolumesMax: 16,
   /** Fingerprints that a volume's record keeps of the project files with which it was filled. */
   seedFilesMax: 1_000,
@@ -19,7 +20,7 @@ export const volumeLimits = {
   mountChangesMax: 500,
   /** Copies, restores and deletions that a node runs at a time. */
   volumeJobsMax: 4,
-  /** Spares of one volume, and how many of them keep files that a restore or an import has replaced. */
+  /** Spares of one volume (extra Docker volumes with incoming data or replaced files), and how many of them may hold replaced files. */
   volumeSparesMax: 32,
   replacedCopiesMax: 8,
   /** Snapshots in one listing, and how long it may take over HTTP and for a bus client, ms. */
@@ -28,6 +29,6 @@ export const volumeLimits = {
   clientSnapshotsTimeoutMs: 11_000,
   /** How long the record of a volume without copies stays, ms. */
   emptyHomeKeptMs: 3_600_000,
-  /** How long after that the next task of a deleted volume still gets a warning, ms. */
+  /** How long a deleted volume stays marked as such, so that its next task gets a warning, ms. */
   deletedHomeKeptMs: 30 * 86_400_000,
 } as const;

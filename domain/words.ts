@@ -1,8 +1,8 @@
-/** `1 task`, `3 tasks`. */
+/** Formats a count with its noun: `1 task`, `3 tasks`. */
 export const counted = (count: number, noun: string): string =>
   `${count} ${noun}${count === 1 ? '' : 's'}`;
 
-/** `a`, `a and b`, `a, b and 4 more`. */
+/** Formats a list with at most `most` entries: `a`, `a and b`, `a, b and 4 more`. */
 export function listed(names: readonly string[], most = 3): string {
   const shown =
     names.length <= most ? names : [...names.slice(0, most - 1), `${names.length - most + 1} more`];
@@ -12,7 +12,7 @@ export function listed(names: readonly string[], most = 3): string {
 
 const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
 
-/** In steps of 1024, like the docker CLI: `--limit-memory 512m` is `512 MiB`. */
+/** Formats a size in steps of 1024, like the docker CLI: `--limit-memory 512m` is `512 MiB`. */
 export function bytes(value: number): string {
   const step = value < 1 ? 0 : Math.min(units.length - 1, Math.floor(Math.log2(value) / 10));
   const scaled = value / 1024 ** step;

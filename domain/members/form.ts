@@ -81,7 +81,7 @@ export const routePeers = (view: View): readonly RoutePeer[] =>
     pins,
   }));
 
-/** Returns the changes that start a generation of the log. In a standalone one, the other managers become workers, and can rejoin as such. */
+/** Returns the changes that start a generation. In a standalone one, the other managers become workers, and can rejoin as such. */
 export function enterGeneration(view: View, self: string, form: LogForm): readonly Change[] {
   const cluster = view.cluster();
   const now = cluster?.log ?? firstForm;

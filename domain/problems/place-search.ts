@@ -49,7 +49,7 @@ export class PlaceSearch {
     return lackingRoom(needsOf(task), fitting) ?? `a node: ${task.status.err}`;
   }
 
-  /** Whether any job has a task on a node. */
+  /** Reports whether any job has a task on a node. */
   get hasJobs(): boolean {
     this.#hasJobs ??= [...this.#view.list('task')].some((task) => isOfJob(task) && isHere(task));
     return this.#hasJobs;
@@ -69,7 +69,7 @@ export class PlaceSearch {
   }
 }
 
-/** Names the amount of which no host has enough free; undefined if that is not the cause. */
+/** Describes the resource (memory or CPU) of which no host has enough free, or returns undefined if that is not the cause. */
 function lackingRoom(needs: Needs, hosts: readonly LoadedNode[]): string | undefined {
   for (const amount of ['memoryBytes', 'nanoCpus'] as const) {
     const [most] = hosts.toSorted((a, b) => b.capacity.free()[amount] - a.capacity.free()[amount]);

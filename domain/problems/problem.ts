@@ -7,11 +7,11 @@ import { shortenedInTests } from '../test-waits.ts';
 export type Severity = 'critical' | 'warning' | 'notice';
 
 interface Kind {
-  /** Of a problem that states none, and of the kind's Prometheus rule. */
+  /** The default severity of problems of this kind, and that of the kind's Prometheus rule. */
   readonly severity: Severity;
-  /** Kinds with the same noun can take each other's place. By default, the noun is the kind. */
+  /** The first part of the problem's subjects, by default the kind. Kinds with the same noun can take each other's place in an alert. */
   readonly noun?: 'node' | 'service' | 'update';
-  /** By default, a look at the problem's service or node. */
+  /** The command to run next. By default, one that inspects the problem's service or node. */
   readonly next?: string;
 }
 
@@ -53,30 +53,30 @@ const kinds = {
 } as const satisfies Readonly<Record<string, Kind>>;
 
 export type ProblemKind = keyof typeof kinds;
-/** The most urgent first. Alert rules and programs use these names. */
+/** All kinds of problems, the most urgent first. Alert rules and programs use these names. */
 export const problemKinds = Object.keys(kinds) as readonly ProblemKind[];
 export const kindOf = (kind: ProblemKind): Kind => kinds[kind];
 
 /** What `docker service rollback` and `natswarm release rollback` do. */
 export type Remedy = 'service-rollback' | 'release-rollback';
 
-/** Something that is wrong. Alerts, `natswarm doctor`, the dashboard and the metrics all show these. */
+/** A condition that needs an operator's attention. Alerts, `natswarm doctor`, the dashboard and the metrics all show problems. */
 export interface Problem {
   readonly kind: ProblemKind;
   readonly severity: Severity;
-  /** What it is about, as `NOUN/ID`. They stay the same when a problem changes its kind, or is grouped with others. */
+  /** What the problem concerns, as `NOUN/ID`. Subjects stay the same when a problem changes its kind, or is grouped with others. */
   readonly subjects: readonly string[];
-  /** `search`, `node-17`, `6 nodes`. */
+  /** The display name of what is affected, such as `search`, `node-17` or `6 nodes`. */
   readonly name: string;
   /** What is wrong, as a verb for the name: `has 9/12 replicas running`. */
   readonly what: string;
-  /** ms; absent if unknown. */
+  /** When the problem began, ms; absent if unknown. */
   readonly since?: number;
   /** The cause, and what to do about it. */
   readonly why: string;
   /** Takes the place of `why` in alerts, which never advise a step that gives data up. */
   readonly alertText?: string;
-  /** The command to run next. It changes nothing that could be missed. */
+  /** The command to run next. It is safe: it never deletes or replaces anything. */
   readonly next: string;
   /** IDs of the services or nodes concerned; empty for the cluster and for this manager. */
   readonly ids: readonly string[];
@@ -92,10 +92,10 @@ export interface Problem {
   readonly missing: number;
 }
 
-/** A problem as it is found. What it leaves out follows from its kind. */
+/** A problem as a check reports it. `withDefaults` in problems.ts derives the missing fields from its kind. */
 export type Found = Pick<Problem, 'kind' | 'name' | 'what' | 'why'> & Partial<Problem>;
 
-/** The subject of a service of which nothing works, beside `service/ID`. An alert about some of its tasks must not hide that. */
+/** Returns the extra subject of a service that is completely down, so that an open alert about some of its tasks does not hide that. */
 export const downSubject = (serviceId: string): string => `down/${serviceId}`;
 export const volumeSubject = (word: string): string => `volume-unavailable/volume ${word}`;
 
@@ -103,7 +103,7 @@ export const volumeSubject = (word: string): string => `volume-unavailable/volum
 export interface KnownState {
   /** Absent on a locked manager. */
   readonly view?: View;
-  /** Without it, the schedules of backups cannot be checked, and the warnings of recovery are left out. */
+  /** Computes a schedule's next run. Without it, backup schedules cannot be checked, and recovery warnings are left out. */
   readonly nextRun?: NextRun;
   readonly isLocked?: boolean;
   /** When this manager lost the leader, ms; absent while it knows one. */
@@ -120,16 +120,16 @@ export interface WriteError {
   readonly error: string;
 }
 
-/** Of this node, ms since 1970. */
+/** The expiry times of this node's certificates, in ms since 1970. */
 export interface CertificateTimes {
-  /** When the node's certificate ends, and until when it should be renewed. */
+  /** When the node's certificate expires, and by when it should have been renewed. */
   readonly endsAt: number;
   readonly renewBy: number;
-  /** When the swarm's root certificate ends. */
+  /** When the swarm's root certificate expires. */
   readonly rootEndsAt: number;
 }
 
 /** How long a service may lack tasks, and a node be unknown, before that is a problem, ms. */
 export const patienceMs = shortenedInTests(30_000);
-/** Of the services or nodes that share a problem, so many are named. */
+/** The most services or nodes that one problem lists by name. */
 export const namesMax = 12;

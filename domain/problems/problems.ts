@@ -32,8 +32,8 @@ import { type Found, kindOf, type KnownState, type Problem, problemKinds } from 
 import { backupProblems, volumeProblems } from './volumes.ts';
 
 /**
- * Lists what is wrong, the most urgent first. Updates that roll or wait for their window, drained and paused nodes, services
- * without replicas and old failures are not. Costs a pass over all tasks.
+ * Lists the cluster's problems, the most urgent first. Updates that are rolling or wait for their window, drained and paused nodes,
+ * services without replicas and old failures are not problems. It costs a pass over all tasks.
  * @param now wall clock, ms
  */
 export function problems(state: KnownState, now: number): readonly Problem[] {
@@ -67,11 +67,12 @@ export function problems(state: KnownState, now: number): readonly Problem[] {
       (a, b) =>
         problemKinds.indexOf(a.kind) - problemKinds.indexOf(b.kind) ||
         b.missing - a.missing ||
-        // these come in their own order, with the count of the omitted ones last
+        // Volume notices keep their own order, in which the count of the omitted ones comes last.
         (a.kind === 'volume-notice' ? 0 : compareText(a.name, b.name)),
     );
 }
 
+/** Completes a found problem with the default severity, subjects and next command of its kind. */
 export function completed(view: View | undefined, found: Found): Problem {
   const { kind, name, ids = [] } = found;
   const { severity, noun = kind, next } = kindOf(kind);
@@ -120,7 +121,7 @@ function ofServices(view: View, now: number): readonly Found[] {
 }
 
 function ofJob(view: View, job: Service, now: number): readonly Found[] {
-  // its caller gets the result
+  // A one-off job raises no problem, because its caller gets the result.
   if (job.jobDigest !== undefined) return [];
   const retried = retriedJobProblems(view, job, now);
   // a rollback runs no jobs, but a schedule does

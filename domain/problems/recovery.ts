@@ -12,7 +12,7 @@ import { volumeWord } from '../volumes/directories.ts';
 import { listed } from '../words.ts';
 import type { Found } from './problem.ts';
 
-/** The upload of new images may take long, ms. */
+/** How long a backup of the state may take before it is overdue, ms. The upload of new images may take long. */
 const overdueMs = 3_600_000;
 
 export const isStateOverdue = ({ nextRunAt }: Recovery, now: number): boolean =>
@@ -26,7 +26,7 @@ const failed = (name: string, what: string, why: string, since?: number): Found 
   ...(since !== undefined && { since }),
 });
 
-/** Failed verifications, and failed backups of the state and the images. */
+/** Finds failed verifications, failed backups of the state and images, volumes that lost their backup, and an outdated recovery file. */
 export function recoveryProblems(view: View, now: number): readonly Found[] {
   const problems = [...view.list('home')].flatMap(({ id, verification }) => {
     const { at, error } = verification?.last ?? {};
@@ -51,7 +51,7 @@ export function recoveryProblems(view: View, now: number): readonly Found[] {
   return [...problems, ...lostCoverage(view), ...outdatedFile(view, recovery)];
 }
 
-/** A volume that has become split or untracked has no job, so no backup of it can fail. */
+/** Finds volumes that lost their backup job because they became split or untracked. No failing backup would reveal that. */
 const lostCoverage = (view: View): readonly Found[] =>
   [...view.list('home')]
     .filter(

@@ -9,7 +9,7 @@ import { listed } from '../words.ts';
 import { failureText, lastFailure } from '../orchestrate/failure.ts';
 import type { Found } from './problem.ts';
 
-/** A failed release is an event. It is an alert for `news`, and then a notice until the next release or for `shown`, ms. */
+/** How long a failed release is reported, ms. It is an alert for `news`, and then a notice until the next release, or at most `shown`. */
 const timeMs = { news: 10 * 60_000, shown: 86_400_000 } as const;
 
 export const releaseProblems = (view: View, now: number): readonly Found[] =>
@@ -27,7 +27,7 @@ function problemOf(view: View, release: Release, now: number): readonly Found[] 
   const services = (release.isUnapplied ? [] : failure.services).flatMap(
     ({ name }) => view.serviceByName(name) ?? [],
   );
-  // it has only outlasted its timeout, and becomes good when its gates have passed
+  // The release has only outlasted its timeout. It becomes good when its gated updates have passed.
   if (!undone && services.length > 0 && services.every((one) => gateOf(view, one, now))) return [];
   const failed = lastFailure(
     services
@@ -72,7 +72,7 @@ function verdictOn(view: View, release: Release): readonly [what: string, advice
   return ['has failed', fixAdvice(view, release)];
 }
 
-/** It names no release to return to, because that depends on the drift at the time of the rollback. */
+/** Returns the advice for a failed release. It names no release to return to, which depends on the drift at the time of the rollback. */
 function fixAdvice(view: View, release: Release): Advice {
   const { stack, number, content, failure, isUnapplied } = release;
   if (isGood(release))
@@ -100,7 +100,7 @@ export function stackAdviceFor(view: View, { spec, changedAt = 0 }: Service): Ad
   return isCause || isChangedByIt ? fixAdvice(view, release) : undefined;
 }
 
-/** Whether a rollback of the service's stack has dealt with what began at this time. Nothing else would resolve that problem. */
+/** Reports whether a rollback of the service's stack has dealt with a problem that began at this time. Nothing else would resolve it. */
 export function isUndone(view: View, { spec }: Service, beganAt = 0): boolean {
   const { undone, restores, endedAt } = historyOf(view, stackOf(spec.Labels) ?? '').at(-1) ?? {};
   return (undone ?? restores) !== undefined && beganAt <= (endedAt ?? beganAt);

@@ -21,7 +21,10 @@ export const replicaProblems = (view: View): readonly Found[] =>
       : [],
   );
 
-/** A manager reports its own write error unless the state has it. Nothing can be recorded if the quorum needs this manager. */
+/**
+ * Returns this manager's write error as a problem, unless the cluster state already records it.
+ * The state cannot record it if the quorum needs this manager.
+ */
 export function ownReplicaProblems(view: View | undefined, own: WriteError | undefined): Found[] {
   if (own === undefined || view?.node(own.nodeId)?.manager?.stall) return [];
   return [{ ...stalled, name: 'This manager', why: whyOf(own), subjects: [`node/${own.nodeId}`] }];

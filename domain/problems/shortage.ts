@@ -31,17 +31,20 @@ export interface Shortage {
   readonly causes: readonly string[];
 }
 
-/** Follows the number of tasks. */
+/** The words that follow a number of tasks in a message, in the singular and the plural: "is waiting for…", "are waiting for…". */
 interface Cause {
   readonly one: string;
   readonly many: string;
-  /** Without the advice in a task's error, which may be to give data up. */
+  /** The variant for alerts. It omits the advice in a task's error, which may be to give data up. */
   readonly safe?: Cause;
 }
 const waitsFor = (what: string): Cause => isHow(`waiting for ${what}`);
 const isHow = (how: string): Cause => ({ one: `is ${how}`, many: `are ${how}` });
 
-/** @param candidates those of `slots` whose failures are not shown otherwise */
+/**
+ * Returns the service's shortage of running replicas, or undefined if it has none or has not had it for long.
+ * @param candidates Those of `slots` whose failures no other problem shows.
+ */
 export function shortageOf(
   view: View,
   service: Service,
@@ -62,7 +65,7 @@ export function shortageOf(
   );
   if (now - since < patienceMs) return undefined;
   const running = slots.filter((slot) => isWorking(view, slot, now)).length;
-  // stand-ins run for the slots that wait
+  // Higher slots may run as stand-ins for those that wait.
   if (running >= wanted) return undefined;
   const [cause, concerned] = mostFrequent([
     ...lacking.map((slot) => causeOf(view, slot, places)),
@@ -80,7 +83,10 @@ export function shortageOf(
   return { service, running, wanted, missing, since, cause, concerned, causes };
 }
 
-/** A task on a lost node reports no end, and a later change to it, such as by an update, must not postpone the shortage. */
+/**
+ * Returns since when the slot has had no running task.
+ * A task on a lost node reports no end, and a later change to it, such as by an update, must not postpone the shortage.
+ */
 function shortSince(view: View, slot: Slot): number {
   const last = slot.tasks.findLast(({ runningAt }) => runningAt !== undefined);
   const node = last?.status.state === 'running' ? view.node(last.nodeId) : undefined;
@@ -88,7 +94,10 @@ function shortSince(view: View, slot: Slot): number {
   return Math.min(lackingSince(slot), Math.max(since, until));
 }
 
-/** A global service wants no task on a node that is down, so it would be complete without any. */
+/**
+ * Returns the down nodes on which a global service without any slot should run.
+ * It wants no task on a node that is down, so it would otherwise count as complete without any.
+ */
 export function lostNodesOf(view: View, service: Service, slots: readonly Slot[]): readonly Node[] {
   if (!isGlobal(service) || slots.length > 0) return [];
   const constraints = parseConstraints(service.spec.TaskTemplate.Placement?.Constraints ?? []);
@@ -146,7 +155,7 @@ function mostFrequent(causes: readonly Cause[]): readonly [Cause, number] {
   return [most[0] ?? isHow('missing'), most.length];
 }
 
-/** One line for each cause, however many services it concerns. */
+/** Returns one problem for each cause of a shortage, however many services it concerns. */
 export function shortageProblems(shortages: readonly Shortage[]): readonly Found[] {
   return [...Map.groupBy(shortages, ({ cause }) => cause.many).values()].map(problemOf);
 }

@@ -8,27 +8,27 @@ import { completionOf, isIdle, newestOf, type Slot } from '../replicas/slot.ts';
 import { isActive } from '../orchestrate/update-state.ts';
 import type { View } from '../store/view.ts';
 
-/** The slots that a service should have a running task in, as far as they exist. */
+/** Returns the existing slots in which a service should have a running task. A slot is a replica's identity across successive tasks. */
 export const slotsInUse = (view: View, service: Service): readonly Slot[] =>
   presentSlots(view, service).filter(
     (slot) => newestOf(slot) !== undefined && (!isGlobal(service) || isOfUse(slot)),
   );
 
-/** False for the slot of a node that is lost, was drained, or no longer meets the constraints. */
+/** Reports whether a global service still needs the slot. It does not if the node is lost, drained, or fails the constraints. */
 const isOfUse = (slot: Slot): boolean =>
   isIdle(slot) ? slot.tasks.slice(-1).some(endedItself) : !newestOf(slot)?.isStranded;
 
 export const isWorking = (view: View, { tasks }: Slot, now: number): boolean =>
   tasks.some((task) => runsIn(view, task, now));
 
-/** A brief outage of its node is no problem yet, but a long grace period must not hide one. */
+/** Reports whether the task counts as running. It does during a brief outage of its node, but a long grace period hides no outage. */
 export function runsIn(view: View, task: Task, now: number): boolean {
   const node = view.node(task.nodeId);
   if (task.status.state !== 'running' || node === undefined || isLostWith(node, task)) return false;
   return !isUnhealthy(task) && (!isDown(node) || now < expectedUntil(node));
 }
 
-/** Its task has ended as it was meant to: for good, or until its next run. */
+/** Reports whether the slot's task has exited as intended: for good, or until its next run. */
 export const isDone = (view: View, slot: Slot, now: number): boolean =>
   (isIdle(slot) && completionOf(slot) === newestOf(slot)) ||
   healthIn(view, slot, now).state === 'resting';
@@ -36,7 +36,7 @@ export const isDone = (view: View, slot: Slot, now: number): boolean =>
 /** How long an update may leave a slot empty while its new task starts, ms. */
 const stepMs = 240_000;
 
-/** Nothing runs in the slot, it has not done its work, and no update is just replacing its task. */
+/** Reports whether the slot lacks a task: nothing runs in it, it has not done its work, and no update is just replacing its task. */
 export function isLacking(view: View, service: Service, slot: Slot, now: number): boolean {
   const newest = newestOf(slot);
   if (newest === undefined || isWorking(view, slot, now) || isDone(view, slot, now)) return false;
@@ -44,7 +44,7 @@ export function isLacking(view: View, service: Service, slot: Slot, now: number)
     isActive(service) &&
     newest.specVersion === service.specVersion &&
     now - lackingSince(slot) < stepMs;
-  // a task on its way shows there how far its image is, or which port it has yet to open
+  // A preparing or starting task uses `err` for progress: how far its image is, or which port it has yet to open.
   const { state, err } = newest.status;
   return !isStep || (err !== undefined && state !== 'preparing' && state !== 'starting');
 }

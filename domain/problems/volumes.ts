@@ -24,6 +24,10 @@ const removedNote =
 
 const isAway = (node: Node | undefined): boolean => isDown(node) && !isOutdated(node);
 
+/**
+ * Finds local volumes that are unavailable or outdated, or have left data behind on another node.
+ * A volume's `home` record lists its copies on the nodes, and its homes are the copies that tasks use.
+ */
 export const volumeProblems = (view: View): readonly Found[] =>
   [...view.list('home')].flatMap((home) => {
     const { id } = home;
@@ -87,7 +91,7 @@ function lossText(view: View, home: VolumeHome, copy: VolumeCopy): string {
     : `It is on node ${host}, which is down (${protection}). Bring that node back.`;
 }
 
-/** A backup that has failed, has missed its time, or finds no node. */
+/** Returns at most one problem of a backup job: it has failed, has missed its time, or finds no node. */
 export function backupProblems(view: View, job: Service, now: number): readonly Found[] {
   const waiting = [...view.tasksOfService(job.id)].filter(
     (task) => isWaiting(task) && now - task.meta.createdAt >= patienceMs,

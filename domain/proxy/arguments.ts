@@ -1,4 +1,4 @@
-/** Traefik's static configuration is the arguments of the proxy's service. Users may change them, too. */
+/** Reads and edits Traefik's static configuration, which is the arguments of the proxy's service. Users may change them, too. */
 import { durationWithin } from '../duration.ts';
 import { type FrontSettings, proxyId } from '../model/proxy.ts';
 import type { ServiceSpec } from '../model/spec.ts';
@@ -10,7 +10,7 @@ import { proxyServiceOf } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { defaultProxySpec } from './service.ts';
 
-/** Absent settings stay as they are. */
+/** The settings that `natswarm proxy enable` turns into arguments. Absent ones stay as they are. */
 export interface StaticSettings {
   readonly trustedProxies?: readonly string[] | undefined;
   readonly accessLog?: boolean | undefined;
@@ -24,7 +24,7 @@ const timeout = (kind: string): string => `transport.respondingtimeouts.${kind}t
 const namesOf = (option: string): readonly string[] =>
   ['https', 'http'].map((entryPoint) => `--entrypoints.${entryPoint}.${option}`);
 
-/** Names are case-insensitive, and a value may be the next argument. */
+/** Finds the last argument with this name, or returns `at: -1`. Names are case-insensitive, and a value may be the next argument. */
 function find(args: readonly string[], name: string): { at: number; count: number; value: string } {
   const at = args.findLastIndex((arg) => arg.split('=')[0]?.toLowerCase() === name);
   const [arg = '', next = '-'] = at < 0 ? [] : args.slice(at);
@@ -39,7 +39,10 @@ function withArgument(args: readonly string[], name: string, value: string): rea
   return at < 0 ? [...args, ...given] : args.toSpliced(at, count, ...given);
 }
 
-/** `docker service update --args` replaces all arguments, and a proxy of an earlier version lacks the newer ones. */
+/**
+ * Returns the default arguments that are missing.
+ * `docker service update --args` replaces all arguments, and a proxy of an earlier version lacks the newer ones.
+ */
 const missingIn = (args: readonly string[]): readonly string[] =>
   (defaultProxySpec.TaskTemplate.ContainerSpec.Args ?? []).filter(
     (arg) => find(args, arg.replace(/=.*/, '')).at < 0,
@@ -52,7 +55,7 @@ function seconds(kind: string, text: string): string {
   return `${Math.ceil(ms / 1_000)}s`;
 }
 
-/** Throws for invalid settings. */
+/** Returns the arguments with these settings applied and missing defaults added. Throws for invalid settings. */
 export function withSettings(before: readonly string[], given: StaticSettings): readonly string[] {
   const { trustedProxies, accessLog } = given;
   let args = [...before, ...missingIn(before)] as readonly string[];
@@ -69,7 +72,7 @@ export function withSettings(before: readonly string[], given: StaticSettings): 
     set(trustedIps, networks.join());
   }
   if (accessLog === true) args = withArgument(args, '--accesslog', 'true');
-  // any of its options would turn it on
+  // All access log options are removed, because any of them would turn it on.
   if (accessLog === false)
     for (const name of args.flatMap((arg) => /^--accesslog[\w.-]*/i.exec(arg)?.[0] ?? []))
       args = withArgument(args, name.toLowerCase(), '');
@@ -83,14 +86,14 @@ export function frontSettingsOf(view: View): FrontSettings {
   return compact({ trusted, healthPath: view.get('proxy', proxyId)?.healthPath });
 }
 
-/** Major and minor version in an image's tag. `v3` stands for the newest 3.x. */
+/** Returns the version in an image's tag as major * 1000 + minor, or NaN if it has none. `v3` stands for the newest 3.x. */
 function versionIn(image: string): number {
   const [, major, minor = '999'] =
     /^[^@]*:v?([123]|\d+(?=\.))(?:\.(\d+)(?!\d))?[^/@:]*(?:@|$)/.exec(image) ?? [];
   return Number(major) * 1_000 + Number(minor);
 }
 
-/** How the proxy's service lags behind a new one. */
+/** Lists how the proxy's service is outdated compared to a new one: an older image, or a missing argument. */
 export function outdatedIn({ TaskTemplate }: ServiceSpec): { Message: string; Remedy: string }[] {
   const { Image, Args = [] } = TaskTemplate.ContainerSpec;
   const { Image: newest } = defaultProxySpec.TaskTemplate.ContainerSpec;

@@ -1,4 +1,7 @@
-/** Where a route's requests go. */
+/**
+ * Decides to which addresses the proxy sends a route's requests.
+ * While no task is ready but one is expected, the route is held: requests wait in the proxy instead of failing.
+ */
 import { takesClients } from '../model/node-state.ts';
 import type { NetworkAddress } from '../model/network.ts';
 import type { Service, Task } from '../model/objects.ts';
@@ -16,8 +19,8 @@ import { isUnproven } from './responses.ts';
 import { routesOfService, type ServiceRoute } from './routes.ts';
 
 /**
- * Whether the task was created in a restart loop, so that requests should not wait for it. Neither the present time nor the task's node
- * plays a part, because proxies are not updated for a change of those.
+ * Reports whether the task was created in a restart loop, so that requests should not wait for it. Neither the present time nor the
+ * task's node plays a part, because proxies are not updated when those change.
  */
 function isInRestartLoop(task: Task): boolean {
   const slot = { key: task.slot, tasks: [task] };
@@ -25,23 +28,23 @@ function isInRestartLoop(task: Task): boolean {
 }
 
 export interface RouteTasks {
-  /** They are healthy, and listen on the route's port. */
+  /** The tasks that are healthy, and listen on the route's port. */
   readonly ready: readonly Task[];
-  /** They were ready, and are about to stop. */
+  /** The tasks that were ready, and are about to stop. */
   readonly leaving: readonly Task[];
-  /** They are wanted, but not ready. */
+  /** The tasks that should run, but are not ready. */
   readonly unready: readonly Task[];
-  /** Those of them that should be ready soon. */
+  /** The unready tasks that should be ready soon. */
   readonly coming: readonly Task[];
 }
 
-/** The scheduler has not refused it, or it waits for the task or the volume that it takes over. */
+/** Reports whether a task may get a node soon: the scheduler has not refused it, or it waits for the task or volume that it takes over. */
 function mayBePlaced(view: View, { status, byUpdate, replaces }: Task): boolean {
   if (!status.err || byUpdate) return true;
   return replaces !== undefined && (view.task(replaces) ?? { displaced: true }).displaced === true;
 }
 
-/** By its node's last report. */
+/** Reports whether the task was healthy and listening according to its node's last report, even if that node is down now. */
 const wasReady = (route: ServiceRoute, task: Task): boolean =>
   isHere(task) && passesChecks(task) && isListening(route, task);
 
@@ -50,7 +53,7 @@ export function tasksOf(view: View, route: ServiceRoute): RouteTasks {
   const isUp = ({ nodeId }: Task): boolean => takesClients(view.node(nodeId));
   const listens = (task: Task): boolean => wasReady(route, task) && isUp(task);
   const tasks = [...view.tasksOfService(route.service.id)];
-  // a probe is a guess, so it only chooses among tasks
+  // A probe can be wrong, so a task that fails it is left out only if another task can take the requests.
   const hasChoice = tasks.some(
     (one) => isWanted(one.desired) && listens(one) && !isUnproven(route, one),
   );
@@ -69,22 +72,23 @@ export function tasksOf(view: View, route: ServiceRoute): RouteTasks {
   return { ready, leaving, unready, coming };
 }
 
-/** Requests may be waiting for it, and they have no connection yet. */
+/** Reports whether requests may be waiting in the proxy for a task of the service, and so have no connection to it yet. */
 export const isAwaited = (view: View, service: Service): boolean =>
   routesOfService(service).some((route) => {
     const { ready, coming } = tasksOf(view, route);
     return ready.length === 0 && coming.length > 0;
   });
 
-/** Whether the task would accept connections on one of these ports, although its own route names another. Nothing probes it there. */
+/** Reports whether the task accepts connections on one of these ports, although its own route names another. Nothing probes it there. */
 const isUnchecked = (route: ServiceRoute, task: Task, ports: readonly number[]): boolean =>
   passesChecks(task) &&
   !isListening(route, task) &&
   ports.some((port) => task.sockets?.open.includes(port));
 
 /**
- * The proxy connects to tasks, because its idle connections to a virtual IP would stay with tasks that stop. Services that scale
- * on connections need the virtual IP, where those are counted. So do held requests: they keep the backends that they arrived with.
+ * Returns a route's backends. The proxy normally connects to tasks directly, because its idle connections to a virtual IP would stay with
+ * tasks that stop. Services that scale on connections need the virtual IP, where those are counted. So do held requests, because they
+ * keep the backends that they arrived with.
  */
 export function backendsOf(
   view: View,
@@ -143,10 +147,10 @@ export function backendsOf(
   };
 }
 
-/** ms. */
+/** How long after a service was written its first backend is expected, ms. */
 const firstBackendMs = 1_500;
 
-/** Whether the leader has yet to create the first task or virtual IP of the service's present spec. */
+/** Reports whether the leader has yet to create the first task or virtual IP of the service's present spec. */
 function isUnplanned(view: View, { id, spec, specVersion, endpoint }: Service): boolean {
   const hasAddress =
     spec.EndpointSpec?.Mode === 'dnsrr' ||
@@ -155,7 +159,7 @@ function isUnplanned(view: View, { id, spec, specVersion, endpoint }: Service): 
   return spec.Mode.Replicated?.Replicas !== 0 && !(hasAddress && hasTask);
 }
 
-/** Whether a service that was just written is about to get a backend. Its route may be that of another one, which serves it until then. */
+/** Reports whether a service that was just written is about to get a backend. Another service may serve its route until then. */
 export const isBackendDue = (view: View, now: number): boolean =>
   [...view.where('service', 'routed', 'routed')].some(
     (service) =>

@@ -8,11 +8,11 @@ import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { routeSecretOf, type Route, routesOf } from './routes.ts';
 
-/** Where a hostname's certificate should come from. */
+/** An order for a hostname's certificate. Its `source` is the URL of an ACME directory, or the ID of a secret. */
 export interface Order {
   readonly host: string;
   readonly source: string;
-  /** Absent for ACME. */
+  /** The secret with the certificate; absent for ACME. */
   readonly secret?: Dependency;
 }
 
@@ -20,7 +20,7 @@ export interface Order {
 export interface OrderSteps {
   /** Resolves when the proxies respond to the challenge with this token. */
   publish(token: string): Promise<void>;
-  /** Asked before the CA issues the certificate, which counts against its rate limits. */
+  /** Reports whether a certificate could be stored. It is checked before the CA issues one, which counts against its rate limits. */
   canStore(): boolean;
 }
 
@@ -29,18 +29,18 @@ export type OrderResult =
   /** `waitMs` is set if the CA has refused because of a rate limit. */
   | { readonly error: string; readonly waitMs?: number };
 
-/** A token becomes part of a rule of Traefik. */
+/** The allowed form of an ACME challenge token, which becomes part of a Traefik rule. */
 const tokenForm = /^[\w-]{1,256}$/;
 const hour = 3_600_000;
 const waitMsMax = 7 * 24 * hour;
 
-/** 15 s, 1 min, 4 min and so on. Let's Encrypt allows five failed validations of a hostname in an hour. */
+/** The back-off of failed orders: 15 s, 1 min, 4 min and so on. Let's Encrypt allows five failed validations of a hostname per hour. */
 const retry = { firstMs: 15_000, maxMs: 6 * hour, factor: 4 } as const;
 
 const renewalTime = ({ notBefore, notAfter }: SiteCertificate): number =>
   notAfter - (notAfter - notBefore) / 3;
 
-/** Undefined if the secret does not exist. */
+/** Returns the order for a hostname: from the secret that a route names, or else by ACME. Returns undefined if that secret is missing. */
 export function orderFor(view: View, host: string, routes: readonly Route[]): Order | undefined {
   const own = routes.find(({ secret }) => secret !== undefined);
   if (own?.secret === undefined)
@@ -49,7 +49,7 @@ export function orderFor(view: View, host: string, routes: readonly Route[]): Or
   return secret && { host, source: secret.id, secret };
 }
 
-/** Attempts with another source do not count. */
+/** Returns the recorded attempts of an order. Attempts with another source do not count. */
 export function attemptsOf(view: View, { host, source }: Order): Domain['attempts'] {
   const { attempts } = view.get('domain', host) ?? {};
   return attempts?.source === source ? attempts : undefined;
@@ -63,13 +63,16 @@ function dueTime(view: View, order: Order): number {
 }
 
 export interface CertificatePlan {
-  /** They begin when the changes are committed. */
+  /** The orders to begin once the changes are committed. */
   readonly orders: readonly Order[];
   readonly changes: readonly Change[];
   readonly wakeAt: number;
 }
 
-/** @param running hostnames with an order in progress */
+/**
+ * Plans which certificates to order or renew now, and which unused domains to delete.
+ * @param running The hostnames with an order in progress.
+ */
 export function planCertificates(
   view: View,
   running: ReadonlySet<string>,
@@ -113,7 +116,10 @@ function attempted(view: View, order: Order, now: number): Change {
     : { op: 'put', kind: 'domain', object: { id, attempts } };
 }
 
-/** A certificate and its back-off outlive the route, so that removing and deploying a stack orders nothing. */
+/**
+ * Returns the deletions of unused domains that have expired or exceed the limit.
+ * A certificate and its back-off outlive the route, so that removing and redeploying a stack orders nothing.
+ */
 const forgotten = (unused: readonly Domain[], now: number): readonly Change[] =>
   unused
     .map(({ id, certificate, attempts }) => ({
@@ -124,14 +130,14 @@ const forgotten = (unused: readonly Domain[], now: number): readonly Change[] =>
     .filter(({ until }, i) => until < now || i >= limits.unusedDomainsMax)
     .map(({ id }) => ({ op: 'delete', kind: 'domain', id }));
 
-/** Tells the proxies which token is the swarm's own. Others belong to applications that order certificates themselves. */
+/** Records a challenge token, so that the proxies know it as the swarm's own. Others belong to applications with their own ACME client. */
 export function challengeBegun(view: View, order: Order, token: string): readonly Change[] {
   const attempts = attemptsOf(view, order);
   if (!tokenForm.test(token)) throw new Error('the CA has sent an invalid token');
   return attempts ? [patchOf('domain', order.host, { attempts: { ...attempts, token } })] : [];
 }
 
-/** A failure keeps the present certificate. */
+/** Records the result of an order: the new certificate, or the error and the time of the retry. A failure keeps the present certificate. */
 export function orderEnded(
   view: View,
   order: Order,

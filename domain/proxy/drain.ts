@@ -10,20 +10,23 @@ import { areLoaded, proxyTasks } from './checks.ts';
 import { routesOfService } from './routes.ts';
 
 export interface DrainTerms {
-  /** Every proxy that can be reached has the present routes, so only earlier requests are left. */
+  /** Whether every reachable proxy has dropped the task from its routes, so that only earlier requests are left. */
   readonly isDropped: boolean;
-  /** The addresses from which those requests come. */
+  /** The proxies' addresses, from which those requests come. */
   readonly proxies: readonly string[];
   readonly limitMs: number;
 }
 
-/** The service's present label counts, so that a new limit applies to the next update. Its last route may just have been removed. */
+/**
+ * Returns how long a task may drain, in ms. The service's present label counts, so that a new limit applies to the next update.
+ * The task's own label is used if the service or its last route has just been removed.
+ */
 const limitOf = (service: Service | undefined, task: Task): number =>
   drainLimitOf(
     service && httpRoutesOf(service.spec.Labels) ? service.spec.Labels : task.serviceLabels,
   );
 
-/** Throws a `Fault` for a task that is not on this node. */
+/** Returns what a node needs to know to drain a stopping task. Throws a `Fault` for a task that is not on this node. */
 export function drainTermsOf(view: View, nodeId: string, taskId: string): DrainTerms {
   const task = taskOn(view, nodeId, taskId);
   const service = view.service(task.serviceId);
@@ -35,7 +38,7 @@ export function drainTermsOf(view: View, nodeId: string, taskId: string): DrainT
   return { isDropped, proxies, limitMs: limitOf(service, task) };
 }
 
-/** Whether one of its tasks may be waiting for requests. That is bounded, also if the task never stops. */
+/** Reports whether one of the service's tasks may still be finishing requests. That ends at the limit, even if the task never stops. */
 export const isDraining = (view: View, service: Service, now: number): boolean =>
   [...view.tasksOfService(service.id)].some(
     (task) =>

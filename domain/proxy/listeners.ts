@@ -18,7 +18,10 @@ export interface Reach extends Pick<TaskSockets, 'open' | 'unreachable'> {
 
 const engineResolver = '127.0.0.11';
 
-/** An application that has never listened may be migrating a database, ms. */
+/**
+ * How long a task's listeners must be unchanged before they count as final, ms.
+ * An application that has never listened gets the longest time, because it may be migrating a database.
+ */
 const settleMs = {
   wasReady: shortenedInTests(30_000),
   listening: shortenedInTests(60_000),
@@ -30,11 +33,12 @@ export function hasSettled(sockets: TaskSockets, unchangedMs: number, wasReady: 
   return unchangedMs >= settleMs[wasReady ? 'wasReady' : isSilent ? 'silent' : 'listening'];
 }
 
-/** A routed service's last network is the proxy's. */
+/** Returns the task's address on the proxy's network, which is a routed service's last one. */
 export const proxyAddressOf = ({ spec, addresses }: Task): string | undefined =>
   addresses?.find(({ networkId }) => networkId === spec.Networks?.at(-1)?.Target)?.address;
 
 /**
+ * Returns which ports the proxy can reach, and the forwarding rules that this needs.
  * An application that listens on its hostname gets the address of an arbitrary one of its networks. The proxy's connections are
  * forwarded to that address; if it is the one on the proxy's network, those of the other networks are.
  * @param wanted ports to keep if there are too many

@@ -1,12 +1,12 @@
 import type { PortResponse, ProbeResult } from '../model/sockets.ts';
 import { shortenedInTests } from '../test-waits.ts';
 
-/** What the probes of one port have shown. */
+/** What the HTTP probes of one port of a routed task have shown. */
 export interface ProbeRecord {
   readonly response: PortResponse;
-  /** Until the next probe. */
+  /** The pause until the next probe. */
   readonly restMs: number;
-  /** How long they have failed in the same way. Time without a proxy does not count. */
+  /** How long the probes have failed in the same way. Time without a proxy does not count. */
   readonly failed?:
     | Readonly<{ result: ProbeResult; ms: number; hadResponded: boolean }>
     | undefined;
@@ -18,11 +18,12 @@ const timeMs = {
   rarest: 600_000,
   overdue: shortenedInTests(120_000),
 } as const;
-/** Probes take about a fiftieth of a worker's time at most. */
+/** The pause as a multiple of a probe's duration, so that probes take at most about a fiftieth of the application's time. */
 const restFactor = 50;
-/** A server that closes later has given up on its application. */
+/** A connection that is closed after this time counts as silence: the server has given up waiting for its application. */
 const promptMs = 10_000;
 
+/** Returns the record after one more probe, which had the result `seen` and took `tookMs`. */
 export function afterProbe(last: ProbeRecord, seen: ProbeResult, tookMs: number): ProbeRecord {
   const { port, isServerUp } = last.response;
   if (seen === 'response') {

@@ -1,4 +1,7 @@
-/** Whether a task responds to requests. One that only accepts connections must not replace one that works. */
+/**
+ * Interprets the HTTP probes of routed tasks. A task is silent if it accepts connections but does not respond to the probe.
+ * A silent task must not replace one that works.
+ */
 import type { Service, Task } from '../model/objects.ts';
 import type { PortResponse, ResponseProbe } from '../model/sockets.ts';
 import { type HttpRoute, routeLabel } from '../spec/http-labels.ts';
@@ -10,7 +13,7 @@ import { routesOfService, type ServiceRoute } from './routes.ts';
 const isProbed = (route: ServiceRoute, task: Task): boolean =>
   ownRoute(route, task).probe !== 'none';
 
-/** Undefined if it is not probed, as on a node of 0.1. */
+/** Returns the task's probe results, or undefined if it is not probed, as on a node that runs natswarm 0.1. */
 const responsesOf = (route: ServiceRoute, task: Task): readonly PortResponse[] | undefined =>
   isProbed(route, task) ? task.sockets?.responses : undefined;
 
@@ -23,11 +26,11 @@ const hasResponded = ({ service, name }: ServiceRoute): boolean =>
 export const servedBy = (service: Service): readonly ServiceRoute[] =>
   routesOfService(service).filter(({ options }) => options.redirectTo === undefined);
 
-/** As the application sees it. */
+/** Returns the path that is probed, as the application sees it. */
 const pathOf = ({ probe, path, options }: HttpRoute): string =>
   probe ?? ((!options.stripsPrefix && encodeURI(path)) || '/');
 
-/** The request for each port of the task that a route uses. */
+/** Returns one probe request for each port of the task that a route uses. */
 export function probesOf(service: Service, task: Task): readonly ResponseProbe[] {
   const probes = servedBy(service)
     .filter((route) => isProbed(route, task) && isListening(route, task))
@@ -43,7 +46,11 @@ export function probesOf(service: Service, task: Task): readonly ResponseProbe[]
   return probes.filter((one) => one === probes.find(({ port }) => port === one.port));
 }
 
-/** `unchecked`: it closes the probe, or its server is up and no version has ever responded. Servers for WebSockets do either by design. */
+/**
+ * Classifies a task that has not responded to the probe, or returns undefined if it has responded or is not probed.
+ * `unchecked` means that it closes the probe, or that its server is up and no version has ever responded. WebSocket servers do either
+ * by design.
+ */
 export function silenceOf(
   route: ServiceRoute,
   task: Task,
@@ -54,7 +61,7 @@ export function silenceOf(
   return state === 'overdue' ? state : 'awaited';
 }
 
-/** Whether the task closes the probe's connection although this route has responded before, in any version of the service. */
+/** Reports whether the task closes the probe's connection although this route has responded before, in any version of the service. */
 export const hasBegunToClose = (route: ServiceRoute, task: Task): boolean =>
   hasResponded(route) && responseOf(route, task)?.isClosed === true;
 
@@ -67,21 +74,21 @@ const startsSilently = (route: ServiceRoute, task: Task): boolean =>
   isListening(route, task) &&
   !responds(route, task);
 
-/** A starting task leaves requests to the others until it responds, if its predecessors did, or its update waits for that. */
+/** Reports whether a starting task must respond before it gets requests, because its predecessors did, or its update waits for that. */
 export const isUnproven = (route: ServiceRoute, task: Task): boolean =>
   startsSilently(route, task) && (hasResponded(route) || task.awaitsResponse === true);
 
-/** Whether a task of a newer version is starting. */
+/** Reports whether a task of a newer version is starting. */
 export const hasSuccessor = (view: View, { serviceId, specVersion }: Task): boolean =>
   [...view.tasksOfService(serviceId)].some(
     (task) =>
       task.specVersion > specVersion && isWanted(task.desired) && task.status.state !== 'running',
   );
 
-/** A silent task is asked again when it gets a successor. The result is in so long after the update's first task was created, ms. */
+/** A silent task is probed again when it gets a successor. The result is due this long after the update's first task is created, ms. */
 const askAgainMs = 10_000;
 
-/** Whether a silent task could replace one that works. A predecessor may have begun to respond since its last request. */
+/** Reports whether this task is silent and could replace one that works. A predecessor may have begun to respond since its last probe. */
 export function wouldBeWorse(view: View, route: ServiceRoute, task: Task, now: number): boolean {
   if (!startsSilently(route, task)) return false;
   const tasks = [...view.tasksOfService(task.serviceId)];
@@ -100,7 +107,7 @@ export function wouldBeWorse(view: View, route: ServiceRoute, task: Task, now: n
     .some((old) => (old.specVersion < task.specVersion ? mayBeBetter(old) : responds(route, old)));
 }
 
-/** Undefined in the first moments, when every healthy task is silent too. */
+/** Describes a task's silence, with the remedy. Returns undefined in the first moments, when every healthy task is silent too. */
 export function silenceText(route: ServiceRoute, task: Task): string | undefined {
   const response = responseOf(route, task);
   if (response === undefined || response.isNew) return undefined;
@@ -109,7 +116,7 @@ export function silenceText(route: ServiceRoute, task: Task): string | undefined
   return `${task.serviceName} listens on port ${portOf(route, task)}, but ${fault} ${request}; if that is intended, set the label ${routeLabel(route.name, 'probe')} to another path or to none`;
 }
 
-/** The names of the routes on which a task of the service has responded, including this one. */
+/** Returns the names of the routes on which this or an earlier task of the service has responded. */
 export const respondingRoutesOf = (service: Service, task: Task): readonly string[] =>
   servedBy(service)
     .filter((route) => hasResponded(route) || responds(route, task))

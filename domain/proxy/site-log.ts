@@ -3,7 +3,7 @@ import type { FrontSettings, Site } from '../model/proxy.ts';
 import { sameData } from '../same-data.ts';
 
 export interface SitePage {
-  /** Of the last change in this page. */
+  /** The version of the last change in this page. */
   readonly version: number;
   readonly changed: readonly Site[];
   /** All hostnames, on the last page only. */
@@ -12,7 +12,7 @@ export interface SitePage {
 
 /** Numbers the changes of sites, so that proxies fetch only those that they lack. It keeps one entry for each site. */
 export class SiteLog {
-  /** In the order of their versions. */
+  /** The sites by hostname, in the order of their versions. */
   readonly #entries = new Map<string, { readonly site: Site; readonly version: number }>();
   #version = 1;
   #front: FrontSettings = { trusted: [] };
@@ -34,7 +34,7 @@ export class SiteLog {
     this.#front = front;
   }
 
-  /** Undefined if nothing has changed since that version. */
+  /** Returns the next page of sites that have changed since the `known` version, or undefined if nothing has changed. */
   pageAfter(known: number): SitePage | undefined {
     if (known === this.#version) return undefined;
     const changed: Site[] = [];
@@ -52,16 +52,21 @@ export class SiteLog {
 /** How long a proxy keeps the routes and the certificate of a hostname that has lost its service, ms. */
 const graceMs = { routes: 2_000, certificate: 60_000 } as const;
 
-/** A deploy that moves a domain may remove its route before it adds the new one. Visitors should not notice that. */
+/**
+ * Keeps removed sites in a proxy for a grace period.
+ * A deploy that moves a domain may remove its route before it adds the new one, and visitors should not notice that.
+ */
 export class RemovedSites {
   readonly #sites = new Map<string, { readonly site: Site; readonly at: number }>();
 
+  /** Remembers the sites of `before` whose hostnames are not among the present `hosts`. */
   note(before: Iterable<Site>, hosts: ReadonlySet<string>, now: number): void {
-    // without a digest it is not checked
+    // The digest is dropped, so that a removed site is not checked.
     for (const { digest: _, ...site } of before) this.#sites.set(site.host, { site, at: now });
     for (const host of hosts) this.#sites.delete(host);
   }
 
+  /** Returns the removed sites that are still served at this time, and forgets expired ones. */
   at(now: number): readonly Site[] {
     for (const [host, { at }] of this.#sites)
       if (now - at >= graceMs.certificate || this.#sites.size > limits.routesMax)

@@ -1,4 +1,7 @@
-/** Tells the endless connections of a stopping task from its requests. Waiting for a stream would only delay the task's successor. */
+/**
+ * Distinguishes a stopping task's endless connections (WebSockets, event streams) from its requests.
+ * A drain waits only for requests, because waiting for a stream would just delay the task's successor.
+ */
 
 /** A proxy's connection, as the task's kernel sees it. */
 export interface Connection {
@@ -10,7 +13,7 @@ export interface Connection {
   readonly sentBytes: number;
   /** Bytes that the proxy has not taken yet. */
   readonly queuedBytes: number;
-  /** Since the last data in each direction, ms. */
+  /** The time since the last data in each direction, ms. */
   readonly sentAgoMs: number;
   readonly receivedAgoMs: number;
 }
@@ -35,7 +38,10 @@ export class StreamSorter {
     this.#limitMs = limitMs;
   }
 
-  /** @param isOver the drain has reached its limit */
+  /**
+   * Returns the connections that are streams, for which the drain need not wait.
+   * @param isOver Whether the drain has reached its time limit.
+   */
   streamsIn(all: readonly Connection[], now: number, isOver: boolean): readonly Connection[] {
     const firstOf = (one: Connection) =>
       this.#first.get(keyOf(one)) ?? { at: now, sentBytes: one.sentBytes };
@@ -46,7 +52,7 @@ export class StreamSorter {
       const [spanMs, sent] = [now - at, one.sentBytes - sentBytes];
       const isSlow = one.queuedBytes === 0 && sent <= spanMs * trickle.bytesPerMs;
       if (spanMs < trickle.spanMs || !isSlow) return false;
-      // A response that trickles may be an answer that ends soon, so it has the whole limit, counted from its request.
+      // A slow response may still end soon, so it gets the whole limit, counted from its request.
       // With equal times, the last data may also be a new request on a reused connection.
       const { sentAgoMs, receivedAgoMs } = one;
       if (isOver) return one.sentBytes > 0 && sentAgoMs <= receivedAgoMs;

@@ -16,7 +16,7 @@ const equivalents: readonly (readonly [word: string, label: string])[] = [
   ['server.port', httpLabels.port],
 ];
 
-/** The proxy does not read Traefik's labels, so a route lacks the restrictions that they state. */
+/** Warns about `traefik.*` labels on a routed service. The proxy ignores them, so the route lacks the restrictions that they state. */
 export function traefikLabelWarnings(
   service: string,
   labels: Labels = {},

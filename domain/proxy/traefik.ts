@@ -1,4 +1,4 @@
-/** Traefik's dynamic configuration. Traefik expands it as a template, so it holds only validated text. */
+/** Builds Traefik's dynamic configuration. Traefik expands it as a template, so it holds only validated text. */
 import type { FrontSettings, Site, SiteRoute } from '../model/proxy.ts';
 import { textDigest } from '../network/table-digest.ts';
 import { delimiters } from '../spec/url-path.ts';
@@ -9,10 +9,11 @@ export const challengePath = '^/\\.well-known/acme-challenge/([A-Za-z0-9_-]{1,25
 /** Responds to requests from inside the proxy's container with the version of the configuration that it has loaded. */
 export const versionRoute = { host: 'version.natswarm.invalid', header: 'x-version' } as const;
 
-/** Of one route in one proxy. */
+/** The most requests that may wait for a task of one route in one proxy. */
 const heldRequestsMax = 1_000;
 
 /**
+ * The default transport, which keeps idle connections.
  * Traefik retries only requests that it has not sent. With the short timeouts it avoids a lost node before any leader has noticed.
  * Idle connections also close before the keep-alive timeouts of common servers.
  */
@@ -20,12 +21,12 @@ const kept = {
   maxIdleConnsPerHost: 200,
   forwardingTimeouts: { dialTimeout: '500ms', idleConnTimeout: '1s' },
 };
-/** A virtual IP may still lead to the task that stops, so its requests reuse no connection meanwhile. */
+/** The transport for held and draining routes. It reuses no connection, because a virtual IP may still lead to the task that stops. */
 const held = { maxIdleConnsPerHost: -1, forwardingTimeouts: { dialTimeout: '300ms' } };
 
 /**
- * Whether a task may speak HTTP/2. Its response can arrive before Traefik has noted that the request was sent. The retry middleware
- * then discards it, and the visitor gets an empty 200. So such routes have no retries, and wait in the connection attempt instead.
+ * Reports whether a task may speak HTTP/2. Its response can arrive before Traefik has noted that the request was sent. The retry
+ * middleware then discards it, and the visitor gets an empty 200. So such routes have no retries, and wait in the connection attempt.
  */
 const mayUseHttp2 = ({ scheme }: SiteRoute): boolean => scheme !== undefined;
 
@@ -44,13 +45,13 @@ function http2TransportOf(route: SiteRoute): object {
   };
 }
 
-/** Without retries, a request cannot try a second port. */
+/** Returns the backends to configure. A held HTTP/2 route gets only the first, because without retries it cannot try a second port. */
 function backendsIn(route: SiteRoute): readonly string[] {
   const all = route.guardedBackends ?? route.backends;
   return mayUseHttp2(route) && route.isHeld ? all.slice(0, 1) : all;
 }
 
-/** The backends whose refusals the proxy's node must hide from Traefik. */
+/** Returns the backends whose connection refusals the proxy's node must hide from Traefik, so that requests wait for them. */
 export const awaitedBackends = (sites: readonly Site[]): readonly string[] =>
   [
     ...new Set(
@@ -61,8 +62,8 @@ export const awaitedBackends = (sites: readonly Site[]): readonly string[] =>
   ].sort();
 
 /**
- * The pauses add up to a minute, plus the time for which the previous task may drain. The option `timeout` is no alternative: it
- * can end a request with an empty 200.
+ * Returns the retry middleware with which a request waits for a task. Its pauses add up to a minute, plus the time for which the previous
+ * task may drain. The option `timeout` is no alternative, because it can end a request with an empty 200.
  */
 const waiting = (drainS: number): object => ({
   retry: { attempts: Math.ceil((60 + drainS) * 1.4), initialInterval: '500ms' },
@@ -96,8 +97,8 @@ const isRestricted = ({ allow, users }: SiteRoute): boolean => (allow ?? users) 
 const encoded = (sign: string): string => `%${sign.charCodeAt(0).toString(16).toUpperCase()}`;
 
 /**
- * Traefik decodes a request's path before it matches it, except for the delimiters. A restricted route also covers the other spellings
- * of its path that an application may accept.
+ * Returns the part of a router's rule that matches the route's path. Traefik decodes a request's path before it matches it, except for
+ * the delimiters. A restricted route also covers the other spellings of its path that an application may accept.
  */
 function pathRule(route: SiteRoute): string {
   const { path } = route;
@@ -113,7 +114,7 @@ function pathRule(route: SiteRoute): string {
   return ` && PathRegexp(\`(?i)^${spellings}${parameters}(${slash}|$)\`)`;
 }
 
-/** Traefik resolves `/x/../admin`, but not `/x/..%2Fadmin`. A site with restrictions refuses such paths. */
+/** Returns a router that refuses dot segments, for a site with restrictions. Traefik resolves `/x/../admin`, but not `/x/..%2Fadmin`. */
 const dotSegments = (host: string): object => ({
   rule: `Host(\`${host}\`) && PathRegexp(\`(?i)${slash}\\.\\.?${parameters}(${slash}|$)\`)`,
   priority: priorities.own,
@@ -135,7 +136,7 @@ function serviceOf(host: string, route: SiteRoute, serversTransport: string): ob
   };
 }
 
-/** Those that come after the allowlist, in order. */
+/** Returns the route's own middlewares that come after the allowlist, in order. */
 function ownMiddlewares({ path, users = [], hstsS, redirectTo, stripsPrefix }: SiteRoute): Named {
   const redirect = { regex: '^https?://[^/]+(.*)', replacement: `https://${redirectTo}\${1}` };
   return {
@@ -189,13 +190,13 @@ function addRoute(http: Http, name: string, host: string, route: SiteRoute, fron
   if (allow) http.routers[`${name}-forwarded`] = { ...forwarded, rule: has('For', '.'), tls: {} };
 }
 
-/** The same router with and without TLS. */
+/** Returns the same router twice, with and without TLS. */
 const onBoth = (name: string, router: object): Named => ({
   [name]: { ...router, entryPoints: ['http'] },
   [`${name}-tls`]: { ...router, entryPoints: ['https'], tls: {} },
 });
 
-/** The swarm's own challenges, on both ports: a CDN may redirect the CA to HTTPS. */
+/** Returns the routers for the swarm's own ACME challenges. They are on both ports, because a CDN may redirect the CA to HTTPS. */
 function challengeRouters(sites: readonly Site[]): Named {
   const rule = sites
     .flatMap(({ token }) => (token ? `Path(\`${challengeDir}${token}\`)` : []))
@@ -229,7 +230,7 @@ const ownRouters = ({ healthPath }: FrontSettings): Named => ({
 });
 
 /**
- * Returns JSON, which is valid YAML.
+ * Returns the dynamic configuration for these sites as JSON, which is valid YAML.
  * @param responder `ADDRESS:PORT` of the server for ACME challenges
  */
 export function traefikConfig(

@@ -1,4 +1,4 @@
-/** The texts of errors that may leave a node. Code that classifies an error by the engine's words runs before this. */
+/** Redacts the texts of errors before they leave a node. Code that classifies an error by the engine's words runs before this. */
 import { errorText } from '../errors.ts';
 import type { Task } from '../model/objects.ts';
 import type { Labels } from '../model/spec.ts';

@@ -1,4 +1,7 @@
-/** Lists the free text of a spec. Fields have the names of Compose, because Docker's API calls the entrypoint `Command`. */
+/**
+ * Lists the free text of a spec, which may contain passwords and so is redacted from errors.
+ * Fields have the names of Compose, because Docker's API calls the entrypoint `Command`.
+ */
 import { dataText } from '../model/dependency.ts';
 import type { Task } from '../model/objects.ts';
 import type { ContainerSpec, Labels, Mount } from '../model/spec.ts';
@@ -30,7 +33,7 @@ const entryOf = (field: string, key: string, text: string): PrivateValue =>
 export const optionValues = (field: string, options: Labels = {}): readonly PrivateValue[] =>
   Object.entries(options).map(([key, text]) => entryOf(field, key, text));
 
-/** Takes entries of the form `NAME=VALUE`. One without a value may be a password that has lost its name. */
+/** Returns the private values of `NAME=VALUE` entries. One without `=` is private as a whole: it may be a password without its name. */
 export function variableValues(entries: readonly string[] = []): readonly PrivateValue[] {
   return entries.map((entry) => {
     const [, name, text] = /^([^=]*)=([^=].*|)$/s.exec(entry) ?? [];

@@ -46,7 +46,10 @@ const marginLength = 8;
 
 export const placeholderOf = (field: string): string => `[redacted ${field}]`;
 
-/** @param names texts that are public although a value may contain them too, such as the name of the image */
+/**
+ * Returns the error with each private value replaced by a placeholder that names its field.
+ * @param names Texts that are public although a value may contain them too, such as the name of the image.
+ */
 export function redact(
   error: string,
   values: readonly PrivateValue[],
@@ -69,7 +72,7 @@ function wordsOf(text: string): readonly Word[] {
   );
 }
 
-/** URLs have percent escapes for letters outside of ASCII. */
+/** Decodes the percent escapes that URLs have for letters outside of ASCII. */
 function decoded(word: string): string {
   return word.includes('%') ? (new URLSearchParams(`=${word}`).get('') ?? word) : word;
 }
@@ -122,7 +125,7 @@ function matchesIn(
   return matches;
 }
 
-/** A pair of words identifies the field better than a single word, which several fields may have. */
+/** Appends a word to a match, and takes the pair's field. A pair identifies it better than one word, which several fields may have. */
 function extended({ words }: Match, word: Word, field: string): Match {
   words.push(word);
   return { field, words };

@@ -14,7 +14,15 @@ import { scaleRuleOf } from '../spec/scale-labels.ts';
 import { stackOf } from '../spec/stack-label.ts';
 import type { View } from '../store/view.ts';
 
-/** By name. A one-off job belongs to its caller: a release that removed it would make it run twice. */
+/**
+ * Takes and compares snapshots of a stack's content: its services, files (secrets and configs) and networks.
+ * Drift is a difference between a release's content and the stack as it is.
+ */
+
+/**
+ * Returns the stack's services, sorted by name.
+ * One-off jobs are left out, because they belong to their callers: a release that removed one would make it run twice.
+ */
 export const servicesOf = (view: View, stack: string): readonly Service[] =>
   [...view.list('service')]
     .filter(({ spec, jobDigest }) => stackOf(spec.Labels) === stack && jobDigest === undefined)
@@ -41,8 +49,8 @@ function filesOf(view: View, spec: ServiceSpec): readonly (readonly [DependencyK
 }
 
 /**
- * The stack as it is now.
- * @param excluded IDs of services
+ * Returns a snapshot of the stack as it is now.
+ * @param excluded The IDs of services to leave out.
  */
 export function contentOf(
   view: View,
@@ -80,7 +88,7 @@ export function withUnusedFiles(view: View, stack: string, content: StackContent
   return { ...content, files: [...content.files, ...unused] };
 }
 
-/** A spec without credentials, forced updates and the number of replicas that autoscaling has set. */
+/** Returns a spec for comparisons: without credentials, forced updates and the number of replicas that autoscaling has set. */
 export function comparable(spec: ServiceSpec, ignoresScale = false): ServiceSpec {
   const { TaskTemplate: template, Mode } = spec;
   const ContainerSpec = compact({ ...template.ContainerSpec, PullOptions: undefined });
@@ -92,7 +100,7 @@ export function comparable(spec: ServiceSpec, ignoresScale = false): ServiceSpec
   };
 }
 
-/** Apart from their scale. */
+/** Reports whether two snapshots have the same services and files, apart from the services' replica counts. */
 export function isSameContent(a: StackContent, b: StackContent): boolean {
   const essence = ({ services, files }: StackContent): unknown => [
     services.map(({ spec }) => comparable(spec, true)),
@@ -101,7 +109,7 @@ export function isSameContent(a: StackContent, b: StackContent): boolean {
   return sameData(essence(a), essence(b));
 }
 
-/** A rollback keeps the scale and the present values of secrets, so they are not part of a version. */
+/** Returns the parts of a spec that make up its version. The scale and the values of secrets do not, because a rollback keeps them. */
 function versionIn(spec: ServiceSpec): unknown {
   const { Secrets, ...container } = spec.TaskTemplate.ContainerSpec;
   const bare = { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec: container } };
@@ -111,7 +119,7 @@ function versionIn(spec: ServiceSpec): unknown {
   ];
 }
 
-/** The services that are in only one of both, or differ. */
+/** Returns the services that differ between two snapshots, or are in only one of them. */
 export function driftedIn(
   from: StackContent,
   to: StackContent,

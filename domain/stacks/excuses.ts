@@ -19,7 +19,10 @@ import { historyOf, ranWell } from './history.ts';
 /** How long a replica may take to restart before it counts as missing, ms. */
 const restartMs = 60_000;
 
-/** Whether a replica works, or has just run and restarts outside a restart loop. If it does not return after a release has begun, the release may be the cause. */
+/**
+ * Reports whether a replica works, or has just run and restarts outside a restart loop.
+ * If such a replica does not return after a release has begun, the release may be the cause.
+ */
 function isExpected(view: View, slot: Slot, now: number): boolean {
   const health = healthIn(view, slot, now);
   if (health.state !== 'down') return isWell(health) || health.state === 'recovering';
@@ -53,7 +56,7 @@ export function unchangedIn(
   return { countedAt: now, services };
 }
 
-/** Whether the node had already failed at this time, but was declared down only later. */
+/** Reports whether the node had already failed at this time, but was declared down only later. */
 function wasFailingAt(node: Node | undefined, at: number): boolean {
   const absence = node && absenceOf(node);
   if (absence === undefined || absence.since <= at) return false;
@@ -62,7 +65,7 @@ function wasFailingAt(node: Node | undefined, at: number): boolean {
   return heardAt <= at;
 }
 
-/** Whether the unfinished release is not to blame for the replicas that this service lacks. */
+/** Reports whether the service is excused, so that the unfinished release is not to blame for the replicas that it lacks. */
 export function isExcused(view: View, { work }: Release, name: string, now: number): boolean {
   const { countedAt = 0, services = [] } = work?.unchanged ?? {};
   const counted = services.find((one) => one.name === name);
@@ -82,7 +85,7 @@ export function wellCountOf(view: View, name: string, now: number): number {
   return service ? replicasIn(view, service, now).filter(isWell).length : 0;
 }
 
-/** Whether a finished release has excused this service, which has no fewer replicas now. No later release can have broken it. */
+/** Reports whether a finished release has excused this service, and it has no fewer replicas now. No later release can have broken it. */
 export function staysExcused(view: View, { failure }: Release, name: string, now: number): boolean {
   const excused = failure?.isExcused && failure.services.find((one) => one.name === name);
   return excused !== undefined && wellCountOf(view, name, now) >= (excused.well ?? 0);

@@ -8,7 +8,10 @@ import { planReview } from './review.ts';
 const forgotten = (view: View, stack: string): readonly Change[] =>
   releasesOf(view, stack).map(({ id }) => ({ op: 'delete', kind: 'release', id }));
 
-/** The history of a removed stack stays for a while, so that a rollback can undo the removal. */
+/**
+ * Plans the expiry of a removed stack's release history, which stays for a while so that a rollback can undo the removal.
+ * For a stack that still has services, it reviews the last release instead.
+ */
 export function planExpiry(view: View, stack: string, now: number): Plan {
   const newest = historyOf(view, stack).at(-1);
   if (newest === undefined) return { changes: [] };
@@ -21,7 +24,7 @@ export function planExpiry(view: View, stack: string, now: number): Plan {
     const wakeAt = removedAt + kept.removedStackMs;
     return now < wakeAt ? { changes: [], wakeAt } : { changes: forgotten(view, stack) };
   }
-  // it was just removed; scripts that deploy many short-lived stacks must not fill the state
+  // The stack was just removed. The oldest histories are dropped, so that many short-lived stacks do not fill the state.
   const oldest = [...view.list('release')]
     .filter((one) => one.removedAt !== undefined)
     .sort((a, b) => Number(b.removedAt) - Number(a.removedAt))

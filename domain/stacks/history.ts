@@ -2,35 +2,43 @@ import type { Release } from '../model/release.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 
-/** Releases of one stack. Stacks without services whose history is kept, and how long, ms. */
+/**
+ * Queries a stack's history of releases (deploys and rollbacks). A repeat is a deploy that changed nothing, and has no number of its own.
+ * An unapplied release has not changed the stack, because it is still fetching its images or ended before it got them.
+ */
+
+/** How many releases of one stack are retained, for how many removed stacks the history is retained, and for how long, ms. */
 export const kept = { releases: 10, removedStacks: 50, removedStackMs: 7 * 86_400_000 } as const;
-/** A detached release holds the lock only for so long, ms. */
+/** How long a release for which no client waits blocks the stack's other deploys, ms. */
 const detachedMs = 60_000;
-/** A client's attendance is noted every `noted`, and it is gone after `gone`, ms. */
+/** A client that waits for its release is recorded every `noted`, and counts as gone after `gone` without that, ms. */
 export const attendanceMs = { noted: 10_000, gone: 30_000 } as const;
-/** So that their clients can still read the outcome. */
+/** The number of repeats that are retained, so that their clients can still read the outcome. */
 const repeatsKept = 3;
-/** They are counted separately, so that mistyped tags push no version out of the history. */
+/** The number of unapplied releases that are retained. They have their own limit, so that mistyped tags push no version out. */
 const unappliedKept = 3;
 
-/** With repeats, in the order of their submission. */
+/** Returns all of the stack's releases, including repeats, in the order of their submission. */
 export const releasesOf = (view: View, stack: string): readonly Release[] => [
   ...view.where('release', 'stack', stack),
 ];
 
-/** The releases that have a number of their own, the oldest first. */
+/** Returns the releases that have a number of their own, the oldest first. */
 export const listedOf = (view: View, stack: string): readonly Release[] =>
   releasesOf(view, stack).filter(({ isRepeat }) => !isRepeat);
 
-/** Those of them that have changed the stack. */
+/** Returns the numbered releases that have changed the stack, the oldest first. */
 export const historyOf = (view: View, stack: string): readonly Release[] =>
   listedOf(view, stack).filter(({ isUnapplied }) => !isUnapplied);
 
-/** The release that waits for its images. An unfinished one continues until that is applied. */
+/** Returns the release that waits for its images. An earlier unfinished release continues until this one is applied. */
 export const fetchingOf = (view: View, stack: string): Release | undefined =>
   releasesOf(view, stack).find(({ request }) => request);
 
-/** Whether a rollback may return to it. A release that has failed only for excused services may have proven its own changes. */
+/**
+ * Reports whether a rollback may return to the release.
+ * One that has failed only for excused services (see excuses.ts) may still have proven its own changes.
+ */
 export const isGood = ({ outcome, failure }: Release): boolean =>
   outcome === 'succeeded' ||
   outcome === 'recorded' ||
@@ -43,7 +51,7 @@ function currentAfter(history: readonly Release[]): Release | undefined {
   return newest?.undone ? history.find(({ number }) => number === newest.returnsTo) : newest;
 }
 
-/** The release that the stack's services should match. */
+/** Returns the release that the stack's services should match. */
 export const currentOf = (view: View, stack: string): Release | undefined =>
   currentAfter(historyOf(view, stack));
 
@@ -58,12 +66,12 @@ export function predecessorOf(view: View, { id, stack, restores }: Release): Rel
 export const unfinishedOf = (view: View, stack: string): Release | undefined =>
   releasesOf(view, stack).find(({ work }) => work);
 
-/** The release that a deploy has to wait for. */
+/** Returns the release for which a new deploy has to wait, if there is one. */
 export function holderOf(view: View, stack: string, now: number): Release | undefined {
   const release = fetchingOf(view, stack) ?? unfinishedOf(view, stack);
   // every release gets a first minute, so that two deploys in a row do not overlap
   if (release === undefined || now - release.meta.createdAt < detachedMs) return release;
-  // a program that has never attended may be waiting for the release's event
+  // A program that has never called `release.attend` does not count as gone, because it may be waiting for the release's event.
   const isAbandoned = now - (release.attendedAt ?? now) >= attendanceMs.gone;
   return release.work?.isDetached || isAbandoned ? undefined : release;
 }

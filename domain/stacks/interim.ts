@@ -24,7 +24,10 @@ import { mergeSpec } from './merge-spec.ts';
 const specIn = (services: StackContent['services'], name: string): ServiceSpec | undefined =>
   services.find(({ spec }) => spec.Name === name)?.spec;
 
-/** @param planned the state after a rehearsal of the release */
+/**
+ * Returns the stack's state at the start of a release's image fetch, against which later changes are detected.
+ * @param planned The state after a dry run of the release.
+ */
 export function baselineOf(view: View, planned: View, stack: string): Baseline {
   const { services, files } = withUnusedFiles(view, stack, contentOf(view, stack));
   const restorable = unfinishedOf(view, stack)?.work?.before?.files ?? [];
@@ -56,7 +59,7 @@ function fallbacksOf(view: View, stack: string): Baseline['fallbacks'] {
 const hasSameImage = (a: ServiceSpec, b: ServiceSpec): boolean =>
   imageOfService({ spec: a }) === imageOfService({ spec: b });
 
-/** Whether a release changes the service or runs it. A deploy runs every job except templates and scheduled jobs. */
+/** Reports whether a release changes the service or runs it. A deploy runs every job except templates and scheduled jobs. */
 const isAffected = (base: ServiceSpec | undefined, spec: ServiceSpec): boolean =>
   !sameData(base && comparable(base), comparable(spec)) ||
   (isJob({ spec }) && !isJobTemplate(spec) && !scheduleOf(spec));
@@ -74,12 +77,12 @@ export class Interim {
     this.#planned = release?.content.services ?? [];
   }
 
-  /** The secrets and configs whose newest versions stay in place. */
+  /** Returns the secrets and configs that the release leaves alone, so that their newest versions stay in place. */
   get keptFiles(): Baseline['keptFiles'] {
     return this.#baseline?.keptFiles ?? [];
   }
 
-  /** Whether somebody has created, changed or removed a service that the release leaves alone. */
+  /** Reports whether somebody has created, changed or removed a service that the release leaves alone, so that the change survives. */
   keepsService(name: string): boolean {
     const { base, planned, present, fallbacks } = this.#versionsOf(name);
     if (this.#baseline === undefined || fallbacks.length > 0) return false;

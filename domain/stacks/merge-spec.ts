@@ -3,9 +3,9 @@ import type { ServiceSpec } from '../model/spec.ts';
 import { isRecord, plainFields, sameData } from '../same-data.ts';
 
 export interface Versions<Value> {
-  /** As it was when the release was submitted. */
+  /** The value when the release was submitted. */
   readonly base: Value;
-  /** As the release has it. This wins if both have changed a field. */
+  /** The release's value. It wins if both sides have changed a field. */
   readonly wanted: Value;
   readonly present: Value;
   /** What an automatic rollback may have restored. That does not count as a change. */
@@ -39,7 +39,7 @@ const itemKeys: ReadonlyMap<string, KeyOf> = new Map([
   ['CapabilityDrop', byValue],
 ]);
 
-/** The fields of these objects make sense only together. */
+/** The objects that are merged as one value, because their fields make sense only together. */
 const indivisible: ReadonlySet<string> = new Set(['Mode', 'LogDriver']);
 
 const mapVersions = <From, To>(all: Versions<From>, map: (one: From) => To): Versions<To> => ({

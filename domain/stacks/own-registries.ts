@@ -48,7 +48,10 @@ const publishes = ({ EndpointSpec }: ServiceSpec, { port }: Address): boolean =>
 const runsRegistryImage = ({ TaskTemplate }: ServiceSpec): boolean =>
   /(?:^|\/)registry(?:[:@][^/]*)?$/.test(TaskTemplate.ContainerSpec.Image);
 
-/** @param isAwaited a service that moves to this registry depends on this one */
+/**
+ * Reports whether the service with this spec probably serves the registry at this address.
+ * @param isAwaited Whether a service that moves to this registry depends on this service.
+ */
 function serves(view: View, spec: ServiceSpec, address: Address, isAwaited: boolean): boolean {
   if (routeTo(view, spec, address)) return true;
   const isLikely = isAwaited || runsRegistryImage(spec);
@@ -58,7 +61,10 @@ function serves(view: View, spec: ServiceSpec, address: Address, isAwaited: bool
   return mayBeMeant && (publishes(spec, address) || (isOnHost && isLikely));
 }
 
-/** @param planned the state after a rehearsal of the release */
+/**
+ * Returns the services whose image is in a registry that the same release starts, each with that registry's service.
+ * @param planned The state after a dry run of the release.
+ */
 export function ownRegistriesOf(
   view: View,
   planned: View,

@@ -6,7 +6,7 @@ import { isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 
-/** Ordinary stops and starts take less, ms. */
+/** The durations from which a task's stop or start counts as slow, ms. */
 const slowMs = { stop: 8_000, start: 15_000 } as const;
 
 /** Explains a long stop or start. It is not the task's error, because a healthy application may be slow, and errors raise alerts. */
@@ -24,7 +24,7 @@ export function slowStepOf(view: View, service: Service, now: number): string | 
   return undefined;
 }
 
-/** A check's program and local URL. Its other words may be passwords, which must not appear in the log of a pipeline. */
+/** Matches a health check's program and local URL. Its other words may be passwords, which must not appear in the log of a pipeline. */
 const harmless = /^[\w./-]{1,60}(?!\S)|https?:\/\/(?:localhost|127\.0\.0\.1)[\w:./-]{0,60}/g;
 
 function healthText({ spec }: Task, waitedMs: number): string | undefined {

@@ -3,9 +3,10 @@ import { restartLabel } from '../spec/compose-labels.ts';
 import { prunedConstraint } from '../spec/constraint.ts';
 import { volumeLabels } from '../spec/volume-labels.ts';
 
+/** The natswarm labels that a suspended service retains. */
 const kept: readonly string[] = [volumeLabels.policy, volumeLabels.anonymous, restartLabel];
 
-/** The spec of a service without tasks, ports and routes. It stands in for a removal that may have to be undone. */
+/** Returns a service's spec without tasks, ports and routes. A release uses it instead of a removal that it may have to undo. */
 export function suspended<Given extends Spec>(spec: Given): Given {
   const labels = Object.entries(spec.Labels ?? {}).filter(
     ([name]) => !name.startsWith('natswarm.') || kept.includes(name),

@@ -6,7 +6,7 @@ import { isWanted } from '../task-state.ts';
 import { contentOf, driftedIn } from './content.ts';
 import { currentOf } from './history.ts';
 
-/** Whether a service is at 0/0 replicas: it is scaled to 0, or it is global and has no node. */
+/** Reports whether a service is at 0/0 replicas: it is scaled to 0, or it is global and has no node. */
 export function isSwitchedOff(view: View, name: string): boolean {
   const service = view.serviceByName(name);
   if (service === undefined || isJob(service)) return false;
@@ -23,7 +23,7 @@ function culpritsOf({ failure, loop, content }: Release): readonly string[] {
   return loop ? [...failed, loop.service] : failed;
 }
 
-/** Whether the stack still has the images of a faulty release, and only looks well because the faulty service is switched off. */
+/** Reports whether the stack still has the images of a faulty release, and only seems healthy because the faulty service is off. */
 export function hidesFault(view: View, stack: string): boolean {
   const release = currentOf(view, stack);
   if (release === undefined) return false;

@@ -11,7 +11,10 @@ interface Watch {
   readonly until: number;
 }
 
-/** Whether the stack has the very tasks that it had during the watch, and none is about to start or stop. */
+/**
+ * Reports whether the stack has exactly the tasks that it had during the watch, and none is about to start or stop.
+ * An unchanged deploy can then succeed at once, without watching them again.
+ */
 export function hasOnlyWatchedTasks(view: View, stack: string, watch: Watch, now: number): boolean {
   const isWatched = ({ status, desired, nodeId, runningAt = now, meta }: Task): boolean => {
     if (isTerminal(status.state)) return meta.updatedAt <= watch.until;

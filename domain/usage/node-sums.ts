@@ -12,22 +12,25 @@ export interface MeasuredTask {
 /** What the tasks of one service use on one node. */
 export interface ServiceSum {
   readonly name: string;
-  /** '' for none. */
+  /** The name of its stack, or '' for none. */
   readonly stack: string;
   readonly tasks: number;
   readonly used: Used;
 }
 
-/** No service can have this name. */
+/** The name of the sum of all services beyond the limit. No service can have this name. */
 const othersName = '(other)';
 
-/** Any service can set the labels that name a template or a stack, to any text. */
+/** Truncates a name. Any service can set the labels that name a template or a stack, to any text. */
 const clipped = (text: string): string => text.slice(0, limits.serviceSeriesNameMax);
 
 const nameOf = ({ task }: MeasuredTask): string =>
   clipped(task.serviceLabels[dispatchLabels.template] || task.serviceName);
 
-/** Dispatched jobs count under their template. Beyond the limit, the services with the least memory share one sum. */
+/**
+ * Sums the usage of a node's tasks by service. Dispatched jobs count under their template.
+ * Beyond the limit, the services with the least memory share one sum.
+ */
 export function sumsByService(measured: readonly MeasuredTask[]): readonly ServiceSum[] {
   const sums = [...Map.groupBy(measured, nameOf)]
     .map(([name, own]) => ({

@@ -4,7 +4,7 @@ import type { Task } from '../model/objects.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 
-/** As in `docker stats`: `cpu` is in cores, and `memory` in bytes without the reclaimable cache. */
+/** Resource usage, as in `docker stats`: `cpu` is in cores, and `memory` in bytes without the reclaimable cache. */
 export interface Used {
   readonly cpu: number;
   readonly memory: number;
@@ -16,7 +16,7 @@ export interface TaskUsage {
   readonly name: string;
   /** The name of its service, or of the template of a dispatched job. */
   readonly service: string;
-  /** The hostname. */
+  /** The hostname of its node. */
   readonly node: string;
   /** Absent if unknown. */
   readonly used?: Used;
@@ -30,7 +30,7 @@ export interface ServiceUsage {
   readonly unknownTasks: number;
 }
 
-/** Both lists are sorted by memory, the largest first. They omit what does not run. */
+/** The usage of the whole swarm. Services and tasks are sorted by memory, the largest first, and omit what does not run. */
 export interface UsageOverview {
   readonly services: readonly ServiceUsage[];
   readonly tasks: readonly TaskUsage[];
@@ -41,7 +41,7 @@ export interface UsageOverview {
 /** The measurements of each node that has responded, by node ID and task ID. */
 export type NodeUsages = ReadonlyMap<string, ReadonlyMap<string, Used>>;
 
-/** Whether the task may have a running container. That of a starting task runs while it waits for its health check. */
+/** Reports whether the task may have a running container. That of a starting task runs while it waits for its health check. */
 export const isStarted = ({ status: { state } }: Pick<Task, 'status'>): boolean =>
   state === 'starting' || state === 'running';
 
@@ -52,7 +52,7 @@ export const sumOf = (all: readonly Used[]): Used => ({
 
 type Ranked = Pick<ServiceUsage, 'name' | 'used'>;
 
-/** The largest first, and unknown ones last. */
+/** Compares by memory usage: the largest first, and unknown ones last. */
 export const byMemory = (a: Ranked, b: Ranked): number =>
   (b.used?.memory ?? -1) - (a.used?.memory ?? -1) || compareText(a.name, b.name);
 
@@ -72,7 +72,7 @@ export function startedTasks(view: View, { service, nodeId }: UsageFilter): read
   );
 }
 
-/** A task is looked up in the response of its own node only, so no node can report for another. */
+/** Combines the nodes' measurements by task and service. A task is looked up only in its own node's, so no node can report for another. */
 export function usageOverview(
   view: View,
   started: readonly Task[],
