@@ -6,7 +6,7 @@ const refusal = 'its key for encrypted networks is that of node';
 
 /**
  * Removes a key for encrypted networks from a node's description if another node has it, since that one would lose its packets. The node
- * then gets no tasks on encrypted networks, and its message says why.
+ * then gets no tasks on encrypted networks, and its status message explains why.
  * @param decide turns the accepted description into at most one change
  */
 export function withOwnKey(

@@ -139,7 +139,7 @@ export interface ApiTask {
   readonly IsEvidence?: boolean | undefined;
 }
 
-/** Omits the failed tasks that are kept for their logs, which say nothing about a service's present health or place. */
+/** Omits the failed tasks that are kept for their logs, which are irrelevant to a service's present health and placement. */
 export const withoutEvidence = <T>(listed: readonly T[]): readonly T[] =>
   listed.filter((one) => !(one as Partial<ApiTask>).IsEvidence);
 

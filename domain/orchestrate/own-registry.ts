@@ -6,7 +6,7 @@ import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 
-/** Waiting times, ms. A registry gets `listen` to open its port on all nodes, and its route gets up to `certificate` for its certificate. */
+/** Timeouts, ms. A registry gets `listen` to open its port on all nodes, and its route gets up to `certificate` for its certificate. */
 const registryTimeMs = { poll: 1_000, listen: 5_000, certificate: 90_000 } as const;
 
 export const runningTasksOf = (view: View, serviceId: string): readonly Task[] =>

@@ -11,7 +11,7 @@ export type NodeUse = Readonly<
   Record<
     /** The share of its processors or memory in use, whichever is larger. */
     | 'used'
-    /** What `expectedOn` returned during the reports. The difference to its present value is the load of tasks that they do not show yet. */
+    /** What `expectedOn` returned during the reports. The difference to its present value is the load that they do not show yet. */
     | 'expected',
     number
   >

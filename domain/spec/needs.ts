@@ -33,6 +33,7 @@ export function combined(a: Needs, b: Needs, combine: (a: number, b: number) => 
 const portsByName = ({ ports }: Needs): ReadonlyMap<string, PortNeed> =>
   new Map(ports.map((port) => [`${port.key}@${port.address}`, port]));
 
+/** Returns what a task reserves on its node: processors, memory, generic resources and fixed host-mode ports. */
 export function needsOf(task: Pick<Task, 'spec' | 'endpoint'>): Needs {
   const reserved = task.spec.Resources?.Reservations;
   const ports = task.endpoint?.Ports?.filter(
@@ -52,7 +53,7 @@ function portNeedsOf(port: PortConfig, labels: Labels | undefined): readonly Por
   return (isOnAll ? [''] : bound).map((address) => ({ key: portKey(port), address }));
 }
 
-/** Each named resource, such as a GPU by its ID, counts as one of its kind. */
+/** Returns the kind and amount of a generic resource. A named resource, such as a GPU by its ID, counts as one of its kind. */
 export function resourceCountOf(resource: DiscreteOrNamedResource): {
   kind: string;
   count: number;

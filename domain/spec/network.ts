@@ -56,7 +56,7 @@ const createType = struct('network.CreateRequest', {
 });
 type Wire = TypeOf<typeof createType>;
 
-/** The Docker plugin that the network needs, and whether its user wants it on every node. */
+/** Returns the Docker plugin that a new network needs and whether the request has swarm scope, or undefined if it needs none. */
 export function networkPluginIn(
   input: unknown,
   apiVersion: string,
@@ -69,7 +69,7 @@ const isOfPlugin = (driver: string): boolean =>
   driver !== '' && driver !== 'overlay' && driver !== 'host' && !localDrivers.has(driver);
 
 /**
- * The spec of a new network. Throws the faults of Docker's daemon, then those of Swarm's manager.
+ * Returns the spec of a new network. Throws the errors of Docker's daemon first, then those of Swarm's manager.
  * @param plugin the full name of the plugin that it needs; undefined if there is none
  */
 export function networkSpecFrom(input: unknown, apiVersion: string, plugin?: string): NetworkSpec {
@@ -98,11 +98,11 @@ export function networkSpecFrom(input: unknown, apiVersion: string, plugin?: str
   };
 }
 
-/** Clients send several subnets in a random order, and tasks get addresses from the first one that has room. */
+/** Sorts subnets by address. Clients send them in a random order, and tasks get addresses from the first one that is not full. */
 const byAddress = ({ Subnet: a = '' }: IpamConfig, { Subnet: b = '' }: IpamConfig): number =>
   (ipBlock(a)?.first ?? 0n) < (ipBlock(b)?.first ?? 0n) ? -1 : 1;
 
-/** Every engine has networks with these names. */
+/** Throws for an empty name, and for the names of the networks that every engine already has. */
 function checkOwnName(name: string): void {
   if (name.trim() === '') throw badRequest('invalid name: name is empty');
   if (name === 'bridge' || name === 'host') throw existsFault(name);
@@ -124,7 +124,7 @@ function checkIpam(wire: Wire): void {
   checkSubnets(wire);
 }
 
-/** A subnet of IPv6 says enough; Swarm never sets up such a network without the flag. */
+/** Reports whether the network gets IPv6. An IPv6 subnet implies `EnableIPv6`, although Swarm never sets it up without the flag. */
 const wantsIpv6 = ({ EnableIPv6, IPAM }: Wire): boolean =>
   EnableIPv6 === true || IPAM?.Config?.some(isIpv6) === true;
 
@@ -173,7 +173,7 @@ function checkRules({ Name, Labels, Ingress, Attachable, IPAM }: Wire): void {
     throw invalid(`error during lookup of plugin ${ipamDriver}`);
 }
 
-/** Validates driver options that natswarm uses. Swarm validates them on the nodes. */
+/** The valid ranges of the numeric driver options that natswarm uses. Swarm validates them only on the nodes. */
 const numberOptions: Readonly<Record<string, { readonly least: number; readonly most: number }>> = {
   /** The minimum for IPv4, and the largest size of a packet. */
   [mtuOption]: { least: 68, most: 65_535 },
@@ -181,7 +181,7 @@ const numberOptions: Readonly<Record<string, { readonly least: number; readonly 
   [vniOption]: { least: 4_097, most: 2 ** 24 - 1 },
 };
 
-/** Smaller packets are invalid in IPv6. */
+/** The smallest MTU that IPv6 allows. */
 const ipv6MtuMin = 1_280;
 
 function checkOptions(wire: Wire): void {

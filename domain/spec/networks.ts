@@ -22,7 +22,7 @@ export const predefinedNetworks: ReadonlyMap<string, string> = new Map([
 /** Drivers of networks that each node's engine makes for itself. */
 export const localDrivers: ReadonlySet<string> = new Set(['bridge', 'ipvlan', 'macvlan']);
 
-/** IDs of the cluster's networks in the spec, each once. */
+/** Returns the IDs of the swarm networks in a task spec, each once. */
 export const clusterNetworks = ({
   Networks = [],
 }: Pick<TaskSpec, 'Networks'>): readonly string[] =>
@@ -32,7 +32,7 @@ export const clusterNetworks = ({
         (target) => !predefinedNetworks.has(target),
       );
 
-/** IDs of the task's networks that its node's engine makes for itself. */
+/** Returns the IDs of the task's networks that its node's engine creates for itself. */
 export const localNetworks = ({
   spec,
   addresses = [],
@@ -58,7 +58,7 @@ export const networksFrom = (
     predefinedNetworks.has(network.Target) ? network : { ...network, Target: idOf(network.Target) },
   );
 
-/** Refuses the host's network beside others, with which the tasks would always fail; Swarm accepts it. */
+/** Refuses the network `host` together with other networks or with mesh ports. Swarm accepts that, but the tasks would always fail. */
 export function checkNetworks(
   networks: readonly NetworkAttachmentConfig[],
   isMeshed: boolean,

@@ -13,7 +13,7 @@ export const nodeType = struct('swarm.NodeSpec', {
   Availability: always(textType('swarm.NodeAvailability')),
 });
 
-/** Case-insensitive, as in Docker. Throws a `Fault`. */
+/** Parses a node's availability, ignoring case as Docker does. Throws a `Fault` for an unknown value. */
 export function availabilityFrom(given: string): Availability {
   const value = given.toLowerCase();
   if (value === 'active' || value === 'pause' || value === 'drain') return value;

@@ -4,10 +4,10 @@ import type { Labels } from '../model/spec.ts';
 import { invalid } from './faults.ts';
 import { labelOf } from './labels.ts';
 
-/** Of a service or the swarm: how long a silent node keeps its tasks, from its last heartbeat. */
+/** A label of a service or of the swarm. It sets how long a silent node keeps its tasks, counted from its last heartbeat. */
 export const outageGraceLabel = 'natswarm.outage.grace';
 
-/** Undefined without the label, and for an invalid value that an earlier version has stored. */
+/** Returns the grace period, ms, or undefined if the label is absent or invalid. An earlier version may have stored an invalid value. */
 export const outageGraceIn = (labels: Labels = {}): number | undefined =>
   durationWithin(labelOf(labels, outageGraceLabel) ?? '', 0, limits.orphanedAfterMs);
 

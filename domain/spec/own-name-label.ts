@@ -1,9 +1,12 @@
 import type { ServiceSpec } from '../model/spec.ts';
 import { wordOf } from './labels.ts';
 
-/** Deployed services have it, so it keeps this name without the usual prefix. */
+/**
+ * With the value `task`, this label makes a service's only replica resolve the service's names to itself. It lacks the usual prefix
+ * `natswarm.`, and cannot be renamed because deployed services have it.
+ */
 export const ownNameLabel = 'compose.natswarm.own-name';
 
-/** Whether the service's only replica resolves the service's names to its own address, which it can bind. */
+/** Reports whether the service's only replica resolves the service's names to its own address, which it can bind. */
 export const resolvesToSelf = ({ Labels, Mode }: ServiceSpec): boolean =>
   wordOf(Labels, ownNameLabel) === 'task' && Mode.Replicated?.Replicas === 1;

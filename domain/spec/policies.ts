@@ -28,7 +28,7 @@ export function updateConfigFrom(wire: TypeOf<typeof updateConfigType>): UpdateC
   return compact({ Parallelism, Delay, FailureAction, Monitor, MaxFailureRatio, Order } as const);
 }
 
-/** Swarm validates the update configuration, but not the one for rollbacks. */
+/** Throws for an invalid update configuration. As in Swarm, the one for rollbacks is not validated. */
 export function checkUpdateConfig(config: UpdateConfig | undefined): void {
   if (config === undefined) return;
   const { Delay = 0, Monitor = 0, MaxFailureRatio } = config;

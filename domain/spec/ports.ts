@@ -20,7 +20,7 @@ export const endpointType = struct('swarm.EndpointSpec', {
   Ports: omitEmpty(listType(portType)),
 });
 
-/** Unknown protocols and publish modes silently become the default, as in Docker's daemon. */
+/** Normalizes a port. Unknown protocols and publish modes silently become the default, as in Docker's daemon. */
 function portFrom(wire: TypeOf<typeof portType>): PortConfig {
   const protocol = wire.Protocol.toLowerCase();
   const Protocol = protocol === 'udp' || protocol === 'sctp' ? protocol : 'tcp';
@@ -58,14 +58,14 @@ function checkMeshPort(port: PortConfig, mode: EndpointSpec['Mode']): void {
     throw invalid(`EndpointSpec: published port ${PublishedPort} is not from 1 to ${portMax}`);
 }
 
-/** The ports of the spec; allocated published ports stay while the target is the same. */
+/** Returns the ports of a service's spec with their allocated published ports. An allocation stays while its target is the same. */
 export const publishedPorts = ({
   spec,
   endpoint,
 }: Pick<Service, 'spec' | 'endpoint'>): readonly PortConfig[] =>
   withAllocatedPorts(spec.EndpointSpec?.Ports ?? [], endpoint?.ports ?? []);
 
-/** Gives each open mesh port an allocated one with its target and protocol, unless the spec names that one itself. */
+/** Gives each mesh port without a published port the allocated one for its target and protocol, unless the spec names that one itself. */
 export function withAllocatedPorts(
   ports: readonly PortConfig[],
   allocated: readonly PortConfig[],

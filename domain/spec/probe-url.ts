@@ -1,16 +1,18 @@
 import { limits } from '../limits.ts';
 
-/** Addresses that nodes request for a service: with a host, or as `http://:PORT/PATH` at the service's own tasks. */
+// Parses the URLs that nodes request for a service, in update checks and for custom metrics. Such a URL either has a host, or is
+// `http://:PORT/PATH`, which addresses the service's own tasks.
+
 const ownForm = /^http:\/\/:(\d{1,5})(\/\S*)?$/;
 
 export interface ProbeUrl {
-  /** As it was given. */
+  /** The URL as the user wrote it. */
   readonly url: string;
   /** The port of the task itself; undefined for an address with a host. */
   readonly ownPort: number | undefined;
 }
 
-/** Returns undefined for anything else, and for addresses with a user name, which everybody could read. */
+/** Parses a probe URL. Returns undefined if it has neither form, or if it contains credentials, which everybody could read. */
 export function probeUrlIn(url: string): ProbeUrl | undefined {
   if (url.length > limits.probeUrlLengthMax) return undefined;
   const [, digits] = ownForm.exec(url) ?? [];

@@ -24,7 +24,7 @@ const interfaceName = /^(?![\d.]+$)[\w.-]{1,15}$/;
 const isPlace = (text: string): boolean =>
   ipv4Number(text) !== undefined || interfaceName.test(text);
 
-/** Addresses or interfaces of single published ports, by `8181/tcp`. */
+/** Returns the address or interface to which each individually bound port is published, by a key such as `8181/tcp`. */
 export const portBindingsIn = (labels: Labels): ReadonlyMap<string, string> =>
   new Map(
     labelOf(labels, names.bindPorts)
@@ -46,7 +46,7 @@ export function checkPublishLabels(labels: Labels): void {
     throw invalid(`label ${names.bind} must be an IPv4 address or the name of a network interface`);
 }
 
-/** Ignores invalid values, which earlier versions may have stored. */
+/** Returns how a service's ports are published. It ignores invalid values, which earlier versions may have stored. */
 export function publishingOf(labels: Labels): Publishing {
   const place = labelOf(labels, names.bind);
   return {

@@ -23,6 +23,7 @@ export function quorumOf(spec: Labelled | undefined): string | undefined {
   return stack === undefined ? name : `${stack}/${name}`;
 }
 
+/** Reports whether the service's replicas are members of a replicated database. */
 export const isMemberSpec = (spec: Labelled | undefined): boolean => quorumOf(spec) !== undefined;
 
 export function checkQuorumLabel({ Labels: labels, Mode }: ServiceSpec): void {

@@ -7,26 +7,29 @@ import { invalid } from './faults.ts';
 /** Reads the secret of a backup, which is an environment file for restic. Errors never quote its text. */
 
 export interface ResticSettings {
-  /** The environment. A repository may have been created with a further one: with an earlier password, under another name, or as 60a07b41 read the text. */
+  /**
+   * The environments for restic, the present one first. The others are fallbacks, because a repository may have been created with an
+   * earlier password, under another name, or with the values as an earlier version parsed them.
+   */
   readonly readings: readonly [Labels, ...Labels[]];
   /** PEM certificates of a private CA; '' for none. */
   readonly roots: string;
 }
 
-/** Other variables could make restic run programs, or send files of the node. */
+/** The variables that the secret may set. Others could make restic run programs, or send files from the node. */
 const settingName =
   /^(RESTIC_(REPOSITORY|PASSWORD|REST_USERNAME|REST_PASSWORD|CACERT|COMPRESSION|PACK_SIZE)|AWS_(ACCESS_KEY_ID|SECRET_ACCESS_KEY|SESSION_TOKEN|REGION|DEFAULT_REGION|CA_BUNDLE)|(B2|AZURE)_ACCOUNT_(ID|NAME|KEY|SAS)|AZURE_ENDPOINT_SUFFIX)$/;
 const certificate =
   /-----BEGIN CERTIFICATE-----[\s\w+/=\\]*?-----END CERTIFICATE-----(\\n|\s*(?=-----|["']))?/g;
 
-/** A repository may have been created with a password that looks like a comment. */
+/** Returns a variable's value. One that looks like a comment is kept, because a repository may have been created with such a password. */
 const valueIn = (raw: string): string => (/^\s+#/.test(raw) ? raw.trim() : envValue(raw));
 
 const literalIn = (raw: string): string => unquoted(raw.trim());
 
 function lineProblem(name: string, raw: string): string {
   if (raw.includes('\0')) return 'is not UTF-8: save the file as UTF-8';
-  // anything else could be a part of a password
+  // The name is quoted only if it looks like a variable, because anything else could be part of a password.
   if (/^(TZ|[A-Z][A-Z0-9]*(_[A-Z]+)+)$/.test(name))
     return `sets ${name}, which natswarm does not pass to restic`;
   return 'must set RESTIC_REPOSITORY, RESTIC_PASSWORD or a storage credential, as NAME=VALUE';
@@ -44,7 +47,7 @@ function variablesIn(text: string, read: (value: string) => string): Labels {
   return env;
 }
 
-/** Each volume has its own repository, so backups do not lock each other out. */
+/** Returns restic's environment for one volume. Each volume has its own repository, so that backups do not lock each other out. */
 function environmentOf(variables: Labels, volume: string): Labels {
   const { AWS_REGION: region, AWS_CA_BUNDLE, RESTIC_CACERT = AWS_CA_BUNDLE, ...env } = variables;
   const { RESTIC_REPOSITORY: base = '' } = env;
@@ -57,12 +60,13 @@ function environmentOf(variables: Labels, volume: string): Labels {
   };
 }
 
-/** restic's REST server takes these for the parts of a repository, at any depth. */
+/** The names that restic's REST server treats as parts of a repository, at any depth of a path. */
 const reservedByRest = ['config', 'data', 'index', 'keys', 'locks', 'snapshots'];
 
 /**
- * A new repository gets the first name. No volume's name begins with `_`. Other servers of the REST protocol may have accepted a
- * reserved name, and such a repository stays in use.
+ * Returns the names that a volume's repository may have. A new repository gets the first. A name that the REST server reserves gets the
+ * prefix `_`, with which no volume's name begins. Other servers of that protocol may have accepted the reserved name, and such a
+ * repository stays in use.
  */
 const repositoryNames = (base: string, volume: string): readonly [string, ...string[]] =>
   base.startsWith('rest:') && reservedByRest.includes(volume) ? [`_${volume}`, volume] : [volume];
@@ -70,7 +74,7 @@ const repositoryNames = (base: string, volume: string): readonly [string, ...str
 export const passwordLine = /^[ \t]*(?:export )?RESTIC_PASSWORD ?=(.*)$/gm;
 const passwordsMax = 16;
 
-/** The one that counts comes first: that of the last line. */
+/** Returns all passwords in the secret, from its last line to its first. The first result is the one in effect. */
 export const passwordsIn = (text: string): readonly string[] =>
   [
     ...new Set(
@@ -80,6 +84,7 @@ export const passwordsIn = (text: string): readonly string[] =>
     .filter(Boolean)
     .slice(0, passwordsMax);
 
+/** Parses a backup's secret into restic's settings for one volume. Throws if the secret is invalid. */
 export function resticSettings(text: string, volume: string): ResticSettings {
   const variables = variablesIn(checkedText(text, 'the secret'), valueIn);
   const literal = variablesIn(text, literalIn);
@@ -100,7 +105,7 @@ export function resticSettings(text: string, volume: string): ResticSettings {
     throw invalid('RESTIC_CACERT must be a PEM certificate, or an absolute path on the nodes');
   const password = { ...variables, RESTIC_PASSWORD: literal['RESTIC_PASSWORD'] ?? '' };
   const location = literal['RESTIC_REPOSITORY'] ?? '';
-  // a location that is only valid without its comment was refused
+  // Earlier versions refused a location that is only valid without its comment, so no repository can exist there.
   const misplaced = /^["']/.test(location)
     ? password
     : { ...password, RESTIC_REPOSITORY: location };
@@ -124,10 +129,10 @@ export function resticSettings(text: string, volume: string): ResticSettings {
   };
 }
 
-/** URLs may contain a password. */
+/** Removes the user name and password from all URLs in a text. */
 export const withoutCredentials = (text: string): string => text.replaceAll(/\/\/[^\s/]*@/g, '//');
 
-/** Where the secret's repositories are, even if it is otherwise invalid. */
+/** Returns the location of the secret's repositories, without credentials. It works even if the secret is otherwise invalid. */
 export function repositoryLocation(text: string): string {
   const value =
     [...text.matchAll(/^[^\S\n\r\u2028\u2029]*(?:export )?RESTIC_REPOSITORY ?=(.*)$/gm)].at(

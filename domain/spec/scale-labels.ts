@@ -26,18 +26,18 @@ export type Measure = 'cpu' | 'memory';
 
 /** A measure with the use that a task should have on average. */
 export interface ScaleTarget {
-  /** `load` is the service's own figure. */
+  /** What is measured. `load` is the service's custom metric. */
   readonly measure: Measure | 'load' | 'connections';
-  /** Of what a task reserves. */
+  /** The target usage, as a share of `reserved`. */
   readonly share: number;
-  /** What a task reserves: processors, or bytes. Of the own figure and of connections, what one task can take. */
+  /** What a task reserves: processors, or bytes. For the custom metric and for connections, how much one task can handle. */
   readonly reserved: number;
-  /** The figure is that of all tasks together. */
+  /** Whether the metric is that of all tasks together, rather than of each task. */
   readonly isOfService?: boolean;
 }
 
 export interface ScaleRule {
-  /** 0: the service sleeps without connections (`idleMsOf`). */
+  /** The fewest replicas. With 0, the service scales to zero when it has no connections (`idleMsOf`). */
   readonly min: number;
   readonly max: number;
   readonly targets: readonly ScaleTarget[];
@@ -49,7 +49,7 @@ const flags: Readonly<Record<Measure, string>> = {
 };
 const percentMax = 1_000;
 
-/** Returns undefined for anything but a positive percentage, such as `70%` or `70`. */
+/** Parses a positive percentage, such as `70%` or `70`, into a fraction. Returns undefined for anything else. */
 function shareIn(text: string): number | undefined {
   const percent = Number(/^(\d{1,4})\s*%?$/.exec(text)?.[1] ?? 0);
   return percent > 0 && percent <= percentMax ? percent / 100 : undefined;
@@ -60,7 +60,7 @@ function countIn(text: string, least = 1): number | undefined {
   return count >= least && count <= limits.replicasMax ? count : undefined;
 }
 
-/** What a task reserves, or the limit of a task that reserves nothing. */
+/** Returns what a task reserves, or its limit if it reserves nothing. */
 function reservedBy({ Resources }: TaskSpec, measure: Measure): number {
   const { Reservations, Limits } = Resources ?? {};
   return measure === 'cpu'
@@ -74,7 +74,7 @@ function targetOf({ Labels, TaskTemplate }: RuledSpec, measure: Measure): ScaleT
   return share === undefined || reserved <= 0 ? undefined : { measure, share, reserved };
 }
 
-/** The service's own figure: its address, and what to look for in the answer. */
+/** The source of a service's custom metric: its URL, and the name of the Prometheus metric in the response, if any. */
 export interface LoadSource extends ProbeUrl {
   readonly metric: string | undefined;
 }
@@ -84,7 +84,7 @@ export function loadSourceOf(labels: Labels): LoadSource | undefined {
   return url && { ...url, metric: labelOf(labels, names.metric) };
 }
 
-/** Whether a program sends the service's own figure, in place of an address that is asked for it. */
+/** Reports whether a bus client pushes the service's custom metric, instead of nodes querying a URL for it. */
 export const takesSentLoad = (labels: Labels): boolean =>
   labelOf(labels, names.target) !== undefined && labelOf(labels, names.url) === undefined;
 
@@ -95,7 +95,7 @@ function loadTargetOf(labels: Labels): ScaleTarget | undefined {
   return { measure: 'load', share: 1, reserved, isOfService: source?.ownPort === undefined };
 }
 
-/** What one task can take. */
+/** Returns the target for the number of connections per task, or undefined if the service does not scale by them. */
 function connectionsTargetOf(labels: Labels): ScaleTarget | undefined {
   const reserved = countIn(labelOf(labels, names.connections) ?? '');
   return reserved === undefined ? undefined : { measure: 'connections', share: 1, reserved };
@@ -105,7 +105,7 @@ type RuledSpec = Pick<ServiceSpec, 'Labels' | 'Mode' | 'TaskTemplate' | 'Endpoin
 
 const sleeps = (labels: Labels): boolean => countIn(labelOf(labels, names.min) ?? '', 0) === 0;
 
-/** Undefined for a service that does not scale by its load. */
+/** Returns the service's autoscaling rule, or undefined if it does not autoscale. */
 export function scaleRuleOf(spec: RuledSpec): ScaleRule | undefined {
   const max = countIn(labelOf(spec.Labels, names.max) ?? (sleeps(spec.Labels) ? '1' : ''));
   if (max === undefined || spec.Mode.Replicated === undefined) return undefined;
@@ -117,28 +117,28 @@ export function scaleRuleOf(spec: RuledSpec): ScaleRule | undefined {
 }
 
 const idleMsDefault = 300_000;
-/** At least some reports of the nodes. */
+/** The shortest idle time, ms. It must span several of the nodes' reports. */
 const idleMsMin = shortenedInTests(30_000);
 const idleMsMax = 30 * 86_400_000;
 const idleIn = (text: string): number | undefined => durationWithin(text, idleMsMin, idleMsMax);
 
-/** The time without connections after which the service has no tasks until the next one, ms; undefined if it always has some. */
+/** Returns the time without connections after which the service scales to zero, ms, or undefined if it never does. */
 export const idleMsOf = (spec: RuledSpec): number | undefined =>
   scaleRuleOf(spec)?.min === 0
     ? (idleIn(labelOf(spec.Labels, names.idle) ?? '') ?? idleMsDefault)
     : undefined;
 
-/** Whether the service has no tasks until a client connects. */
+/** Reports whether the service is scaled to zero until a client connects. */
 export const isAsleep = (spec: RuledSpec): boolean =>
   spec.Mode.Replicated?.Replicas === 0 && idleMsOf(spec) !== undefined;
 
-/** Whether nodes count the service's connections. */
+/** Reports whether nodes count the service's connections. */
 export const isCounted = (spec: RuledSpec): boolean => {
   const { min, targets = [] } = scaleRuleOf(spec) ?? {};
   return min === 0 || targets.some(({ measure }) => measure === 'connections');
 };
 
-/** Whether nodes report what the service's tasks use. */
+/** Reports whether nodes measure the CPU and memory usage of the service's tasks for autoscaling. */
 export const isMeasured = (labels: Labels): boolean =>
   labelOf(labels, names.cpu) !== undefined || labelOf(labels, names.memory) !== undefined;
 
@@ -160,7 +160,7 @@ function checkLoadLabels(labels: Labels): void {
     throw invalid(`label ${names.metric} must be the name of a metric, such as requests_in_flight`);
 }
 
-/** Connections are counted where clients find a service: at its virtual address and its published ports. */
+/** Reports whether the service has a virtual IP or a mesh port, which is where its connections are counted. */
 const hasEntrance = ({ EndpointSpec, TaskTemplate }: RuledSpec): boolean =>
   usesMesh(EndpointSpec) ||
   (EndpointSpec?.Mode !== 'dnsrr' && (TaskTemplate.Networks ?? []).length > 0);

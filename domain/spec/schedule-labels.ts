@@ -20,7 +20,7 @@ export const never = 'never';
 export interface Schedule {
   /** A crontab pattern, with seconds first if it has six fields, or `@daily` and the like; `never` for runs by force only. */
   readonly pattern: string;
-  /** Name of the IANA database; `UTC` by default. */
+  /** The time zone's name in the IANA database; `UTC` by default. */
   readonly timezone: string;
   readonly overlap: (typeof overlaps)[number];
 }
@@ -44,7 +44,7 @@ export function scheduleOf({
   return { pattern, timezone: labelOf(labels, names.timezone) ?? 'UTC', overlap };
 }
 
-/** A list of all values of each field has about 600 characters. */
+/** The longest cron expression. One that lists all values of each field has about 600 characters. */
 const patternLengthMax = 1_000;
 
 /** Throws before a long pattern is parsed, which would block the leader. */
@@ -53,7 +53,10 @@ export function requireShortPattern(pattern: string): void {
     throw new Error(`a cron expression can have at most ${patternLengthMax} characters`);
 }
 
-/** @param nextRun without it, schedules are refused */
+/**
+ * Throws if the spec's schedule labels are invalid.
+ * @param nextRun evaluates cron expressions; without it, schedules are refused
+ */
 export function checkSchedule(spec: ServiceSpec, now: number, nextRun: NextRun | undefined): void {
   const given = Object.values(names).find((name) => labelOf(spec.Labels, name) !== undefined);
   if (given === undefined) return;

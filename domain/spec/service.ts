@@ -130,7 +130,7 @@ function checkMode({ Replicated, ReplicatedJob }: ServiceMode): void {
   checkCount(ReplicatedJob.TotalCompletions, 'Total completed jobs must', 'not be negative');
 }
 
-/** Negative numbers arrive as very large ones, because clients convert them to unsigned integers. */
+/** Throws for a count that is negative or too large. Negative numbers arrive as huge ones, because clients send unsigned integers. */
 function checkCount(count: number, what: string, positive: string): void {
   if (count >= 2 ** 63) throw invalid(`${what} ${positive}`);
   if (count > limits.replicasMax) throw invalid(`${what} be at most ${limits.replicasMax}`);

@@ -5,7 +5,7 @@ import { itemsOf } from './labels.ts';
 
 export const tmpfsLabel = 'natswarm.tmpfs';
 
-/** The engine would also take flags that make another kind of mount, such as `bind`. */
+/** The allowed mount options. The engine would also accept flags that make another kind of mount, such as `bind`. */
 const optionForm =
   /^(?:defaults|r[ow]|a?sync|dirsync|noswap|(?:no)?(?:exec|suid|dev|mand|(?:dir|rel|strict)?atime)|(?:size|mode|uid|gid|nr_inodes|nr_blocks|huge|mpol)=[\w%]+)$/;
 
@@ -20,10 +20,10 @@ export function isTmpfsEntry(entry: string): boolean {
   return /^\/\S+$/.test(path) && options.every((option) => optionForm.test(option));
 }
 
-/** Separated by spaces only, because options are separated by commas. */
+/** Returns the label's entries. Only spaces separate them, because commas separate the options. */
 const entriesIn = (labels: Labels = {}): readonly string[] => itemsOf(labels, tmpfsLabel, /\s+/);
 
-/** The options of each mount, by its path. */
+/** Returns the options of each tmpfs mount, by its path. */
 export const tmpfsIn = (labels: Labels | undefined): ReadonlyMap<string, readonly string[]> =>
   new Map(entriesIn(labels).map(tmpfsParts));
 

@@ -1,14 +1,17 @@
 /** The paths of routes and probes. They end up in Traefik's rules and in request lines, so their character sets are narrow. */
 
 const lengthMax = 200;
-/** These can be in a URL as they are, and also percent-encoded. */
+/** The characters that can appear in a URL's path both literally and percent-encoded. */
 export const delimiters = /[@:+=,!$&'()*]/g;
 const routeForm = /^(?:\/(?!\.\.?(?:\/|$))[\w.~@:+=,!$&'()* \p{L}\p{M}\p{N}\p{So}-]+)*$/u;
 
 export const pathForm = `a path prefix such as /api or /caf%C3%A9, of up to ${lengthMax} characters, without a query or any of ;%"\\^|<>[]{}\``;
 export const probeForm = `none, or a path such as /health?full=1, of up to ${lengthMax} characters without spaces`;
 
-/** The path of a route without percent-encoding and without a trailing slash, so that all spellings claim the same route. */
+/**
+ * Normalizes a route's path, so that all spellings claim the same route: it is decoded, and loses its trailing slash. Returns undefined
+ * for an invalid path.
+ */
 export function pathIn(text: string): string | undefined {
   if (text.length > lengthMax + 1 || /\s|%2f/i.test(text)) return undefined;
   try {
@@ -19,7 +22,7 @@ export function pathIn(text: string): string | undefined {
   }
 }
 
-/** A path and a query, as they appear in a request line. */
+/** Returns a probe's path and query as they appear in a request line, or undefined if they are invalid. */
 export function probeIn(text: string): string | undefined {
   if (text.length > lengthMax || !/^\/[^\s\p{Cc}#\\]*$/u.test(text)) return undefined;
   if (/^[^?]*\/\.\.?(?:[/?]|$)/.test(text)) return undefined;

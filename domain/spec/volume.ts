@@ -82,7 +82,7 @@ const scopes = ['single', 'multi'] as const;
 const sharings = ['none', 'readonly', 'onewriter', 'all'] as const;
 const availabilities = ['active', 'pause', 'drain'] as const;
 
-/** The body of Docker's `POST /volumes/create` with a `ClusterVolumeSpec`. */
+/** Converts the body of Docker's `POST /volumes/create`, with a `ClusterVolumeSpec`, to the stored spec. */
 export function volumeSpecFrom(input: unknown, apiVersion: string): VolumeSpec {
   const { ClusterVolumeSpec = {}, ...wire } = decode(createType, input, apiVersion);
   const { AccessMode, Availability, ...others } = ClusterVolumeSpec;
@@ -99,9 +99,8 @@ export function volumeSpecFrom(input: unknown, apiVersion: string): VolumeSpec {
 }
 
 /**
- * A volume that another swarm had, with the ID under which nodes have mounted it, and these nodes: `ClusterVolume` beside the spec, as
- * Docker shows it.
- * Undefined for a new one.
+ * Returns the state of a volume that is taken over from another swarm: the ID under which nodes have mounted it, and those nodes. The
+ * request has them in `ClusterVolume`, as Docker shows it. Returns undefined for a new volume.
  */
 export function adoptedVolumeFrom(
   input: unknown,
@@ -125,7 +124,7 @@ export function adoptedVolumeFrom(
   return { id, info: compact({ VolumeID, ...info }), publications };
 }
 
-/** Docker takes the first value for those that it does not know. */
+/** Converts an access mode to its stored form. As in Docker, an unknown scope becomes `single`, and an unknown sharing `none`. */
 function accessModeFrom(wire: TypeOf<typeof accessModeType>): VolumeAccessMode {
   const { Scope, Sharing, MountVolume, BlockVolume } = wire;
   if (MountVolume === undefined && BlockVolume === undefined)
@@ -134,12 +133,12 @@ function accessModeFrom(wire: TypeOf<typeof accessModeType>): VolumeAccessMode {
     Scope: scopes.find((one) => one === Scope) ?? 'single',
     Sharing: sharings.find((one) => one === Sharing) ?? 'none',
     MountVolume,
-    // Docker stores the last of the two
+    // If both access types are given, Docker stores only `MountVolume`.
     BlockVolume: MountVolume === undefined ? {} : undefined,
   });
 }
 
-/** The body of Docker's `PUT /volumes/{name}`, of which only the availability counts; undefined to keep it. */
+/** Returns the availability in the body of Docker's `PUT /volumes/{name}`, or undefined to keep it. Other fields are ignored. */
 export function volumeAvailabilityFrom(
   input: unknown,
   apiVersion: string,

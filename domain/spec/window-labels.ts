@@ -14,7 +14,7 @@ const names = {
 export const windowLabels = Object.values(names);
 const durationBounds = { least: 60_000, most: 9_999 * 3_600_000 } as const;
 
-/** Returns undefined for an invalid length of a window. */
+/** Returns how long each window stays open, ms, or undefined if the label is invalid. */
 const durationOf = (labels: Labels): number | undefined =>
   durationWithin(
     labelOf(labels, names.duration) ?? '1h',
@@ -22,12 +22,12 @@ const durationOf = (labels: Labels): number | undefined =>
     durationBounds.most,
   );
 
-/** The schedule says when the windows open. */
+/** A service's maintenance windows. They open by a cron schedule, and stay open for `durationMs`. */
 export interface UpdateWindows extends Pick<Schedule, 'pattern' | 'timezone'> {
   readonly durationMs: number;
 }
 
-/** ms. */
+/** A period of time. Both ends are in ms since 1970. */
 export interface TimeSpan {
   readonly from: number;
   readonly until: number;
@@ -40,7 +40,7 @@ export function updateWindowsOf(labels: Labels): UpdateWindows | undefined {
   return { pattern, timezone, durationMs: durationOf(labels) ?? 3_600_000 };
 }
 
-/** The present or next window; undefined if there is none. */
+/** Returns the window that is open at `now`, or else the next one, or undefined if there is none. */
 export function windowAt(
   windows: UpdateWindows,
   now: number,
@@ -50,7 +50,10 @@ export function windowAt(
   return from === undefined ? undefined : { from, until: from + windows.durationMs };
 }
 
-/** @param nextRun without it, schedules are refused */
+/**
+ * Throws if the spec's labels for update windows are invalid.
+ * @param nextRun evaluates cron expressions; without it, windows are refused
+ */
 export function checkUpdateWindows(
   spec: ServiceSpec,
   now: number,

@@ -1,9 +1,10 @@
-/** Queries of tasks that include the kept failed ones. They serve readers of tasks and logs, never decisions. */
+// Queries that include the failed task which each service may keep beyond its history, for its log (`Evidence`). They serve the
+// readers of tasks and logs, never decisions.
 import type { Evidence } from '../model/evidence.ts';
 import type { Task } from '../model/objects.ts';
 import type { View } from './view.ts';
 
-/** Returns the kept tasks of these records. A plan that was cut short leaves a task in the history too, and that one counts. */
+/** Returns the kept tasks of these records. A task that is still in the history too, after a plan was cut short, is left out. */
 export const keptTasksOf = (view: View, records: Iterable<Evidence | undefined>): readonly Task[] =>
   [...records].flatMap((one) =>
     one === undefined || view.task(one.task.id) ? [] : { ...one.task, isEvidence: true as const },

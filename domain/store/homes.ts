@@ -2,18 +2,22 @@ import { assert } from '../assert.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
 import type { Draft } from './changes.ts';
 
+/** The record of a local volume. It lists the volume's copies on the nodes. A copy to which tasks are tied is called a "home". */
 export type Home = Draft<'home'>;
 
 export const isHome = ({ state }: VolumeCopy): boolean => state === 'live' || state === 'missing';
 
-/** The copies to which tasks are tied, including missing ones. */
+/** Returns the copies to which tasks are tied, including those that are missing from their node. */
 export const homesOf = (home: Home | undefined): readonly VolumeCopy[] =>
   home?.copies.filter(isHome) ?? [];
 
 export const isSameCopy = (a: VolumeCopy, b: VolumeCopy): boolean =>
   a.nodeId === b.nodeId && a.volume === b.volume;
 
-/** Checks rules 1 to 3 of `domain/volumes/lifecycle.ts`. The leader calls it for each change of a record, before the commit. */
+/**
+ * Asserts that a change of a volume's record erases no data that is still needed (rules 1 to 3 of `domain/volumes/lifecycle.ts`). The
+ * leader calls it for each such change, before the commit.
+ */
 export function assertCopyRules(before: Home | undefined, after: Home): void {
   for (const copy of after.copies) {
     const where = `the copy of ${after.id} on ${copy.nodeId}`;

@@ -18,6 +18,7 @@ export class LogWeight {
     this.#everyRecords = everyRecords;
   }
 
+  /** Counts a new log record of this size. */
   add(bytes: number): void {
     this.#records += 1;
     this.#bytes += bytes;
@@ -39,7 +40,7 @@ export class LogWeight {
     return this.#records >= this.#everyRecords || this.#bytes >= bytes;
   }
 
-  /** @param bytes size of the checkpoint */
+  /** Restarts the count after a checkpoint of this size was written. */
   begin(bytes: number): void {
     this.#records = 0;
     this.#bytes = 0;

@@ -17,14 +17,14 @@ export const hostOfNode = (view: View, nodeId: string): string =>
 export const isNodeUp = (view: View, nodeId: string): boolean =>
   view.node(nodeId)?.status.state === 'ready';
 
-/** Throws unless the task is on the node, which may speak only for its own tasks. */
+/** Returns a live task of this node, and throws for any other, because a node may act only for its own tasks. */
 export function taskOn(view: View, nodeId: string, taskId: string): Task {
   const task = view.task(taskId);
   if (isHere(task) && task.nodeId === nodeId) return task;
   throw new Fault('NotFound', `task ${taskId} is not on this node`);
 }
 
-/** The service that a label names: first one of the same stack. */
+/** Returns the service that a name in a label refers to. A service of the same stack takes precedence. */
 export function serviceMeant(view: View, labels: Labels, name: string): Service | undefined {
   const stack = stackOf(labels);
   const ofStack = stack === undefined ? undefined : view.serviceByName(`${stack}_${name}`);
@@ -34,14 +34,14 @@ export function serviceMeant(view: View, labels: Labels, name: string): Service 
 export const isProxyNetwork = (view: View, id: string): boolean =>
   view.get('network', id)?.isProxied === true;
 
-/** Undefined while the proxy is disabled. */
+/** Returns the service of the HTTPS proxy, or undefined while the proxy is disabled. */
 export const proxyServiceOf = (view: View): Service | undefined =>
   view.service(view.get('proxy', proxyId)?.serviceId ?? '');
 
-/** A drill is a restored swarm that runs beside the real one. It stays a drill for as long as it exists. */
+/** Reports whether the swarm is a drill: a restored swarm that runs beside the real one. It stays a drill for as long as it exists. */
 export const isDrill = (view: View): boolean => recoveryOf(view)?.restore?.isDrill === true;
 
-/** All that a rollback may restore. */
+/** Returns all snapshots of stacks that a rollback may restore. */
 export const retainedContents = (view: Pick<View, 'list'>): readonly StackContent[] =>
   [...view.list('release')].flatMap(({ content, work, drifts = [] }) => [
     content,
@@ -49,7 +49,7 @@ export const retainedContents = (view: Pick<View, 'list'>): readonly StackConten
     ...(work?.before ? [work.before] : []),
   ]);
 
-/** The name must match in case too, as it does in permissions. */
+/** Returns the job template with this name. The name must match in case too, as it does in permissions. */
 export function jobTemplateNamed(view: View, name: string): Service | undefined {
   const found = view.serviceByName(name);
   return found?.spec.Name === name && isJobTemplate(found.spec) ? found : undefined;

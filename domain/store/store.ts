@@ -27,7 +27,7 @@ function metaAfter(change: Change, before: Meta | undefined, tx: Transaction): M
   return { ...meta, versionOfSpec: isWritten ? tx.index : (before?.versionOfSpec ?? tx.index) };
 }
 
-/** Fields that are undefined are removed; not by `delete`, after which V8 keeps an object as a hash table. */
+/** Applies a patch, and removes the fields that it sets to undefined. It avoids `delete`, which makes V8 use a slow hash table. */
 function patched(before: object | undefined, fields: object, meta: Meta): object {
   const after = { ...before, ...fields, meta };
   return Object.values(fields).includes(undefined) ? compact(after) : after;
@@ -102,12 +102,12 @@ export class Store implements View {
     return Store.load(this.#index, this.dump());
   }
 
-  /** All objects by kind, in the order of insertion: the content of a checkpoint. */
+  /** Returns all objects by kind, in the order of insertion. This is the content of a checkpoint. */
   dump(): Objects {
     return ofKinds((kind) => [...this.#all[kind].all()]);
   }
 
-  /** For decisions that build on their own changes. */
+  /** Returns a mutable copy of a view, for decisions that build on their own changes. */
   static copyOf(view: View): Store {
     return Store.load(
       view.index,
@@ -115,7 +115,7 @@ export class Store implements View {
     );
   }
 
-  /** Kinds that the writer of the objects did not know are empty. */
+  /** Builds a store from the objects of a checkpoint. Kinds that their writer did not know stay empty. */
   static load(index: number, objects: Partial<Objects>): Store {
     const store = new Store();
     store.#index = index;
@@ -139,7 +139,7 @@ export class Store implements View {
     return { kind: change.kind, id, before, after } as Applied;
   }
 
-  /** Adds the template from the service; all tasks of one version share the object. */
+  /** Expands a `create` into a `put` by adding the fields from the service's spec. All tasks of one version share that spec object. */
   #whole({ object }: CreateTask): Change {
     const service = this.#all.service.get(object.serviceId);
     assert(

@@ -6,7 +6,7 @@ import { assertCopyRules } from './homes.ts';
 
 /**
  * Checks that a task stays in its place and that its states only advance. Plans check it where they change a task, and the
- * leader again before the change is in a record: a record that is in the log must be applied, whatever it says.
+ * leader again before it writes the change, because a record that is in the log must be applied, whatever it contains.
  */
 export function assertAdvances(before: Task, after: Task): void {
   const isSamePlace =

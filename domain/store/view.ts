@@ -3,19 +3,19 @@ import type { Cluster, Node, Service, Task } from '../model/objects.ts';
 
 /** Read access to the state, for decisions. The objects are immutable. */
 export interface View {
-  /** Sequence of the last transaction in it. */
+  /** The log index of the last transaction that was applied to this state. */
   readonly index: number;
   get<K extends Kind>(kind: K, id: string): ObjectOf[K] | undefined;
   list<K extends Kind>(kind: K): Iterable<ObjectOf[K]>;
-  /** The objects that an index of the kind has under a key. */
+  /** Returns the objects that one of the kind's indexes has under a key. */
   where<K extends Kind>(kind: K, index: IndexOf<K>, key: string): Iterable<ObjectOf[K]>;
   count(kind: Kind): number;
   cluster(): Cluster | undefined;
   node(id: string): Node | undefined;
-  /** The managers, without a search through all nodes. */
+  /** Returns the manager nodes, without a search through all nodes. */
   managers(): Iterable<Node>;
   service(id: string): Service | undefined;
-  /** Service names are unique without regard to case. */
+  /** Returns the service with this name. Names are compared, and are unique, without regard to case. */
   serviceByName(name: string): Service | undefined;
   task(id: string): Task | undefined;
   tasksOfService(serviceId: string): Iterable<Task>;

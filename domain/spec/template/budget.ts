@@ -9,7 +9,7 @@ export class TemplateBudget {
   #steps = 0;
   #characters = 0;
 
-  /** One step, and the characters that it made. */
+  /** Charges one evaluation step and the characters that it produced. Throws once a limit is exceeded. */
   spend(characters: number): void {
     this.#steps += 1 + characters / charactersPerStep;
     this.#characters += characters;

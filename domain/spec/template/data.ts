@@ -4,7 +4,7 @@ import type { TemplateData } from './template.ts';
 /** Data about the node for templates. */
 export type TemplateNode = Omit<TemplateData['Node'], 'ID'>;
 
-/** What the templates of a task may say. */
+/** Returns the data that the Go templates in a task's spec can refer to, such as `{{.Task.Slot}}`. */
 export const templateDataOf = (
   task: Omit<Task, 'meta' | 'status' | 'desired'>,
   node: TemplateNode,

@@ -1,4 +1,4 @@
-/** An error in a template, with its position. Errors of the parser have no `node`. */
+/** An error in a template, with its position. Errors of the parser have only a line, and no syntax node. */
 export class TemplateError extends Error {
   readonly where: ErrorPlace | undefined;
   constructor(message: string, where?: ErrorPlace) {
@@ -15,6 +15,6 @@ export type ErrorPlace =
 /** Why a function failed; the evaluation adds the place. */
 export class CallError extends TemplateError {}
 
-/** A feature of Go that natswarm does not support. */
+/** Returns the error text for a feature of Go's templates that natswarm does not support. */
 export const unsupported = (what: string): string =>
   `${what} not supported by natswarm's templates`;

@@ -21,7 +21,7 @@ export class Evaluation {
   #depth = 0;
   #out = '';
 
-  /** @param name of the template to begin with */
+  /** Prepares the evaluation of the template called `name`, which may call the other `templates`. */
   constructor(templates: TemplateSet, name: string, data: Value, means: Means) {
     this.#templates = templates;
     this.#name = name;
@@ -69,7 +69,7 @@ export class Evaluation {
     }
   }
 
-  /** Variables declared inside are removed afterwards. */
+  /** Runs a function in a new scope: the variables that it declares are removed afterwards. */
   #scoped<T>(run: () => T): T {
     const known = this.#expressions.variables.length;
     const result = run();
@@ -119,7 +119,7 @@ export class Evaluation {
     } else throw this.#expressions.error(`range can't iterate over ${sprint([item])}`);
   }
 
-  /** One variable gets the element; of two the first gets the key. */
+  /** Sets the variables of a `range`. A single one gets the element. Of two, the first gets the key and the second the element. */
   #setLoopVariables({ variables, isAssignment }: Pipeline, key: Any, element: Any): void {
     const values = variables.length > 1 ? [key, element] : [element];
     for (const [i, name] of variables.entries()) {

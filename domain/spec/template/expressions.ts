@@ -6,7 +6,7 @@ import type { Functions, TemplateFunction } from './functions.ts';
 import type { CommandNode, Operand, Pipeline, Placed } from './nodes.ts';
 import { type Any, int, isTrue, string, typeOf, type Value } from './value.ts';
 
-/** Nothing was piped into a command; nil can be. */
+/** Marks that nothing was piped into a command. `undefined` cannot do that, because it is Go's nil, which can be piped. */
 const nothing = Symbol('nothing');
 type Piped = Any | typeof nothing;
 
@@ -37,7 +37,7 @@ export class Expressions {
     return new TemplateError(message, { at, text, template: this.template });
   }
 
-  /** The value of a pipeline; declares or sets its variables. */
+  /** Evaluates a pipeline, and declares or assigns its variables. */
   pipeline(pipeline: Pipeline, dot: Any): Any {
     this.node = pipeline;
     let value: Piped = nothing;
@@ -155,7 +155,7 @@ export class Expressions {
       throw this.error(`wrong number of args for ${name}: want ${wanted} got ${given}`);
   }
 
-  /** No value of a template is a function, so `call` always fails. */
+  /** Implements Go's `call`, which always throws here, because no value of a template is a function. */
   #callValue(args: readonly Operand[], piped: Piped, dot: Any, node: Placed): never {
     const given = args.length + (piped === nothing ? 0 : 1);
     if (given === 0) throw this.error('wrong number of args for call: want at least 1 got 0');
@@ -188,7 +188,7 @@ export class Expressions {
     return this.#typed(this.#operand(node, dot), parameter);
   }
 
-  /** The value of an operand that stands for itself, without arguments. */
+  /** Evaluates an operand on its own, without arguments. */
   #operand(node: Operand, dot: Any): Any {
     if (node.kind === 'field') return this.#fields(dot, node.names, false);
     if (node.kind === 'variable') return this.#variableFields(node, false);

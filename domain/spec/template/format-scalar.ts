@@ -4,8 +4,9 @@ import { CallError, unsupported } from './error.ts';
 import { codePoint } from './lex.ts';
 import { charactersOf, utf8Bytes, type Value } from './value.ts';
 
+/** The modifiers of one printf directive, such as `%-8.2f`. */
 export interface Directive {
-  /** Of `-+# 0`, in any order. */
+  /** Any of the characters `-+# 0`, in any order. */
   readonly flags: string;
   readonly width: number | undefined;
   readonly precision: number | undefined;
@@ -16,7 +17,7 @@ export interface Directive {
 
 const has = ({ flags }: Directive, flag: string): boolean => flags.includes(flag);
 
-/** Fills up to the width, in characters: with zeros where asked for, on the right for `-`. */
+/** Pads a text to the directive's width, in characters. The flag `0` pads with zeros, and `-` pads on the right. */
 export function pad(text: string, format: Directive, allowsZeros = true): string {
   const missing = (format.width ?? 0) - charactersOf(text).length;
   if (missing <= 0) return text;
@@ -36,7 +37,7 @@ function formatHex(text: string, verb: 'x' | 'X', format: Directive): string {
   return pad(verb === 'X' ? joined.toUpperCase() : joined, format);
 }
 
-/** Texts in backquotes cannot have backquotes, nor control characters except tabs. */
+/** Reports whether a text can be written in backquotes, which allow neither backquotes nor control characters except tabs. */
 const canBackquote = (text: string): boolean => !/[`\uFEFF]|(?!\t)\p{Cc}/u.test(text);
 
 const asciiOnly = (quoted: string): string =>
@@ -120,7 +121,7 @@ function formatUnicode(value: bigint, format: Directive): string {
   return pad(shown ? `${text} '${character}'` : text, format, false);
 }
 
-/** Mantissa and exponent as Go writes them: at least two digits of exponent. */
+/** Pads the exponent of a number in scientific notation to at least two digits, as Go does. */
 const exponential = (text: string): string => text.replace(/e([+-])(\d)$/, 'e$10$2');
 
 function general(x: number, precision: number | undefined): string {

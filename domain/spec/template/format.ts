@@ -6,7 +6,7 @@ import { type Nil, type Struct, sortedEntries, string, typeOf, type Value } from
 
 const plain: Directive = { flags: '', width: undefined, precision: undefined };
 
-/** Joins pieces while there is room: widths and repeated arguments could make more than memory holds. */
+/** Joins pieces up to a size limit, because widths and repeated arguments could produce more text than memory holds. */
 class Output {
   text = '';
 
@@ -16,7 +16,7 @@ class Output {
   }
 }
 
-/** A space between two values of which neither is a string. */
+/** Formats values like Go's `Sprint`, which puts a space between two values if neither is a string. */
 export function sprint(values: readonly (Value | Nil)[]): string {
   const out = new Output();
   for (const [i, value] of values.entries()) {
@@ -37,7 +37,7 @@ export function sprintln(values: readonly (Value | Nil)[]): string {
 const directive =
   /%([-+# 0]*)((?:\[[^\]]*\])?)(\*|\d+)?(?:(\.)((?:\[[^\]]*\])?)(\*|\d+)?)?((?:\[[^\]]*\])?)(.?)/gsu;
 
-/** Reads the arguments of one format in their order, or as `[n]` says. */
+/** Reads the arguments of one format in their order, or in that of explicit indexes (`[n]`). */
 class Arguments {
   readonly #values: readonly (Value | Nil)[];
   #next = 0;
@@ -52,7 +52,7 @@ class Arguments {
     this.#isBad = false;
   }
 
-  /** `[n]` makes argument n the next one. */
+  /** Applies an explicit index: `[n]` makes argument n the next one. */
   go(index: string): void {
     if (index === '') return;
     this.#isReordered = true;
@@ -68,13 +68,13 @@ class Arguments {
     return { value: this.#values[this.#next++] };
   }
 
-  /** What no directive took; where arguments were named by number, none is missed. */
+  /** Returns the arguments that no directive has used. If any was selected by its index, none counts as unused. */
   rest(): readonly (Value | Nil)[] {
     return this.#isReordered ? [] : this.#values.slice(this.#next);
   }
 }
 
-/** Width or precision: a number, or the next argument for `*`. A bad one is NaN. */
+/** Returns a width or precision: the given number, or the next argument for `*`. An invalid one is NaN. */
 function sizeOf(source: string, args: Arguments): number {
   if (source !== '*') return bounded(Number(source));
   const taken = args.take();
@@ -85,7 +85,7 @@ function sizeOf(source: string, args: Arguments): number {
 const bounded = (size: number): number =>
   Math.abs(size) <= limits.templatePaddingMax ? size : Number.NaN;
 
-/** One directive and its arguments, printed. */
+/** Formats one directive with its arguments. */
 function directed(match: readonly (string | undefined)[], args: Arguments): string {
   const [, flags = '', first = '', wide, point, second = '', precise, third = '', verb = ''] =
     match;
@@ -109,7 +109,7 @@ function directed(match: readonly (string | undefined)[], args: Arguments): stri
   return bad + show(taken.value, verb, formatOfVerb(format, verb));
 }
 
-/** A point alone means 0; a bad or negative precision none. */
+/** Returns the precision after a point. A point alone means 0, and an invalid or negative precision means none. */
 const precisionOf = (precision = 0): number | undefined => (precision >= 0 ? precision : undefined);
 
 export function sprintf(template: string, values: readonly (Value | Nil)[]): string {
@@ -131,7 +131,7 @@ export function sprintf(template: string, values: readonly (Value | Nil)[]): str
 
 const typed = (value: Value): string => `${typeOf(value)}=${show(value, 'v', plain)}`;
 
-/** With `%v` two flags have a special meaning. */
+/** Returns the directive to use for a verb. With `%v`, the flags `#` and `+` have a special meaning. */
 function formatOfVerb(format: Directive, verb: string): Directive {
   if (verb !== 'v') return format;
   const { flags } = format;
@@ -143,13 +143,16 @@ function formatOfVerb(format: Directive, verb: string): Directive {
   };
 }
 
-/** A value that its verb does not fit. */
+/** Returns Go's error text for a value that does not fit its verb, such as `%!d(string=a)`. */
 function badVerb(value: Value | Nil, verb: string, format: Directive): string {
   if (value === undefined) return `%!${verb}(<nil>)`;
   return `%!${verb}(${typeOf(value)}=${show(value, 'v', format)})`;
 }
 
-/** @param isInside of a struct or map */
+/**
+ * Formats one value with a verb.
+ * @param isInside whether the value is part of a struct or map
+ */
 function show(value: Value | Nil, verb: string, format: Directive, isInside = false): string {
   if (value === undefined)
     return verb === 'v' || verb === 'T' ? pad('<nil>', format) : badVerb(value, verb, format);

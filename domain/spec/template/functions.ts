@@ -14,15 +14,15 @@ import {
   type Value,
 } from './value.ts';
 
-/** `string` takes strings only. */
+/** The type of a parameter. `string` accepts only strings. */
 type Parameter = 'string' | 'any';
 export interface TemplateFunction {
   readonly parameters: readonly Parameter[];
-  /** Of the arguments that may follow. */
+  /** The type of further arguments, if the function is variadic. */
   readonly more?: Parameter;
   readonly run: (args: readonly Any[]) => Any;
 }
-/** By the names under which templates call them. */
+/** Functions by the names under which templates call them. */
 export type Functions = Readonly<Record<string, TemplateFunction>>;
 
 const fail = (message: string): CallError => new CallError(message);
@@ -35,7 +35,7 @@ function join(args: readonly Any[]): Any {
   return string(rest.join(separator));
 }
 
-/** An index into bytes. */
+/** Converts a value to an index into a string's bytes. Throws unless it is an integer from 0 to `end`. */
 function indexOf(index: Any, end: number): number {
   if (index === undefined) throw fail('cannot index slice/array with nil');
   if (index.kind !== 'int') throw fail(`cannot index slice/array with type ${typeOf(index)}`);
@@ -131,7 +131,7 @@ const notOrdered = (a: Any, b: Any): CallError =>
 
 const isLessOrEqual = (args: readonly Any[]): boolean => isLess(args) || equal(args);
 
-/** The text of all arguments, as the action of a template would print them. */
+/** Returns the text of all arguments, as an action of a template would print them. */
 const printed = (args: readonly Any[]): string =>
   sprint(args.map((value) => (value === undefined ? string('<no value>') : indirect(value))));
 
@@ -168,7 +168,7 @@ const escaper = (escape: (source: string) => string): TemplateFunction => ({
   run: (args) => string(escape(printed(args))),
 });
 
-/** `and` and `or` do not get their arguments here: they stop at the first that decides. */
+/** The built-in functions. `and` and `or` are evaluated in expressions.ts, because they stop at the first argument that decides. */
 export const functions: Functions = {
   and: { parameters: ['any'], more: 'any', run: (args) => args.at(-1) },
   or: { parameters: ['any'], more: 'any', run: (args) => args.at(-1) },
@@ -195,7 +195,7 @@ export const functions: Functions = {
   urlquery: escaper(urlQuery),
 };
 
-/** A function beside those of the language. `run` may throw a `CallError`. */
+/** Wraps a function from string to string as an additional template function. `run` may throw a `CallError`. */
 export const ofText = (run: (text: string) => string): TemplateFunction => ({
   parameters: ['string'],
   run: ([value]) => string(run(text(value))),

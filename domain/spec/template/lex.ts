@@ -44,15 +44,15 @@ export type TokenKind =
 
 export interface Token {
   readonly kind: TokenKind;
-  /** Its source; the message of an error. */
+  /** The token's source text, or the message of an `error` token. */
   readonly text: string;
   /** Offset in the template. */
   readonly at: number;
-  /** Counted from 1. */
+  /** The line number, starting at 1. */
   readonly line: number;
 }
 
-/** How the parser's messages name a token. */
+/** Returns how the parser's error messages name a token. */
 export function describeToken({ kind, text }: Token): string {
   if (kind === 'end of file') return 'EOF';
   if (kind === 'error') return text;
@@ -67,14 +67,14 @@ const space = /[ \t\r\n]+/y;
 const quoted = /"(?:[^"\\\n]|\\[^\n])*"/y;
 const rawQuoted = /`[^`]*`/y;
 const character = /'(?:[^'\\\n]|\\[^\n])*'/y;
-/** More than Go accepts; numbers.ts refuses the rest. */
+/** Matches more numbers than Go accepts; literal.ts refuses the rest. */
 const number =
   /[+-]?(?:0[xX][\da-fA-F_]*(?:\.[\da-fA-F_]*)?(?:[pP][+-]?[\d_]*)?|0[oO][0-7_]*(?:\.[0-7_]*)?|0[bB][01_]*(?:\.[01_]*)?|[\d_]*(?:\.[\d_]*)?(?:[eE][+-]?[\d_]*)?)i?/y;
 
 /** Signs whose token is their own kind. */
 const signs: ReadonlySet<string> = new Set(['=', '|', '(', ')']);
 
-/** The match of a sticky pattern at a place, or undefined. */
+/** Returns the match of a sticky pattern at an offset, or undefined if there is none. */
 function matchAt(pattern: RegExp, source: string, at: number): string | undefined {
   pattern.lastIndex = at;
   return pattern.exec(source)?.[0];
@@ -96,7 +96,7 @@ class Lexer {
     return this.tokens;
   }
 
-  /** The text in front of an action; false at the end of the template. */
+  /** Reads the text up to the next action. Returns false at the end of the template. */
   #text(): boolean {
     const open = this.#source.indexOf('{{', this.#at);
     const end = open === -1 ? this.#source.length : open;
@@ -110,7 +110,7 @@ class Lexer {
     return open !== -1;
   }
 
-  /** Everything from `{{` to `}}`; false after an error. */
+  /** Reads an action, from `{{` to `}}`. Returns false after an error. */
   #action(): boolean {
     const trimmed = this.#startsTrimmed(this.#at + 2);
     const inside = this.#at + (trimmed ? 4 : 2);
@@ -129,7 +129,7 @@ class Lexer {
 
   #startsTrimmed = (at: number): boolean => /^-[ \t\r\n]/.test(this.#source.slice(at, at + 2));
 
-  /** Length of the closing delimiter at a place with its trim marker, or 0. */
+  /** Returns the length of the closing delimiter at an offset, including its trim marker, or 0 if there is none. */
   #delimiter(at: number): number {
     if (this.#source.startsWith('}}', at)) return 2;
     return /^[ \t\r\n]-\}\}/.test(this.#source.slice(at, at + 4)) ? 4 : 0;
@@ -153,7 +153,7 @@ class Lexer {
     return true;
   }
 
-  /** One token inside an action; false after an error. */
+  /** Reads one token inside an action. Returns false after an error. */
   #token(): boolean {
     const source = this.#source;
     const first = String.fromCodePoint(source.codePointAt(this.#at) ?? 0);
@@ -172,7 +172,7 @@ class Lexer {
     return this.#fail(`unrecognized character in action: ${codePoint(first)}`);
   }
 
-  /** A space that belongs to a closing trim marker is left to it. */
+  /** Reads white space, except for a last space that belongs to a closing trim marker. */
   #space(): true {
     const run = matchAt(space, this.#source, this.#at) ?? '';
     const last = this.#at + run.length - 1;
@@ -190,7 +190,7 @@ class Lexer {
     return text === undefined ? this.#fail(otherwise) : this.#push(kind, text.length);
   }
 
-  /** A word behind `prefix` characters. `.` and `$` alone are tokens too. */
+  /** Reads a name that follows `prefix` characters. `.` and `$` alone are tokens too. */
   #name(kind: 'variable' | 'field' | 'identifier', prefix: number): boolean {
     const name = matchAt(word, this.#source, this.#at + prefix) ?? '';
     const end = this.#at + prefix + name.length;
@@ -244,11 +244,11 @@ class Lexer {
   }
 }
 
-/** As Go's `%#U` prints a character. */
+/** Formats a character like Go's `%#U`. */
 export function codePoint(character: string): string {
   const code = (character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0');
   return /\p{C}|(?! )\p{Z}/u.test(character) ? `U+${code}` : `U+${code} '${character}'`;
 }
 
-/** The last token is the end of the file or an error. */
+/** Returns a template's tokens. The last one is the end of the file or an error. */
 export const tokensOf = (source: string): readonly Token[] => new Lexer(source).run();

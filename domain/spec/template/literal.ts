@@ -14,7 +14,7 @@ const simpleEscapes: Readonly<Record<string, number>> = {
 /** A backslash with what belongs to it, or a run of other characters. */
 const piece = /\\(?:x([\da-fA-F]{2})|([0-7]{3})|u([\da-fA-F]{4})|U([\da-fA-F]{8})|(.))|[^\\]+/gsuy;
 
-/** Bytes of one piece of a quoted text; `delimiter` is the only quote that may be escaped. */
+/** Returns the bytes of one piece of a quoted text. `delimiter` is the only quote that may be escaped. */
 function bytesOf(match: RegExpExecArray, delimiter: string): Uint8Array | undefined {
   const [text, hex, octal, short, long, simple] = match;
   const byte = hex === undefined ? octal && Number.parseInt(octal, 8) : Number.parseInt(hex, 16);
@@ -45,13 +45,13 @@ function unescape(inside: string, delimiter: string): string | undefined {
   return new TextDecoder().decode(Uint8Array.from(bytes));
 }
 
-/** The text of a string in double quotes or backquotes. */
+/** Returns the text of a string literal in double quotes or backquotes. */
 export const unquote = (source: string): string | undefined =>
   source.startsWith('`')
     ? source.slice(1, -1).replaceAll('\r', '')
     : unescape(source.slice(1, -1), '"');
 
-/** The code point of a character constant, which is an integer. */
+/** Parses a character constant into its code point, which is an integer, or returns why it is invalid. */
 export function runeOf(source: string): NumberValue | BadRune {
   const text = unescape(source.slice(1, -1), "'");
   const [first, ...more] = text ?? '';
@@ -95,7 +95,7 @@ const int64 = { min: -(2n ** 63n), max: 2n ** 63n - 1n, unsignedMax: 2n ** 64n -
 type BadRune = 'invalid syntax' | 'malformed character constant';
 type BadNumber = 'integer overflow' | 'illegal number syntax';
 
-/** A number of Go's syntax. One with a point or an exponent is a float, also when it is whole. */
+/** Parses a number in Go's syntax, or returns why it is invalid. One with a point or an exponent is a float, even if it is whole. */
 export function numberOf(source: string): NumberValue | BadNumber {
   const value = integerOf(source);
   if (value !== undefined && value >= int64.min && value <= int64.max)

@@ -20,20 +20,20 @@ export type Operand = Placed &
     | { readonly kind: 'chain'; readonly of: Operand; readonly names: readonly string[] }
   );
 
-/** An integer that does not fit into 64 bits with a sign is known as such, for it fails only when it is used. */
+/** A number constant. An integer beyond the range of int64 is kept as `overflow`, because it fails only when it is used. */
 export type NumberValue =
   | { readonly type: 'int'; readonly value: bigint }
   | { readonly type: 'float64'; readonly value: number }
   | { readonly type: 'overflow' };
 
 export interface CommandNode extends Placed {
-  /** At least one. */
+  /** The function or value, followed by its arguments. There is at least one. */
   readonly operands: readonly Operand[];
 }
 
 export interface Pipeline extends Placed {
   readonly variables: readonly string[];
-  /** The variables are there already (`=`), and not declared here (`:=`). */
+  /** Whether the variables already exist and are assigned (`=`), rather than declared here (`:=`). */
   readonly isAssignment: boolean;
   readonly commands: readonly CommandNode[];
 }

@@ -19,7 +19,7 @@ export class Parser {
     this.#pipelines = new PipelineParser(this.#reader, functions);
   }
 
-  /** The main template stands under `name`, beside those that it defines. */
+  /** Parses the source. Returns the main template under `name`, together with the templates that it defines. */
   run(name: string): TemplateSet {
     const main: Statement[] = [];
     while (this.#reader.peek().kind !== 'end of file') {
@@ -32,7 +32,7 @@ export class Parser {
     return this.#templates;
   }
 
-  /** At the top level only: `{{define "name"}}…{{end}}`. */
+  /** Parses `{{define "name"}}…{{end}}` if it comes next, and reports whether it did. It is valid only at the top level. */
   #takesDefinition(): boolean {
     const start = this.#reader.place;
     if (this.#reader.take().kind === '{{' && this.#reader.takeSpaced().kind === 'define') {
@@ -45,7 +45,7 @@ export class Parser {
     return false;
   }
 
-  /** The statements of a named template, which sees no variable of its surroundings. */
+  /** Parses and defines the body of a named template, which sees no variables of its surroundings. */
   #body(name: string, where: string): void {
     const outside = {
       variables: this.#pipelines.variables,
@@ -63,7 +63,7 @@ export class Parser {
     this.#define(name, list);
   }
 
-  /** A template may be defined again while one of the two is empty. */
+  /** Stores a template. A name may be defined twice only if one of the two definitions is blank. */
   #define(name: string, list: List): void {
     const before = this.#templates.get(name);
     if (before === undefined || isBlank(before)) this.#templates.set(name, list);
@@ -114,7 +114,7 @@ export class Parser {
     return 'end';
   }
 
-  /** An `if` or `with` that follows on the same line is left to the branch that it belongs to. */
+  /** Parses the rest of `{{else}}`. An `if` or `with` that follows in the same action is left for `#otherwise`. */
   #else(): 'else' {
     const { kind } = this.#reader.peekSpaced();
     if (kind !== 'if' && kind !== 'with') this.#reader.expect('}}', 'else');
@@ -132,7 +132,7 @@ export class Parser {
     return { kind, at: pipeline.at, pipeline, body: list, otherwise };
   }
 
-  /** `{{else if}}` has no separate `{{end}}`. */
+  /** Parses the statements after an `else`. An `{{else if}}` has no separate `{{end}}`. */
   #otherwise(kind: 'if' | 'with' | 'range'): List {
     if (kind !== 'range' && this.#reader.peek().kind === kind) {
       this.#reader.take();
@@ -178,6 +178,6 @@ const templateStatement = (
   text: `{{template ${quote(name)}${pipeline === undefined ? '' : ` ${pipeline.text}`}}}`,
 });
 
-/** Of nothing but white space. */
+/** Reports whether a template consists only of white space. */
 const isBlank = (list: List): boolean =>
   list.every((statement) => statement.kind === 'text' && statement.text.trim() === '');

@@ -1,4 +1,4 @@
-/** Parses what stands inside of actions: pipelines of commands. */
+/** Parses the contents of a template's actions, which are pipelines of commands. */
 import { quote } from '../go-text.ts';
 import { unsupported } from './error.ts';
 import type { Functions } from './functions.ts';
@@ -41,7 +41,10 @@ export class PipelineParser {
     this.#functions = functions;
   }
 
-  /** @param where what the pipeline belongs to, for error texts */
+  /**
+   * Parses a pipeline up to and including the token `end`.
+   * @param where what the pipeline belongs to, for error texts
+   */
   pipeline(where: string, end: '}}' | ')'): Pipeline {
     const { at } = this.#reader.peekSpaced();
     const { variables, isAssignment } = this.#declarations(where);
@@ -85,7 +88,7 @@ export class PipelineParser {
     return { variables, isAssignment: false };
   }
 
-  /** Only `range` has two variables. */
+  /** Throws unless a second variable may follow the comma. Only `range` has two variables. */
   #checkSecond(where: string, count: number): void {
     if (where !== 'range' || count > 1)
       throw this.#reader.error(`too many declarations in ${where}`);
@@ -118,7 +121,7 @@ export class PipelineParser {
     return { at, text: operands.map(inCommand).join(' '), operands };
   }
 
-  /** A term with the fields that follow it without a space. */
+  /** Parses a term together with the fields that follow it without a space. */
   #operand(): Operand | undefined {
     const term = this.#term();
     if (term === undefined || this.#reader.peek().kind !== 'field') return term;
@@ -187,5 +190,5 @@ export class PipelineParser {
   }
 }
 
-/** A pipeline that is an operand stands in parentheses, which are not its own text. */
+/** Returns an operand's text within a command. A pipeline gets parentheses, which are not part of its own text. */
 const inCommand = ({ kind, text }: Operand): string => (kind === 'pipeline' ? `(${text})` : text);

@@ -6,7 +6,7 @@ import { describeToken, type Token, type TokenKind, tokensOf } from './lex.ts';
 const depthMax = 200;
 
 export class TokenReader {
-  /** Line of the action that is read, for errors further below. */
+  /** The line on which the current action began, for errors on later lines. */
   actionLine: number | undefined;
   readonly #tokens: readonly Token[];
   #next = 0;
@@ -67,7 +67,7 @@ export class TokenReader {
     return new TemplateError(message, { line: this.#at(this.#furthest).line });
   }
 
-  /** Errors of the lexer are tokens too. */
+  /** Returns the error for an unexpected token. If the token is an error of the lexer, its message is used. */
   unexpected(token: Token, where: string): TemplateError {
     if (token.kind !== 'error') return this.error(`unexpected ${describeToken(token)} in ${where}`);
     const begun = this.actionLine;
@@ -85,7 +85,7 @@ export class TokenReader {
     return result;
   }
 
-  /** The last token, which ends the template, comes again and again. */
+  /** Returns the token at a position. Beyond the end, it returns the last token, which ends the template. */
   #at(place: number): Token {
     return this.#tokens[Math.min(place, this.#tokens.length - 1)] as Token;
   }

@@ -29,11 +29,11 @@ const struct = (type: string, fields: Readonly<Record<string, Value>>): Struct =
   type,
   fields: new Map(Object.entries(fields)),
 });
-/** Go names an anonymous struct by its fields. */
+/** Creates an anonymous struct, whose type Go names by its fields. */
 const anonymous = (types: string, fields: Readonly<Record<string, Value>>): Struct =>
   struct(`struct { ${types} }`, fields);
 
-/** The data with the types that Swarm gives it. */
+/** Converts the data to template values, with the Go types that Swarm gives it. */
 function valueOf({ Service, Node, Task }: TemplateData): Value {
   const { Architecture, OS } = Node.Platform;
   const to = struct('template.Context', {
@@ -65,9 +65,9 @@ const name = 'expansion';
 export const isTemplate = (source: string): boolean => source.includes('{{');
 
 export interface Expansion {
-  /** Shared by the texts of one container. */
+  /** The evaluation budget, which the texts of one container share. */
   readonly budget?: TemplateBudget;
-  /** Those that the text may call; absent: those of the language. */
+  /** The functions that the text may call; by default the built-in ones. */
   readonly functions?: Functions;
 }
 
@@ -90,7 +90,7 @@ export function expandTemplate(
   }
 }
 
-/** Columns are counted in bytes, from the start of the line. */
+/** Returns an error's message with its position, as Go prints it. Columns are counted in bytes from the start of the line. */
 function placed({ where, message }: TemplateError, source: string): string {
   if (where === undefined) return `1: ${message}`;
   if ('line' in where) return `${where.line}: ${message}`;

@@ -3,7 +3,7 @@ import type { Labels } from '../../model/spec.ts';
 
 export interface Struct {
   readonly kind: 'struct';
-  /** As Go names the type in messages. */
+  /** The type's name in Go's messages. */
   readonly type: string;
   readonly fields: ReadonlyMap<string, Value>;
 }
@@ -39,7 +39,7 @@ export function typeOf(value: Value): string {
   return value.kind;
 }
 
-/** Neither nil nor the zero value of its type; structs are always true. */
+/** Reports whether a value is true in a condition: it is neither nil nor the zero value of its type. Structs are always true. */
 export function isTrue(value: Value | Nil): boolean {
   if (value === undefined) return false;
   if (value.kind === 'map') return Object.keys(value.value).length > 0;
@@ -48,10 +48,10 @@ export function isTrue(value: Value | Nil): boolean {
 
 export const utf8Bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-/** The code points, which Go calls runes. */
+/** Splits a text into its code points, which Go calls runes. */
 export const charactersOf = (text: string): string[] => Array.from(text);
 
-/** The order of strings in Go: by their UTF-8 bytes, which is that of their code points. */
+/** Compares strings as Go does: by their UTF-8 bytes, which gives the order of their code points. */
 export function compareStrings(a: string, b: string): number {
   const [left, right] = [charactersOf(a), charactersOf(b)];
   for (const [i, character] of left.entries()) {
@@ -63,6 +63,6 @@ export function compareStrings(a: string, b: string): number {
   return left.length - right.length;
 }
 
-/** Entries of a map in the order in which Go prints and ranges over them. */
+/** Returns a map's entries in the order in which Go prints them and ranges over them. */
 export const sortedEntries = (map: Labels): readonly [string, string][] =>
   Object.entries(map).sort(([a], [b]) => compareStrings(a, b));
