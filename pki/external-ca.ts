@@ -14,16 +14,16 @@ import { normalizeCertificates, pemEncode } from './pem.ts';
 import { createRequest, readRequest } from './request.ts';
 import { verifyNodeCertificate } from './verify.ts';
 
-/** The network, for one set of roots that an external CA's own certificate may be of. Both reject if anything is wrong. */
+/** An HTTPS client for external CAs that trusts one set of roots. Both methods reject if anything is wrong. */
 export interface CfsslClient {
   /** POSTs JSON; returns the body of a 200. */
   post(url: string, body: string): Promise<string>;
-  /** Whether it is reachable and has the right certificate. */
+  /** Resolves if the CA is reachable and presents a trusted certificate. */
   reach(url: string): Promise<void>;
 }
 export type CfsslConnect = (trustedRootsPem: string) => CfsslClient;
 
-/** Receives every failed attempt: only the last error is thrown, and `askExternalCa` throws none. */
+/** Receives every failed attempt: only the last error is thrown, and `queryExternalCa` throws none. */
 export type CfsslReport = (url: string, error: unknown) => void;
 
 /** The subject of a certificate; the key comes with the request. */
@@ -50,7 +50,7 @@ export const signBody = ({ nodeId, role, clusterId, requestPem }: ExternalReques
     profile: '',
   });
 
-/** The body of a `sign` call that makes a root an intermediate of the CA's own. Throws `bad-key`, `bad-certificate`. */
+/** Returns the body of a `sign` call that makes a root an intermediate of the CA's own. Throws `bad-key`, `bad-certificate`. */
 export function crossSignBody({ certPem, keyPem }: RootMaterial): string {
   const key = privateKeyFromPem(keyPem);
   const { x509 } = readCertificate(certPem);
@@ -63,7 +63,7 @@ export function crossSignBody({ certPem, keyPem }: RootMaterial): string {
   });
 }
 
-/** CFSSL knows these parts of a name. Of a name with others no cross-signed certificate will be accepted. */
+/** The name attributes that CFSSL supports. A root whose name has others gets no acceptable cross-signed certificate. */
 const nameParts = ['C', 'ST', 'L', 'O', 'OU'] as const;
 
 function subjectOf(text: string): object {
@@ -123,7 +123,7 @@ export function acceptExternal(
   return pemEncode('CERTIFICATE', certificate.x509.raw);
 }
 
-/** An additional name of the cluster would be another role. */
+/** Throws unless the certificate has all wanted DNS names and no other of the cluster's, which would grant another role. */
 function checkNames({ x509 }: Certificate, wanted: readonly string[]): void {
   const has = (name: string): boolean =>
     x509.checkHost(name, { subject: 'never', wildcards: false }) !== undefined;
@@ -132,7 +132,7 @@ function checkNames({ x509 }: Certificate, wanted: readonly string[]): void {
     if (name !== '' && !wanted.includes(name) && has(name)) throw refuse(`with the name ${name}`);
 }
 
-/** The cross-signed certificate of a new root, if it is that root's name and key, a CA's, and signed by the old root. */
+/** Returns a cross-signed certificate if it has the new root's name and key, is a CA's, and is signed by the old root. Otherwise throws. */
 export function acceptCrossSigned(
   pem: string,
   rootPem: string,
@@ -144,7 +144,7 @@ export function acceptCrossSigned(
   const wanted = readCertificate(newRootPem);
   const { x509 } = certificate;
   if (!certificate.isCa) throw refuse('not of a CA');
-  // As text: CAs write the same name in other kinds of string.
+  // Names are compared as text, because CAs encode the same name with different string types.
   if (x509.subject !== wanted.x509.subject || !certificate.publicKeyDer.equals(wanted.publicKeyDer))
     throw refuse('of another root');
   if (!x509.checkIssued(root) || !x509.verify(root.publicKey)) throw refuse('of another issuer');
@@ -173,7 +173,7 @@ async function firstOf(
   throw failure;
 }
 
-/** A node's certificate, followed by the intermediate while a rotation runs: the external CAs' `Authority.signNode`. */
+/** Has an external CA issue a node's certificate. As with `Authority.signNode`, the intermediate follows it during a rotation. */
 export async function signExternally(
   connect: CfsslConnect,
   signing: ExternalSigning,
@@ -189,7 +189,7 @@ export async function signExternally(
   return intermediatePem === '' ? leaf : leaf + normalizeCertificates(intermediatePem);
 }
 
-/** Requests a decision from the external CAs. Never rejects: a failed request means no. */
+/** Checks whether an external CA is reachable, or has one cross-sign a new root. Never rejects: a failure gives false or undefined. */
 export async function askExternalCa(
   connect: CfsslConnect,
   question: CaQuestion,

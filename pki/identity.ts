@@ -16,12 +16,12 @@ export const caName = 'swarm-ca';
 /** X.520 caps common name and organisation at 64; DNS labels at 63. */
 const namePattern = /^[A-Za-z0-9](?:[A-Za-z0-9_-]{0,61}[A-Za-z0-9])?$/;
 
-/** The role an OU stands for; undefined for any other text. */
+/** Returns the role that an OU stands for, or undefined for any other text. */
 export const roleOfUnit = (unit: string | undefined): Role | undefined =>
   (Object.keys(roleUnits) as Role[]).find((role) => roleUnits[role] === unit);
 
 /**
- * Whether text can be a node ID or cluster ID. It becomes a DNS name and one token of a NATS subject,
+ * Reports whether text can be a node ID or cluster ID. It becomes a DNS name and one token of a NATS subject,
  * hence no dots, blanks or wildcards. Names that begin with `swarm-` are the roles' own: a node called
  * `swarm-manager` would get a manager's DNS name, and with it a manager's route.
  */
@@ -34,7 +34,7 @@ export function requireIdentityName(what: string, text: string): void {
   if (!isIdentityName(text)) throw new PkiError('bad-name', `not usable as ${what}: '${text}'`);
 }
 
-/** DNS names of a certificate: own name and role; managers also serve as the CA (Swarm's rule). */
+/** Returns a certificate's DNS names: the node ID and the role. As in Swarm, managers also get the CA's name. */
 export function dnsNames(nodeId: string, role: Role): readonly string[] {
   const names = [nodeId, roleUnits[role]];
   return role === 'manager' ? [...names, caName] : names;

@@ -8,7 +8,7 @@ const secretBytes = 16;
 const secretChars = 25;
 const tokenPattern = /^SWMTKN-1-([0-9a-z]{50})-([0-9a-z]{25})$/;
 
-/** The two parts of a token: the joiner checks the root by one, the CA the joiner by the other. */
+/** The two parts of a join token. The joining node verifies the root by `rootDigest`, and the CA verifies the node by `secret`. */
 export interface JoinToken {
   readonly rootDigest: Buffer;
   readonly secret: Buffer;
@@ -18,13 +18,13 @@ export type JoinTokenResult =
   | { readonly ok: true; readonly token: JoinToken }
   | { readonly ok: false; readonly reason: 'malformed' | 'out-of-range' | 'fips' };
 
-/** 16 fresh random bytes; manager and worker tokens differ in nothing else. */
+/** Returns 16 random bytes. Manager and worker tokens differ only in this secret. */
 export function newJoinSecret(): Buffer {
   return randomBytes(secretBytes);
 }
 
 /**
- * The digest in a token: SHA-256 over the PEM text of the root certificate, not over its DER. swarmkit
+ * Returns a token's digest: SHA-256 over the PEM text of the root certificate, not over its DER. swarmkit
  * does it so (ca.NewRootCA: `digest.FromBytes(rootCertBytes)`), after NormalizePEMs; so the bytes are
  * those of `normalizeCertificates` (64 columns, LF, final LF), whatever white space the input has.
  * Throws `bad-pem`.
@@ -34,7 +34,7 @@ export function rootDigest(rootPem: string): Buffer {
 }
 
 /**
- * `SWMTKN-1-<root digest, base36, 50 digits>-<secret, base36, 25 digits>` (swarmkit's GenerateJoinToken,
+ * Formats a token as `SWMTKN-1-<root digest, base36, 50 digits>-<secret, base36, 25 digits>` (swarmkit's GenerateJoinToken,
  * version 1). Throws `bad-pem`, or `bad-key` if the secret is not 16 bytes.
  */
 export function makeJoinToken(rootPem: string, secret: Uint8Array): string {
@@ -65,7 +65,7 @@ export function tokenMatches(given: string, expected: string): boolean {
   return timingSafeEqual(digest(given), digest(expected));
 }
 
-/** Whether this is the root the token was made for: the joiner's check before it sends its token. Throws `bad-pem`. */
+/** Reports whether the token was made for this root. A joining node checks that before it sends its token. Throws `bad-pem`. */
 export function rootMatchesToken(rootPem: string, token: JoinToken): boolean {
   return rootDigest(rootPem).equals(token.rootDigest);
 }

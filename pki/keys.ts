@@ -17,8 +17,8 @@ const rsaExponentMin = 65537n;
 const rsaExponentMax = 0xffff_ffffn;
 
 /**
- * A fresh P-256 key pair, the kind Swarm uses for nodes and roots. Not by `generateKeyPairSync`: Node.js has deadlocked when the garbage
- * collector freed that call's job while the key was read.
+ * Generates a P-256 key pair, the kind Swarm uses for nodes and roots. It avoids `generateKeyPairSync`, because Node.js has deadlocked
+ * when the garbage collector freed that call's job while the key was being read.
  */
 export function generateKeys(): { readonly publicKey: KeyObject; readonly privateKey: KeyObject } {
   const pair = createECDH('prime256v1');
@@ -33,7 +33,7 @@ export function privateKeyToPem(key: KeyObject): string {
   return key.export({ type: 'pkcs8', format: 'pem' }).toString();
 }
 
-/** A private key from PEM (PKCS#8, SEC1 or PKCS#1). Throws `bad-key`, also if it is encrypted. */
+/** Parses a private key from PEM (PKCS#8, SEC1 or PKCS#1). Throws `bad-key`, also if it is encrypted. */
 export function privateKeyFromPem(pem: string): KeyObject {
   try {
     return createPrivateKey(pem);
@@ -48,21 +48,21 @@ export function spkiOf(key: KeyObject): Buffer {
 }
 
 /**
- * A public key that may stand in a node's certificate: P-256 or P-384 with a named curve and an
+ * Imports a public key if it is allowed in a node's certificate: P-256 or P-384 with a named curve and an
  * uncompressed point (all that Go's TLS reads), or RSA of 2048–8192 bits. Throws `bad-key` or `bad-der`.
  */
 export function acceptPublicKey(spki: Uint8Array): KeyObject {
   return isEcKey(spki) ? importSpki(spki) : acceptRsa(importSpki(spki));
 }
 
-/** SubjectPublicKeyInfo of a key, if it is one that may stand in a node's certificate. Throws `bad-key` or `bad-der`. */
+/** Returns a key's SubjectPublicKeyInfo if the key is allowed in a node's certificate. Throws `bad-key` or `bad-der`. */
 export function acceptedSpki(key: KeyObject): Buffer {
   const spki = spkiOf(key);
   if (!isEcKey(spki)) acceptRsa(key);
   return spki;
 }
 
-/** EC, and of a form that is accepted; false for RSA. */
+/** Returns true for an EC key in an accepted form, and false for an RSA key. Throws `bad-key` for any other. */
 function isEcKey(spki: Uint8Array): boolean {
   const [algorithm, bitString] = readChildren(readDer(spki), tags.sequence);
   if (algorithm === undefined || bitString?.tag !== tags.bitString) throw badKey('malformed key');
@@ -91,7 +91,7 @@ function acceptRsa(key: KeyObject): KeyObject {
   return key;
 }
 
-/** What stands before the point of a P-256 key. */
+/** The DER bytes that precede the point in a P-256 key's SubjectPublicKeyInfo. */
 const p256Head = Buffer.from('3059301306072a8648ce3d020106082a8648ce3d03010703420004', 'hex');
 const p256Bytes = 32;
 
@@ -106,7 +106,7 @@ function importSpki(spki: Uint8Array): KeyObject {
   const der = Buffer.from(spki);
   const point = der.subarray(p256Head.length);
   try {
-    // Nearly every key. OpenSSL reads and writes such a one in a fraction of the time that its DER decoders take.
+    // Nearly every key is P-256. OpenSSL imports it from JWK in a fraction of the time that its DER decoders take.
     if (point.length === 2 * p256Bytes && der.subarray(0, p256Head.length).equals(p256Head))
       return createPublicKey({ format: 'jwk', key: p256Jwk(point) });
     return createPublicKey({ key: der, format: 'der', type: 'spki' });
@@ -136,7 +136,7 @@ const rsaScheme: SignatureScheme = {
   algorithm: () => seq(oid('1.2.840.113549.1.1.11'), nul()),
 };
 
-/** The digest's strength follows the curve. Roots that users bring may be RSA or EC. Throws `bad-key` for other keys. */
+/** Returns how a key signs; the digest's strength follows the curve. Users' roots may be RSA or EC. Throws `bad-key` for other keys. */
 export function signatureScheme(key: KeyObject): SignatureScheme {
   if (key.asymmetricKeyType === 'rsa') {
     acceptRsa(key);
@@ -151,7 +151,7 @@ export function signatureScheme(key: KeyObject): SignatureScheme {
 const purpose = 'natswarm-bus:';
 const signatureBytes = 64;
 
-/** A browser cannot show in TLS that it has the key, so it signs the server's nonce (ECDSA, P-256 and SHA-256, r and s). */
+/** Verifies a signature of the server's nonce (ECDSA, P-256 and SHA-256, r and s). Browsers prove their key this way instead of in TLS. */
 export function provesKey(key: KeyObject, nonce: string, signature: string): boolean {
   const signed = Buffer.from(signature, 'base64url');
   if (key.asymmetricKeyType !== 'ec' || signed.length !== signatureBytes || nonce === '')

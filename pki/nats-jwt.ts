@@ -3,6 +3,8 @@ import { isRecord } from '../domain/same-data.ts';
 import { PkiError } from './errors.ts';
 import { isPublicNKey, type NKey, signWithNKey, toBase32, verifyWithNKey } from './nkey.ts';
 
+/* Reads and signs the JWTs of the auth callout, by which nats-server delegates the authentication of connections to the daemon. */
+
 /** Claims format 2 of nats-io/jwt; nats-server refuses newer, and reads older by other rules. */
 const claimsVersion = 2;
 const header = encodePart({ typ: 'JWT', alg: 'ed25519-nkey' });
@@ -39,7 +41,7 @@ export interface UserOptions {
 }
 
 /**
- * The JWT that makes a connection a user with these permissions. For servers whose accounts stand in
+ * Signs the JWT that makes a connection a user with these permissions. It is for servers whose accounts are in
  * their configuration: `aud` names the account, and `issuer_account` must be absent. Subjects not
  * allowed are denied, also when the list is empty (to NATS itself an empty list allows everything).
  * Throws `bad-nkey`.
@@ -74,7 +76,7 @@ export interface AuthResponseOptions {
   readonly answer: { readonly userJwt: string } | { readonly error: string };
 }
 
-/** The response to a callout as JWT; published to its reply subject. Throws `bad-nkey`. */
+/** Signs the response to a callout as a JWT, to be published to its reply subject. Throws `bad-nkey`. */
 export function signAuthResponseJwt(options: AuthResponseOptions): string {
   const { request, answer } = options;
   requirePublic('user', request.userKey);
@@ -102,7 +104,7 @@ export interface AuthRequest {
   readonly user: string | undefined;
   readonly password: string | undefined;
   readonly token: string | undefined;
-  /** Of the nonce, which is present then. */
+  /** The client's signature of `nonce`. If it is present, so is the nonce. */
   readonly signature: string | undefined;
   readonly nonce: string | undefined;
   /** Undefined without TLS. Chains are PEM texts, leaf first; only `verifiedChains` was verified by the server. */
@@ -172,7 +174,7 @@ function signClaims(issuer: NKey, nowMs: number, claims: Claims): string {
   return `${signed}.${signWithNKey(issuer, Buffer.from(signed)).toString('base64url')}`;
 }
 
-/** The claims of a token whose issuer, a server, signed it. */
+/** Returns a token's claims after verifying that its issuer, a server, signed it. */
 function openClaims(token: string): Fields {
   if (token.length > tokenCharsMax) throw new PkiError('bad-jwt', 'token too long');
   const [head, body, signature, ...more] = token.split('.');

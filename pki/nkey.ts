@@ -37,7 +37,7 @@ const seedChars = 58;
 const pkcs8Prefix = Buffer.from('302e020100300506032b657004220420', 'hex');
 const spkiPrefix = Buffer.from('302a300506032b6570032100', 'hex');
 
-/** A key pair from 32 raw seed bytes, random unless given. Throws `bad-nkey` for another length. */
+/** Creates a key pair from 32 raw seed bytes, which are random by default. Throws `bad-nkey` for another length. */
 export function createNKey(kind: NKeyKind, seed: Uint8Array = randomBytes(rawKeyBytes)): NKey {
   if (seed.length !== rawKeyBytes) throw new PkiError('bad-nkey', 'a seed has 32 bytes');
   const privateKey = createPrivateKey({
@@ -50,7 +50,7 @@ export function createNKey(kind: NKeyKind, seed: Uint8Array = randomBytes(rawKey
   return { kind, publicKey: encode(Uint8Array.of(prefixes[kind]), raw), privateKey };
 }
 
-/** The seed as text (`SA…`, `SU…`, …): the secret that `nkeyFromSeed` reads. */
+/** Returns the seed as text (`SA…`, `SU…`, …), the secret that `nkeyFromSeed` reads. */
 export function seedOf(key: NKey): string {
   const raw = key.privateKey.export({ type: 'pkcs8', format: 'der' }).subarray(pkcs8Prefix.length);
   const prefix = prefixes[key.kind];
@@ -58,7 +58,7 @@ export function seedOf(key: NKey): string {
   return encode(Uint8Array.of(seedPrefix | (prefix >> 5), (prefix & 31) << 3), raw);
 }
 
-/** A key pair from its seed text. Throws `bad-nkey`. */
+/** Restores a key pair from its seed text. Throws `bad-nkey`. */
 export function nkeyFromSeed(text: string): NKey {
   const bytes = decode(text, seedChars);
   const first = bytes.readUInt8(0);
@@ -68,7 +68,7 @@ export function nkeyFromSeed(text: string): NKey {
   return createNKey(kind, bytes.subarray(2));
 }
 
-/** Whether text is the public key of this kind, checksum included. */
+/** Reports whether text is a public key of this kind with a valid checksum. */
 export function isPublicNKey(kind: NKeyKind, text: string): boolean {
   try {
     decodePublic(kind, text);
@@ -78,12 +78,12 @@ export function isPublicNKey(kind: NKeyKind, text: string): boolean {
   }
 }
 
-/** Ed25519 signature, 64 bytes. */
+/** Returns the 64-byte Ed25519 signature of the data. */
 export function signWithNKey(key: NKey, data: Uint8Array): Buffer {
   return sign(null, data, key.privateKey);
 }
 
-/** Whether the holder of this public key signed the data. Throws `bad-nkey` for an invalid key. */
+/** Reports whether the holder of this public key signed the data. Throws `bad-nkey` for an invalid key. */
 export function verifyWithNKey(
   kind: NKeyKind,
   publicKey: string,
@@ -93,7 +93,7 @@ export function verifyWithNKey(
   return verify(null, data, keyObjectOf(kind, publicKey), signature);
 }
 
-/** Creating a key object takes as long as verifying a signature, and few servers send callouts for thousands of connections. */
+/** A cache of key objects. Creating one takes as long as a verification, and a few servers sign the callouts of all connections. */
 const keyObjects = new Map<string, KeyObject>();
 const keyObjectsMax = 64;
 
@@ -133,7 +133,7 @@ function decode(text: string, chars: number): Buffer {
   return body;
 }
 
-/** CRC-16/XMODEM: polynomial 0x1021, start 0, no reflection. */
+/** Computes CRC-16/XMODEM: polynomial 0x1021, start 0, no reflection. */
 function crc16(bytes: Uint8Array): number {
   let crc = 0;
   for (const byte of bytes) {
@@ -146,7 +146,7 @@ function crc16(bytes: Uint8Array): number {
 
 const base32Digits = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
 
-/** RFC 4648 base32 without padding. */
+/** Encodes bytes as RFC 4648 base32 without padding. */
 export function toBase32(bytes: Uint8Array): string {
   let text = '';
   let pending = 0;

@@ -1,9 +1,9 @@
 import { PkiError } from './errors.ts';
 
-/** A root bundle of a few RSA certificates stays far below; anything larger is not ours to read. */
+/** The size limit of a PEM text. A bundle of a few RSA roots stays far below it. */
 const pemCharsMax = 256 * 1024;
 
-/** PEM as Go's pem.EncodeToMemory writes it: 64 columns, LF, an LF at the end, no headers. */
+/** Encodes PEM as Go's pem.EncodeToMemory does: 64 columns, LF, an LF at the end, no headers. */
 export function pemEncode(label: string, der: Uint8Array): string {
   const lines =
     Buffer.from(der)
@@ -13,7 +13,7 @@ export function pemEncode(label: string, der: Uint8Array): string {
 }
 
 /**
- * The DER of each block with this label, in order; text between blocks is skipped, as in a file of
+ * Returns the DER of each block with this label, in order; text between blocks is skipped, as in a file of
  * `openssl x509 -text`. Throws `bad-pem` if there is none, if one is damaged, or above the size cap.
  */
 export function pemDecode(label: string, text: string): readonly Buffer[] {
@@ -32,7 +32,7 @@ export function pemDecode(label: string, text: string): readonly Buffer[] {
   return blocks;
 }
 
-/** The one block with this label. Throws `bad-pem` if there is none or more than one. */
+/** Returns the DER of the only block with this label. Throws `bad-pem` if there is none or more than one. */
 export function pemDecodeOne(label: string, text: string): Buffer {
   const [block, ...more] = pemDecode(label, text);
   if (block === undefined || more.length > 0)
@@ -41,7 +41,7 @@ export function pemDecodeOne(label: string, text: string): Buffer {
 }
 
 /**
- * A bundle of certificates in the one form digests are taken over: each block re-encoded, nothing
+ * Returns a bundle of certificates in the canonical form that digests are computed over: each block re-encoded, nothing
  * between blocks. Same bytes as swarmkit's NormalizePEMs. Throws `bad-pem`.
  */
 export function normalizeCertificates(pem: string): string {
@@ -50,7 +50,7 @@ export function normalizeCertificates(pem: string): string {
     .join('');
 }
 
-/** Whether no block of the text is anything but a certificate, a private key that came along for instance. */
+/** Reports whether every PEM block of the text is a certificate, and none is, for example, a private key. */
 export function hasOnlyCertificates(pem: string): boolean {
   return [...pem.matchAll(/-----BEGIN ([^-\n]*)-----/g)].every(
     ([, name]) => name === 'CERTIFICATE',

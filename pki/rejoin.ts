@@ -18,9 +18,9 @@ const channelBytes = 32;
 /** A DER signature of RSA-8192 has 1 KiB. */
 const proofCharsMax = 2_048;
 
-/** Identifies this one TLS connection, base64url: a proof made on it is invalid on others. Throws `bad-request`. */
+/** Returns a base64url value unique to this TLS connection, so that a proof made on it is invalid on others. Throws `bad-request`. */
 export function rejoinChannel(socket: Channel): string {
-  // before 1.3 two connections can be made to have the same one
+  // Before TLS 1.3, an attacker can make two connections export the same value.
   if (socket.getProtocol() !== 'TLSv1.3') throw new PkiError('bad-request', 'TLS 1.3 is needed');
   return socket
     .exportKeyingMaterial(channelBytes, channelLabel, Buffer.alloc(0))
@@ -34,11 +34,11 @@ function messageOf({ clusterId, nodeId, channel, requestPem }: RejoinClaim): Buf
   return Buffer.from(JSON.stringify(fields));
 }
 
-/** The node's proof, base64. Throws `bad-key`, `bad-pem`. */
+/** Signs a rejoin claim with the node's last key, and returns the proof in base64. Throws `bad-key`, `bad-pem`. */
 export const proveRejoin = (claim: RejoinClaim, lastKey: KeyObject): string =>
   sign(signatureScheme(lastKey).digest, messageOf(claim), lastKey).toString('base64');
 
-/** Whether the holder of the last certificate's key made this claim. Never throws for anything that the node sends. */
+/** Reports whether the holder of the last certificate's key made this claim. Never throws for anything that the node sends. */
 export function checkRejoin(claim: RejoinClaim, proof: string, lastPublicKey: Buffer): boolean {
   if (proof.length > proofCharsMax) return false;
   const signature = Buffer.from(proof, 'base64');

@@ -32,7 +32,7 @@ const schemes: ReadonlyMap<string, { readonly key: 'ec' | 'rsa'; readonly digest
     ['300d06092a864886f70d01010d0500', { key: 'rsa', digest: 'sha512' }],
   ]);
 
-/** A certificate request (PKCS#10) as PEM. Subject and attributes are empty: the CA decides them. Throws `bad-key`. */
+/** Creates a certificate request (PKCS#10) as PEM. Subject and attributes are empty, as the CA decides them. Throws `bad-key`. */
 export function createRequest(privateKey: KeyObject): string {
   const scheme = signatureScheme(privateKey);
   const version1 = integer(Uint8Array.of(0));
@@ -44,9 +44,9 @@ export function createRequest(privateKey: KeyObject): string {
 }
 
 /**
- * The public key of a request whose signature proves that the sender holds the private key. Subject,
+ * Returns the public key of a request whose signature proves that the sender holds the private key. Subject,
  * names and attributes are not read. Accepts what `acceptPublicKey` accepts. Whatever the text is,
- * the answer is a key or a PkiError (`bad-request`, `bad-key`, `bad-pem`, `bad-der`), in time linear
+ * the result is a key or a PkiError (`bad-request`, `bad-key`, `bad-pem`, `bad-der`), in time linear
  * in its length (at most 16 KiB).
  */
 export function readRequest(pem: string): KeyObject {

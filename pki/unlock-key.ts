@@ -1,6 +1,8 @@
 import { createCipheriv, createDecipheriv, createPrivateKey, randomBytes } from 'node:crypto';
 import { PkiError } from './errors.ts';
 
+/* The unlock key of autolocked managers, and the encryption of other keys on disk. */
+
 const prefix = 'SWMKEY-1-';
 const keyBytes = 32;
 
@@ -14,12 +16,12 @@ export type UnlockKeyResult =
   | { readonly ok: true; readonly key: Buffer }
   | { readonly ok: false; readonly reason: 'malformed' };
 
-/** 32 fresh random bytes: a key-encryption key (the unlock key) or a data key. */
+/** Returns 32 random bytes, for a key-encryption key (the unlock key) or a data key. */
 export function newKey(): Buffer {
   return randomBytes(keyBytes);
 }
 
-/** `SWMKEY-1-` and the unpadded standard base64 of the key (swarmkit's HumanReadableKey). Throws `bad-key`. */
+/** Formats a key as `SWMKEY-1-` and its unpadded standard base64 (swarmkit's HumanReadableKey). Throws `bad-key`. */
 export function formatUnlockKey(key: Uint8Array): string {
   const base64 = Buffer.from(requireKey(key)).toString('base64');
   return prefix + base64.replace(/(?<!=)=+$/, '');
@@ -48,7 +50,7 @@ export function wrap(secret: Uint8Array, kek: Uint8Array, purpose: string): Buff
   return Buffer.concat([Uint8Array.of(wrapVersion), nonce, sealed, cipher.getAuthTag()]);
 }
 
-/** Whether this has the form of a result of `wrap`. Only the key can prove it. */
+/** Reports whether the bytes have the format of a result of `wrap`. Only unwrapping with the key can prove that they are one. */
 export const isWrapped = (bytes: Uint8Array): boolean =>
   bytes.length >= 1 + nonceBytes + tagBytes && bytes[0] === wrapVersion;
 
@@ -70,7 +72,7 @@ export function unwrap(wrapped: Uint8Array, kek: Uint8Array, purpose: string): B
   }
 }
 
-/** Encrypted with a random secret as PKCS#8 (PBES2, AES-256). Its key derivation protects little: the secret must be random. */
+/** Encrypts a private key as PKCS#8 (PBES2, AES-256). That key derivation is weak, so the secret must be random. */
 export const sealKeyPem = (pem: string, secret: string): string =>
   createPrivateKey(pem)
     .export({ type: 'pkcs8', format: 'pem', cipher: 'aes-256-cbc', passphrase: secret })

@@ -1,4 +1,4 @@
-/** Roots that users bring: RSA or EC, checked as swarmkit checks them, with its texts. */
+/** Validates the root CAs that users supply, RSA or EC, with swarmkit's checks and error texts. */
 import type { IssuerId, RootReading } from '../domain/ca/ports.ts';
 import { type Certificate, readCertificate, readCertificates } from './certificate-reader.ts';
 import { expectTag, readChildren, readDer, tags } from './der.ts';
@@ -6,7 +6,7 @@ import { orElse } from './errors.ts';
 import { privateKeyFromPem, privateKeyToPem, signatureScheme } from './keys.ts';
 import { hasOnlyCertificates } from './pem.ts';
 
-/** Signature algorithms of a root, by the hex of their identifier: those that count, and names of others. */
+/** The accepted signature algorithms of a root, by their OID in hex. `otherNames` names rejected ones for the error text. */
 const accepted: ReadonlySet<string> = new Set([
   '2a864886f70d01010b',
   '2a864886f70d01010c',
@@ -29,13 +29,13 @@ const unreadable =
 const keyDecodeFailed = '{"code":2002,"message":"Failed to decode private key"}';
 const keyParseFailed = '{"code":2003,"message":"Failed to parse private key"}';
 
-/** Subject and key of a certificate, to compare issuers. Throws `bad-pem`, `bad-certificate`. */
+/** Returns a certificate's subject and public key, by which issuers are compared. Throws `bad-pem`, `bad-certificate`. */
 export function issuerOf(pem: string): IssuerId {
   const { subjectDer, publicKeyDer } = readCertificate(pem);
   return { subject: subjectDer.toString('base64'), publicKey: publicKeyDer.toString('base64') };
 }
 
-/** `keyPem` is '' where external CAs have the key. Never throws for what users give. */
+/** Validates a user's root certificate and key. `keyPem` is '' if external CAs hold the key. Never throws for bad input. */
 export function readUserRoot(certPem: string, keyPem: string, nowMs: number): RootReading {
   if (!hasOnlyCertificates(certPem)) return { ok: false, text: unreadable };
   const certificates = orElse(undefined, () => readCertificates(certPem));
@@ -55,7 +55,7 @@ export function readUserRoot(certPem: string, keyPem: string, nowMs: number): Ro
   };
 }
 
-/** Go accepts any trusted certificate as a root. Here it must be self-signed: Node's TLS refuses other chains. */
+/** Returns why a root is rejected, or undefined. Unlike in Go, it must be self-signed, because Node's TLS refuses other chains. */
 function refuseRoot(root: Certificate, nowMs: number): string | undefined {
   const algorithm = algorithmOf(root);
   if (!accepted.has(algorithm))

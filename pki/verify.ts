@@ -45,7 +45,7 @@ export function trustRoots(rootsPem: string): TrustedRoots {
   };
 }
 
-/** As `trustRoots`, cached until the text changes. */
+/** Returns a getter for the trusted roots that parses them again only when their text changes. */
 export function cachedRoots(pem: () => string): () => TrustedRoots {
   let text = pem();
   let roots = trustRoots(text);
@@ -95,7 +95,7 @@ function refuse(certificate: Certificate, clusterId: string, nowMs: number): Ref
   return undefined;
 }
 
-/** The best result of any root: accepted, or the reason of the one that came closest. */
+/** Returns undefined if a trusted root has signed the certificate, and otherwise why the closest candidate was rejected. */
 function refuseIssuer(
   certificate: Certificate,
   trusted: TrustedRoots,

@@ -7,11 +7,11 @@ import {
   recordPlaceOf,
 } from '../domain/record-place.ts';
 
-/** The history of one manager, in memory. It outlives the manager's process. */
+/** A simulated manager's event history, in memory. It outlives the manager's process. */
 export class MemoryArchive<T extends PlacedChange> implements Archive<T> {
   readonly #itemsMax: number;
   #items: T[] = [];
-  /** It has everything after this record, up to `#upTo`. */
+  /** The archive has all items after this record, up to `#upTo`. */
   #from = 0;
   #upTo = 0;
 
@@ -19,7 +19,7 @@ export class MemoryArchive<T extends PlacedChange> implements Archive<T> {
     this.#itemsMax = itemsMax;
   }
 
-  /** For a manager that starts with the state at this record. After a gap, the history begins again. */
+  /** Opens the archive for a manager whose state is at record `index`. Later items are dropped; after a gap, all of them are. */
   open(index: number): this {
     this.#items = index > this.#upTo ? [] : this.#items.filter((item) => item.index <= index);
     this.#from = index > this.#upTo ? index : Math.min(this.#from, index);

@@ -9,7 +9,7 @@ import { matches } from './network.ts';
 
 type Headers = Readonly<Record<string, string>>;
 
-/** The `Bus` port has no headers, so they travel in the body. */
+/** The body field that carries a message's headers, because the `Bus` port has none. */
 const headersField = 'simulated headers';
 export const withHeaders = (body: object, headers: Headers): object => ({
   [headersField]: headers,
@@ -17,8 +17,8 @@ export const withHeaders = (body: object, headers: Headers): object => ({
 });
 
 /**
- * The part of a NATS connection that the SDK uses, on a `Bus`. It checks subjects as nats-server does for this client. Closing it leaves
- * the bus to `onClose`.
+ * Implements, on a `Bus`, the part of a NATS connection that the SDK uses. It checks subjects as nats-server does for this client.
+ * Closing it calls `onClose`, which is responsible for closing the bus.
  */
 export function connectionOn(bus: Bus, client: Client, onClose: () => void): NatsConnection {
   const { publishes, subscribes } = subjectsOf(client);
@@ -85,7 +85,7 @@ function messageOf({ subject, body, reply }: BusMessage): Msg {
   return message as unknown as Msg;
 }
 
-/** The changes of a connection, for one reader. */
+/** A connection's disconnect and reconnect events, for one reader. */
 class Statuses implements AsyncIterable<Status> {
   readonly #waiting: Status[] = [];
   readonly #unfollow: () => void;

@@ -91,6 +91,6 @@ function unsupported(): never {
   );
 }
 
-/** The methods that are not given throw `Unimplemented`. */
+/** Completes a partial implementation: every missing method throws `Unimplemented`. */
 const partly = <T extends object>(given: Partial<T>): T =>
   new Proxy(given, { get: (_, name) => given[name as keyof T] ?? unsupported }) as T;

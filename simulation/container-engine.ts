@@ -5,7 +5,7 @@ import type { NodeDescription, Task } from '../domain/model/objects.ts';
 import type { PortConfig } from '../domain/model/spec.ts';
 import type { Clock } from '../lib/clock.ts';
 
-/** What a simulated container does. Without any of it: it runs until it is told to stop and ends with code 0. */
+/** What a simulated container does. By default it runs until it is stopped, and then exits with code 0. */
 export interface Program {
   /** Why the engine cannot start it. */
   readonly broken?: string;
@@ -24,15 +24,15 @@ export interface Program {
 type Operation = 'look' | 'create' | 'start' | 'stop' | 'remove';
 export interface SimulatedEngineOptions {
   readonly clock: Clock;
-  /** Seeded; draws latencies and what becomes of calls that a dying engine cuts off. */
+  /** A seeded source of randomness. It decides latencies, and whether calls that a dying engine interrupts take effect. */
   readonly random: () => number;
   readonly program?: (task: Task, imageId?: string) => Program;
   readonly description?: Partial<NodeDescription>;
   /** Shortest and longest time of a call, ms. */
   readonly latencyMs?: Partial<Readonly<Record<Operation, readonly [number, number]>>>;
-  /** Otherwise all containers share a short ID, and managers store the container and exit code of only one task. */
+  /** Gives containers distinct short IDs. Otherwise all share one, and managers store the container and exit code of only one task. */
   readonly hasDistinctIds?: boolean;
-  /** The processors that a running task uses now. Without it nobody can ask for the use. */
+  /** Returns the CPU cores that a running task currently uses. Without it, the executor does not offer `usage`. */
   readonly cpusOf?: (task: Task) => number;
 }
 
@@ -48,7 +48,7 @@ export interface Container {
   exitCode: number;
   outOfMemory: boolean;
   health: 'none' | 'starting' | 'healthy' | 'unhealthy';
-  /** Time of processors until somebody last asked. */
+  /** The CPU time that the container had used at the last usage query. */
   used: { readonly at: number; readonly cpuMs: number };
 }
 
@@ -68,11 +68,11 @@ const away = (): EngineError => new EngineError('the engine is unavailable', tru
 
 /** A container engine in memory. It outlives its executors (`simulatedExecutor`), as a real one outlives the agent. */
 export class SimulatedEngine {
-  /** How often each task's container was started; more than once is a bug of whoever drives the engine. */
+  /** How often each task's container was started. More than once is a bug in the code that drives the engine. */
   readonly starts = new Map<string, number>();
   /** References that neither the engine nor a registry has. */
   readonly missingImages = new Set<string>();
-  /** Asked before every call that changes something; an error that it gives fails the call. */
+  /** A fault-injection hook that runs before every call takes effect. If it returns an error, the call fails with it. */
   interfere: (operation: Operation, taskId: string) => EngineError | undefined = () => undefined;
   readonly #options: SimulatedEngineOptions;
   readonly #containers = new Map<string, Container>();
@@ -80,9 +80,9 @@ export class SimulatedEngine {
   readonly #whenUp = new Set<() => void>();
   #isUp = true;
   #hangs = false;
-  /** How often it has come back. */
+  /** Increases whenever the engine goes down, comes up or resumes, so that a checker can notice an outage between two samples. */
   comebacks = 0;
-  /** What a hanging engine is to do when it goes on. */
+  /** The calls that a hanging engine completes when it resumes. */
   readonly #held = new Set<() => void>();
   #count = 0;
 
@@ -90,25 +90,25 @@ export class SimulatedEngine {
     this.#options = options;
   }
 
-  /** It answers. */
+  /** Reports whether the engine responds to calls. */
   get isUp(): boolean {
     return this.#isUp && !this.#hangs;
   }
 
-  /** Task id and state of every container there is. */
+  /** Returns the state of every container, by task ID. */
   states(): ReadonlyMap<string, Container['state']> {
     return new Map([...this.#containers].map(([id, { state }]) => [id, state]));
   }
 
   // ---------------------------------------------------------------- faults
 
-  /** The engine stops answering. Containers run on. */
+  /** Takes the engine down, so that calls fail. Containers keep running. */
   down(): void {
     this.#isUp = false;
     this.resume();
   }
 
-  /** It takes calls and neither acts nor answers. Containers run on. */
+  /** Makes the engine hang: it accepts calls, but neither acts nor responds. Containers keep running. */
   hang(): void {
     this.#hangs = true;
   }
@@ -135,13 +135,13 @@ export class SimulatedEngine {
     for (const container of this.#containers.values()) this.#changed(container);
   }
 
-  /** Power failure: every container has ended, but is still there. The engine stays down. */
+  /** Simulates a power failure: every container exits but still exists. The engine stays down. */
   powerOff(): void {
     this.down();
     for (const container of this.#containers.values()) this.#end(container, killed);
   }
 
-  /** Ends a running container from within. */
+  /** Makes a running container exit by itself with this code. */
   crash(taskId: string, exitCode: number): void {
     this.#end(this.#must(taskId), exitCode);
   }
@@ -158,7 +158,7 @@ export class SimulatedEngine {
     this.#changed(container);
   }
 
-  /** Somebody removes the container behind the agent's back. */
+  /** Removes a container without the agent's knowledge, as `docker rm -f` would. */
   destroy(taskId: string): void {
     this.removeNow(taskId);
   }
@@ -188,7 +188,7 @@ export class SimulatedEngine {
     return this.#options.cpusOf !== undefined;
   }
 
-  /** What the container has used, as if it had used as much since the last question as it does now. */
+  /** Returns a container's cumulative usage, assuming that its current rate has held since the last query. */
   usageOf(container: Container): ContainerUsage {
     const at = this.#options.clock.now();
     const cpus = this.#options.cpusOf?.(container.task) ?? 0;
@@ -197,7 +197,7 @@ export class SimulatedEngine {
     return { ...container.used, memoryBytes: 0 };
   }
 
-  /** The share of its processors that containers use now. */
+  /** Returns the share of the node's CPUs that containers currently use. */
   load(): number {
     const running = [...this.all()].filter(({ state }) => state === 'running');
     const cpus = running.reduce((sum, { task }) => sum + (this.#options.cpusOf?.(task) ?? 0), 0);
@@ -213,8 +213,8 @@ export class SimulatedEngine {
   }
 
   /**
-   * One call: `act` happens after a latency. An engine that is down rejects it, having acted or not when it dies
-   * meanwhile. Aborting leaves the call's effect to itself. Without a scope nobody aborts it.
+   * Simulates one API call, running `act` after a random latency. An engine that is down rejects the call; if it goes down meanwhile,
+   * `act` may or may not have run. Aborting the scope rejects the call but does not cancel its effect.
    */
   call<T>(
     operation: Operation,
@@ -293,7 +293,7 @@ export class SimulatedEngine {
     return undefined;
   }
 
-  /** Gives the time after which a stop has ended the container, ms. */
+  /** Stops a container, and returns how many ms it takes to exit. */
   stopNow(container: Container): number {
     const { stop = 0 } = container.program;
     const { StopGracePeriod } = container.task.spec.ContainerSpec;
@@ -322,7 +322,7 @@ export class SimulatedEngine {
     this.#changed(container);
   }
 
-  /** Resolves at the next change of the container that the engine can tell of. */
+  /** Resolves at the next change of the container that the engine can report. */
   changed(container: Container, scope: AbortSignal): Promise<void> {
     return this.#next(container.watchers, scope);
   }
@@ -353,7 +353,7 @@ export class SimulatedEngine {
     });
   }
 
-  /** A dead engine tells nothing; `up` makes good for it. */
+  /** Wakes a container's watchers. An engine that is down reports nothing, so `up` wakes them all later. */
   #changed(container: Container): void {
     if (this.isUp) for (const wake of container.watchers) wake();
   }
@@ -363,7 +363,7 @@ export class SimulatedEngine {
     container.state = 'exited';
     container.exitCode = exitCode;
     container.pid = 0;
-    // what Docker says of every container whose health check has ended with it
+    // Docker reports every exited container with a health check as unhealthy.
     if (container.health !== 'none') container.health = 'unhealthy';
     for (const port of container.ports) this.#boundPorts.delete(bindingOf(port));
     this.#changed(container);

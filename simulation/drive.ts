@@ -2,12 +2,12 @@ import process from 'node:process';
 import { pause, systemClock } from '../lib/clock.ts';
 import type { VirtualClock } from './virtual-clock.ts';
 
-/** Node looks for rejected promises that nobody handles, and for garbage, only between turns of its event loop. */
+/** How many timers fire between turns of the event loop. Only then does Node detect unhandled rejections and collect garbage. */
 const stepsPerTurn = 200;
 
 /**
- * Runs virtual time forward. After each timer everything that promises have made ready runs to its end: nothing in the
- * simulation waits for the real world, so it is enough to come after all microtasks, and it is always the same.
+ * Runs virtual time forward to `until`, or until `stop` returns true. After each timer it waits for all microtasks. Nothing in the
+ * simulation waits for real I/O, so that completes all pending work, and the run is deterministic.
  */
 export async function runUntil(
   clock: VirtualClock,
@@ -21,7 +21,7 @@ export async function runUntil(
 }
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-/** Node runs what is due in the next tick when no microtask is left. */
+/** Resolves after all pending microtasks, because Node runs the next tick only when none is left. */
 const settle = (): Promise<void> => new Promise((resolve) => process.nextTick(resolve));
 
 /** Interval at which virtual time catches up with real time, ms. */

@@ -21,7 +21,7 @@ import type { ContainerStatus, NodeDescription, Task } from '../domain/model/obj
 import { within } from '../lib/async.ts';
 import { type Container, killed, type SimulatedEngine } from './container-engine.ts';
 
-/** The executor of an agent that has just started, on an engine that may know more than the agent. */
+/** Creates the executor for a newly started agent. The engine may already have containers that this agent does not know. */
 export const simulatedExecutor = (engine: SimulatedEngine): Executor =>
   new SimulatedExecutor(engine);
 
@@ -51,7 +51,7 @@ class SimulatedExecutor implements Executor {
     return new SimulatedController(this.#engine, task, hooks);
   }
 
-  /** The simulation has no registry. */
+  /** Returns a pull that never fetches anything, because the simulation has no registry. */
   imagePull(image: string): ImagePull {
     const engine = this.#engine;
     return {
@@ -72,7 +72,7 @@ class SimulatedExecutor implements Executor {
     return this.#engine.call('remove', taskId, scope, () => this.#engine.removeNow(taskId));
   }
 
-  /** Knows nothing of `since`, `timestamps` and `details`. */
+  /** Streams a container's log. It ignores the options `since`, `timestamps` and `details`. */
   async *logs(
     task: LogSubject,
     options: LogOptions,
@@ -83,7 +83,7 @@ class SimulatedExecutor implements Executor {
       const container = await engine.call('look', task.id, scope, () => engine.get(task.id));
       if (container === undefined) throw new NoContainer(`of task ${task.id}`);
       const wanted = ({ stream }: LogChunk): boolean => options[stream];
-      // as in the engine, the tail is cut before streams are told apart
+      // As in Docker, the tail is taken before the log is filtered by stream.
       const tail = options.tail === 'all' ? container.log.length : Number(options.tail);
       const first = container.log.slice(Math.max(0, container.log.length - tail));
       for (const chunk of first) if (wanted(chunk)) yield toFrames([chunk]);
@@ -113,9 +113,9 @@ class SimulatedController implements Controller {
   readonly #engine: SimulatedEngine;
   readonly #task: Task;
   readonly #hooks: ControllerHooks;
-  /** A create or start that the engine may still be at: like the real one, nothing overtakes it. */
+  /** A create or start that may still be in progress. As in the real controller, stop, kill and remove wait for it. */
   #pending: Promise<unknown> = Promise.resolve();
-  /** Seen unhealthy while it ran. */
+  /** Whether the container was stopped for being unhealthy. */
   #isSick = false;
 
   constructor(engine: SimulatedEngine, task: Task, hooks: ControllerHooks) {

@@ -3,7 +3,7 @@ import type { Cluster, Node } from '../domain/model/objects.ts';
 
 export const firstRoot = { certPem: 'root 0', keyPem: 'key of root 0' } as const;
 
-/** The one cluster of a simulation; nobody checks its certificates. */
+/** Returns a simulation's cluster object. Its certificates are placeholders, which nothing verifies. */
 export const simulatedCluster = (spec: Cluster['spec']): Omit<Cluster, 'meta'> => ({
   id: 'simulatedcluster',
   spec,
@@ -16,7 +16,7 @@ export const simulatedCluster = (spec: Cluster['spec']): Omit<Cluster, 'meta'> =
   featureLevel: newestLevel,
 });
 
-/** A node that has joined, and has had no session yet. */
+/** Returns the object of a node that has joined but has had no session yet. */
 export function simulatedNode(id: string, addr: string, isManager: boolean): Omit<Node, 'meta'> {
   const role = isManager ? 'manager' : 'worker';
   return {

@@ -3,10 +3,10 @@ import { assert } from '../domain/assert.ts';
 import type { Random } from './random.ts';
 import type { SimProcess } from './process.ts';
 
-/** While the disk fails the journal takes no more than this. */
+/** How many records the journal buffers while the disk is failing. */
 const bufferedMax = 20;
 
-/** A host's disk: what a manager's journal has synced, and what a crash may lose. */
+/** A simulated disk for a manager's journal. It separates synced records from buffered ones, which a crash may lose. */
 export class JournalDisk {
   readonly #random: Random;
   #checkpoint: Checkpoint | undefined;
@@ -19,11 +19,11 @@ export class JournalDisk {
     this.#random = random;
   }
 
-  /** Up to where it is on the disk. */
+  /** Returns the last sequence that is durable on this disk. */
   get end(): number {
     return this.#durable.at(-1)?.seq ?? this.#checkpoint?.seq ?? 0;
   }
-  /** Another disk with what is on this one. */
+  /** Returns a new disk with this one's durable content. */
   copy(): JournalDisk {
     const copy = new JournalDisk(this.#random);
     copy.#checkpoint = this.#checkpoint;
@@ -31,12 +31,12 @@ export class JournalDisk {
     return copy;
   }
 
-  /** Before a file is written. Throws when that fails. */
+  /** Simulates writing some file: it throws with the probability `failureRate`. */
   touch(): void {
     if (this.#random.chance(this.failureRate)) throw new Error('ENOSPC: no space left on device');
   }
 
-  /** The journal as one incarnation of the manager sees it; as strict as the real one. */
+  /** Opens the journal for one run of the manager's process. It checks its use as strictly as the real one. */
   open(process: SimProcess): Journal {
     let closed = false;
     let last = this.#durable.at(-1)?.seq ?? this.#checkpoint?.seq;
@@ -59,7 +59,7 @@ export class JournalDisk {
       checkpoint: (checkpoint) =>
         this.#write(process, () => {
           this.#replace(checkpoint);
-          // One from another manager may be ahead of what was appended.
+          // A checkpoint from another manager may be ahead of the appended records.
           last = Math.max(last ?? 0, checkpoint.seq);
         }),
       close: () => {
@@ -98,7 +98,7 @@ export class JournalDisk {
     this.#durable = this.#durable.filter((record) => record.seq > checkpoint.seq);
   }
 
-  /** Any part of what was not synced may have reached the disk all the same, from the front. */
+  /** Simulates a crash: a random prefix of the unsynced records reaches the disk, and the rest is lost. */
   #crash(): void {
     this.#sync(this.#random.int(0, this.#buffered.length));
     this.#buffered = [];

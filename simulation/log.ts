@@ -5,13 +5,13 @@ import type { Servers } from './servers.ts';
 
 /** What can go wrong between a manager and the log. Rates are shares of 1, drawn for each message. */
 export interface LogFaults {
-  /** One way, ms; drawn evenly. Above the append timeout a record may be written after its writer has given up. */
+  /** The one-way delay, uniformly distributed. Above the append timeout, a record may be written after its writer has given up. */
   delayMs: readonly [min: number, max: number];
-  /** Requests that never arrive: nothing is written, nothing answered. */
+  /** Requests that never arrive: nothing is written, and there is no response. */
   lostRequests: number;
-  /** Answers that never arrive: an append is in the log all the same. */
+  /** Responses that never arrive. An append is in the log all the same. */
   lostAnswers: number;
-  /** Appends that are written and refused (seen of a stale stream leader). */
+  /** Appends that are written but reported as refused, as has been seen with a stale stream leader. */
   falseRefusals: number;
   /** Records that the tail skips. */
   lostTails: number;
@@ -28,17 +28,17 @@ export const noFaults: LogFaults = {
 const appendTimeoutMs = 1_500;
 const requestTimeoutMs = 2_000;
 
-/** The one log of a simulated cluster; managers hold clients of it. On servers, it is there for whom a majority is. */
+/** A simulated cluster's state log, of which each manager holds a client. With `servers`, it needs a reachable majority of them. */
 export class SimLog {
   readonly clock: Clock;
   readonly random: () => number;
-  /** May be changed at any time. */
+  /** The current fault rates. Tests may change them at any time. */
   faults: LogFaults;
   #first: number;
   #records: Uint8Array[] = [];
   readonly #clients = new Set<SimLogClient>();
   readonly replicas: Replicas | undefined;
-  /** Told of each record that is written. */
+  /** Called for each record that is written. */
   onWrite: (seq: number) => void = () => undefined;
 
   constructor(
@@ -66,14 +66,14 @@ export class SimLog {
     return this.#first + this.#records.length - 1;
   }
 
-  /** @param server that the client is attached to, where the log is on servers */
+  /** Creates a client. If the log is on servers, `server` is the one that the client is attached to. */
   client(server = ''): SimLogClient {
     const client = new SimLogClient(this, server);
     this.#clients.add(client);
     return client;
   }
 
-  /** The compare-and-swap itself; undefined when `expectedLast` is not the end. */
+  /** Appends with compare-and-swap. Returns the new sequence, or undefined if `expectedLast` is not the log's end. */
   write(expectedLast: number, data: Uint8Array): number | undefined {
     if (expectedLast !== this.last) return undefined;
     this.#records.push(Uint8Array.from(data));
@@ -98,12 +98,12 @@ export class SimLog {
     this.#first = kept;
   }
 
-  /** Replaces bytes of a record behind everybody's back, as a failing disk does. */
+  /** Silently replaces a record's bytes, as a failing disk does. */
   damage(seq: number, data: Uint8Array): void {
     this.#records[seq - this.#first] = data;
   }
 
-  /** Those that keep the log from now on have no more than this of it. */
+  /** Drops the records after `last`, as if the remaining replicas had never received them. */
   truncate(last: number): void {
     if (last < this.last) this.#records = this.#records.slice(0, last - this.#first + 1);
   }
@@ -117,11 +117,11 @@ export class SimLog {
   }
 }
 
-/** A manager's way to the log. */
+/** A manager's connection to the simulated log, with delays and injected faults. */
 export class SimLogClient implements StateLog {
   readonly #log: SimLog;
   readonly #listeners = new Set<(record: LogRecord) => void>();
-  /** Ends what is in flight when the log becomes unreachable. */
+  /** The callbacks that fail the requests in flight when the log becomes unreachable. */
   readonly #inFlight = new Set<() => void>();
   readonly #server: string;
   #reachable = true;
@@ -140,7 +140,7 @@ export class SimLogClient implements StateLog {
     this.refresh();
   }
 
-  /** The connection is lost with the server that it leads to. */
+  /** Fails the requests in flight if the client was cut off or its server is down. */
   refresh(): void {
     if (!this.#isConnected()) for (const end of this.#inFlight) end();
   }
@@ -213,8 +213,8 @@ export class SimLogClient implements StateLog {
   }
 
   /**
-   * One request and its answer; `fail` makes the outcome of whatever goes wrong on the way.
-   * @param arrives whether who has to answer can be reached, asked on the way there and back
+   * Simulates one request and its response. `fail` builds the result for a timeout or a lost connection.
+   * @param arrives reports whether the responder is reachable; it is checked for the request and again for the response
    */
   #exchange<T>(
     serve: () => T,

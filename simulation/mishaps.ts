@@ -2,12 +2,12 @@ import { subjects } from '../bus/subjects.ts';
 import type { Random } from './random.ts';
 
 export type Direction = 'request' | 'answer';
-/** A message that is late comes when whoever waits for it has given up. */
+/** What happens to an affected message. A late one arrives after its requester has timed out. */
 export type Fate = 'lost' | 'late';
 
-/** What becomes of the messages of operations on the cluster: each may be lost or late on its way, there and back. */
+/** Injects faults into the messages of cluster and node commands: each request or response may be lost or late. */
 export class Mishaps {
-  /** Share of these messages. */
+  /** The share of these messages that is affected. */
   rate = 0;
   /** How often each kind was hit, by `operation direction fate`. */
   readonly hits = new Map<string, number>();
@@ -26,7 +26,7 @@ export class Mishaps {
     return fate;
   }
 
-  /** How long after a request with this limit what is late comes, ms. */
+  /** Returns the delay of a late message, which is somewhat longer than the request's timeout. */
   lateMs(limitMs: number): number {
     return limitMs * this.#random.between(1.01, 1.5);
   }
@@ -34,10 +34,10 @@ export class Mishaps {
 
 const commandPattern = subjects.command('');
 const forwardVerb = '.command';
-/** Services' commands are the clients'; there are so many that `lossRate` is enough for them. */
+/** Reports whether a command is subject to these faults. Service commands are not: they are so frequent that `lossRate` suffices. */
 const isOperation = (name: string): boolean => !name.startsWith('service.');
 
-/** The operation that a request is of: a command on the cluster or a node, on its way to the leader. */
+/** Returns the command's name if a request is a cluster or node command on its way to the leader, and otherwise undefined. */
 export function operationOf(subject: string, body: unknown): string | undefined {
   const name = subject.startsWith(commandPattern)
     ? subjects.commandName(subject)

@@ -14,7 +14,7 @@ import { Random } from './random.ts';
 import { Servers } from './servers.ts';
 
 export interface Link {
-  /** One way, ms. */
+  /** The bounds of the one-way latency. */
   readonly latencyMinMs: number;
   readonly latencyMaxMs: number;
 }
@@ -28,9 +28,9 @@ interface Subscription {
 
 /**
  * The bus of the simulated cluster. Each connection is a first-in-first-out pipe to a server and one back, with
- * latencies drawn message by message. Bodies go through the real codec. Messages are lost when a connection or the way
- * between two servers is cut while they are on their way, and now and then for no reason (`lossRate`): plain ones, requests
- * and answers alike. A server does not notice that the way to another is cut: what goes there is lost, not refused.
+ * a random latency for each message. Bodies go through the real codec. Messages in transit are lost when a connection or the route
+ * between two servers is cut, and any message, request or response may be lost at random (`lossRate`). A server does not notice
+ * that its route to another is cut, so messages for that one are lost, not refused.
  */
 export class SimNetwork {
   readonly clock: VirtualClock;
@@ -39,13 +39,13 @@ export class SimNetwork {
   readonly servers: Servers;
   /** Probability that a message is lost. */
   lossRate = 0;
-  /** Messages and answers that were sent so far, one for each receiver. */
+  /** The number of messages and responses sent so far, counted once for each receiver. */
   messages = 0;
-  /** What befalls those of operations besides. */
+  /** Additional faults for the messages of cluster and node commands. */
   readonly mishaps: Mishaps;
   readonly #buses = new Set<SimBus>();
   readonly #subscriptions = new Set<Subscription>();
-  /** Those without wildcards by their subject, the others one and all. */
+  /** The subscriptions without wildcards, by subject. `#wild` has all others. */
   readonly #exact = new Map<string, Set<Subscription>>();
   readonly #wild = new Set<Subscription>();
 
@@ -66,14 +66,14 @@ export class SimNetwork {
     });
   }
 
-  /** A connection that lives with its process, to one of these servers. */
+  /** Opens a connection to one of these servers. It closes when its process dies. */
   connect(process: SimProcess, servers: readonly string[] = this.servers.ids): SimBus {
     const bus = new SimBus(this, process, servers);
     this.#buses.add(bus);
     process.onDeath(() => bus.end());
     return bus;
   }
-  /** A connection that is gone for good. */
+  /** Removes a permanently closed connection and its subscriptions. */
   forget(bus: SimBus): void {
     this.#buses.delete(bus);
     for (const subscription of this.#subscriptions)
@@ -97,7 +97,7 @@ export class SimNetwork {
     this.#exact.get(subscription.subject)?.delete(subscription);
   }
 
-  /** Sends to every subscriber that matches now; answers how many there are. */
+  /** Sends a message to every matching subscriber, and returns their number. */
   route(from: SimBus, subject: string, data: Uint8Array, reply?: BusMessage['reply']): number {
     const targets = this.#targets(subject, from.server);
     const arrivesAt = from.up.next();
@@ -131,12 +131,12 @@ export class SimNetwork {
     }, due - this.clock.now());
   }
 
-  /** The sender may have lost its connection since. */
+  /** Reports whether the servers of two connections reach each other. The sender itself may have disconnected since it sent. */
   #linked(from: SimBus, to: SimBus): boolean {
     return from.server === to.server || this.servers.linked(from.server, to.server);
   }
 
-  /** Of a queue group, one at the sender's server is preferred, as in NATS. */
+  /** Returns the subscriptions that receive a message. Of a queue group, it prefers one at the sender's server, as NATS does. */
   #targets(subject: string, server: string): readonly Subscription[] {
     const tokens = subject.split('.');
     const found = [
@@ -171,6 +171,7 @@ class Pipe {
   }
 }
 
+/** One simulated connection to the bus. */
 export class SimBus implements Bus {
   readonly up: Pipe;
   readonly down: Pipe;
@@ -184,10 +185,10 @@ export class SimBus implements Bus {
   #reconnecting = false;
   /** The server that it is connected to, or was last. */
   server = '';
-  /** Half-open: what it sends, or what is sent to it, is lost, and nobody is told. */
+  /** These simulate a half-open connection: it silently loses what it sends (`isMute`) or what is sent to it (`isDeaf`). */
   isMute = false;
   isDeaf = false;
-  /** Messages come and go, as far as this end can help it. */
+  /** Reports whether this end can both send and receive. */
   get isOpen(): boolean {
     return this.isConnected() && !this.isMute && !this.isDeaf;
   }
@@ -296,13 +297,13 @@ export class SimBus implements Bus {
     this.end();
     return Promise.resolve();
   }
-  /** The servers to choose from, with the next connection. */
+  /** Sets the servers that the next connection may use. */
   choose(servers: readonly string[]): void {
     this.#servers = servers;
     this.refresh();
   }
 
-  /** Loses its connection, and of all servers it comes to this one. */
+  /** Drops the connection and reconnects to this server. */
   moveTo(server: string): void {
     if (!this.#reachable || !this.#running().includes(server)) return;
     if (this.#connected) this.#set(false);
@@ -310,7 +311,7 @@ export class SimBus implements Bus {
     this.#set(true);
   }
 
-  /** The server closes the connection, and lets it in again after so long. */
+  /** Simulates the server closing the connection, and accepting it again after `backMs`. */
   bounce(backMs: number): void {
     if (!this.#connected) return;
     this.#set(false);
@@ -327,7 +328,7 @@ export class SimBus implements Bus {
     return this.#servers.filter((id) => this.#network.servers.isUp(id));
   }
 
-  /** To its only server at once; another one takes a moment to be found. */
+  /** Reconnects: at once if there is only one server, and otherwise after a random delay for finding one. */
   #reconnect(): void {
     const { clock, random } = this.#network;
     const connect = (): void => {

@@ -8,8 +8,8 @@ export interface Rate {
 }
 
 /**
- * One incarnation of a simulated operating-system process. After `kill` nothing in it happens any more: its timers do not
- * fire, and what it waits for never comes. While it is frozen, that waits.
+ * One run of a simulated operating-system process. After `kill`, its timers do not fire and its pending promises never settle.
+ * While it is frozen, timers and incoming events are deferred until `thaw`.
  */
 export class SimProcess {
   readonly clock: Clock;
@@ -19,13 +19,13 @@ export class SimProcess {
   #alive = true;
   #frozenAt: number | undefined;
   #clockStands = false;
-  /** For how long its clock has stood still, ms. */
+  /** The total time for which its clock was suspended. */
   #stoodMs = 0;
-  /** What was due while it was frozen, by the timer's number. */
+  /** The timers that became due while it was frozen, by ID. */
   readonly #held = new Map<number, () => void>();
-  /** What came from outside meanwhile; what comes before all of it has happened is behind it. */
+  /** The events that arrived while it was frozen. Later ones queue after them until all have run. */
   readonly #queue: (() => void)[] = [];
-  /** Timers that were set before its clock stood still, by their number: they are due later. */
+  /** Maps the ID of a timer that a suspension has delayed to the ID of its replacement. */
   readonly #again = new Map<number, number>();
 
   constructor(clock: VirtualClock, rate: Rate = { originMs: 0, speed: 1 }) {
@@ -45,13 +45,13 @@ export class SimProcess {
     return this.#frozenAt !== undefined;
   }
 
-  /** Answers how to take it back. */
+  /** Registers a callback for `kill`, and returns a function that removes it. */
   onDeath(run: () => void): () => void {
     this.#deaths.add(run);
     return () => this.#deaths.delete(run);
   }
 
-  /** kill -9. */
+  /** Kills the process, like SIGKILL. */
   kill(): void {
     this.#alive = false;
     this.#held.clear();
@@ -60,14 +60,14 @@ export class SimProcess {
     this.#deaths.clear();
   }
 
-  /** SIGSTOP; with `clockStands`, its machine is suspended, which monotonic clocks do not count. */
+  /** Freezes the process, like SIGSTOP. With `suspendsClock`, its monotonic clock stops too, as on a suspended machine. */
   freeze(clockStands: boolean): void {
     if (this.isFrozen) return;
     this.#frozenAt = this.#world.now();
     this.#clockStands = clockStands;
   }
 
-  /** SIGCONT: what was due meanwhile happens now, one after the other. */
+  /** Resumes the process, like SIGCONT. The deferred timers and events run one after the other. */
   thaw(): void {
     if (!this.isFrozen) return;
     this.#stoodMs = this.#stood();
@@ -81,7 +81,7 @@ export class SimProcess {
     this.#handOver();
   }
 
-  /** One at a time; it is in the queue until it has happened, so that what it brings about comes behind the others. */
+  /** Runs the queued events one at a time. Each stays in the queue while it runs, so that the events it causes queue after the rest. */
   #handOver(): void {
     if (this.#queue.length === 0) return;
     this.#world.setTimeout(() => {
@@ -92,14 +92,14 @@ export class SimProcess {
     }, 0);
   }
 
-  /** Something that comes from outside: it happens at once, after the thaw, or never. */
+  /** Delivers an external event: at once, after the thaw if the process is frozen, or never if it is dead. */
   take(run: () => void): void {
     if (!this.#alive) return;
     if (this.isFrozen || this.#queue.length > 0) this.#queue.push(run);
     else run();
   }
 
-  /** A promise of the world outside as this process sees it. */
+  /** Wraps an external promise, so that it settles only while this process is alive and not frozen. */
   guard<T>(promise: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       promise.then(
@@ -109,7 +109,7 @@ export class SimProcess {
     });
   }
 
-  /** As `guard`, for work that takes several steps: when the process dies, what is on its way is the last one. */
+  /** Runs external work of several steps and guards its result. If the process dies, the work is aborted after its current step. */
   guardWork<T>(scope: AbortSignal, work: (scope: AbortSignal) => Promise<T>): Promise<T> {
     const end = new AbortController();
     const abort = (): void => end.abort();
@@ -134,7 +134,7 @@ export class SimProcess {
     return this.#stoodMs + (stands ? this.#world.now() - (this.#frozenAt ?? 0) : 0);
   }
 
-  /** As Node's: whole milliseconds, rounded down, so that timers fire a moment early. */
+  /** Sets a timer. As in Node, the delay is rounded down to whole milliseconds, so timers may fire slightly early. */
   #setTimeout(fn: () => void, ms: number): number {
     const stood = this.#stoodMs;
     const id: number = this.#world.setTimeout(
@@ -145,7 +145,8 @@ export class SimProcess {
   }
 
   /**
-   * @param stood for how long the clock had stood still when the timer was set
+   * Fires a timer, or defers it if the process is frozen or its clock was suspended since the timer was set.
+   * @param suspendedMs the clock's total suspended time when the timer was set
    * @param dueAt when it would be due had the clock not stood still since
    */
   #fire(id: number, stood: number, fn: () => void, dueAt = this.#world.now()): void {

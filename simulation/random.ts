@@ -10,7 +10,7 @@ export class Random {
     this.#state = new Uint32Array(4).map(() => (hash = mix(hash + 0x9e3779b9)));
   }
 
-  /** 0 ≤ x < 1. */
+  /** Returns a uniform number in [0, 1). */
   next(): number {
     const s = this.#state as Uint32Array & [number, number, number, number];
     const result = Math.imul(rotate(Math.imul(s[1], 5), 7), 9) >>> 0;
@@ -28,7 +28,7 @@ export class Random {
     return this.next() < probability;
   }
 
-  /** An integer, both ends included. */
+  /** Returns an integer from `min` to `max`, both included. */
   int(min: number, max: number): number {
     return min + Math.floor(this.next() * (max - min + 1));
   }
@@ -37,7 +37,7 @@ export class Random {
     return min + this.next() * (max - min);
   }
 
-  /** Waiting time of events that come `meanMs` apart, at most ten times that. */
+  /** Returns an exponentially distributed waiting time with this mean, capped at ten times the mean. */
   spacing(meanMs: number): number {
     return Math.min(10 * meanMs, -meanMs * Math.log(1 - this.next()));
   }
@@ -48,7 +48,7 @@ export class Random {
     return item;
   }
 
-  /** One of the keys, as likely as its weight says. */
+  /** Picks a key, with a probability proportional to its weight. */
   weighted<K extends string>(weights: Readonly<Record<K, number>>): K {
     const entries = Object.entries(weights) as [K, number][];
     let x = this.next() * entries.reduce((sum, [, weight]) => sum + weight, 0);

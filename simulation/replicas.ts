@@ -7,8 +7,8 @@ const electionMs = [200, 5_000] as const;
 const lagMs = 300;
 
 /**
- * Where the log is: one replica on each server. One of them leads it, as long as it reaches a majority; a record is
- * written when a majority has it. The others get it later, and answer reads with what they have.
+ * Simulates the state log's replicas, one on each server. One of them leads as long as it reaches a majority, and a record is
+ * written once a majority has it. The others get it later, and serve reads from what they have.
  */
 export class Replicas {
   readonly #servers: Servers;
@@ -29,7 +29,7 @@ export class Replicas {
     servers.onChange(() => this.#look());
   }
 
-  /** What a client of this server asks of the log's leader gets there. */
+  /** Reports whether requests from this server's clients reach the log's leader. */
   reachesLeader(server: string): boolean {
     const leader = this.#leader;
     return leader !== undefined && this.#servers.linked(server, leader);
@@ -38,14 +38,14 @@ export class Replicas {
     return this.#servers.isUp(server);
   }
 
-  /** Up to where some replica that this server reaches answers reads; undefined when it reaches none. */
+  /** Returns the last sequence of a random replica that this server reaches, or undefined if it reaches none. */
   readEnd(server: string): number | undefined {
     const reached = this.#servers.ids.filter((id) => this.#servers.linked(server, id));
     const chosen = reached[Math.floor(this.#random() * reached.length)];
     return chosen === undefined ? undefined : this.#ends.get(chosen);
   }
 
-  /** A record was written: the leader and as many others as make a majority have it. */
+  /** Stores a new record on the leader and on enough random others for a majority. The rest catch up later. */
   wrote(seq: number): void {
     const leader = this.#leader;
     this.#last = seq;
@@ -77,7 +77,7 @@ export class Replicas {
     }
   }
 
-  /** Whoever has every record that was written and reaches a majority may lead. */
+  /** Elects a leader after a delay, from the servers that have every written record and reach a majority. */
   #elect(): void {
     if (this.#electing) return;
     this.#electing = true;
@@ -90,7 +90,7 @@ export class Replicas {
           (id) => this.#servers.hasMajority(id) && this.#ends.get(id) === this.#last,
         );
         this.#leader = able[Math.floor(this.#random() * able.length)];
-        // Without a majority the next change tells when to try again; one that lags may still catch up.
+        // Without a majority, the next change of the servers triggers a retry. With one, retry now: a lagging replica may still catch up.
         if (this.#leader !== undefined) this.#look();
         else if (this.#servers.ids.some((id) => this.#servers.hasMajority(id))) this.#elect();
       },

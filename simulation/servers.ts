@@ -1,10 +1,10 @@
 /**
- * The bus servers, one on each manager's host, and the ways between them. What is attached to one reaches what is attached
- * to another only while both run and nothing cuts them apart. Each holds a replica of the log.
+ * The simulated bus servers, one on each manager's host, and the routes between them. Clients of two servers reach each other only
+ * while both servers run and their route is not cut. Each server holds a replica of the log.
  */
 export class Servers {
   readonly ids: readonly string[];
-  /** Troubles overlap: a server is back, and a way is open, when the last of them has ended. */
+  /** Counts of active faults. Faults may overlap: a server or a route recovers when its last one has ended. */
   readonly #down = new Map<string, number>();
   readonly #cuts = new Map<string, number>();
   readonly #listeners = new Set<() => void>();
@@ -25,7 +25,7 @@ export class Servers {
     return (this.#cuts.get(pairOf(a, b)) ?? 0) > 0;
   }
 
-  /** Whether the server, with those that it reaches, is a majority. */
+  /** Reports whether the server and those that it reaches form a majority. */
   hasMajority(id: string): boolean {
     return 2 * this.ids.filter((other) => this.linked(id, other)).length > this.ids.length;
   }
@@ -39,7 +39,7 @@ export class Servers {
     return this.#trouble(this.#down, id);
   }
 
-  /** Cuts the way between two servers; the function that is returned opens it again. */
+  /** Cuts the route between two servers. The returned function restores it. */
   cut(a: string, b: string): () => void {
     return this.#trouble(this.#cuts, pairOf(a, b));
   }

@@ -33,11 +33,11 @@ export interface SimulatedNode {
   readonly id: string;
   readonly hostname: string;
   readonly engine: SimulatedEngine;
-  /** Its agent's. */
+  /** The process of the node's agent. */
   readonly process: SimProcess;
 }
 
-/** Short, because a new leader's waits are multiples of it. */
+/** The heartbeat period is short, because a new leader's waits are multiples of it. */
 const heartbeatPeriodNs = 500e6;
 const callMs = [1, 3] as const;
 

@@ -10,7 +10,7 @@ export function printOutput(engine: SimulatedEngine, task: string, texts: readon
     engine.print(task, 'stdout', `${now}${String(n).padStart(6, '0')}Z ${line}`);
 }
 
-/** For `service.logs`, which sends a number as `tail`, and `since` with nine decimals. */
+/** Returns a container's output for `service.logs`, which always sends a number as `tail`, and `since` with nine decimals. */
 export function readOutput(engine: SimulatedEngine, { task, options }: LogReading): LogItem {
   const since = BigInt(options.since.replace('.', ''));
   const tail = engine.get(task.id)?.log.slice(-Number(options.tail)) ?? [];

@@ -135,7 +135,10 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     const file = this.certificates.pendingKey();
     return existsSync(file) ? this.#openKey(file) : undefined;
   }
-  /** Returns the renewal's key, generating one if needed. Retries reuse it: any requested key may be certified, and managers must know it. */
+  /**
+   * Returns the renewal's key, generating one if needed. Retries reuse it: any requested key may be certified, and
+   * managers must know it.
+   */
   beginRenewal(): string {
     return this.pendingKey() ?? this.#drawPendingKey();
   }

@@ -12,7 +12,10 @@ import { connectToTask } from '../task-network.ts';
 import { runIn } from './run-in.ts';
 import { closeIn, connectionsFrom, noteUpgrades } from './task-connections.ts';
 
-/** When to try connecting to unlisted ports. The kernel lists no listener for a port that is redirected or served by a sandboxed runtime. */
+/**
+ * When to try connecting to unlisted ports. The kernel lists no listener for a port that is redirected or served by a
+ * sandboxed runtime.
+ */
 const trial = { afterLooks: 10, everyLooks: 5, portsMax: 4, limitMs: 500 } as const;
 
 const rulesText = (forwards: readonly string[]): string => forwardsTable('listeners', forwards);

@@ -122,7 +122,10 @@ export const nameSource = (
   },
 });
 
-/** Returns the servers that this machine can reach. On the client's overlay networks it reaches only local containers, via their gateway. */
+/**
+ * Returns the servers that this machine can reach. On the client's overlay networks it reaches only local containers,
+ * via their gateway.
+ */
 function routesTo(
   names: ClusterNames,
   client: string,

@@ -216,7 +216,10 @@ export class Devices {
     }
   }
 
-  /** Removes unneeded networks, with their leftover devices and firewall openings. Resolves with whether a network or device was removed. */
+  /**
+   * Removes unneeded networks, with their leftover devices and firewall openings. Resolves with whether a network or
+   * device was removed.
+   */
   async #removeUnneeded({ links, networks, firewall }: ObservedNetworks): Promise<boolean> {
     if (networks === undefined) return false;
     const { presences, names, machine, hadNetworks } = this.#options;
@@ -367,7 +370,10 @@ export class Devices {
     }
   }
 
-  /** Reports why an encrypted network has no tunnel. It is a failure only if this node has a WireGuard key; lacking one is a separate problem. */
+  /**
+   * Reports why an encrypted network has no tunnel. It is a failure only if this node has a WireGuard key; lacking one
+   * is a separate problem.
+   */
   #noteTunnel({ id, table, unsealed }: Presence): void {
     const { problems, self } = this.#options;
     if (unsealed === undefined) problems.resolve(`tunnel of ${id}`);

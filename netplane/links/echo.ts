@@ -22,7 +22,10 @@ export interface Echo {
 const [request, reply] = ['e?', 'e!'] as const;
 const replyMs = 3_000;
 
-/** Returns the rule that passes a VXLAN port's probes to the daemon. With the UDP header they have ten bytes, less than any VXLAN packet. */
+/**
+ * Returns the rule that passes a VXLAN port's probes to the daemon. With the UDP header they have ten bytes, less
+ * than any VXLAN packet.
+ */
 export const echoRule = (port: number): string =>
   `udp dport ${port} udp length 10 udp dport set ${echoPort}`;
 

@@ -18,7 +18,10 @@ export interface LocalOverlay extends StandInNetwork {
   readonly vni: number;
   /** UDP port for packets between nodes. */
   readonly port: number;
-  /** The packets' source address, by which other nodes know this one. Undefined leaves it to the IPv4 routes, and `::` to the IPv6 routes. */
+  /**
+   * The packets' source address, by which other nodes know this one. Undefined leaves it to the IPv4 routes, and `::`
+   * to the IPv6 routes.
+   */
   readonly local: string | undefined;
   readonly isIngress: boolean;
   /** Whether packets of the network's other subnets are routed to it. */

@@ -102,7 +102,10 @@ export class ReplyRoutes {
     if (this.#failed.delete(taskId)) this.#options.problems.resolve(`routes of ${taskId}`);
   }
 
-  /** Returns the route for a task's replies, or undefined if the engine's default is right. Node-local networks are assumed to have IPv6. */
+  /**
+   * Returns the route for a task's replies, or undefined if the engine's default is right. Node-local networks are
+   * assumed to have IPv6.
+   */
   #routeOf(task: RoutedTask): ReplyRoute | undefined {
     const { tables, self } = this.#options;
     const places = (task.addresses ?? []).flatMap(({ networkId, address }) => {
