@@ -4,7 +4,7 @@
  */
 const guard = '[ "$PPID" = "$1" ] || exit 1; shift; exec "$@"';
 
-/** The command line for a program that does not outlive `parent`, the process that will start it. */
+/** Returns a command line that makes a program exit with `parent`, the process that will start it. */
 export function boundCommand(
   command: readonly string[],
   parent: number,

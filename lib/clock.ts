@@ -1,6 +1,6 @@
 /** Time as everything in natswarm sees it: xstate's clock plus `now`. Implemented here and by `VirtualClock`. */
 export interface Clock {
-  /** Milliseconds on a monotonic scale without a fixed origin; for durations, never for dates. */
+  /** Returns monotonic milliseconds without a fixed origin. Use it for durations, never for dates. */
   now(): number;
   setTimeout(fn: () => void, ms: number): number;
   clearTimeout(id: number | undefined): void;
@@ -15,7 +15,7 @@ export const systemClock: Clock = {
   clearTimeout: (id) => clearTimeout(id),
 };
 
-/** Resolves after `ms`, or as soon as `scope` aborts: callers look at the scope again. */
+/** Resolves after `ms`, or as soon as `scope` aborts. It never rejects, so callers must check the scope afterwards. */
 export function pause(clock: Clock, ms: number, scope: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (scope.aborted) return resolve();
@@ -29,7 +29,7 @@ export function pause(clock: Clock, ms: number, scope: AbortSignal): Promise<voi
   });
 }
 
-/** Distances of ticks, ms. */
+/** The intervals of the shared ticks to which periodic timers are aligned, ms. */
 const ticksMs = [1_000, 500, 250] as const;
 /** A timer can fire this much too early, ms. */
 export const earlyMs = 5;
@@ -40,7 +40,7 @@ export function untilTick(clock: Pick<Clock, 'now'>, ms: number): number {
   return tickMs === undefined ? ms : ms + earlyMs - ((clock.now() + ms + earlyMs) % tickMs);
 }
 
-/** The pause between periodic checks. */
+/** Pauses between periodic checks for at most about `ms`, aligned to a shared tick. */
 export const tick = (clock: Clock, ms: number, scope: AbortSignal): Promise<void> =>
   pause(clock, untilTick(clock, ms), scope);
 
@@ -55,10 +55,11 @@ export function aborted(scope: AbortSignal): Promise<undefined> {
   });
 }
 
-/** Like `AbortSignal.timeout`, but takes any number, such as the time that is left until a deadline. */
+/** Returns an `AbortSignal.timeout` for any number, even a negative or fractional one, such as the time left until a deadline. */
 export const timeoutSignal = (ms: number): AbortSignal =>
   AbortSignal.timeout(clampDelay(Math.ceil(ms)));
 
+/** Returns a signal that is aborted after `ms` on the given clock. */
 export function timeoutOn(clock: Pick<Clock, 'setTimeout'>, ms: number): AbortSignal {
   const end = new AbortController();
   clock.setTimeout(() => end.abort(), ms);

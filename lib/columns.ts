@@ -1,4 +1,7 @@
-/** @param widths minimum widths, which grow with the cells, so that later rows can be aligned with these */
+/**
+ * Formats rows of cells as lines with aligned columns.
+ * @param widths minimum widths, which are updated in place, so that later rows can be aligned with these
+ */
 export function columns(
   rows: readonly (readonly string[])[],
   gap = '  ',

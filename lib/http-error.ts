@@ -14,7 +14,7 @@ export class HttpError extends Error {
 export const isNotFound = (error: unknown): boolean =>
   error instanceof HttpError && error.status === 404;
 
-/** A rejection handler: undefined for an object that the server does not have. */
+/** Handles a rejection by turning a 404 into undefined. Other errors are thrown again. */
 export function ifNotFound(error: unknown): undefined {
   if (!isNotFound(error)) throw error;
 }

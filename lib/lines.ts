@@ -1,4 +1,4 @@
-/** The complete, non-blank lines of a UTF-8 stream. Errors are the stream's own. */
+/** Yields the complete, non-blank lines of a UTF-8 stream. It throws only the stream's own errors. */
 export async function* linesOf(stream: AsyncIterable<Uint8Array | string>): AsyncGenerator<string> {
   const decoder = new TextDecoder();
   let rest = '';

@@ -1,4 +1,4 @@
-/** A rejection handler for file operations: a missing file yields `fallback`; other errors leave the result unknown, and are thrown. */
+/** Returns a rejection handler that turns a missing file into `fallback`. Other errors leave the result unknown, and are thrown. */
 export const ifMissing =
   <T>(fallback: T) =>
   (error: NodeJS.ErrnoException): T => {

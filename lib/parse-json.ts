@@ -1,4 +1,4 @@
-/** `JSON.parse` for user input. Errors give the line and column, and quote only one character: the text may contain secrets. */
+/** Parses JSON from a user. Errors give the line and column, and quote only one character, because the text may contain secrets. */
 export function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);
@@ -19,7 +19,7 @@ export function parseJson(text: string): unknown {
   }
 }
 
-/** Undefined for anything but JSON. There is no error, which could quote the text. */
+/** Parses JSON, or returns undefined if it is invalid. It throws no error, because one could quote the text. */
 export function jsonFrom(text: string | Buffer): unknown {
   try {
     return JSON.parse(text.toString());

@@ -15,7 +15,7 @@ export interface ProcessOptions
   readonly scope?: AbortSignal | undefined;
   /** Kills the process after this time. */
   readonly timeoutMs?: number;
-  /** The process does not outlive this one. Needs Linux. */
+  /** Whether the kernel kills the process when this one dies. Needs Linux. */
   readonly isBound?: boolean;
   /** Kills the process when this one exits. If it is `detached`, that includes its own children. */
   readonly endsAtExit?: boolean;
@@ -60,7 +60,7 @@ function killAtExit(child: ChildProcess, { detached, killSignal = 'SIGKILL' }: S
   child.once('exit', () => process.off('exit', kill));
 }
 
-/** Throws if the scope has ended. */
+/** Starts a program, and collects the end of its error output. Throws if the scope is already aborted. */
 export function startProcess(
   command: readonly string[],
   { scope, timeoutMs, isBound, endsAtExit, stderrMax, giveUpOn, ...options }: ProcessOptions = {},
@@ -126,7 +126,7 @@ export const runProcess = async (
 ): Promise<Outcome> =>
   outcomeOf(startProcess(command, { stderrMax: 1_000_000, ...options }), input);
 
-/** Explains a failure: the error output, or else how the process ended. A timeout is always named, because the output may be only a warning. */
+/** Explains a failure by the error output, or else by how the process ended. Timeouts are always named: the output may only warn. */
 export function failureOf({ code, signal, stderr, isTimedOut }: Exit): string {
   if (isTimedOut) return stderr ? `timed out: ${stderr}` : 'timed out';
   return stderr || (signal ?? `exit code ${code}`);

@@ -1,6 +1,6 @@
 type Read<T> = () => T | undefined | Promise<T>;
 
-/** A value of this process that is read only when somebody wants to know. */
+/** A gauge: a value of this process that is computed only when it is read. */
 class Reading<T = number> {
   #read: Read<T> | undefined;
 
@@ -9,7 +9,7 @@ class Reading<T = number> {
     this.#read = read;
   }
 
-  /** Undefined if no part has the value, or if that part does not answer. */
+  /** Returns the current value, or undefined if no source is set or it fails. */
   async now(): Promise<T | undefined> {
     try {
       return await this.#read?.();
@@ -19,7 +19,7 @@ class Reading<T = number> {
   }
 }
 
-/** The instance of this process. */
+/** The gauges of this process. */
 export const readings = {
   /** How often the leader has changed since the cluster was created. */
   leaderChanges: new Reading(),

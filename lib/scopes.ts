@@ -1,7 +1,7 @@
-// In place of `AbortSignal.any`: its sources keep each combined signal that has a listener until they abort, and a daemon's scopes last
-// for months.
+// Combines scopes, which are `AbortSignal`s. `AbortSignal.any` would leak here: its sources keep each combined signal that has a listener
+// until they abort, and a daemon's scopes last for months.
 
-/** One listener for each scope, however many scopes lie inside. */
+/** The abort callbacks of each scope's inner scopes. A scope needs only one listener, however many lie inside it. */
 const innerScopes = new WeakMap<AbortSignal, Set<() => void>>();
 
 function innerOf(scope: AbortSignal): Set<() => void> {
@@ -33,7 +33,7 @@ function link(scopes: readonly AbortSignal[]): readonly [scope: AbortSignal, unl
   return [own.signal, unlink];
 }
 
-/** A scope that ends with the first of these, and with its reason. They keep it until then: one of them must end soon. */
+/** Returns a scope that aborts with the first of these, and with its reason. They reference it until then, so one must abort soon. */
 export const firstToEnd = (scopes: readonly AbortSignal[]): AbortSignal => link(scopes)[0];
 
 /** Runs the work in a separate scope, which ends with the first of these. They keep it only while the work runs. */

@@ -2,7 +2,7 @@ import type { Clock } from './clock.ts';
 
 type Listener = (ms: number, kind: string) => void;
 
-/** Measures how long something takes, ms, while somebody wants to know. */
+/** Measures how long work takes, ms, but only while it has a listener. */
 class Stopwatch {
   readonly #listeners = new Set<Listener>();
 
@@ -24,10 +24,10 @@ class Stopwatch {
 }
 
 export const stopwatches = {
-  /** A record, until it is in the state log. */
+  /** The time to append a record to the state log. */
   append: new Stopwatch(),
-  /** A command, until it is answered. */
+  /** The time until a command has its response. */
   command: new Stopwatch(),
-  /** A reconciler's plan, until its changes are committed. */
+  /** The time of a reconciler's plan, until its changes are committed. */
   plan: new Stopwatch(),
 } as const;

@@ -1,10 +1,12 @@
 import { backoffMs } from './async.ts';
 import type { Report } from './report.ts';
 
+// Rate limits for log messages.
+
 export interface ThrottleOptions {
-  /** The number of one kind that passes at once. */
+  /** How many events of one kind may pass at once. */
   readonly burst: number;
-  /** The number of one kind that passes afterwards, per second. */
+  /** How many events of one kind may pass per second after the burst. */
   readonly perS: number;
   /** Number of kinds with separate limits; all further ones share a limit. */
   readonly kindsMax: number;
@@ -13,11 +15,11 @@ export interface ThrottleOptions {
 interface Kind {
   left: number;
   at: number;
-  /** Held back since the last one that passed. */
+  /** The number of events that were suppressed since the last one that passed. */
   held: number;
 }
 
-/** Lets a bounded number of each kind pass: unauthenticated clients must not fill a disk. `nowMs` must not go back. */
+/** A token bucket for each kind of event, so that unauthenticated clients cannot fill a disk with logs. `nowMs` must not go back. */
 export class Throttle {
   readonly #options: ThrottleOptions;
   readonly #kinds = new Map<string, Kind>();
@@ -26,7 +28,7 @@ export class Throttle {
     this.#options = options;
   }
 
-  /** How many were held back since the last one; undefined: this one is held back too. */
+  /** Counts an event. Returns undefined if it is suppressed, and otherwise how many were suppressed since the last one that passed. */
   pass(name: string, nowMs: number): number | undefined {
     const { burst, perS } = this.#options;
     const kind = this.#kind(name, nowMs);
@@ -67,7 +69,7 @@ const seriesMax = 256;
 export class Repeats {
   readonly #series = new Map<string, Attempts>();
 
-  /** How many were held back since the last report; undefined: this one is held back too. */
+  /** Counts a failure. Returns undefined if it is suppressed, and otherwise how many were suppressed since the last report. */
   pass(name: string, nowMs: number): number | undefined {
     const key = this.#series.has(name) || this.#series.size < seriesMax ? name : '';
     const known = this.#series.get(key);
@@ -85,7 +87,7 @@ export class Repeats {
     return held;
   }
 
-  /** The attempts have succeeded. How many were held back; undefined if none was reported since the last success. */
+  /** Ends a series after a success. Returns how many failures were suppressed, or undefined if none was reported since the last success. */
   end(name: string): number | undefined {
     const held = this.#series.get(name)?.held;
     this.#series.delete(name);
@@ -100,7 +102,7 @@ const lastingMs = { after: 30_000, quiet: 30_000 } as const;
 export class Lasting {
   readonly #seen = new Map<string, { readonly since: number; last: number }>();
 
-  /** @param kind one of few */
+  /** Records an occurrence of a problem, and reports whether it is lasting. Kinds are never forgotten, so there must be few of them. */
   isSo(kind: string, nowMs: number): boolean {
     const known = this.#seen.get(kind);
     if (known === undefined || nowMs > known.last + lastingMs.quiet) {
@@ -120,13 +122,13 @@ export interface Series {
   readonly successes: Readonly<Record<string, string>>;
 }
 
-/** Unauthenticated clients can cause most warnings. */
+/** The rate limit for warnings, most of which unauthenticated clients can cause. */
 export const warningsMax = { burst: 30, perS: 1, kindsMax: 256 } as const;
 
 /**
- * Limits the number of each warning; the next one has the number of those left out (`suppressed`). Of repeated attempts it
- * passes only the series, at any level.
- * @param now ms, never back
+ * Wraps a logger with rate limits. Each kind of warning is throttled, and the next one that passes counts the omitted ones in
+ * `suppressed`. The events in `series` are logged with growing pauses instead, at any level.
+ * @param now returns a monotonic time, ms
  */
 export function boundedReport(report: Report, series: Series, now: () => number): Report {
   const warnings = new Throttle(warningsMax);

@@ -1,17 +1,17 @@
 /** A piece of work in a trace. */
 export interface TraceSpan {
-  /** What follows from this work names it as its origin by this text, W3C's `traceparent`. */
+  /** The span's W3C `traceparent`. Work that follows from this span passes it as its origin. */
   readonly traceparent: string;
-  /** A span without an end is not sent. */
+  /** Ends the span. A span that is never ended is not sent. */
   end(error?: unknown): void;
 }
 export type SpanFields = Readonly<Record<string, string | number>>;
 
 /** Makes spans and sends them somewhere. */
 export interface SpanSource {
-  /** @param origin `traceparent` of what the work follows from; '' begins a trace. Returns undefined if the trace is not sampled. */
+  /** Begins a span below the `traceparent` in `origin`, or a new trace for ''. Returns undefined if the trace is not sampled. */
   begin(name: string, origin: string, fields: SpanFields): TraceSpan | undefined;
-  /** Any clock, ms. */
+  /** Returns the time on any clock, ms. */
   now(): number;
 }
 
@@ -20,14 +20,14 @@ interface Origin {
   readonly until: number;
 }
 
-/** Time after its last change of an object in which a trace continues, ms: later changes have other reasons. */
+/** How long a trace continues after its last change of an object, ms. Later changes have other causes. */
 const followedMs = 10 * 60_000;
-/** Objects whose traces are known; then the older half is forgotten. */
+/** Maximum number of objects whose traces are remembered. Beyond it, the older half is forgotten. */
 export const followedMax = 10_000;
 
 /**
- * Spans of the work that follows from a command. Without a source it does nothing, and no work has an origin. The origin passes from
- * one piece of work to the next with requests, records and messages, or with the object that both are about.
+ * Traces the work that follows from a command. An "origin" is the `traceparent` of the parent span. It passes from one piece of work to
+ * the next with requests, records and messages, or with the object that both are about. Without a source, the tracer does nothing.
  */
 export class Tracer {
   #source: SpanSource | undefined;
@@ -39,7 +39,7 @@ export class Tracer {
     this.#origins.clear();
   }
 
-  /** @param origin undefined for work of no trace, which has no span */
+  /** Begins a span. Returns undefined if `origin` is undefined, which means that the work belongs to no trace. */
   begin(name: string, origin: string | undefined, fields: SpanFields = {}): TraceSpan | undefined {
     return origin === undefined ? undefined : this.#source?.begin(name, origin, fields);
   }
@@ -67,7 +67,7 @@ export class Tracer {
     }
   }
 
-  /** What happens to this object next follows from this work. */
+  /** Makes a span the origin of whatever happens to this object next. */
   follow(id: string, traceparent: string): void {
     if (this.#source === undefined) return;
     this.#origins.delete(id);
@@ -80,7 +80,7 @@ export class Tracer {
     }
   }
 
-  /** The origin of what happens to this object now. */
+  /** Returns the origin for work on this object, or undefined if it has none or that has expired. */
   originOf(id: string): string | undefined {
     const origin = this.#origins.get(id);
     if (origin === undefined || this.#source === undefined) return undefined;
@@ -90,7 +90,7 @@ export class Tracer {
   }
 
   /**
-   * Continues the traces of these objects: one span for each trace, whatever the number of objects. What happens to them next follows from it.
+   * Continues the traces of these objects, with one span for each trace. That span becomes the objects' new origin.
    * @returns the spans, which have to be ended
    */
   continue(

@@ -3,11 +3,11 @@ import type { Server, Socket } from 'node:net';
 import { loser } from '../domain/fair-share.ts';
 
 /**
- * Limits the connections of a server to `max`. When one more arrives, an idle one is closed: the oldest of the address that holds most
- * connections without a complete request. So a client that holds connections open, or sends slowly, does not block others. When all connections
- * have requests, the new one is closed.
- * @param whenHeard receives a function to call for each connection whose request is complete
- * @returns closes every connection; Node's own function leaves out those whose TLS handshake is not complete
+ * Limits the connections of a server to `max`. When one more arrives, an idle one is closed: the oldest one of the address that has the
+ * most connections without a complete request. So a client that holds connections open, or sends slowly, does not block others. When all
+ * connections have requests, the new one is closed.
+ * @param watchRequests receives a function to call for each connection whose request is complete
+ * @returns a function that closes every connection. Node's own function leaves out those whose TLS handshake is not complete.
  */
 export function boundConnections(
   server: Server,
@@ -37,7 +37,7 @@ export function boundConnections(
   };
 }
 
-/** For an HTTP server: when a request was received with its body. */
+/** Calls `onComplete` whenever an HTTP server has received a request with its body. */
 function whenAsked(server: Server, isHeard: (socket: Socket) => void): void {
   // a listener of its own would make the server accept upgrades
   if (server.listenerCount('upgrade') > 0)

@@ -1,7 +1,7 @@
 import { type OnReadOpts, Socket, type SocketConstructorOpts } from 'node:net';
 import { limits } from '../domain/limits.ts';
 
-/** Writes, and calls `sent` when the last of it has gone to the system. */
+/** Writes data, and calls `sent` when all of it has been handed to the operating system. */
 export type Write = (data: Buffer, sent: () => void) => void;
 
 /**
@@ -31,8 +31,8 @@ export function pump(
 const slabBytes = 256 * 1_024;
 
 /**
- * A pump from or to TLS. It copies the data, because a paused TLS socket still delivers what it has decrypted, and joins the records
- * into large writes from recycled buffers. Call `flush` before ending `to`.
+ * Returns a pump from or to a TLS socket. It copies the data, because a paused TLS socket still delivers what it has decrypted, and
+ * joins the records into large writes from recycled buffers. Call `flush` before ending `to`.
  */
 export function batchingPump(
   from: () => Socket,
@@ -61,7 +61,7 @@ export function batchingPump(
   return { ...pump(from, () => to, write, 4 * slabBytes), flush };
 }
 
-/** Data that arrived before there was a reader. */
+/** Returns the data that a socket buffered before it had a reader. */
 export function unread(socket: Socket): Buffer {
   const pieces: Buffer[] = [];
   for (let piece; (piece = socket.read() as Buffer | null) !== null;) pieces.push(piece);
@@ -74,8 +74,8 @@ interface Holder {
 }
 
 /**
- * The same connection, read with `onread`: Node supports that for outgoing connections only. The previous socket represents it towards
- * its server: each ends with the other. Its buffer must be empty.
+ * Returns a new socket for the same connection that reads with `onread`, which Node supports for outgoing connections only. The old
+ * socket still represents the connection to its server, and each closes with the other. Its buffer must be empty.
  */
 export function reread(socket: Socket, onread: OnReadOpts): Socket {
   const holder = socket as unknown as Holder;

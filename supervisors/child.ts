@@ -13,7 +13,7 @@ export interface ChildPorts {
   readonly registry?: Registry | undefined;
 }
 
-/** Something whose end is awaited (for a limited time) when the child stops; it may reject. */
+/** Registers a promise that is awaited, for a limited time, when the child stops. The promise may reject. */
 export type Closing = (closed: Promise<unknown>) => void;
 
 /** Default time that a stopped child has for its asynchronous end, ms (OTP's default for workers). */
@@ -28,16 +28,16 @@ export interface ActorSpec<T extends AnyActorLogic = AnyActorLogic> {
    */
   readonly input: (scope: AbortSignal, closing: Closing) => unknown;
   readonly stopLimitMs?: number;
-  /** Length of the actor's own queue, if it has one; for the tree. */
+  /** Returns the length of the actor's own queue, if it has one, for `natswarm tree`. */
   readonly waiting?: () => number;
-  /** Phase of the actor's object, such as `updating`; for the tree. */
+  /** Returns the phase of the actor's object, such as `updating`, for `natswarm tree`. */
   readonly phase?: () => string | undefined;
 }
 
 export const addressOf = (ports: ChildPorts, id: string): string =>
   ports.address === undefined || ports.address === '' ? id : `${ports.address}/${id}`;
 
-/** One incarnation of a child: a separate root actor with a scope that is aborted on every kind of end. */
+/** One incarnation (one run between restarts) of a supervised child: a separate root actor, whose scope is aborted however it exits. */
 export class ActorChild<T extends AnyActorLogic = AnyActorLogic> {
   readonly actor: Actor<T>;
   readonly #address: string;
@@ -74,7 +74,7 @@ export class ActorChild<T extends AnyActorLogic = AnyActorLogic> {
     this.actor.start();
   }
 
-  /** Nothing to wait for when it returns undefined; otherwise resolves at the end or the limit. Never rejects. */
+  /** Stops the actor. Returns undefined if there is nothing to wait for, or a promise of its close or timeout, which never rejects. */
   stop(): Promise<void> | undefined {
     if (!this.#over) this.#end();
     this.actor.stop();

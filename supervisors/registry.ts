@@ -6,7 +6,7 @@ export interface ChildActor {
 
 export interface TreeLine {
   readonly address: string;
-  /** The address above, which receives its end. '' stands for the daemon's own supervisor. */
+  /** The address of its supervisor, or '' for the daemon's own supervisor. */
   readonly supervisor: string;
   /** The machine's state (`active.steady`), the status of other actors, or `restarting`. */
   readonly state: string;
@@ -44,13 +44,13 @@ interface Failures {
 /** An error's text in the tree, characters. */
 const errorLengthMax = 200;
 
-/** Actors by address (`agent/<node>/tasks/<id>`). States are read only when somebody asks for the tree. */
+/** The running actors by address, such as `agent/<node>/tasks/<id>`. Their states are read only when the tree is requested. */
 export class Registry {
   readonly #running = new Map<string, Running>();
   /** Failed children that are still supervised. */
   readonly #failures = new Map<string, Failures>();
 
-  /** A new incarnation takes the address of the one before. */
+  /** Registers an actor. A new incarnation replaces the previous one at its address. */
   set(address: string, actor: ChildActor, { since, waiting, phase }: Incarnation): void {
     this.#running.set(address, { actor, since, waiting, phase });
   }
@@ -60,7 +60,7 @@ export class Registry {
     if (this.#running.get(address)?.actor === actor) this.#running.delete(address);
   }
 
-  /** The actor at the address has failed, and its supervisor starts another one. */
+  /** Records that the actor at the address has failed, and that its supervisor will restart it. */
   failed(address: string, reason: unknown, now: number): void {
     const restarts = (this.#failures.get(address)?.restarts ?? 0) + 1;
     const text = reason instanceof Error ? reason.message : String(reason);
@@ -83,7 +83,7 @@ export class Registry {
     return actor !== undefined;
   }
 
-  /** Every actor that runs or is about to run again, by address. */
+  /** Lists every actor that runs or is about to restart, sorted by address. */
   tree(): readonly TreeLine[] {
     const lines = [...this.#running].map(([address, running]) => this.#line(address, running));
     for (const [address, failures] of this.#failures)
@@ -113,7 +113,7 @@ const above = (address: string): string => address.slice(0, Math.max(0, address.
 const stateOf = (snapshot: ReturnType<ChildActor['getSnapshot']>): string =>
   snapshot.value === undefined ? snapshot.status : path(snapshot.value);
 
-/** xstate's state value: a name, or one name per region with the states below it. */
+/** Formats an xstate state value as a dotted path. Parallel regions are separated by spaces. */
 function path(value: unknown): string {
   if (typeof value !== 'object' || value === null) return String(value);
   return Object.entries(value)

@@ -1,7 +1,7 @@
 import { fromPromise } from 'xstate';
 import type { ActorSpec } from './child.ts';
 
-/** A child that runs until its scope aborts. Ending before that is an exit, rejecting is a failure. */
+/** Wraps an async function as a child that runs until its scope aborts. Resolving earlier is an exit, and rejecting is a failure. */
 export const asyncChild = (
   run: (scope: AbortSignal) => Promise<void>,
 ): Pick<ActorSpec, 'logic' | 'input'> => ({

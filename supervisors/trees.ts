@@ -9,8 +9,8 @@ export interface Tree {
 }
 
 /**
- * For parts that restore their state from elsewhere: a leader's from the store, an agent's from the engine and the leader. If
- * one of a leader's parts exceeds the limit, the manager restarts from journal and log.
+ * The restart limits for parts that restore their state from elsewhere: a leader's from the store, an agent's from the engine and the
+ * leader. If one of a leader's parts exceeds the limit, the manager restarts from its journal and the log.
  */
 export const singleRestarts = {
   intensity: 5,
@@ -41,7 +41,7 @@ export const trees = {
       { id: 'agent' },
     ],
   },
-  /** Losing the session restarts no task. */
+  /** The parts of a node's agent. Losing the session restarts no task. */
   agent: {
     flags: singleRestarts,
     children: [
@@ -61,7 +61,7 @@ export const trees = {
   },
 } as const satisfies Readonly<Record<string, Tree>>;
 
-/** Actors of single objects always restart: another leader would have the same problem. The object shows the error. */
+/** Restart flags for per-object actors. They never escalate, as another leader would fail the same way. The object shows the error. */
 export const objectRestarts = {
   intensity: Number.POSITIVE_INFINITY,
   periodMs: 60_000,
@@ -69,7 +69,7 @@ export const objectRestarts = {
   backoffMaxMs: 8_000,
 } as const satisfies Flags;
 
-/** Restarts for the children of a tree, which share its flags; none of them may end. */
+/** Returns the restart policy for the children of a tree, which are all permanent and share one restart limit. */
 export const jointRestarts = (
   flags: Flags,
   random: () => number,
@@ -79,7 +79,7 @@ export const jointRestarts = (
 /** The actor for one place of a tree. */
 export type Part = Pick<ActorSpec, 'logic' | 'input'>;
 
-/** The children of a tree in its order, with their actors; those without a part are left out. */
+/** Returns the specs of a tree's children in its order, with their actors. Children without a part are left out. */
 export function grow<T extends Tree>(
   tree: T,
   parts: { readonly [K in T['children'][number]['id']]?: Part | undefined },

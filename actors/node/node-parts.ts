@@ -56,7 +56,7 @@ export class NodeParts {
     this.addAgent(identity);
   }
 
-  /** @param onFailure given at init, when the log does not exist yet: receives why a part cannot start */
+  /** Starts the manager's parts. `onFailure` receives why one cannot start. Only init passes it, when the log does not exist yet. */
   addManager(identity: NodeIdentity, onFailure?: (error: unknown) => void): void {
     const { ports, own, emit, untilSession } = this.#options;
     emit({ type: 'part.placed', identity });
@@ -64,7 +64,7 @@ export class NodeParts {
       ports: ports.manager(identity.nodeId),
       identity,
       isFounding: onFailure !== undefined,
-      // at init it is written when the cluster exists
+      // At init, the identity is written only once the cluster exists.
       writeIdentity: (next) => {
         if (own.current !== undefined) own.write(next);
       },
@@ -107,7 +107,7 @@ export class NodeParts {
     } catch (error) {
       emit({ type: 'part.failed', part: 'agent', error });
       if (!(error instanceof ClonedNode)) throw error;
-      // no restart: the copy would take over when the original reboots
+      // A clone's agent is not restarted, because it would take over when the original reboots.
       await aborted(scope);
     }
   }
@@ -122,11 +122,11 @@ export class NodeParts {
     for (const id of allParts.toReversed()) await supervisor.stop(id);
     this.#manager = undefined;
     this.#certificates = undefined;
-    // with what failed meanwhile
+    // The second event clears the failures that were reported during the stop.
     emit({ type: 'part.removed' });
   }
 
-  /** Why this manager serves nothing, and will not by itself; '' for nothing. */
+  /** Returns why this manager serves no requests and will not recover by itself, or '' if nothing blocks it. */
   held({ unsupported }: Pick<NodeStatus, 'unsupported'>): string {
     if (this.#manager === undefined) return '';
     if (unsupported !== '') return unsupported;
@@ -138,7 +138,7 @@ export class NodeParts {
       : '';
   }
 
-  /** Sets the state of this manager aside: it fetches the others'. */
+  /** Archives this manager's diverged state, so that it fetches the state of the others. */
   async follow(): Promise<void> {
     const hold = this.#manager?.starts.hold;
     if (this.#manager === undefined || hold?.kind !== 'contradiction')
@@ -148,7 +148,7 @@ export class NodeParts {
     this.#manager.restart();
   }
 
-  /** Why the certificate no longer works; '' if it does. */
+  /** Returns why the certificate does not work, or '' if it does. */
   certificateComplaint(): string {
     const { wallNow } = this.#options.ports;
     return this.#certificates === undefined
@@ -163,7 +163,7 @@ export class NodeParts {
     return renewalPart({
       disk: this.#certificates,
       managers: {
-        // itself last: the others may know more
+        // This node itself is tried last, because the others may have a newer state.
         known: () =>
           own
             .managers()

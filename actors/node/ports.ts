@@ -11,7 +11,7 @@ import type { Issued } from './membership/certificate/issued.ts';
 import type { CertificateDisk } from './membership/certificate/node-renewal.ts';
 import type { JoinAttempt } from './membership/join/joining.ts';
 
-/** A manager's answer to a join, and the key that it is for. */
+/** A manager's response to a join, and the key that it is for. */
 export interface Joined {
   readonly grant: Issued;
   readonly key: string;
@@ -23,13 +23,13 @@ export interface NodeDisk
     Pick<ManagerFiles, 'peers'> {
   /** Completes what a crash has interrupted. */
   recover(): void;
-  /** Undefined outside a swarm. */
+  /** Reads the node's identity. Returns undefined outside a swarm. */
   identity(): NodeIdentity | undefined;
-  /** Written last when the node joins a swarm, so that an interrupted join leaves it outside. */
+  /** Writes the node's identity. A join calls it last, so that an interrupted join leaves the node outside the swarm. */
   writeIdentity(identity: NodeIdentity): void;
   /** Puts a manager's grant into use. */
   enter(joined: Joined): void;
-  /** The manager's keys are encrypted with a key that this process does not have: nothing can be read before `unlock`. */
+  /** Reports whether the manager's keys are encrypted with a key that this process lacks. Nothing can be read before `unlock` then. */
   isLocked(): boolean;
   wipe(): void;
   /** Removes what only a manager has; the node stays in the swarm. */
@@ -39,22 +39,23 @@ export interface NodeDisk
 /** A cluster whose keys and certificates are on the disk, and of which nothing runs yet. */
 export interface DrawnCluster {
   readonly identity: NodeIdentity;
-  /** The log's first transaction. Rejects when the engine cannot be described. */
+  /** Returns the log's first transaction. Rejects if the engine cannot be described. */
   readonly firstObjects: () => Promise<readonly Change[]>;
 }
 
 /** The ways into a swarm. Errors for the client are `Fault`s with Docker's texts. */
 export interface SwarmEntrances {
-  /** The node's addresses: as in the client's request, otherwise as `before`. */
+  /** Returns the node's addresses from the client's request, with `before` as the defaults. */
   addresses(asked: InitRequest | JoinRequest, before?: OwnAddresses): Promise<OwnAddresses>;
+  /** Generates and stores the keys and certificates of a new cluster. */
   draw(request: InitRequest): Promise<DrawnCluster>;
-  /** The error that the client receives for an init that failed. */
+  /** Returns the error that the client receives for an init that failed. */
   initFault(error: unknown): unknown;
   /** Opens the manager's keys. Returns what is wrong with the unlock key; undefined for nothing. */
   unlock(key: string): 'malformed' | 'wrong' | undefined;
   /** Begins a generation of this manager alone, from its own state. Returns the node's identity in it. */
   force(identity: NodeIdentity): Promise<NodeIdentity>;
-  /** Keeps the files of a generation where nothing uses them. */
+  /** Archives the files of a generation of the state log. */
   putAside(generation: number): void;
   /** Applies the client's request to the cluster that exists. */
   forcedChanges(view: View, identity: NodeIdentity, request: InitRequest): readonly Change[];
@@ -63,21 +64,21 @@ export interface SwarmEntrances {
   rejoin(identity: NodeIdentity, request: JoinRequest, scope: AbortSignal): Promise<void>;
 }
 
-/** The machine of a node, as its membership in a swarm needs it. */
+/** Everything that a node's swarm membership needs from its host. */
 export interface NodePorts extends Omit<Runtime, 'report'> {
   readonly disk: NodeDisk;
   readonly entrances: SwarmEntrances;
   readonly agent: AgentPorts;
   manager(nodeId: string): ManagerPorts;
-  /** @param ownView the state, where this node is a running manager: with the root's key it needs no other one */
+  /** Returns the certificate files. `ownView` returns the state if this node is a running manager, which can then sign for itself. */
   certificates(identity: NodeIdentity, ownView: () => View | undefined): CertificateDisk<Issued>;
   /** Requests a new certificate from the manager whose join listener is at `addr`. Rejects with its `Fault`. */
   renew(addr: string, request: string, scope: AbortSignal): Promise<Issued>;
-  /** A warning about this machine for the user; '' for none. */
+  /** Returns a warning about this machine for the user, or '' for none. */
   complaint(): string;
   /** Ends the daemon, which cannot continue; its next start begins from the disk. */
   readonly fail: (error: unknown) => void;
   readonly registry: Registry;
-  /** @param actor the reporting actor, with its node where there is one */
+  /** Returns the logger for an actor, labelled with its node's ID where there is one. */
   readonly reportOf: (actor: string, nodeId?: string) => Report;
 }

@@ -70,7 +70,7 @@ import { probeTunnelOn, trafficModeOn } from '../manager/remote/encryption.ts';
 
 /** How long a request waits for a manager that does not run, ms. */
 const managerPatienceMs = { request: 5_000, changing: 30_000 } as const;
-/** Without its own engine a node has no session, and can be a manager all the same, ms. */
+/** How long to wait for the node's session, ms. A node without a working engine gets none, but can still be a manager. */
 const sessionPatienceMs = 10_000;
 
 interface Reply {
@@ -78,7 +78,7 @@ interface Reply {
   readonly reject: (error: unknown) => void;
 }
 
-/** This daemon as a node of a swarm, for its API. */
+/** The facade through which the daemon's API uses the swarm: membership changes, commands, reads, and requests to other nodes. */
 export class SwarmNode {
   readonly #ports: NodePorts;
   readonly #own: OwnIdentity;
@@ -94,7 +94,7 @@ export class SwarmNode {
   #lastChange = 0;
   #startedAt = 0;
 
-  /** @param supervisor the daemon's own: the node's parts are its children while the node is in a swarm */
+  /** `supervisor` is the daemon's own. The node's parts are its children while the node is in a swarm. */
   constructor(ports: NodePorts, supervisor: Supervisor) {
     this.#ports = ports;
     this.#own = new OwnIdentity(ports.disk);
@@ -149,7 +149,7 @@ export class SwarmNode {
     return new ActorChild<typeof membershipMachine>(
       { id: 'membership', logic, input: () => undefined },
       { clock, report: reportOf('membership'), registry },
-      // a rule of the machine is broken
+      // The machine exits only if an invariant is violated.
       (exit) => fail(reasonOf(exit)),
     );
   }
@@ -174,7 +174,7 @@ export class SwarmNode {
   #is(tag: 'joining' | 'replacing'): boolean {
     return this.#membership.actor.getSnapshot().hasTag(tag);
   }
-  /** Resolves when the status is so. Rejects when it takes longer. */
+  /** Waits until the node's status meets a condition. Rejects after the timeout. */
   async #until(isSo: (status: NodeStatus) => boolean, patienceMs: number): Promise<void> {
     const signal = timeoutOn(this.#ports.clock, patienceMs);
     await waitFor(this.#membership.actor, ({ context }) => isSo(context.status), { signal });
@@ -184,7 +184,7 @@ export class SwarmNode {
     const { current, isLocked } = this.#own;
     const { joining } = this.#steps;
     const status = this.#status;
-    // sent with every ping: files are read only where their contents are needed
+    // This is called for every ping, so the fields that read files are lazy.
     const error = (): string =>
       isLocked ? dockerTexts.locked : (joining?.error ?? this.#complaint(status));
     const remoteManagers = (): LocalState['remoteManagers'] =>
@@ -211,7 +211,7 @@ export class SwarmNode {
     return this.#is('joining') ? 'pending' : 'inactive';
   }
 
-  /** A warning for the user; '' for none. */
+  /** Returns the most important warning for the user, or '' for none. */
   #complaint(status: NodeStatus): string {
     const buses = () => this.#ports.disk.managers().map(({ bus }) => bus);
     return (
@@ -224,7 +224,7 @@ export class SwarmNode {
     );
   }
 
-  /** Resolves when the change is done. They are made one at a time. */
+  /** Queues a membership change, and resolves when it is done. Changes are made one at a time. */
   #change(change: MembershipChange): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const id = ++this.#lastChange;
@@ -235,7 +235,7 @@ export class SwarmNode {
 
   async init(request: InitRequest): Promise<string> {
     const nodeId = String(await this.#change({ kind: 'init', request }));
-    // a script's next command asks this node about its ports and images. The swarm exists even if its engine is slow
+    // Wait for the session, as a script's next command may query this node's ports and images. A timeout is no failure: the swarm exists.
     await this.#until(({ hasSession }) => hasSession, firstSessionMs).catch(() => undefined);
     return nodeId;
   }
@@ -247,11 +247,11 @@ export class SwarmNode {
       throw daemonFault('Unavailable', dockerTexts.joinTimeout, 'join-continues');
     });
   }
-  /** This daemon is about to end. Resolves when another manager may lead. Never rejects. */
+  /** Hands over leadership before the daemon exits. Resolves when another manager may lead. Never rejects. */
   async handOver(): Promise<void> {
     await this.#parts.running.current?.handOver(this.#parts.agent);
   }
-  /** The machine is about to stop its containers. The node falls silent, so that they lose their traffic and are replaced. */
+  /** Closes the node's session before the machine stops its containers, so that they lose their traffic and are replaced. */
   readonly endSession = async (): Promise<void> => this.#parts.agent?.announceStop();
   async leave(force: boolean): Promise<void> {
     await this.#change({ kind: 'leave', force });
@@ -270,7 +270,7 @@ export class SwarmNode {
 
   async lastState(): Promise<View> {
     const manager = await this.#awaitManager();
-    // one that has just started may have missed much
+    // A manager that has just started may have a very stale state.
     if (!manager.hasGoneOn()) throw noLeader();
     return manager.view();
   }
@@ -395,7 +395,7 @@ export class SwarmNode {
     await this.#until(({ hasSession }) => hasSession, sessionPatienceMs).catch(() => undefined);
   }
 
-  /** The manager as soon as it runs; Docker's 503 texts outside a swarm and when it does not come up. */
+  /** Resolves with the manager as soon as it runs. Rejects with Docker's 503 texts outside a swarm, or if it does not come up. */
   #awaitManager(): Promise<Manager> {
     const { current, isLocked } = this.#own;
     if (current === undefined)
@@ -412,7 +412,7 @@ export class SwarmNode {
     });
   }
 
-  /** The manager moves to another place in the log, or the node's parts are being replaced. */
+  /** Reports whether the manager's log membership is changing, or the node's parts are being replaced. */
   #isChanging(): boolean {
     const { founding, joining } = this.#own.current ?? {};
     return (

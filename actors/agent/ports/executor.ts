@@ -32,7 +32,10 @@ export interface ContainerExit {
   readonly warning?: string;
 }
 
-/** Takes a running container's health, and returns whether it may keep running. Called after each change, and every few seconds while it is unhealthy. */
+/**
+ * Takes a running container's health, and returns whether it may keep running. Called after each change, and every few seconds while it
+ * is unhealthy.
+ */
 export type HealthVerdict = (isHealthy: boolean) => boolean;
 export const onlyHealthy: HealthVerdict = (isHealthy) => isHealthy;
 

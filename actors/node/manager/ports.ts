@@ -28,36 +28,37 @@ import type { SeenDisksFile, StartDisk } from './start-check/starts.ts';
 export interface ManagerFiles {
   readonly starts: StartDisk;
   readonly seen: SeenDisksFile;
-  /** The managers that came with the node's certificate. */
+  /** Returns the managers that came with the node's certificate. */
   managers(): readonly ManagerAddress[];
-  /** The managers whose servers may be in the log's group, this one among them. */
+  /** Returns the managers whose servers may be in the log's group, including this one. */
   peers(): readonly RoutePeer[];
   writePeers(peers: readonly RoutePeer[]): void;
   /** Accepts this key of that manager's server, too, until the state has the keys. Returns whether it was refused before. */
   acceptKey(nodeId: string, pin: string): boolean;
-  /** The roots to trust, PEM. */
+  /** Returns the trusted root certificates, PEM. */
   roots(): string;
-  /** The digest of the present certificate's key. */
+  /** Returns the digest of the current certificate's key. */
   pin(): string;
-  /** A renewal of the certificate has begun and has not ended. */
+  /** Reports whether a certificate renewal is in progress. */
   isRenewing(): boolean;
   /** Keeps the keys under this unlock key from now on, or in the clear. Returns whether anything changed. */
   applyLock(lock: KeyLock): boolean;
-  /** Signs the bus' user JWTs. Makes the manager's own keys if there are none. */
+  /** Stores the seed that signs the bus' user JWTs. Creates the manager's own keys if there are none. */
   takeBusIssuer(seed: string): void;
   journal(generation: number): Journal;
   /** Begins a generation here with this state; removes what a crash has left of it, journal and store. */
   beginGeneration(generation: number, checkpoint: Checkpoint): Promise<void>;
   /** Begins the journal of a generation with this state; its store stays. */
   beginJournal(generation: number, checkpoint: Checkpoint): Promise<void>;
+  /** Removes the files of all other generations. */
   keepOnly(generation: number): void;
   /** Removes the server's copy of a generation's log: the others see the next server as a new one. */
   forgetStore(generation: number): void;
-  /** Keeps a generation's journal, and its store where `isWhole`. Returns the place. Throws when there are too many. */
+  /** Archives a generation's journal, and its store if `isWhole`. Returns the archive's location. Throws if there are too many archives. */
   setAside(generation: number, isWhole: boolean): string;
 }
 
-/** Other managers' join listeners. Promises reject with the other's `Fault`, and with `Unavailable` without an answer. */
+/** A client for other managers' join listeners. Promises reject with the other's `Fault`, or with `Unavailable` without a response. */
 export interface ManagerClient {
   offer(addr: string, scope: AbortSignal): Promise<LogOffer>;
   enroll(addr: string, told: ManagerTold, scope: AbortSignal): Promise<void>;
@@ -79,11 +80,11 @@ export interface ManagerLinks {
   readonly bus: Bus;
   readonly log: StateLog;
   readonly group: LogGroup;
-  /** Resolves when the log's servers are enough to make a log. Rejects when the scope ends. */
+  /** Resolves when enough servers are available to create a log. Rejects when the scope ends. */
   ready(scope: AbortSignal): Promise<void>;
-  /** Makes the log if it does not exist: its first record, and how many copies it begins with. */
+  /** Creates the log if it does not exist. `first` is its first sequence, and `copies` its initial number of replicas. */
   create(first?: number, copies?: number): Promise<unknown>;
-  /** Each of these workers and clients may have a few connections to the server only. */
+  /** Limits the number of connections to the server for each worker and bus client that `limitedOf` identifies. */
   limit(limitedOf: (id: string) => LimitedUser | undefined): void;
   /** Closes a node's connections to the server; it is authenticated again when it returns. Returns their number. */
   cutOff(nodeId: string): Promise<number>;
@@ -92,17 +93,17 @@ export interface ManagerLinks {
 
 /** Requests at the join listener, with the client's proved certificate, DER. All methods throw, or reject with, `Fault`s. */
 export interface JoinHandler {
-  /** The root that a join token's digest is of, PEM: the files have those of a rotation, too. */
+  /** Returns the root certificate whose digest is in the join tokens, PEM. The files also have the roots of a rotation. */
   root(): string;
   readonly certificates: Pick<CertificateIssuer, 'admit' | 'renew' | 'rejoin'>;
-  /** Another manager's server is about to start. Works without a running manager. */
+  /** Handles another manager's announcement that its server is about to start. Works without a running manager. */
   hearStart(certificate: Uint8Array, told: StartTold): Promise<StartAnswer>;
   offer(certificate: Uint8Array): LogOffer;
   enroll(certificate: Uint8Array, told: ManagerTold): Promise<void>;
   checkpoint(certificate: Uint8Array, generation: number): Checkpoint;
 }
 
-/** This node's manager while it runs, as those need it that serve nodes and clients. */
+/** The methods of a running manager that are needed to serve nodes and clients. */
 export type RunningManager = Pick<
   Manager,
   'generation' | 'view' | 'read' | 'isLeading' | 'leaderId' | 'command' | 'watch'
@@ -110,20 +111,20 @@ export type RunningManager = Pick<
 
 /** Authenticates connections to this manager's server, and serves clients of the bus. */
 export interface BusAccess {
-  /** Begins for this manager. Returns how to end it. */
+  /** Starts serving for this manager. Returns the function that stops it. */
   serve(manager: RunningManager): () => void;
   close(): Promise<void>;
 }
 
-/** The machine of a manager, as the manager needs it. */
+/** Everything that a manager needs from its host. */
 export interface ManagerPorts extends Omit<Runtime, 'report'> {
   readonly files: ManagerFiles;
   readonly client: ManagerClient;
-  /** Renews an expired certificate with the manager's own keys, as long as nothing runs that others know it by. */
+  /** Renews an expired certificate with the manager's own keys. Called before anything runs that others identify by that certificate. */
   mendCertificate(identity: NodeIdentity, report: Report): Promise<void>;
   /**
-   * Rejects when it cannot start.
-   * @param onReload the server may close connections of nodes on purpose
+   * Starts nats-server. Rejects if it cannot start.
+   * @param onReload called when the server may close connections of nodes on purpose
    */
   startServer(
     identity: NodeIdentity,
@@ -131,9 +132,9 @@ export interface ManagerPorts extends Omit<Runtime, 'report'> {
     report: Report,
     scope: AbortSignal,
   ): Promise<OwnServer>;
-  /** Resolves when the server answers. All of it ends with the scope. */
+  /** Connects to this manager's own server, and resolves when it responds. The connections are closed with the scope. */
   connect(identity: NodeIdentity, report: Report, scope: AbortSignal): Promise<ManagerLinks>;
-  /** Resolves when the server answers. */
+  /** Connects the authentication service to this manager's own server, and resolves when it responds. */
   openAccess(identity: NodeIdentity, report: Report, scope: AbortSignal): Promise<BusAccess>;
   openManager(options: ManagerOptions): Promise<Manager>;
   certificateTools(report: Report): CertificateTools;
@@ -142,9 +143,9 @@ export interface ManagerPorts extends Omit<Runtime, 'report'> {
     identity: NodeIdentity,
     report: Report,
   ): Promise<{ close(): Promise<void> }>;
-  /** The facts that other managers must know about this one. */
+  /** Returns the addresses and the feature level that this manager announces to the others. */
   told(identity: NodeIdentity): ManagerTold;
-  /** Ports that only the leader needs. */
+  /** Returns the ports that only the leader needs. */
   leading(
     report: Report,
   ): Pick<
@@ -170,7 +171,7 @@ export interface ManagerPorts extends Omit<Runtime, 'report'> {
   readonly dirs: { readonly state: string; readonly stores: string };
   /** The highest feature level that this version supports. */
   readonly featureLevel: number;
-  /** Hexadecimal. */
+  /** Returns a unique hexadecimal ID for a start of the server. */
   readonly newStartId: () => string;
   readonly registry: Registry;
   readonly reportOf: (part: string) => Report;

@@ -10,7 +10,7 @@ export type MembershipChange =
   | { readonly kind: 'join'; readonly request: JoinRequest }
   | { readonly kind: 'leave'; readonly force: boolean }
   | { readonly kind: 'unlock'; readonly key: string }
-  /** The manager's state contradicts the log, and is set aside. */
+  /** `natswarm follow`: the manager archives its diverged state, and adopts that of the others. */
   | { readonly kind: 'follow' }
   /** The certificate has this role now. */
   | { readonly kind: 'role'; readonly role: 'manager' | 'worker' }
@@ -19,7 +19,7 @@ export type MembershipChange =
 
 const ownKinds: ReadonlySet<MembershipChange['kind']> = new Set(['role', 'move']);
 
-/** Whether one more change may wait. The node's own changes are counted separately, so that clients cannot block them. */
+/** Reports whether one more change may wait. The node's own changes are counted separately, so that clients cannot block them. */
 export function hasRoomFor(
   change: MembershipChange,
   waiting: readonly { readonly change: MembershipChange }[],
@@ -33,7 +33,7 @@ export function hasRoomFor(
 export interface MembershipFacts {
   /** Undefined outside a swarm. */
   readonly identity: NodeIdentity | undefined;
-  /** The manager's keys are on the disk under a key that this process does not have. */
+  /** Whether the manager's keys are encrypted with an unlock key that this process does not have. */
   readonly isLocked: boolean;
   /** Whether the node is connected to the bus of a manager. */
   readonly isConnected: boolean;
@@ -43,17 +43,18 @@ export interface MembershipFacts {
 
 /** The effects of the changes, one at a time. Each resolves when the disk and the node's parts agree with the change. */
 export interface MembershipSteps {
-  /** Returns the node's ID. */
+  /** Creates a swarm, and returns the node's ID. */
   init(request: InitRequest): Promise<string>;
-  /** Returns the node's ID. */
+  /** Makes this manager the swarm's only one, and returns the node's ID. */
   forceNewCluster(request: InitRequest): Promise<string>;
   /** Sends requests to managers until one admits the node. Writes nothing once the scope has ended. */
   join(request: JoinRequest, scope: AbortSignal): Promise<void>;
   /** Brings a member back whose certificate is no longer accepted. */
   rejoin(request: JoinRequest): Promise<void>;
   unlock(key: string): Promise<void>;
+  /** Waits until the manager runs. */
   comeUp(): Promise<void>;
-  /** Rejects as soon as a manager runs that is not locked. */
+  /** Refuses to unlock a swarm that is not locked. It rejects as soon as the manager runs. */
   refuseUnlock(): Promise<void>;
   leave(): Promise<void>;
   follow(): Promise<void>;
@@ -77,7 +78,10 @@ export const courses = [
 /** The result of judging a change: a state of the machine, nothing at all, or a refusal. */
 export type Course = (typeof courses)[number] | 'nothing' | Fault;
 
-/** @param isJoining a join continues in the background */
+/**
+ * Decides how a change is handled: it returns the machine state that carries it out, 'nothing', or the fault that refuses it.
+ * @param isJoining whether a join continues in the background
+ */
 export function courseOf(
   change: MembershipChange,
   facts: MembershipFacts,

@@ -42,7 +42,7 @@ interface Context {
   readonly status: NodeStatus;
   /** Changes that wait for their turn, the oldest first. */
   readonly waiting: readonly RequestedChange[];
-  /** Undefined if no change runs, or if no caller waits for its end. */
+  /** The change in progress. Undefined if there is none, or if no caller waits for its end. */
   readonly current: CurrentChange | undefined;
 }
 
@@ -56,7 +56,7 @@ const outside: MembershipFacts = {
   leaveWarning: '',
 };
 
-/** How to handle the change whose turn it is; undefined while none waits. */
+/** Returns how to handle the next waiting change, or undefined while none waits. */
 function nextCourse({ waiting, facts }: Context, isJoining: boolean): Course | undefined {
   const [next] = waiting;
   return next && courseOf(next.change, facts, isJoining);
@@ -101,14 +101,14 @@ const membership = setup({
     isAwaited: ({ context }) => context.current !== undefined,
     leadsTo: ({ context }, course: Course) => nextCourse(context, false) === course,
     hasWaiting: ({ context }) => context.waiting.length > 0,
-    /** The join has not ended in the very moment before. */
+    /** Passes if the next change is a leave that cancels the background join, unless that join has just succeeded. */
     leavesJoin: ({ context }) =>
       context.facts.identity === undefined && nextCourse(context, true) === 'leaving',
   },
   delays: { joinPatience: joinPatienceMs },
 });
 
-/** The change whose turn it is has nothing to do, or is refused. */
+/** Returns the transition that reports and drops the next change, because it has nothing to do or is refused. */
 const decline = (isJoining: boolean) =>
   ({
     guard: 'hasWaiting',
@@ -124,7 +124,7 @@ const decline = (isJoining: boolean) =>
     ],
   }) as const;
 
-/** Nothing is under way: the next change has its turn. */
+/** The config of the idle states, which start the next waiting change. */
 const resting = membership.createStateConfig({
   always: [
     ...courses.map((course) => ({
@@ -140,7 +140,7 @@ interface EndEvent {
   readonly output?: unknown;
   readonly error?: unknown;
 }
-/** The current change has ended. */
+/** The transition that reports the end of the current change. */
 const ended = {
   target: '#membership.settled',
   actions: [
@@ -156,7 +156,7 @@ const ended = {
   ],
 } as const;
 
-/** A change is under way; the others wait for its end. */
+/** The config of the states that carry out a change. Other changes wait for its end. */
 const changing = membership.createStateConfig({
   invoke: {
     src: 'perform',
@@ -166,7 +166,7 @@ const changing = membership.createStateConfig({
   },
 });
 
-/** Parts of the node are replaced: clients wait for as long as that takes. */
+/** The config of the states that replace parts of the node. Clients wait for as long as that takes. */
 const replacing = membership.createStateConfig({ ...changing, tags: 'replacing' });
 
 /**

@@ -18,11 +18,11 @@ export class OwnIdentity {
       this.#identity !== undefined && isManager(this.#identity) && this.#disk.isLocked();
   }
 
-  /** Undefined outside a swarm. */
+  /** Returns the identity, or undefined outside a swarm. */
   get current(): NodeIdentity | undefined {
     return this.#identity;
   }
-  /** Nothing of this manager runs before it is unlocked. */
+  /** Reports whether this is a locked manager. Nothing of it runs before it is unlocked. */
   get isLocked(): boolean {
     return this.#isLocked;
   }
@@ -37,7 +37,7 @@ export class OwnIdentity {
     this.#identity = undefined;
   }
 
-  /** The managers that this node knows, itself first if it is one; `addr` is the join listener's. */
+  /** Returns the managers that this node knows, itself first if it is one. `addr` is the join listener's address. */
   managers(): readonly { readonly nodeId: string; readonly addr: string }[] {
     const identity = this.#identity;
     if (identity === undefined) return [];

@@ -24,13 +24,13 @@ export interface NodeStatus {
   /** Why this version cannot run the manager; '' if it can. */
   readonly unsupported: string;
   readonly isWorker: boolean;
-  /** A manager counts as one. */
+  /** Whether this manager is a full member of the state log, neither joining nor founding it. */
   readonly hasPlace: boolean;
   readonly isRunning: boolean;
-  /** The manager ends, and restarts at another place in the log or with other files. */
+  /** Whether the manager is restarting, with another log membership or with other files. */
   readonly isMoving: boolean;
   readonly hasSession: boolean;
-  /** The node has its certificate, but not all of its parts have come up yet. */
+  /** Whether the node has its certificate, but not all of its parts have come up yet. */
   readonly isArriving: boolean;
   /** Why a join in the background has failed. */
   readonly joinError: string;
@@ -57,11 +57,11 @@ export const initialStatus: NodeStatus = {
   networkError: '',
 };
 
-/** The node has a session with the leader; a manager runs and counts, too. */
+/** Reports whether a join is complete: the node has a session with the leader, and a manager also runs and is a member of the log. */
 export const hasArrived = (status: NodeStatus): boolean =>
   status.hasSession && (status.isWorker || (status.hasPlace && status.isRunning));
 
-/** What a joining node is waiting for; '' for nothing. */
+/** Returns what a joining node is waiting for, or '' for nothing. */
 export function arrivalComplaint(
   { waitsFor, isArriving, engine }: NodeStatus,
   isConnected: boolean,

@@ -41,7 +41,7 @@ export class NodeSteps implements MembershipSteps {
     this.#options = options;
   }
 
-  /** A join that is under way; undefined until it has sent a request. */
+  /** Returns the join in progress, or undefined until it has sent a request. */
   get joining(): Joining<Joined> | undefined {
     return this.#joining;
   }
@@ -75,7 +75,7 @@ export class NodeSteps implements MembershipSteps {
     return identity.nodeId;
   }
 
-  /** The other managers do not come back: this one continues alone, with its own state. */
+  /** Makes this manager continue alone with its own state, for when the other managers do not come back. */
   async forceNewCluster(request: InitRequest): Promise<string> {
     const { ports, parts, own } = this.#options;
     const { entrances } = ports;
@@ -169,7 +169,7 @@ export class NodeSteps implements MembershipSteps {
     await this.#options.parts.follow();
   }
 
-  /** The certificate has another role than the node. */
+  /** Restarts the node's parts in the role that its certificate has. */
   async changeRole(role: NodeRole): Promise<void> {
     const { parts, ports } = this.#options;
     const { founding: _, joining: __, form: ___, ...rest } = this.#mustIdentity();
@@ -179,7 +179,7 @@ export class NodeSteps implements MembershipSteps {
     if (role === 'worker') parts.running.refuse(daemonFault('Unavailable', dockerTexts.worker));
   }
 
-  /** The machine has another address: the others receive it with the next hello. */
+  /** Restarts the node's parts with the machine's new address. The leader learns it when the next session opens. */
   async move(addresses: OwnAddresses): Promise<void> {
     const { parts, ports } = this.#options;
     const fields = { from: this.#mustIdentity().advertiseHost, to: addresses.advertiseHost };
@@ -199,7 +199,7 @@ export class NodeSteps implements MembershipSteps {
     return identity;
   }
 
-  /** A failure is reported; what remains can only disturb a later network with the same name. */
+  /** Removes the swarm's networks. A failure is only logged, because leftovers can only disturb a later network with the same name. */
   async #removeNetworks(): Promise<void> {
     const { agent, reportOf } = this.#options.ports;
     try {
@@ -216,7 +216,7 @@ export class NodeSteps implements MembershipSteps {
   }
 }
 
-/** A worker has no place in the log. A new manager requests one from the others. */
+/** Returns the initial log membership for a role. A worker has none, and a new manager requests one from the others. */
 function placeFor(role: NodeRole): Pick<NodeIdentity, 'role' | 'generation' | 'form' | 'joining'> {
   if (role === 'worker') return { role, generation: 0 };
   return { role, generation: 0, form: 'several', joining: true };

@@ -34,7 +34,7 @@ export const dockerTexts = {
     'You are attempting to leave the swarm on a node that is participating as a manager. Removing the last manager erases all current state of the swarm. Use `--force` to ignore this message. ',
 } as const;
 
-/** What the cluster would lose with this manager, as far as it knows: Docker's text, then its volumes and backup jobs. */
+/** Returns the warning about what the cluster would lose if this manager left: Docker's text, then its volumes and backup jobs. */
 export function leaveWarning(view: View | undefined, nodeId = ''): string {
   if (view === undefined) return dockerTexts.lastManager;
   const voters = placedManagers(view).filter(isVoter);

@@ -20,7 +20,7 @@ interface NodeJob {
 export const isRefusal = (error: unknown): boolean =>
   error instanceof Fault && error.code === 'FailedPrecondition';
 
-/** Runs long jobs on nodes, for transfers of volumes and backups of images. Errors are counted by the ID of the work that they belong to. */
+/** Runs long jobs on nodes, for volume transfers and image backups. Errors are counted by the ID of the work that they belong to. */
 export class NodeJobs {
   readonly #ports: StoragePorts;
   readonly #failures = new Map<string, { readonly count: number; readonly at: number }>();

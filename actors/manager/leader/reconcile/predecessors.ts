@@ -11,7 +11,7 @@ import type { StoragePorts } from './volume-homes.ts';
 const retry = { firstMs: 1_000, maxMs: 60_000 } as const;
 const atOnce = { at: 0, failures: 0 };
 
-/** Has each node that becomes ready stop its "predecessors": containers of this swarm's services that run there under an earlier node ID. */
+/** Has each node that becomes ready stop its "predecessors": this swarm's containers that still run there under an earlier node ID. */
 export function predecessorsOf({
   bus,
   view,

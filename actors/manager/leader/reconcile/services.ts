@@ -60,7 +60,7 @@ function isUnderWay({ status, desired, isStranded }: Task): boolean {
 /**
  * Returns the services whose plan may change with a task. Between its acceptance by a node and its end, a task matters only to updates
  * and the proxy, which wait until it runs, and when it is preempted. A task that gets no node or address matters too, because it may
- * block others or have a substitute.
+ * block others, or another slot may stand in for it (domain/orchestrate/stand-ins.ts).
  */
 function ofTask(view: View, { before, after }: TaskChange): readonly string[] {
   const task = after ?? before;

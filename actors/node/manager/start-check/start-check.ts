@@ -12,19 +12,24 @@ import type { OwnManager } from '../own-manager.ts';
 import type { ManagerFiles, ManagerPorts } from '../ports.ts';
 import { beingMadeAnew, contradicted, type StartHold } from './starts.ts';
 
+// The start check detects a manager whose disk was rolled back, for example to a VM snapshot, before its nats-server can harm the log.
+// Each start of the server gets a number, and each manager remembers a "mark" of every other one: the latest start and record that it
+// has seen. A starting manager sends its own starts to the others, which compare them with their marks.
+
 /** What a manager needs to respond to another one that is about to start its server. */
 export interface HearingPorts {
-  /** The mark of the sender; undefined for none, or while this manager's own state is in doubt. */
+  /** This manager's mark of the sender. Undefined if there is none, or while this manager's own state is in doubt. */
   readonly seen: DiskMark | undefined;
   readonly note: (mark: DiskMark) => Promise<void>;
   readonly own: OwnDisk;
   readonly managers: number;
-  /** Since it started, this manager was part of a majority: what others remember of it may be of another history. */
+  /** Reports whether this manager was part of a majority since it started. Others' marks of it may then belong to another history. */
   readonly hasGoneOn: () => boolean;
   readonly onOlder: (why: string, managers: number) => void;
   readonly isOnLog: (kept: number, hash: string) => Promise<true | string | undefined>;
 }
 
+/** Responds to another manager's start announcement. It checks both directions: the sender's disk may be rolled back, or this one. */
 export async function hearStart(told: StartTold, ports: HearingPorts): Promise<StartAnswer> {
   const { seen, note, own, managers, hasGoneOn, onOlder, isOnLog } = ports;
   const mine = whyOlder(own, told.seen);
@@ -46,13 +51,13 @@ export async function hearStart(told: StartTold, ports: HearingPorts): Promise<S
 export interface AskingPorts<T> {
   readonly others: () => readonly T[];
   readonly told: (other: T) => StartTold;
-  /** Rejects when the other one does not answer, and when `scope` ends. */
+  /** Sends the announcement to another manager. Rejects if it does not respond, and when `scope` ends. */
   readonly ask: (other: T, told: StartTold, scope: AbortSignal) => Promise<StartAnswer>;
-  /** This disk has just begun to count, and does not know what the others have seen of the one before. */
+  /** Whether this disk has no earlier starts, and so does not know what the others have seen of the previous disk. */
   readonly isFresh: boolean;
-  /** Nothing can be done here without the others: they are asked again until one answers, or the patience is over. */
+  /** Whether this manager has no state of its own. The others are then queried repeatedly, until one responds or the time is up. */
   readonly isEmpty: boolean;
-  /** The start gets a number above this one. */
+  /** Gives the start a new number that is greater than `above`. */
   readonly renumber: (above: number) => Promise<void>;
   readonly clock: Clock;
 }
@@ -63,10 +68,10 @@ export type StartVerdict =
   /** `managers`: how many there are, as far as anybody knows. */
   | { readonly kind: 'older'; readonly why: string; readonly managers: number };
 
-/** How long the others have for an answer; and how long is waited for those that end their servers, or for any at all; ms. */
+/** Times, ms: for one response; for the whole wait for managers that are stopping their servers, or for any at all; between rounds. */
 const patienceMs = { answer: 2_000, whole: 15_000, again: 300 } as const;
 
-/** Asks the other managers about the data on this disk. Those that do not reply are ignored: the majority must continue. */
+/** Queries the other managers about the data on this disk. Those that do not reply are ignored, because the majority must continue. */
 export async function askOthers<T>(
   ports: AskingPorts<T>,
   scope: AbortSignal,
@@ -107,7 +112,7 @@ function verdictOf(answers: readonly StartAnswer[]): StartVerdict {
   return { kind: 'go', sure: answers.some(({ log }) => log === true) };
 }
 
-/** A manager that knows the log's end knows all that the others could have seen: its response ends the wait for them. */
+/** Queries all other managers once. A confirmation by one that knows the log's end ends the wait, as it covers all that others saw. */
 async function askAll<T>(
   { told, ask, clock }: AskingPorts<T>,
   others: readonly T[],
@@ -134,7 +139,7 @@ async function askAll<T>(
 /** Interval between checks of a manager that is not admitted, ms. */
 const againMs = 3_000;
 
-/** This manager, as far as a start concerns it. */
+/** The parts of this node's manager that the start check uses. */
 type Starting = Pick<OwnManager, 'membership' | 'manager' | 'starts' | 'seen' | 'restart'> & {
   readonly ports: Pick<ManagerPorts, 'client' | 'clock'> & {
     readonly files: Pick<ManagerFiles, 'managers' | 'peers' | 'journal' | 'setAside'>;
@@ -148,7 +153,7 @@ export class StartCheck {
   readonly #own: Starting;
   readonly #follower: Pick<LogFollower, 'leave'>;
   readonly #report: Report;
-  /** Up to where the journal went before the manager was opened; undefined where that is not known. */
+  /** The journal's last record before the manager was opened, or undefined if that is unknown. */
   #kept: number | undefined;
 
   constructor(own: Starting, follower: Pick<LogFollower, 'leave'>, report: Report) {
@@ -158,8 +163,8 @@ export class StartCheck {
   }
 
   /**
-   * Counts the start, and requests the others' consent to use this disk. False when this manager begins again without its
-   * state. Waits while its state and the log contradict each other. Rejects when the scope ends.
+   * Counts the start, and requests the others' consent to use this disk. Returns false if this manager restarts without its state.
+   * Waits while its state has diverged from the log. Rejects when the scope ends.
    */
   async passes(scope: AbortSignal): Promise<boolean> {
     const { membership, starts, ports } = this.#own;
@@ -207,7 +212,7 @@ export class StartCheck {
     );
   }
 
-  /** The state of this disk in the present generation. */
+  /** Describes this disk's state in the given generation, for the announcement to the other managers. */
   async #tellingOf(generation: number, isFirst: boolean): Promise<Told> {
     const { starts, ports } = this.#own;
     const { files } = ports;
@@ -219,16 +224,16 @@ export class StartCheck {
       if (last !== undefined) return { ...told, kept: last.seq, hash: hashOf(last.data) };
       return { ...told, kept: checkpoint?.seq ?? 0, hash: checkpoint?.hash ?? '' };
     } catch (error) {
-      // damaged: it says nothing, and is fetched again
+      // A damaged journal proves nothing, and is fetched again later.
       if (error instanceof JournalError) return told;
       throw error;
     }
   }
 
   /**
-   * Keeps the state on this disk where nothing uses it; the manager gets the cluster's from the others. Of two managers
-   * neither writes anything without the other, which thus has all of it: there the store stays and is brought up to date,
-   * as without its server the other one could not admit a new one.
+   * Archives the rolled-back state, and restarts the manager so that it fetches the cluster's state from the others. With only two
+   * managers, the JetStream store stays and is brought up to date. That is safe, because neither writes without the other. It is also
+   * necessary, because the other one could not admit a new server without this one.
    */
   async #refuse({ why, managers = 0 }: Omit<StartHold, 'kind'>): Promise<false> {
     const own = this.#own;
@@ -247,8 +252,8 @@ export class StartCheck {
   }
 
   /**
-   * Handles another manager's announcement of a start, with or without a log here: of two that start at once each receives
-   * the other's. Rejects with a `Fault`.
+   * Handles another manager's announcement of a start. It works without a running log, so that two managers that start at once receive
+   * each other's. Rejects with a `Fault`.
    * @param nodeId from a manager's certificate that the sender has shown and proved
    */
   async hear(nodeId: string, told: StartTold): Promise<StartAnswer> {
@@ -284,7 +289,7 @@ export class StartCheck {
     if (!isKnown) throw new Fault('PermissionDenied', `node ${nodeId} is not a manager`);
   }
 
-  /** A manager that gets its state from others has none that could be older. */
+  /** Describes this manager's own disk. A joining manager reports no starts, because it has no state that could be rolled back. */
   #ownDisk(manager: Manager | undefined): OwnDisk {
     const { joining, generation } = this.#own.membership;
     if (joining === true) return { generation, starts: [] };
@@ -293,7 +298,7 @@ export class StartCheck {
     return kept === undefined ? { generation, starts } : { generation, starts, kept };
   }
 
-  /** Ends the server, whether the disk takes the hold or not: the next start begins with the same check. */
+  /** Restarts the manager after a rollback was detected, even if the hold cannot be stored. The next start runs the same check. */
   #end(hold: StartHold, by: string): void {
     const own = this.#own;
     const report = this.#report;
@@ -308,6 +313,7 @@ export class StartCheck {
     );
   }
 
+  /** Records in the state, as a notice for operators, that another manager has diverged from the log. */
   #tellOf(nodeId: string, { starts }: StartTold, why: string): void {
     const body = { nodeId, ...starts.at(-1), notice: contradicted(why) };
     this.#own.manager

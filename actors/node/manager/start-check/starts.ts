@@ -8,11 +8,15 @@ import {
 import type { View } from '../../../../domain/store/view.ts';
 import { Queue, Rounds } from '../../../../lib/async.ts';
 
+// The bookkeeping with which the start check detects a rolled-back disk. A "start" is one numbered launch of a manager's nats-server,
+// and a "mark" is the latest start and record that is known of another manager. A "hold" prevents the server from starting.
+// Starts are stored twice: inside the JetStream store, and in the start file beside it.
+
 export type SeenMarks = ReadonlyMap<string, DiskMark>;
 
 export interface SeenDisksFile {
   read(): SeenMarks;
-  /** Durable when the promise resolves. */
+  /** Replaces the stored marks. They are durable when the promise resolves. */
   write(seen: SeenMarks): Promise<void>;
 }
 
@@ -33,13 +37,13 @@ export class SeenDisks {
     return this.#seen.get(nodeId);
   }
 
-  /** Not on this disk before `flush`. */
+  /** Records a manager's mark if it is later than the known one. It is written to the disk by the next `flush`. */
   note(nodeId: string, told: DiskMark): void {
     const before = this.#seen.get(nodeId);
     const mark = laterMark(before, told);
     if (mark !== before) this.#seen = new Map(this.#seen).set(nodeId, mark);
   }
-  /** That manager's journal of this generation is on its disk up to here, whichever start wrote it. */
+  /** Records that a manager's journal of this generation is on its disk up to `kept`, whichever start wrote it. */
   noteKept(nodeId: string, generation: number, kept: number): void {
     const mark = this.#seen.get(nodeId);
     if (mark !== undefined) this.note(nodeId, { ...mark, kept, generation });
@@ -82,16 +86,16 @@ export interface StartHold {
   /** Others have seen more of this disk; or its journal and the log contradict each other, and somebody must decide. */
   readonly kind: 'older' | 'contradiction';
   readonly why: string;
-  /** How many there are, as far as anybody knows. */
+  /** The highest number of managers that any of them knows of. */
   readonly managers?: number;
 }
-/** A state that was not used: why, and where it is now. */
+/** A state that was archived instead of being used: the reason, and its directory. */
 export interface Aside {
   readonly why: string;
   readonly dir: string;
 }
 
-/** The explanation for users. */
+/** Returns the message for users about a manager whose state has diverged. */
 export const contradicted = (why: string): string =>
   `This manager's state has diverged from the other managers: ${why}. ` +
   'It stays inactive until you run one of these on its host: "natswarm follow" to archive its state and adopt theirs, ' +
@@ -102,13 +106,13 @@ export const beingMadeAnew =
   'The manager is resynchronizing from its peers, which requires a quorum.';
 
 /**
- * What lies beside the store. `step` tells two states of the store within one start apart. It is written into the store
- * first, and then beside it: a store that is behind is an old copy.
+ * The content of the start file, which lies beside the JetStream store. `step` distinguishes states of the store within one start. It
+ * is written into the store first and into this file second, so a store that is behind the file is an old copy.
  */
 export interface KeptStarts {
-  /** None of a disk that was set aside. */
+  /** The most recent starts. Empty after the state was archived. */
   readonly starts: readonly Start[];
-  /** The number of the last start of all. */
+  /** The number of the latest start. It survives when `starts` is cleared. */
   readonly count: number;
   readonly step: number;
   readonly hold?: StartHold | undefined;
@@ -117,17 +121,17 @@ export interface KeptStarts {
 export type StartInStore = Start & { readonly step: number };
 
 /**
- * Of a manager that becomes a worker. When it is one again its numbers go on: what it said of a start before may reach
- * another manager only then, and must not look like more than its new disk has.
+ * Returns the start file for a manager that becomes a worker. The count is kept, so that its numbers continue after a promotion. An
+ * earlier announcement may reach another manager only then, and must not appear newer than the new disk.
  */
 export const startsOver = ({ count }: KeptStarts): KeptStarts => ({ starts: [], count, step: 0 });
 
-/** Where the starts are on the disk. What is written is durable when the promise resolves. */
+/** The two places where starts are stored. What is written is durable when the promise resolves. */
 export interface StartDisk {
-  /** Undefined where nothing was counted yet. */
+  /** Reads the start file. Returns undefined if no start was counted yet. */
   beside(): KeptStarts | undefined;
   writeBeside(kept: KeptStarts): Promise<void>;
-  /** Whether the generation has a store: without one there is nothing that could be older. */
+  /** Reports whether the generation has a JetStream store. Without one, there is nothing that could be rolled back. */
   hasStore(generation: number): boolean;
   inStore(generation: number): Promise<StartInStore | undefined>;
   writeInStore(generation: number, start: StartInStore): Promise<void>;
@@ -136,14 +140,14 @@ export interface StartDisk {
 const none: KeptStarts = { starts: [], count: 0, step: 0 };
 const storeIsOlder = 'the JetStream store is older than the rest of the state directory';
 
-/** How often this manager's server was started, on its disk twice: in its store, and beside it. */
+/** Counts the starts of this manager's server, both in its JetStream store and in the start file. */
 export class Starts {
   readonly #disk: StartDisk;
   readonly #newId: () => string;
   #kept: KeptStarts | undefined;
   readonly #writes = new Queue();
 
-  /** @param newId hexadecimal; no two starts have the same */
+  /** `newId` must return a unique hexadecimal ID for each start. */
   constructor(disk: StartDisk, newId: () => string) {
     this.#disk = disk;
     this.#newId = newId;
@@ -163,8 +167,8 @@ export class Starts {
   }
 
   /**
-   * Counts a start of this generation's server, durably. Resolves with whether it is the first one (also after a disk was set
-   * aside), or with the reason why the store must not be used: it is older than the files beside it.
+   * Counts a start of this generation's server, durably. Resolves with whether it is the first one, which it also is after the state was
+   * archived. If the store is older than the start file and must not be used, it resolves with that reason instead.
    * @param above the start's number must be greater
    */
   begin(
@@ -183,11 +187,11 @@ export class Starts {
     });
   }
 
-  /** The store has changed, or its server has ended: an earlier copy is out of date from now on. */
+  /** Advances the step counter, so that earlier copies of the store count as stale. Called after it changed, or its server exited. */
   step(generation: number): Promise<void> {
     return this.#change(async (kept) => {
       const start = kept.starts.at(-1);
-      // it may have been set aside, or left
+      // The store may have been archived, or its generation left.
       if (start === undefined || !this.hasStore(generation)) return;
       await this.#write(generation, { ...kept, step: kept.step + 1 }, start);
     });
@@ -198,13 +202,13 @@ export class Starts {
     return this.#change((kept) => this.#writeBeside({ ...kept, hold }));
   }
 
-  /** A state was set aside: what this manager is asked for from now on is nothing that it can know of. */
+  /** Records that the state was archived, and clears the start history and the hold. */
   setAside(aside: Aside): Promise<void> {
     return this.#change((kept) =>
       this.#writeBeside({ ...kept, starts: [], hold: undefined, aside }),
     );
   }
-  /** The manager has the cluster's state again. */
+  /** Clears the record of the archived state, once the manager has the cluster's state again. */
   clearAside(): Promise<void> {
     return this.#change((kept) => this.#writeBeside({ ...kept, aside: undefined }));
   }
@@ -226,13 +230,13 @@ export class Starts {
   }
 }
 
-/** The store is written first, so it is never behind what is beside it. */
+/** Returns why the store is stale, or undefined if it is not. The store is written first, so a current one is never behind the file. */
 function storeTrouble(
   { starts, step }: KeptStarts,
   inStore: StartInStore | undefined,
 ): string | undefined {
   const last = starts.at(-1);
-  // of a version that did not count
+  // No start is recorded, for example because an earlier version did not count them.
   if (last === undefined) return undefined;
   if (inStore === undefined || inStore.number < last.number) return storeIsOlder;
   if (inStore.number > last.number) return undefined;

@@ -31,23 +31,23 @@ export interface ProvedMember extends NodeKey {
 }
 /** Reads and signs certificates. All methods throw, or reject with, `Fault`s. */
 export interface CertificateTools<R extends CertificateRequest = CertificateRequest> {
-  /** Takes as long wherever the two differ. */
+  /** Compares two tokens in constant time. */
   tokenMatches(given: string, expected: string): boolean;
   request(pem: string): R;
   /** Returns the member of a certificate (DER) that one of these roots (PEM) has signed for this cluster. */
   holder(certificate: Uint8Array, roots: string, clusterId: string): ProvedMember;
-  /** The first of these keys that the claim is signed with; undefined for none. */
+  /** Returns the first of these keys that the claim is signed with, or undefined if there is none. */
   provedBy(claim: RejoinClaim, proof: string, keys: readonly string[]): NodeKey | undefined;
   /** Returns the certificate, PEM, from the cluster's own root or from an external CA. */
   sign(cluster: Cluster, nodeId: string, role: NodeRole | 'client', request: R): Promise<string>;
 }
 
 export interface CertificateIssuerOptions {
-  /** The manager that runs. Throws a `Fault` without one. */
+  /** Returns the running manager. Throws a `Fault` if there is none. */
   readonly manager: () => Manager;
   readonly tools: CertificateTools;
   readonly clock: Pick<Clock, 'setTimeout'>;
-  /** Resolves when one more new node may be admitted, of so many a second. Rejects with a `Fault` that asks to try again. */
+  /** Resolves when one more new node may be admitted at a rate of `perS` per second. Rejects with a retryable `Fault`. */
   readonly turn: (perS: number) => Promise<void>;
 }
 
@@ -55,9 +55,13 @@ export interface CertificateIssuerOptions {
 const gatherMs = 20;
 
 /**
- * Gives certificates. A stranger's way: token, request, a signature, a committed record, and only then the certificate
- * leaves; who gets none, because an external CA says no, leaves no node behind. A member's: its old certificate, which
- * must be in force and its node not removed; the new one has the node's current role.
+ * Issues and renews node certificates.
+ *
+ * A new node presents a join token and a signing request. The certificate is signed first, then the node is committed, and only then is
+ * the certificate returned. So a refusal by an external CA leaves no node behind.
+ *
+ * A member presents its old certificate, which must be valid and belong to a node that was not removed. The new certificate has the
+ * node's current role.
  */
 export class CertificateIssuer {
   readonly #options: CertificateIssuerOptions;
@@ -107,7 +111,7 @@ export class CertificateIssuer {
     );
   }
 
-  /** A member that was lost: a token for its role, and a proof by a key that it was given a certificate for. */
+  /** Readmits a member whose certificate is not accepted. It needs a token for its role, and a proof by a key that was certified for it. */
   async rejoin(ask: RejoinAsk, channel: string): Promise<Issued> {
     const { tools } = this.#options;
     const manager = this.#options.manager();
@@ -125,8 +129,9 @@ export class CertificateIssuer {
   }
 
   /**
-   * @param note commits the key that is asked for before its certificate leaves: by it the node comes back, and other
-   * managers' servers must know a manager's before it is used
+   * Signs a new certificate for an existing node.
+   * @param note commits the requested key before its certificate is returned. The node can rejoin with that key, and other managers'
+   * servers must know a manager's key before it is used.
    */
   async #renewed(
     manager: Manager,
@@ -163,7 +168,7 @@ function granted(manager: Manager, issued: Omit<Issued, 'roots' | 'managers'>): 
   return { ...issued, roots, managers };
 }
 
-/** A key that is asked for and the one in use, as commands have them. */
+/** Returns the command fields for a requested key and the one in use. */
 const keysOf = (asked: NodeKey, held: NodeKey) => ({
   key: asked.key,
   heldKey: held.key,

@@ -4,7 +4,7 @@ import type { Labels, NodeRole } from '../../../../domain/model/spec.ts';
 /** What a node that wants to join sends; nothing of it is trusted. */
 export interface JoinAsk {
   readonly token: string;
-  /** PKCS#10 request, PEM: gives the joiner's key only. */
+  /** The PKCS#10 request, PEM. Only its public key is used. */
   readonly request: string;
   readonly availability: string;
   /** Labels for the node's spec. */

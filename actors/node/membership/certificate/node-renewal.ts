@@ -4,7 +4,7 @@ import type { Part } from '../../../../supervisors/trees.ts';
 import { firstOf } from '../join/joining.ts';
 import { provideRenewal } from './renewal.machine.ts';
 
-/** A key that a certificate is asked for, and the request. */
+/** A new key that has no certificate yet, and its signing request. */
 export interface PendingKey {
   readonly key: string;
   readonly request: string;
@@ -13,33 +13,33 @@ export interface PendingKey {
 /** The node's certificate and keys on its disk. What is written is durable when the method returns. */
 export interface CertificateDisk<T> {
   held(): HeldCertificate;
-  /** A renewal has begun and has not ended. */
+  /** Reports whether a renewal is in progress. */
   hasBegun(): boolean;
-  /** The key of the renewal that has begun; drawn where none has. */
+  /** Returns the key of the renewal in progress, and generates one if there is none. */
   begin(): PendingKey;
-  /** False when the key has been replaced meanwhile, because managers lock now. */
+  /** Reports whether this is still the pending key. It is replaced when autolock is enabled meanwhile. */
   isPending(key: PendingKey): boolean;
-  /** The certificate, with the pending key, is the one in use. */
+  /** Puts the issued certificate and its pending key into use. */
   take(key: PendingKey, issued: T): void;
   /** Replaces an expired certificate without another manager. Returns whether that was possible. */
   takeOwn(): boolean;
 }
 
 export interface RenewingManagers<T> {
-  /** `host:port`, in the order of the attempts. */
+  /** Returns the managers' addresses (`host:port`), in the order in which they are tried. */
   known(): readonly string[];
-  /** Rejects with the manager's `Fault`. */
+  /** Sends a signing request to one manager. Rejects with the manager's `Fault`. */
   renew(addr: string, request: string, scope: AbortSignal): Promise<T>;
 }
 
 export interface NodeRenewalOptions<T> extends Pick<Runtime, 'wallNow' | 'random' | 'report'> {
   readonly disk: CertificateDisk<T>;
   readonly managers: RenewingManagers<T>;
-  /** Called with the answer, after the new certificate is in place. */
+  /** Called with the manager's response, after the new certificate is in place. */
   readonly onIssued: (issued: T) => void;
 }
 
-/** The supervised child that keeps this node's certificate in force. */
+/** Returns the supervised child that renews this node's certificate. */
 export const renewalPart = <T>(options: NodeRenewalOptions<T>): Part => {
   const { disk, wallNow, random, report } = options;
   return {
@@ -55,7 +55,7 @@ export const renewalPart = <T>(options: NodeRenewalOptions<T>): Part => {
   };
 };
 
-/** A warning about the certificate for the user; '' for none. */
+/** Returns a warning for the user if the certificate has expired, and otherwise ''. */
 export const complaintOf = ({ notAfter }: HeldCertificate, now: number): string =>
   now <= notAfter
     ? ''

@@ -6,7 +6,7 @@ export function provedKeys(
   manager: Pick<RunningManager, 'view' | 'command'>,
 ): (nodeId: string, key: () => string) => void {
   const underWay = new Set<string>();
-  // the key is read only where it is needed: that takes long
+  // The key is read lazily, because that is slow.
   const pin = async (nodeId: string, key: () => string): Promise<unknown> =>
     manager.command('node.pin', { nodeId, key: key(), isSeen: true });
   return (nodeId, key) => {

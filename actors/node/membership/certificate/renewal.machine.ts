@@ -9,11 +9,11 @@ export const renewalAddress = 'renewal';
 
 export interface RenewalPorts {
   readonly held: () => HeldCertificate;
-  /** A renewal has begun and has not ended: it continues at once, after a restart too. */
+  /** Reports whether a renewal is in progress. It then continues at once, even after a restart. */
   readonly hasBegun: () => boolean;
   /**
-   * Gets a new certificate and takes it into use. Rejects when no manager gives one.
-   * @param first the manager that is asked first
+   * Gets a new certificate and puts it into use. Rejects if no manager issues one.
+   * @param first the manager to try first
    */
   readonly renew: (first: string | undefined, scope: AbortSignal) => Promise<void>;
   /** Wall clock, ms. */
@@ -34,7 +34,7 @@ interface Context {
   /** When to renew, wall clock, ms. */
   readonly at: number;
   readonly failures: number;
-  /** The manager that is asked first. */
+  /** The address of the manager to try first. */
   readonly first: string | undefined;
 }
 

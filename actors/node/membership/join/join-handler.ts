@@ -57,9 +57,9 @@ export class ManagerJoinHandler implements JoinHandler {
   }
 
   /**
-   * Works without a leader, too: a manager that was away gets the place where the log continues. A manager gets an offer until
-   * the leader has removed it. A key that the state has lost is accepted: the other managers may need its server for the
-   * majority that records the key.
+   * Returns what another manager needs to join the current log. It works without a leader, so that a manager that was down can find the
+   * log. A manager gets an offer until the leader has removed it. A key that the state has lost is accepted, because the other managers
+   * may need its server for the majority that records the key.
    */
   offer(certificate: Uint8Array): LogOffer {
     const { manager, node, nodeId, pin } = this.#member(certificate);
@@ -76,7 +76,7 @@ export class ManagerJoinHandler implements JoinHandler {
     await manager.command('manager.enroll', { ...told, nodeId });
   }
 
-  /** Also for a manager that will be removed: one of two managers cannot lead without the other. */
+  /** Returns a snapshot of the state, even to a manager that will be removed, because one of two managers cannot lead without the other. */
   checkpoint(certificate: Uint8Array, generation: number): Checkpoint {
     const { manager } = this.#member(certificate);
     if (manager.generation !== generation)
@@ -91,7 +91,7 @@ export class ManagerJoinHandler implements JoinHandler {
     return manager;
   }
 
-  /** Another manager of the cluster, as the state has it. */
+  /** Authenticates a certificate as that of a manager in the state. Throws a `Fault` otherwise. */
   #member(certificate: Uint8Array): Asker & { readonly manager: Manager; readonly node: Node } {
     const manager = this.#running();
     const cluster = manager.view().cluster();

@@ -7,10 +7,10 @@ import { inScope } from '../../../../lib/scopes.ts';
  * Limits the rate at which one manager admits new nodes: a stolen token must not fill the state before it is rotated. The
  * number that the rate allows in `joinBurstMs` is admitted at once. Further nodes wait, or are refused if they would wait
  * too long.
- * @returns resolves when one more node may be admitted; rejects with a `Fault` that asks to try again
+ * @returns a function that resolves when one more node may be admitted, or rejects with a retryable `Fault`
  */
 export function joinPace(clock: Clock, scope: AbortSignal): (perS: number) => Promise<void> {
-  /** When all turns that were given are over, as the clock has it, ms. */
+  /** When the time slots of all admitted nodes are used up, on the clock, ms. */
   let until = Number.NEGATIVE_INFINITY;
   return async (perS) => {
     const now = clock.now();

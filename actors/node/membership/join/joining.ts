@@ -4,7 +4,7 @@ import { backoffMs } from '../../../../lib/async.ts';
 import { type Clock, pause } from '../../../../lib/clock.ts';
 import type { OwnAddresses } from '../../identity.ts';
 
-/** Requests a certificate from a manager. Rejects with its `Fault`, and with `Unavailable` without an answer. */
+/** Requests a certificate from a manager. Rejects with its `Fault`, or with `Unavailable` without a response. */
 export type JoinAttempt<T> = (addr: string, scope: AbortSignal) => Promise<T>;
 
 /** Attempts while a client waits, and the pauses between them, ms; as Docker's daemon has them. */
@@ -69,7 +69,7 @@ export class Joining<T> {
   }
 }
 
-/** One manager after the other until one answers; what a manager itself refuses is final. */
+/** Tries one manager after the other until one responds. A manager's own refusal is final. */
 export async function firstOf<T>(
   addrs: readonly string[],
   ask: (addr: string) => Promise<T>,
