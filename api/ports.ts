@@ -61,6 +61,8 @@ export interface LocalSwarm {
   /** Assigns a standalone container its addresses on attachable networks. When it resolves, this node's engine has those networks. */
   attach(ask: AttachAsk): Promise<ContainerPlace>;
   leaderId(): string;
+  /** Returns how far the leader's wall clock is ahead of this manager's, as of the last `read`, ms. */
+  leaderClockOffsetMs(): number;
   /** Returns the state log's index and its servers. */
   logStatus(): Promise<LogStatus>;
   /** Returns the state as an unencrypted file from which the cluster can be restored. */

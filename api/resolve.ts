@@ -1,6 +1,7 @@
 import { daemonFault } from '../domain/errors.ts';
 import { compareText } from '../domain/ids.ts';
 import { type Node, type Service, type Task, taskName } from '../domain/model/objects.ts';
+import type { Release } from '../domain/model/release.ts';
 import { allTasksWithKept, taskOrKept } from '../domain/store/evidence.ts';
 import type { View } from '../domain/store/view.ts';
 
@@ -16,6 +17,13 @@ export function findService(view: View, word: string): Service | undefined {
   const named = view.serviceByName(word);
   if (named?.spec.Name === word) return named;
   return pick('service', word, view.list('service'), () => false);
+}
+
+/** Returns the release with this ID. Throws if there is none. */
+export function getRelease(view: View, id: string): Release {
+  const release = view.get('release', id);
+  if (release === undefined) throw daemonFault('NotFound', `release ${id} not found`);
+  return release;
 }
 
 export function findNode(view: View, word: string): Node | undefined {

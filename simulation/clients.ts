@@ -74,6 +74,7 @@ const swarmOf = ({ nodeId, manager, taskLogs = unsupported }: SimulatedFront): L
     watch: (listener) => manager.watch(listener),
     taskLogs,
     leaderId: () => manager.leaderId(),
+    leaderClockOffsetMs: () => manager.leaderClockOffsetMs(),
     realUse: () => manager.realUse,
     // no node has directories
     locate: async () => [],

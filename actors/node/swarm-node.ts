@@ -302,6 +302,9 @@ export class SwarmNode {
   leaderId(): string {
     return this.#parts.running.current?.leaderId() ?? '';
   }
+  leaderClockOffsetMs(): number {
+    return this.#parts.running.current?.leaderClockOffsetMs() ?? 0;
+  }
   async logStatus(): Promise<LogStatus> {
     return (await this.#awaitManager()).logStatus();
   }

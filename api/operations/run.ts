@@ -18,12 +18,14 @@ import { recoveryHandlers } from './recovery.ts';
 import { registryHandlers } from './registry.ts';
 import { releaseHandlers } from './release.ts';
 import { serviceHandlers } from './service.ts';
+import { serviceStatusHandlers } from './service-status.ts';
 import { volumeHandlers } from './volume.ts';
 
 /** The handlers of the operations. An operation without one is forwarded to the leader's command of the same name. */
 export const handlers: Handlers = {
   ...objectHandlers,
   ...serviceHandlers,
+  ...serviceStatusHandlers,
   ...jobHandlers,
   ...dispatchHandlers,
   'service.rebalance': rebalance,

@@ -8,6 +8,7 @@ import { shellWord } from '../../domain/shell.ts';
 import type { StackHistory } from '../../sdk/release.ts';
 import { columns, section } from '../../lib/columns.ts';
 import { Interruption } from '../../client/interruption.ts';
+import { requireServiceHealth } from '../../client/service-health.ts';
 import { isConfirmed } from '../../client/confirm.ts';
 import { siteLines } from '../proxy/domains.ts';
 import { submitter } from './author.ts';
@@ -94,6 +95,7 @@ export async function rollback(
   { host, dryRun, ignoreImages, force, detach, timeout }: ReleaseOptions,
 ): Promise<string> {
   const api = new StackApi(await findHost(host), stack);
+  if (!dryRun && !detach) await requireServiceHealth(api.call, stack);
   const plan = await api.call('release.rollback', { id: stack, to, ignoreImages, dryRun: true });
   say(`Roll ${stack} back to release ${plan.Restores}:`);
   for (const line of plan.Changes.length > 0 ? changeLines(plan.Changes) : ['No service changes.'])

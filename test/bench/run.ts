@@ -26,6 +26,7 @@ const benches: Readonly<Record<string, () => Promise<{ readonly bench: Bench }>>
   everyday: () => import('./everyday.ts'),
   failover: () => import('./failover.ts'),
   freeze: () => import('./freeze.ts'),
+  health: () => import('./health.ts'),
   images: () => import('./images.ts'),
   idle: () => import('./idle.ts'),
   jobs: () => import('./jobs.ts'),

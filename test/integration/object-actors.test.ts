@@ -195,8 +195,8 @@ test('a task within a restart loop does not count, and a fix counts at once', as
   expect(await untilRunning(new Client(host))).toContainEqual(
     expect.objectContaining({ name: id, problem: expect.stringContaining('non-zero exit') }),
   );
-  // this client may not call `service.status`
-  const reader: SwarmReader = await programs.letIn('old', 'service.get', 'task.list');
+  // The permission `service.get` includes `service.status`.
+  const reader: SwarmReader = await programs.letIn('old', 'service.get');
   expect((await readService(reader, id))?.view.reason).toBe('restart-loop');
   const web = started(createActor(serviceActor, { input: { swarm, name: id } }));
   await expect(succeeded(web)).rejects.toMatchObject({ reason: 'restart-loop' });

@@ -54,12 +54,16 @@ const natswarm = (line: string, entry = builtEntry): Promise<CommandResult> =>
     },
   );
 
-async function deploy(fields: object = {}, entry = builtEntry): Promise<CommandResult> {
+async function deploy(
+  fields: object = {},
+  entry = builtEntry,
+  flag = '--timeout=60s',
+): Promise<CommandResult> {
   const volumes = ['./app.ini:/app.ini:ro', 'named:/named', '/anonymous', './data:/data'];
   const app = { image: SLEEP, stop_grace_period: '0s', restart: 'always', volumes, ...fields };
   const file = join(engine.dir, 'shop/compose.yaml');
   await writeFile(file, JSON.stringify({ services: { app }, volumes: { named: {} } }));
-  return natswarm(`deploy --resolve-image=never --timeout=60s --file ${file}`, entry);
+  return natswarm(`deploy --resolve-image=never ${flag} --file ${file}`, entry);
 }
 
 /** Prints the number of services, or the error. */
@@ -150,15 +154,31 @@ test('with the last release, the SDK works, and a deploy fails before any change
   expect(await connectSdk()).toBe('1 undefined\n');
   const before = await state();
   const refusal = (reason: RegExp) => ({ code: 1, stderr: expect.stringMatching(reason) });
-  expect(await deploy({ devices: ['/dev/fuse'] })).toMatchObject(
+  expect(await deploy({ devices: ['/dev/fuse'] }, builtEntry, '--detach')).toMatchObject(
     refusal(/nothing was deployed.*\n {2}shop_app \(gets its devices\): .*--allow/),
   );
   await setAvailability('pause');
-  expect(await deploy()).toMatchObject(
+  expect(await deploy({}, builtEntry, '--detach')).toMatchObject(
     refusal(/nothing was deployed.*\n {2}shop_app \(gets another mode for \/app.ini\)/),
   );
   expect(await state()).toEqual(before);
   await setAvailability('active');
+});
+
+test('with the last release, the commands that wait for services refuse before any change', async () => {
+  const before = await state();
+  const refusal = { code: 1, stderr: expect.stringMatching(/needs a manager with natswarm 0.8/) };
+  expect(await deploy({ environment: { A: '1' } })).toMatchObject(refusal);
+  for (const line of ['release rollback shop --force', 'proxy enable --email=ops@example.org'])
+    expect({ line, ...(await natswarm(line)) }).toMatchObject({ line, ...refusal });
+  expect(await state()).toEqual(before);
+});
+
+test('with the last release, a detached rollback and the commands that diagnose a swarm work', async () => {
+  const before = await container();
+  expect(await natswarm('release rollback shop 1 --detach --force')).toMatchObject({ code: 0 });
+  expect((await natswarm('doctor')).stdout).toMatch(/^ok +daemon /m);
+  expect(await container()).toBe(before);
 });
 
 test('a service that 0.4 deployed with write bits is replaced once, and keeps all its data', async () => {

@@ -244,6 +244,9 @@ export class FakeSwarm implements LocalSwarm {
       engineDns: { servers: ['10.0.9.1'], options: [] },
     };
   }
+  leaderClockOffsetMs(): number {
+    return 0;
+  }
   leaderId(): string {
     return nodeId;
   }

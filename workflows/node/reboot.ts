@@ -1,5 +1,6 @@
 import { findHost } from '../../client/ask-daemon.ts';
 import { progress, showStatus } from '../../client/progress.ts';
+import { requireServiceHealth } from '../../client/service-health.ts';
 import { outcomeOf, SshConnection, sshFailed } from '../../client/ssh.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { waitFor } from '../../client/wait.ts';
@@ -58,6 +59,7 @@ export async function rebootNodes(
   );
   const obstacle = quorumObstacle(nodes, ordered[0]?.node.ID ?? '');
   if (obstacle !== undefined) throw new Error(`${obstacle}\nNo node was rebooted.`);
+  if (!options.dryRun) await requireServiceHealth(swarm.call);
   await checkDependents(
     swarm,
     ordered.map(({ node }) => node),

@@ -4,6 +4,7 @@ import { Client } from '../../client/client.ts';
 import { Interruption } from '../../client/interruption.ts';
 import { knownServers } from '../../client/known-servers.ts';
 import { progress, showStatus } from '../../client/progress.ts';
+import { requireServiceHealth } from '../../client/service-health.ts';
 import { waitFor } from '../../client/wait.ts';
 import { needsUpgrade } from '../../domain/model/reason.ts';
 import { printableLine } from '../../domain/printable.ts';
@@ -86,6 +87,7 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
   if (node.ManagerStatus && others.length === 2)
     progress('Warning: the two remaining managers tolerate no failure. Add a third one.');
   if (options.dryRun) return `${plan}\n\n${unchanged}`;
+  await requireServiceHealth(swarm.call);
   progress(plan);
   if (
     !options.force &&

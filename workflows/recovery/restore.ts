@@ -15,6 +15,7 @@ import { record } from '../node/record.ts';
 import { Server } from '../node/server.ts';
 import { provideSocket, type SocketOptions } from '../node/socket.ts';
 import { isSwarmEncrypted } from '../node/tunnel.ts';
+import { requireServiceHealth } from '../../client/service-health.ts';
 import { untilResult } from '../volume/follow.ts';
 import { restoreImages } from './images.ts';
 import { type PlanOptions, prepare, type Prepared } from './prepare.ts';
@@ -101,6 +102,8 @@ async function formSwarm(
     if (server !== founder) return;
     if (isNew) await seed(founder, saved, plan, advertiseAddr);
     await untilUnlocked(founder, saved);
+    // An earlier run may have installed an older version.
+    if (!isNew) await requireServiceHealth(new Client(founder.host).call);
   };
   await Promise.all(servers.map((server) => step(server, provide(server))));
   const nodes = new Map<Server, Member>();

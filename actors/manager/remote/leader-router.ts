@@ -11,7 +11,7 @@ import type { Serving } from './peers.ts';
 import { type ForwardOutcome, PendingForwards } from './pending-forwards.ts';
 
 export interface LeaderRouterPorts<Leader extends Serving>
-  extends Pick<Runtime, 'clock' | 'newId' | 'report'> {
+  extends Pick<Runtime, 'clock' | 'newId' | 'report' | 'wallNow'> {
   readonly bus: Bus;
   readonly replica: Replica;
   readonly generation: number;
@@ -46,6 +46,8 @@ export class LeaderRouter<Leader extends Serving> {
   /** Wakes requests that wait for a leader. */
   readonly #changes = new ChangeSignal();
   #closed = false;
+  /** How far the clock of the last remote leader was ahead of this manager's, ms. */
+  #remoteClockOffsetMs = 0;
 
   constructor(ports: LeaderRouterPorts<Leader>) {
     this.#ports = ports;
@@ -58,6 +60,11 @@ export class LeaderRouter<Leader extends Serving> {
 
   wake(): void {
     this.#changes.notify();
+  }
+
+  /** Returns how far the leader's wall clock is ahead of this manager's, as of the last `settle`, ms. */
+  leaderClockOffsetMs(): number {
+    return this.#ports.here() === undefined ? this.#remoteClockOffsetMs : 0;
   }
 
   close(): void {
@@ -151,7 +158,9 @@ export class LeaderRouter<Leader extends Serving> {
   /** Requests the index of a remote leader's state. Resolves with undefined on every failure, because a read can be repeated safely. */
   async #askIndex(manager: string): Promise<ForwardOutcome<number>> {
     const reply = indexReplyFrom(await this.#request(manager, 'index', {}, indexTimeoutMs));
-    return reply?.ok === true ? reply.index : undefined;
+    if (reply?.ok !== true) return undefined;
+    this.#remoteClockOffsetMs = reply.at === undefined ? 0 : reply.at - this.#ports.wallNow();
+    return reply.index;
   }
 
   /**

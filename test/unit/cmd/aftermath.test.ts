@@ -4,12 +4,15 @@ import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from '@jest/globals';
+import type { Deps } from '../../../api/call.ts';
+import { serviceStatusHandlers } from '../../../api/operations/service-status.ts';
 import { socketHost } from '../../../client/ask-daemon.ts';
 import { aftermathOf } from '../../../cmd/release/aftermath.ts';
 import { failureReport } from '../../../compose/failure.ts';
 import { StackApi } from '../../../compose/stack-api.ts';
 import { definitionOf } from '../../../domain/operations/mod.ts';
 import type { ReleaseView } from '../../../sdk/release.ts';
+import { service, Shop } from '../domain/stacks/world.ts';
 
 type Responses = Readonly<Record<string, unknown>>;
 
@@ -60,33 +63,27 @@ const task = (Image: string, status: object = {}): object => ({
   Spec: { ContainerSpec: { Image } },
   Status: { State: 'running', ...status },
 });
-const sitesPath = definitionOf('proxy.list').http?.route.split(' ')[1] ?? '';
+const healthPath = definitionOf('service.health').http?.route.split(' ')[1] ?? '';
 
-test.each([
-  ['Down: web (0/2 running) and https://a.test/', [task('new', { State: 'starting' })], 'pending'],
-  ['previous version: web (1/2 running) and https://a.test/', [task('old')], 'ok'],
-  ['both versions: web (2/2 running)', [task('old'), task('new')], 'ok'],
-  ['Failing: https://a.test/\n  Running: web', [task('new')], 'error'],
-  ['Unknown: https://a.test/', [task('new')], 'unchecked'],
-  ['Unknown: web (its node is down)', [task('old', { Reason: 'stranded' })], 'ok'],
-  ['Unknown: the sites of web', [task('new')], undefined],
-])('a failed release reports %j', async (line, tasks, Status) => {
-  const sites = Status && [{ ID: 'a.test', Routes: [{ Service: 'web', Path: '/', Status }] }];
-  expect(await ending({ '/services': [web], '/tasks': tasks, [sitesPath]: sites })).toContain(line);
+/** Returns the manager's response about a stack whose first release has failed. */
+function healthOf(image: string): unknown {
+  const shop = new Shop();
+  const { id: release } = shop.deploy([service('web', image)]);
+  const swarm = { read: async () => shop.store, leaderClockOffsetMs: () => 0 };
+  const deps = { swarm, wallNow: () => shop.world.now } as unknown as Deps;
+  const request = { stack: 'shop', release };
+  return serviceStatusHandlers['service.health']?.(deps, request, { by: 'test' }, 'http');
+}
+
+test('a failed release ends with the state that the manager reports', async () => {
+  expect(await ending({ [healthPath]: await healthOf('broken') })).toContain(
+    'Current state of shop:\n  Down: shop_web (0/1 running)\n',
+  );
 });
 
-test.each([
-  ['a deploy', 'Still on the previous version', {}],
-  ['a rollback', 'Running', { Restores: 1 }],
-])('after %s, a service whose rollback has completed is "%s"', async (_, heading, release) => {
-  const UpdateStatus = { State: 'rollback_completed', StartedAt: CreatedAt };
-  const responses = { '/services': [{ ...web, UpdateStatus }], '/tasks': [task('new')] };
-  expect(await ending(responses, release)).toContain(`${heading}: web`);
-});
-
-test('a large stack is summarized', async () => {
-  const services = Array.from({ length: 100 }, () => web);
-  expect(await ending({ '/services': services, '/tasks': [] })).toMatch(/Down: .* and 91 more/);
+test('a stack without services is reported as such', async () => {
+  const health = { Services: [], Impact: [] };
+  expect(await ending({ [healthPath]: health })).toContain('Stack shop has no services now.');
 });
 
 test('nothing is claimed about a swarm that does not respond', async () => {
@@ -105,16 +102,13 @@ test.each([
   expect(await ending({ '/natswarm/releases': history }, release)).toContain(command);
 });
 
-test('an unchanged deploy that fails during a node’s grace period names the node, and advises no rollback', async () => {
+test('an unchanged deploy that fails shows the state, and advises no rollback', async () => {
   const Releases = [3, 2].map((Number) => ({ ID: `r${Number}`, Number, Outcome: 'succeeded' }));
   const text = await ending({
     '/natswarm/releases': [{ ID: 'shop', Current: 3, Drift: [], Releases }],
-    '/services': [web],
-    '/tasks': [{ ...task('new'), NodeID: 'n' }],
-    '/nodes': [{ ID: 'n', Status: { State: 'down' } }],
-    [sitesPath]: [],
+    [healthPath]: await healthOf('broken'),
   });
-  expect(text).toBe('Current state of shop:\n  Unknown: web (its node is down)');
+  expect(text).toBe('Current state of shop:\n  Down: shop_web (0/1 running)');
 });
 
 describe('a release that has failed only for excused services', () => {

@@ -27,6 +27,7 @@ async function buildFollower(here: () => unknown = () => undefined) {
     replica: await Replica.open(new JournalDisk(new Random(1)).open(new SimProcess(clock))),
     generation: 1,
     newId: () => 'id',
+    wallNow: () => 1_000_000,
     here: here as () => undefined,
     elsewhere: () => other,
     report: () => undefined,
@@ -113,3 +114,20 @@ test('a router that is closed refuses what waits', async () => {
   await expect(send(1)).rejects.toMatchObject({ reason: 'no-leader' });
   expect(clock.now()).toBeLessThan(200);
 });
+
+test.each([
+  [{ at: 940_000 }, -60_000],
+  [{}, 0],
+])(
+  'a read that the leader confirms with %j shows that its clock is ahead by %d ms',
+  async (time, offsetMs) => {
+    const { clock, hub, router } = await buildFollower();
+    hub
+      .connect()
+      .subscribe(subjects.manager('m2', 'index'), ({ reply }) =>
+        reply?.({ ok: true, index: 0, ...time }),
+      );
+    await settleOn(clock, router.settle());
+    expect(router.leaderClockOffsetMs()).toBe(offsetMs);
+  },
+);

@@ -1,7 +1,8 @@
 import { expect, jest, test } from '@jest/globals';
+import type { Deps } from '../../../../api/call.ts';
+import { serviceStatusHandlers } from '../../../../api/operations/service-status.ts';
 import type { Client } from '../../../../client/client.ts';
 import { untilRunning } from '../../../../workflows/recovery/services.ts';
-import { apiService, apiTask } from '../../../../domain/stacks/stored-status.ts';
 import type { untilResult } from '../../../../workflows/volume/follow.ts';
 import { forever, World } from '../orchestrate/world.ts';
 
@@ -9,6 +10,7 @@ test.each([
   [1_000, 0, false],
   [10_000, 0, false],
   [10_000, 8_000, false],
+  [10_000, 900_000, false],
   [Number.POSITIVE_INFINITY, 0, true],
   [Number.POSITIVE_INFINITY, -900_000, true],
 ])(
@@ -19,11 +21,11 @@ test.each([
     world.create('db');
     for (const clock of [Date, performance])
       jest.spyOn(clock, 'now').mockImplementation(() => world.now + offsetMs);
+    // The manager that responds has the client's wrong clock, and is not the leader.
+    const swarm = { read: async () => world.store, leaderClockOffsetMs: () => -offsetMs };
+    const deps = { swarm, wallNow: () => Date.now() } as unknown as Deps;
     const client = {
-      get: async (path: string) =>
-        path === '/tasks'
-          ? world.tasks('db').map(apiTask)
-          : [apiService(world.service('db'), world.tasks('db'))],
+      call: () => serviceStatusHandlers['service.health']?.(deps, {}, { by: 'test' }, 'http'),
     };
     const onWorldClock: typeof untilResult = async (read, judge) => {
       while (world.now < 2_000_000) {

@@ -1,0 +1,60 @@
+// Collects what the rules on a service's status read from the store, so that several rules can share one pass over its tasks.
+
+import type { Service, Task } from '../model/objects.ts';
+import { reasonOf, runsHealthy } from '../model/task-status.ts';
+import { healthIn, presentSlots } from '../replicas/exits.ts';
+import type { Health } from '../replicas/health.ts';
+import type { View } from '../store/view.ts';
+import { isFailure, isWanted } from '../task-state.ts';
+
+/** The tasks of one slot, the newest first. */
+export type TaskHistory = readonly [Task, ...Task[]];
+
+export interface ObservedService {
+  readonly service: Service;
+  /** Its tasks, except abandoned ones. */
+  readonly tasks: readonly Task[];
+  /** The slots in use, without abandoned tasks. The slot with the newest task comes first. */
+  readonly slots: readonly TaskHistory[];
+  /** The slots in use, with their abandoned tasks. */
+  readonly wholeSlots: readonly TaskHistory[];
+  readonly replicas: readonly Health[];
+}
+
+/** Reports whether the task is kept on a node that is down. It looks as if it ran, but its service does not count it. */
+export const isStranded = (task: Task): boolean => reasonOf(task) === 'stranded';
+export const hasFailed = ({ status }: Task): boolean => isFailure(status.state);
+export const hasCompleted = ({ status }: Task): boolean => status.state === 'complete';
+export const hasExited = (task: Task): boolean => hasFailed(task) || hasCompleted(task);
+export const isServing = (task: Task): boolean => runsHealthy(task) && isWanted(task.desired);
+export const isLive = (task: Task): boolean => isServing(task) && !isStranded(task);
+export const isUnscheduled = ({ status }: Task): boolean =>
+  status.state === 'pending' && Boolean(status.err);
+
+/**
+ * Reports whether a replaced task was last seen running on a node that is down. Nobody can stop it, so it would be a surplus for a day.
+ * A removed node does not count as down, because the leader marks its tasks as orphaned at once.
+ */
+const isAbandoned = (view: View, { desired, status, nodeId }: Task): boolean =>
+  status.state === 'running' && !isWanted(desired) && view.node(nodeId)?.status.state === 'down';
+
+/** Returns the service with its tasks, slots and replicas. The slots of a job are those of its last run. */
+export function observeService(view: View, service: Service, now: number): ObservedService {
+  const present = presentSlots(view, service);
+  const isCounted = (task: Task): boolean => !isAbandoned(view, task);
+  const historiesOf = (isIncluded: (task: Task) => boolean): readonly TaskHistory[] =>
+    present
+      .map(({ tasks }) => tasks.filter((one) => one.desired !== 'remove' && isIncluded(one)))
+      .map((tasks) => tasks.toReversed())
+      .filter((tasks): tasks is [Task, ...Task[]] => tasks.length > 0)
+      // A global service needs no task on a node that is down.
+      .filter(([latest]) => !(service.spec.Mode.Global && isStranded(latest)))
+      .sort(([a], [b]) => b.meta.createdAt - a.meta.createdAt);
+  return {
+    service,
+    tasks: [...view.tasksOfService(service.id)].filter(isCounted),
+    slots: historiesOf(isCounted),
+    wholeSlots: historiesOf(() => true),
+    replicas: present.map((slot) => healthIn(view, slot, now)),
+  };
+}
