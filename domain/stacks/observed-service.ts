@@ -1,7 +1,7 @@
 // Collects what the rules on a service's status read from the store, so that several rules can share one pass over its tasks.
 
 import type { Service, Task } from '../model/objects.ts';
-import { reasonOf, runsHealthy } from '../model/task-status.ts';
+import { reasonOf } from '../model/task-status.ts';
 import { healthIn, presentSlots } from '../replicas/exits.ts';
 import type { Health } from '../replicas/health.ts';
 import type { View } from '../store/view.ts';
@@ -26,7 +26,10 @@ export const isStranded = (task: Task): boolean => reasonOf(task) === 'stranded'
 export const hasFailed = ({ status }: Task): boolean => isFailure(status.state);
 export const hasCompleted = ({ status }: Task): boolean => status.state === 'complete';
 export const hasExited = (task: Task): boolean => hasFailed(task) || hasCompleted(task);
-export const isServing = (task: Task): boolean => runsHealthy(task) && isWanted(task.desired);
+/** Reports whether the task runs and is not unhealthy. The last health check of a stranded task is outdated, and does not count. */
+export const isRunning = (task: Task): boolean =>
+  task.status.state === 'running' && reasonOf(task) !== 'unhealthy';
+export const isServing = (task: Task): boolean => isRunning(task) && isWanted(task.desired);
 export const isLive = (task: Task): boolean => isServing(task) && !isStranded(task);
 export const isUnscheduled = ({ status }: Task): boolean =>
   status.state === 'pending' && Boolean(status.err);

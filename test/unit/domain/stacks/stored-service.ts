@@ -20,6 +20,7 @@ export interface GivenTask extends Partial<Task> {
   readonly createdS: number;
   readonly changedS: number;
   readonly err?: string;
+  readonly reason?: TaskStatus['reason'];
   readonly image?: string;
 }
 
@@ -73,7 +74,8 @@ export function storeWith(tasks: readonly GivenTask[], given: GivenService = {})
     const object = nodeDraft('n1', { status: { state: node, message: '', addr: '' } });
     apply(now, { op: 'put', kind: 'node', object });
   }
-  for (const [n, { state, createdS, changedS, err, image = 'new', ...fields }] of tasks.entries()) {
+  for (const [n, { state, createdS, changedS, ...more }] of tasks.entries()) {
+    const { err, reason, image = 'new', ...fields } = more;
     const hasRun = state === 'failed' || state === 'complete';
     const object = taskDraft(`t${n}`, {
       serviceId: 'web',
@@ -85,7 +87,7 @@ export function storeWith(tasks: readonly GivenTask[], given: GivenService = {})
       ...fields,
     });
     apply(ago(createdS), { op: 'put', kind: 'task', object });
-    const status = { state, at: 0, message: '', ...(err && { err }) };
+    const status = { state, at: 0, message: '', ...(err && { err }), ...(reason && { reason }) };
     apply(ago(changedS), patchOf('task', object.id, { status }));
   }
   return store;
