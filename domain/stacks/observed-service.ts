@@ -4,6 +4,7 @@ import type { Service, Task } from '../model/objects.ts';
 import { reasonOf } from '../model/task-status.ts';
 import { healthIn, presentSlots } from '../replicas/exits.ts';
 import type { Health } from '../replicas/health.ts';
+import type { SlotKey } from '../replicas/slot.ts';
 import type { View } from '../store/view.ts';
 import { isFailure, isWanted } from '../task-state.ts';
 
@@ -19,6 +20,7 @@ export interface ObservedService {
   /** The slots in use, with their abandoned tasks. */
   readonly wholeSlots: readonly TaskHistory[];
   readonly replicas: readonly Health[];
+  readonly healthBySlot: ReadonlyMap<SlotKey, Health>;
 }
 
 /** Reports whether the task is kept on a node that is down. It looks as if it ran, but its service does not count it. */
@@ -44,20 +46,26 @@ const isAbandoned = (view: View, { desired, status, nodeId }: Task): boolean =>
 /** Returns the service with its tasks, slots and replicas. The slots of a job are those of its last run. */
 export function observeService(view: View, service: Service, now: number): ObservedService {
   const present = presentSlots(view, service);
+  const all = [...view.tasksOfService(service.id)];
   const isCounted = (task: Task): boolean => !isAbandoned(view, task);
+  const tasks = all.filter(isCounted);
   const historiesOf = (isIncluded: (task: Task) => boolean): readonly TaskHistory[] =>
     present
-      .map(({ tasks }) => tasks.filter((one) => one.desired !== 'remove' && isIncluded(one)))
-      .map((tasks) => tasks.toReversed())
-      .filter((tasks): tasks is [Task, ...Task[]] => tasks.length > 0)
+      .map((slot) =>
+        slot.tasks.filter((one) => one.desired !== 'remove' && isIncluded(one)).reverse(),
+      )
+      .filter((history): history is [Task, ...Task[]] => history.length > 0)
       // A global service needs no task on a node that is down.
       .filter(([latest]) => !(service.spec.Mode.Global && isStranded(latest)))
       .sort(([a], [b]) => b.meta.createdAt - a.meta.createdAt);
+  const slots = historiesOf(isCounted);
+  const healthBySlot = new Map(present.map((slot) => [slot.key, healthIn(view, slot, now)]));
   return {
     service,
-    tasks: [...view.tasksOfService(service.id)].filter(isCounted),
-    slots: historiesOf(isCounted),
-    wholeSlots: historiesOf(() => true),
-    replicas: present.map((slot) => healthIn(view, slot, now)),
+    tasks,
+    slots,
+    wholeSlots: tasks.length === all.length ? slots : historiesOf(() => true),
+    replicas: [...healthBySlot.values()],
+    healthBySlot,
   };
 }
