@@ -1,7 +1,7 @@
 import { type Bus, BusError, type BusMessage, type Unsubscribe } from '../bus/ports.ts';
 import { subjects } from '../bus/subjects.ts';
 import { wireFault } from '../bus/wire-fault.ts';
-import { Fault } from '../domain/errors.ts';
+import { Fault } from '../domain/common/errors.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Registry } from '../supervisors/registry.ts';
 

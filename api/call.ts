@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { EngineClient } from '../engine/engine-client.ts';
-import { compareText } from '../domain/ids.ts';
+import { compareText } from '../domain/common/ids.ts';
 import type { Report } from '../lib/report.ts';
 import type { Recorder } from './events/recorder.ts';
 import { Filters } from './http/filters.ts';

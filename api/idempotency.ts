@@ -1,4 +1,4 @@
-import { hasReason, isUndecided } from '../domain/fault-reasons.ts';
+import { hasReason, isUndecided } from '../domain/common/fault-reasons.ts';
 import { type Caller, ok, type RouteReply } from './call.ts';
 import type { LocalSwarm } from './ports.ts';
 

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { Fault } from '../domain/errors.ts';
+import { Fault } from '../domain/common/errors.ts';
 import type { View } from '../domain/store/view.ts';
 import type { Handler, RouteCall, RouteReply, Routes } from './call.ts';
 import type { LocalSwarm } from './ports.ts';

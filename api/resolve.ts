@@ -1,5 +1,5 @@
-import { daemonFault } from '../domain/errors.ts';
-import { compareText } from '../domain/ids.ts';
+import { daemonFault } from '../domain/common/errors.ts';
+import { compareText } from '../domain/common/ids.ts';
 import { type Node, type Service, type Task, taskName } from '../domain/model/objects.ts';
 import type { Release } from '../domain/model/release.ts';
 import { allTasksWithKept, taskOrKept } from '../domain/store/evidence.ts';

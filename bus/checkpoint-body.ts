@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import { Fault } from '../domain/errors.ts';
+import { Fault } from '../domain/common/errors.ts';
 import { pack, unpack } from './codec.ts';
 import type { Checkpoint } from './ports.ts';
 import { bytesWithin, readAs } from './wire.ts';

@@ -1,6 +1,6 @@
 import * as v from 'valibot';
-import type { DependencyAsk } from '../domain/assign/dependency.ts';
-import { limits } from '../domain/limits.ts';
+import type { DependencyAsk } from '../domain/orchestration/sessions/dependency.ts';
+import { limits } from '../domain/common/limits.ts';
 import { dependencyKinds } from '../domain/model/dependency.ts';
 import { lenient, name, reader } from './wire.ts';
 import { refusalBody } from './wire-fault.ts';

@@ -1,7 +1,7 @@
 import * as v from 'valibot';
-import { limits } from '../domain/limits.ts';
+import { limits } from '../domain/common/limits.ts';
 import type { NodeDescription } from '../domain/model/objects.ts';
-import { parseAddress } from '../domain/address.ts';
+import { parseAddress } from '../domain/common/address.ts';
 import { portKeyText } from './probe-bodies.ts';
 import { count, cutLabels, cutLine, cutList, name, reader, whole } from './wire.ts';
 

@@ -1,6 +1,6 @@
 import * as v from 'valibot';
-import { limits } from '../domain/limits.ts';
-import { printableText } from '../domain/printable.ts';
+import { limits } from '../domain/common/limits.ts';
+import { printableText } from '../domain/common/printable.ts';
 import { bytesWithin, countWithin, reader } from './wire.ts';
 import { refusalBody, type WireFault } from './wire-fault.ts';
 

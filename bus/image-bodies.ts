@@ -1,6 +1,6 @@
 import * as v from 'valibot';
-import type { ImageOffer, ImageSource } from '../domain/images/offer.ts';
-import { limits } from '../domain/limits.ts';
+import type { ImageOffer, ImageSource } from '../domain/orchestration/images/offer.ts';
+import { limits } from '../domain/common/limits.ts';
 import type { FetchReport } from '../domain/model/release.ts';
 import { count, countWithin, cutLine, cutList, lenient, name, readAs, reader } from './wire.ts';
 import { refusalBody } from './wire-fault.ts';

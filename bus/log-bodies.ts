@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import { limits } from '../domain/limits.ts';
+import { limits } from '../domain/common/limits.ts';
 import { type FeedAsk, feedAsk, feedId } from './feed-bodies.ts';
 import { countWithin, reader } from './wire.ts';
 

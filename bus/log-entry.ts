@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
 import * as v from 'valibot';
-import { Incompatible, refuseKind, upgraded } from '../domain/format/format.ts';
-import { recordFormat } from '../domain/format/formats.ts';
-import { isKind } from '../domain/kinds/table.ts';
-import { limits } from '../domain/limits.ts';
-import { isRecord } from '../domain/same-data.ts';
+import { Incompatible, refuseKind, upgraded } from '../domain/store/format/format.ts';
+import { recordFormat } from '../domain/store/format/formats.ts';
+import { isKind } from '../domain/store/kinds/table.ts';
+import { limits } from '../domain/common/limits.ts';
+import { isRecord } from '../domain/common/same-data.ts';
 import type { Change } from '../domain/store/changes.ts';
 import { CodecError, pack, packWithList, unpack } from './codec.ts';
 import { count, countWithin } from './wire.ts';

@@ -1,4 +1,4 @@
-import { errorText } from '../domain/errors.ts';
+import { errorText } from '../domain/common/errors.ts';
 import { CodecError, type Encoding, encodeBody } from './codec.ts';
 import { BusError } from './ports.ts';
 import type { WireFault } from './wire-fault.ts';

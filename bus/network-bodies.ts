@@ -1,10 +1,10 @@
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import * as v from 'valibot';
-import { limits } from '../domain/limits.ts';
+import { limits } from '../domain/common/limits.ts';
 import type { Task } from '../domain/model/objects.ts';
 import type { TableRow } from '../domain/model/network-rows.ts';
-import type { AttachAsk } from '../domain/network/attachable.ts';
-import { bucketsOfTable } from '../domain/network/table-digest.ts';
+import type { AttachAsk } from '../domain/orchestration/network/attachable.ts';
+import { bucketsOfTable } from '../domain/orchestration/network/table-digest.ts';
 import { pack, unpack } from './codec.ts';
 import { type LeaderTerm, leaderTerm } from './protocol.ts';
 import { bytesWithin, count, cutList, listOf, listWithin, name, reader } from './wire.ts';

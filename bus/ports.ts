@@ -1,7 +1,7 @@
 /** The message bus and the replicated log. `test/contract/` tests both implementations: `bus/nats/` and the simulation. */
 
-import type { LogSurvey } from '../domain/members/plan.ts';
-import type { PlacedChange, RecordPlace } from '../domain/record-place.ts';
+import type { LogSurvey } from '../domain/managers/membership/plan.ts';
+import type { PlacedChange, RecordPlace } from '../domain/common/record-place.ts';
 import type { WireFault } from './wire-fault.ts';
 
 export type Unsubscribe = () => void;

@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import { limits } from '../domain/limits.ts';
+import { limits } from '../domain/common/limits.ts';
 import { trafficModes } from '../domain/model/tunnel.ts';
 import { count, cutLine, cutList, name, reader, shortText } from './wire.ts';
 import { refusalBody } from './wire-fault.ts';

@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import { limits } from '../domain/limits.ts';
+import { limits } from '../domain/common/limits.ts';
 import type { FrontSettings, Site } from '../domain/model/proxy.ts';
 import { type ResponseProbe, responseStates } from '../domain/model/sockets.ts';
 import { refusalBody } from './wire-fault.ts';

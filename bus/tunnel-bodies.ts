@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import { limits } from '../domain/limits.ts';
+import { limits } from '../domain/common/limits.ts';
 import { type FeedAsk, feedAsk, feedId, feedSeq } from './feed-bodies.ts';
 import { volumeArchive, type VolumeArchive } from './storage-bodies.ts';
 import { bytesWithin, countWithin, reader } from './wire.ts';

@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import { limits } from '../domain/limits.ts';
+import { limits } from '../domain/common/limits.ts';
 import { count, cutLine, cutList, lenient, name, reader } from './wire.ts';
 
 const amount = v.pipe(v.number(), v.finite(), v.minValue(0));

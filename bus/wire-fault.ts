@@ -1,6 +1,6 @@
 import * as v from 'valibot';
-import { errorText, Fault, faultCodes, faultReasons } from '../domain/errors.ts';
-import { reasonByText } from '../domain/fault-reasons.ts';
+import { errorText, Fault, faultCodes, faultReasons } from '../domain/common/errors.ts';
+import { reasonByText } from '../domain/common/fault-reasons.ts';
 import { lenient, reader } from './wire.ts';
 
 /** An error as messages carry it. A code that this version does not know is `Unknown`, as in gRPC. */

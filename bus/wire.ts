@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import { isPrintable, printableLine, printableText } from '../domain/printable.ts';
+import { isPrintable, printableLine, printableText } from '../domain/common/printable.ts';
 
 /**
  * Parts of the schemas of messages. Values are built from what a schema names, field by field: unknown fields are dropped, texts

@@ -1,8 +1,8 @@
 import type { IncomingMessage } from 'node:http';
 import { buffer } from 'node:stream/consumers';
-import { callOver } from '../domain/operations/http-call.ts';
-import type { Call, HttpOperation } from '../domain/operations/mod.ts';
-import { volumeMeant } from '../domain/volumes/directories.ts';
+import { callOver } from '../domain/interface/operations/http-call.ts';
+import type { Call, HttpOperation } from '../domain/interface/operations/mod.ts';
+import { volumeMeant } from '../domain/orchestration/volume-placement/directories.ts';
 import { HttpError } from '../lib/http-error.ts';
 import { askJson, findHost, findHostOfAnyVersion, messageIn, openRequest } from './ask-daemon.ts';
 import type { DaemonHost } from './host.ts';

@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import type { ApiInfo } from '../api/view/info.ts';
 import type { Place } from '../api/watch/recent-lines.ts';
 import type { DaemonApi } from '../dashboard/server/ports.ts';
-import { errorText } from '../domain/errors.ts';
+import { errorText } from '../domain/common/errors.ts';
 import { HttpError } from '../lib/http-error.ts';
 import { linesOf } from '../lib/lines.ts';
 import { Unresponsive } from './ask-daemon.ts';

@@ -1,4 +1,4 @@
-import { errorText } from '../domain/errors.ts';
+import { errorText } from '../domain/common/errors.ts';
 
 const signals = { SIGHUP: 1, SIGINT: 2, SIGTERM: 15 } as const;
 

@@ -1,4 +1,4 @@
-import type { Call, HttpOperation } from '../domain/operations/mod.ts';
+import type { Call, HttpOperation } from '../domain/interface/operations/mod.ts';
 import { isNotFound } from '../lib/http-error.ts';
 import { UnsupportedDaemon } from './version-check.ts';
 

@@ -1,5 +1,5 @@
 import { isIPv6 } from 'node:net';
-import { shellQuoted, shellWords } from '../domain/shell.ts';
+import { shellQuoted, shellWords } from '../domain/common/shell.ts';
 
 export interface SshAddress {
   readonly user: string | undefined;

@@ -1,4 +1,4 @@
-import { errorText } from '../domain/errors.ts';
+import { errorText } from '../domain/common/errors.ts';
 
 /** Returns an error's message without the gRPC prefixes and errno names that may be nested in it. */
 export const userMessage = (error: unknown): string =>

@@ -1,8 +1,8 @@
 // The CLI's only check of a swarm's version. Older daemons would silently ignore fields, and omit others from their responses.
 
-import { isLeaderless } from '../domain/fault-reasons.ts';
-import { floorLevel } from '../domain/format/levels.ts';
-import { outdatedManagersText } from '../domain/version.ts';
+import { isLeaderless } from '../domain/common/fault-reasons.ts';
+import { floorLevel } from '../domain/store/format/levels.ts';
+import { outdatedManagersText } from '../domain/common/version.ts';
 import { within } from '../lib/async.ts';
 import { timeoutSignal } from '../lib/clock.ts';
 import { HttpError, isNotFound } from '../lib/http-error.ts';

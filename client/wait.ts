@@ -1,6 +1,6 @@
 // How commands wait: `poll` for a result, and `retry` while a swarm is briefly unavailable.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isLeaderless } from '../domain/fault-reasons.ts';
+import { isLeaderless } from '../domain/common/fault-reasons.ts';
 import { HttpError } from '../lib/http-error.ts';
 import { Unresponsive } from './ask-daemon.ts';
 import { during } from './progress.ts';

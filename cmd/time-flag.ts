@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from 'commander';
-import { durationIn } from '../domain/duration.ts';
-import { timestampIn } from '../domain/timestamp.ts';
+import { durationIn } from '../domain/common/duration.ts';
+import { timestampIn } from '../domain/common/timestamp.ts';
 
 /** Parses the value of a flag such as `--since`: a timestamp, or how long ago. */
 export function timeFlag(text: string): Date {

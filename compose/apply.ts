@@ -1,7 +1,7 @@
 import { userMessage } from '../client/user-message.ts';
 import type { ApiService } from '../domain/model/docker-api.ts';
-import { shellWord } from '../domain/shell.ts';
-import { httpRoutesOf } from '../domain/spec/http-labels.ts';
+import { shellWord } from '../domain/common/shell.ts';
+import { httpRoutesOf } from '../domain/spec/labels/http.ts';
 import { renewContents } from './contents.ts';
 import { converged } from './convergence.ts';
 import type { Fields } from './kept-fields.ts';

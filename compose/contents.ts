@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { ApiObject } from '../domain/model/docker-api.ts';
-import { isRecord } from '../domain/same-data.ts';
-import { keptSecretWarning } from '../domain/stacks/secret-values.ts';
+import { isRecord } from '../domain/common/same-data.ts';
+import { keptSecretWarning } from '../domain/releases/secret-values.ts';
 import type { Fields } from './kept-fields.ts';
 import type { StackApi } from './stack-api.ts';
 

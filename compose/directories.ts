@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
-import { limits } from '../domain/limits.ts';
-import { directoriesLabel } from '../domain/spec/volume-labels.ts';
+import { limits } from '../domain/common/limits.ts';
+import { directoriesLabel } from '../domain/spec/labels/volume.ts';
 import {
   cleanPath,
   directoriesIn,
@@ -9,7 +9,7 @@ import {
   isTrackable,
   isWithin,
   type ListedDirectory,
-} from '../domain/volumes/directories.ts';
+} from '../domain/orchestration/volume-placement/directories.ts';
 import { HttpError } from '../lib/http-error.ts';
 import { mapped } from './kept-fields.ts';
 import { type ComposeMount, pathOfMount, realPath } from './project-path.ts';

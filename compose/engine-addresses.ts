@@ -1,9 +1,9 @@
 /** Under Compose, a port without an address gets the engine's default. The routing mesh knows no such default, so a deploy fills it in. */
 import type { ApiService } from '../domain/model/docker-api.ts';
 import type { Labels, PortConfig } from '../domain/model/spec.ts';
-import type { ResponseOf } from '../domain/operations/mod.ts';
-import { hostAddressesOf } from '../domain/spec/engine-labels.ts';
-import { portBindingsIn, publishingOf } from '../domain/spec/publish-labels.ts';
+import type { ResponseOf } from '../domain/interface/operations/mod.ts';
+import { hostAddressesOf } from '../domain/spec/labels/engine.ts';
+import { portBindingsIn, publishingOf } from '../domain/spec/labels/publish.ts';
 import { ifNotFound } from '../lib/http-error.ts';
 import { bridgeOption } from './bridge-options.ts';
 import { mapped } from './kept-fields.ts';

@@ -1,4 +1,4 @@
-import { engineLabels, isSecurityOption } from '../domain/spec/engine-labels.ts';
+import { engineLabels, isSecurityOption } from '../domain/spec/labels/engine.ts';
 import { type ComposePort, isBound } from './ports.ts';
 import type { ComposeService } from './service.ts';
 

@@ -1,6 +1,6 @@
 import type { Client } from '../client/client.ts';
-import type { InspectedImage } from '../domain/images/offer.ts';
-import { isSameBuild } from '../domain/images/same-build.ts';
+import type { InspectedImage } from '../domain/orchestration/images/offer.ts';
+import { isSameBuild } from '../domain/orchestration/images/same-build.ts';
 import { ifNotFound } from '../lib/http-error.ts';
 
 type Reader = Pick<Client, 'get'>;

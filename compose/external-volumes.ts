@@ -1,5 +1,5 @@
-import { didYouMean } from '../domain/nearest.ts';
-import { shellWord } from '../domain/shell.ts';
+import { didYouMean } from '../domain/common/nearest.ts';
+import { shellWord } from '../domain/common/shell.ts';
 import { mapped } from './kept-fields.ts';
 import type { Before } from './left-behind.ts';
 import type { StackApi } from './stack-api.ts';

@@ -1,4 +1,4 @@
-import { isRecord } from '../domain/same-data.ts';
+import { isRecord } from '../domain/common/same-data.ts';
 import { below, fieldsOf, hasNames } from './fields.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;

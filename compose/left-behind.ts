@@ -1,12 +1,12 @@
 import type { ApiService } from '../domain/model/docker-api.ts';
-import type { LocalVolume } from '../domain/operations/local-volume.ts';
-import { shellWord } from '../domain/shell.ts';
+import type { LocalVolume } from '../domain/interface/operations/local-volume.ts';
+import { shellWord } from '../domain/common/shell.ts';
 import {
   changedMounts,
   changedMountText,
   type MountChange,
-} from '../domain/tracking/directory-checks.ts';
-import { directoriesIn, isSystemPath, isWithin } from '../domain/volumes/directories.ts';
+} from '../domain/volumes/discovery/directory-checks.ts';
+import { directoriesIn, isSystemPath, isWithin } from '../domain/orchestration/volume-placement/directories.ts';
 import { type ComposeMount, pathOfMount } from './project-path.ts';
 import type { ComposeService } from './service.ts';
 import type { ComposeProject } from './stack-file.ts';

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import type { ApiService } from '../domain/model/docker-api.ts';
-import type { LocalVolume } from '../domain/operations/local-volume.ts';
-import { isWithin } from '../domain/volumes/directories.ts';
+import type { LocalVolume } from '../domain/interface/operations/local-volume.ts';
+import { isWithin } from '../domain/orchestration/volume-placement/directories.ts';
 import { pathOfMount, realPath } from './project-path.ts';
 import type { ComposeService } from './service.ts';
 

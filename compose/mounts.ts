@@ -1,5 +1,5 @@
 import type { Labels } from '../domain/model/spec.ts';
-import { isTmpfsEntry, tmpfsIn, tmpfsLabel, tmpfsParts } from '../domain/spec/tmpfs-label.ts';
+import { isTmpfsEntry, tmpfsIn, tmpfsLabel, tmpfsParts } from '../domain/spec/labels/tmpfs.ts';
 import { type Fields, filledOnly, type Note } from './kept-fields.ts';
 
 export interface ServiceMounts {

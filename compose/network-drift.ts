@@ -1,11 +1,11 @@
 /** A deploy never changes an existing network. This module names the declared settings that are therefore not in force. */
-import { blocksOverlap, blockText, type IpBlock, ipBlock } from '../domain/ip.ts';
+import { blocksOverlap, blockText, type IpBlock, ipBlock } from '../domain/common/ip.ts';
 import type { ApiNetwork } from '../domain/model/docker-api.ts';
 import { vniOption } from '../domain/model/network.ts';
 import type { Labels } from '../domain/model/spec.ts';
-import { shellWord } from '../domain/shell.ts';
+import { shellWord } from '../domain/common/shell.ts';
 import { subnetCount } from '../domain/spec/ipam.ts';
-import { stackLabel } from '../domain/spec/stack-label.ts';
+import { stackLabel } from '../domain/spec/labels/stack.ts';
 
 /** A network of a translated stack file. */
 export interface DeclaredNetwork {

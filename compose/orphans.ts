@@ -1,5 +1,5 @@
-import { shellWords } from '../domain/shell.ts';
-import { listed } from '../domain/words.ts';
+import { shellWords } from '../domain/common/shell.ts';
+import { listed } from '../domain/common/words.ts';
 import { swarmName } from './swarm-names.ts';
 
 /**

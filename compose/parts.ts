@@ -1,7 +1,7 @@
 import type { ApiService } from '../domain/model/docker-api.ts';
 import type { Labels } from '../domain/model/spec.ts';
-import { httpRoutesOf } from '../domain/spec/http-labels.ts';
-import { jobBefore } from '../domain/spec/gate-labels.ts';
+import { httpRoutesOf } from '../domain/spec/labels/http.ts';
+import { jobBefore } from '../domain/spec/labels/gate.ts';
 import type { Fields } from './kept-fields.ts';
 import type { ComposeServices } from './service.ts';
 import type { StackApi } from './stack-api.ts';

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { compareText } from '../domain/ids.ts';
+import { compareText } from '../domain/common/ids.ts';
 import type { ApiNode, ApiService, ApiTask } from '../domain/model/docker-api.ts';
 import { nodeMatches, parseConstraints } from '../domain/spec/constraint.ts';
 import { asNode, hostnameOf } from '../domain/model/api-node.ts';

@@ -1,6 +1,6 @@
 // Notes about Compose fields that are deployed unchanged, but behave differently in a swarm.
 import { isDockerSocket } from '../domain/spec/docker-socket.ts';
-import { httpRoutesOf } from '../domain/spec/http-labels.ts';
+import { httpRoutesOf } from '../domain/spec/labels/http.ts';
 import type { Note } from './kept-fields.ts';
 import type { ComposeService, ComposeServices } from './service.ts';
 

@@ -2,9 +2,9 @@ import { createHash } from 'node:crypto';
 import { existsSync, statSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 import type { ApiService } from '../domain/model/docker-api.ts';
-import { backupLabels } from '../domain/spec/backup-labels.ts';
-import { directoriesLabel } from '../domain/spec/volume-labels.ts';
-import { directoriesIn, entryText, isWithin } from '../domain/volumes/directories.ts';
+import { backupLabels } from '../domain/spec/labels/backup.ts';
+import { directoriesLabel } from '../domain/spec/labels/volume.ts';
+import { directoriesIn, entryText, isWithin } from '../domain/orchestration/volume-placement/directories.ts';
 import { mapped } from './kept-fields.ts';
 import { keepsProjectDir, type PinTarget } from './pin.ts';
 import {

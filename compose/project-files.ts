@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, type Stats, statSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import type { ApiService } from '../domain/model/docker-api.ts';
-import { isWithin } from '../domain/volumes/directories.ts';
+import { isWithin } from '../domain/orchestration/volume-placement/directories.ts';
 import { type ComposeMount, pathOfMount, pathWithin, realPath } from './project-path.ts';
 import type { ComposeService } from './service.ts';
 

@@ -5,7 +5,7 @@
 
 import type { ApiService, ApiTask } from '../domain/model/docker-api.ts';
 import type { Labels, ServiceSpec } from '../domain/model/spec.ts';
-import { devicesOf } from '../domain/spec/access-labels.ts';
+import { devicesOf } from '../domain/spec/labels/access.ts';
 import type { Fields } from './kept-fields.ts';
 import type { FileUse } from './printed-forms.ts';
 import { isMetadataFile } from './project-files.ts';

@@ -1,8 +1,8 @@
 import { anyError, retry } from '../client/wait.ts';
-import { errorText } from '../domain/errors.ts';
+import { errorText } from '../domain/common/errors.ts';
 import type { ApiService, ApiObject } from '../domain/model/docker-api.ts';
-import { sameData } from '../domain/same-data.ts';
-import { suspended } from '../domain/stacks/suspended.ts';
+import { sameData } from '../domain/common/same-data.ts';
+import { suspended } from '../domain/releases/suspended.ts';
 import type { StackApi } from './stack-api.ts';
 import { rotations } from './contents.ts';
 

@@ -1,6 +1,6 @@
 // HTTP routes refer to secrets in labels, where Docker Compose does not look, so it drops them as unused. This module adds them back.
 import type { Labels } from '../domain/model/spec.ts';
-import { httpLabels, withoutRouteName } from '../domain/spec/http-labels.ts';
+import { httpLabels, withoutRouteName } from '../domain/spec/labels/http.ts';
 import { mapped } from './kept-fields.ts';
 import type { ComposeProject } from './stack-file.ts';
 

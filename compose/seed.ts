@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { basename } from 'node:path';
-import { limits } from '../domain/limits.ts';
-import { isWithin, keepers } from '../domain/volumes/directories.ts';
-import { counted } from '../domain/words.ts';
+import { limits } from '../domain/common/limits.ts';
+import { isWithin, keepers } from '../domain/orchestration/volume-placement/directories.ts';
+import { counted } from '../domain/common/words.ts';
 import { type FileIds, presentIds, trackedFiles, untrackedPaths } from './git-files.ts';
 import type { DirectoryVolume } from './portable-mounts.ts';
 import { isMetadataFile } from './project-files.ts';

@@ -1,5 +1,5 @@
-import { startsAfterMax } from '../domain/spec/labels.ts';
-import { devicesOf } from '../domain/spec/access-labels.ts';
+import { startsAfterMax } from '../domain/spec/labels/read.ts';
+import { devicesOf } from '../domain/spec/labels/access.ts';
 import { isExpandable } from '../domain/spec/container.ts';
 import { type Fields, filledOnly, keptFields, mapped, type Note } from './kept-fields.ts';
 import { mountsOf, type ServiceMounts } from './mounts.ts';

@@ -4,12 +4,12 @@ import { Client } from '../client/client.ts';
 import { filtered, withoutEvidence } from '../domain/model/docker-api.ts';
 import type { Labels, ServiceSpec } from '../domain/model/spec.ts';
 import type { DaemonHost } from '../client/host.ts';
-import { compareText } from '../domain/ids.ts';
-import type { TaskLine } from '../domain/logs/merge.ts';
-import type { ResponseOf } from '../domain/operations/mod.ts';
-import { jobLabels } from '../domain/spec/job-labels.ts';
+import { compareText } from '../domain/common/ids.ts';
+import type { TaskLine } from '../domain/monitoring/logs/merge.ts';
+import type { ResponseOf } from '../domain/interface/operations/mod.ts';
+import { jobLabels } from '../domain/spec/labels/job.ts';
 import { isJobTemplate } from '../domain/spec/job-template.ts';
-import { stackLabel } from '../domain/spec/stack-label.ts';
+import { stackLabel } from '../domain/spec/labels/stack.ts';
 import { timeoutSignal } from '../lib/clock.ts';
 
 const logsTimeoutMs = 5_000;

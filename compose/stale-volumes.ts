@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs';
 import { relative } from 'node:path';
 import { waitFor } from '../client/wait.ts';
-import { hasHome, type LocalVolume } from '../domain/operations/local-volume.ts';
-import { directoriesLabel } from '../domain/spec/volume-labels.ts';
-import { listed } from '../domain/words.ts';
+import { hasHome, type LocalVolume } from '../domain/interface/operations/local-volume.ts';
+import { directoriesLabel } from '../domain/spec/labels/volume.ts';
+import { listed } from '../domain/common/words.ts';
 import { HttpError } from '../lib/http-error.ts';
 import { type DirectoryVolume, directoryVolumePrefix } from './portable-mounts.ts';
 import { changesSince, type Seed, seedOf } from './seed.ts';

@@ -1,9 +1,9 @@
 import { statSync } from 'node:fs';
-import { limits } from '../domain/limits.ts';
+import { limits } from '../domain/common/limits.ts';
 import type { ApiService } from '../domain/model/docker-api.ts';
 import type { Labels } from '../domain/model/spec.ts';
 import { isTemplate } from '../domain/spec/template/template.ts';
-import { isNodeLocal, volumeLabels } from '../domain/spec/volume-labels.ts';
+import { isNodeLocal, volumeLabels } from '../domain/spec/labels/volume.ts';
 import { type Fields, filledOnly, mapped } from './kept-fields.ts';
 import { type PinTarget, withPin } from './pin.ts';
 import {

@@ -1,6 +1,6 @@
 import type { DaemonHost } from '../client/host.ts';
-import type { RequestOf } from '../domain/operations/mod.ts';
-import { compact } from '../domain/spec/compact.ts';
+import type { RequestOf } from '../domain/interface/operations/mod.ts';
+import { compact } from '../domain/common/compact.ts';
 import { type Noun, Rehearsal, type RehearsedCall } from './plan/rehearsal.ts';
 import { stackDeploy, type StackDeployOptions } from './stack-deploy.ts';
 

@@ -1,7 +1,7 @@
 /** Compose allows names such as `wazuh.indexer`, which the services and networks of a swarm cannot have. */
-import { itemsOf, startLabel } from '../domain/spec/labels.ts';
-import { jobBeforeLabel } from '../domain/spec/gate-labels.ts';
-import { volumeLabels } from '../domain/spec/volume-labels.ts';
+import { itemsOf, startLabel } from '../domain/spec/labels/read.ts';
+import { jobBeforeLabel } from '../domain/spec/labels/gate.ts';
+import { volumeLabels } from '../domain/spec/labels/volume.ts';
 import { builtServices } from './images.ts';
 import { filledOnly, mapped } from './kept-fields.ts';
 import type { ComposeService } from './service.ts';

@@ -1,10 +1,10 @@
 // Changing a volume's key or `name` creates a new, empty volume. This module warns about the volumes with data that a service would
 // therefore stop mounting.
 import type { ApiService } from '../domain/model/docker-api.ts';
-import { hasHome, type LocalVolume } from '../domain/operations/local-volume.ts';
-import { anonymousVolumeName } from '../domain/spec/volume-labels.ts';
-import { changedMounts, changedMountText } from '../domain/tracking/directory-checks.ts';
-import { cleanPath } from '../domain/volumes/directories.ts';
+import { hasHome, type LocalVolume } from '../domain/interface/operations/local-volume.ts';
+import { anonymousVolumeName } from '../domain/spec/labels/volume.ts';
+import { changedMounts, changedMountText } from '../domain/volumes/discovery/directory-checks.ts';
+import { cleanPath } from '../domain/orchestration/volume-placement/directories.ts';
 import { type Before, startsWithoutText } from './left-behind.ts';
 import { directoryVolumePrefix } from './portable-mounts.ts';
 import { pathOfMount } from './project-path.ts';

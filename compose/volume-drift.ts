@@ -4,7 +4,7 @@ import { relative } from 'node:path';
 import type { ApiMount, ApiService } from '../domain/model/docker-api.ts';
 import type { Labels } from '../domain/model/spec.ts';
 import { isTemplate } from '../domain/spec/template/template.ts';
-import { serverAddressIn } from '../domain/tracking/devices.ts';
+import { serverAddressIn } from '../domain/volumes/discovery/devices.ts';
 import { mapped } from './kept-fields.ts';
 import { escaped } from './project-files.ts';
 import type { StackApi } from './stack-api.ts';

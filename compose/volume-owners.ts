@@ -1,7 +1,7 @@
 /** A volume that is filled from a project directory gets the workstation's owners, which may lock a service's user out. */
 import { readdirSync, type Stats, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { shellWord } from '../domain/shell.ts';
+import { shellWord } from '../domain/common/shell.ts';
 import type { DirectoryVolume } from './portable-mounts.ts';
 import type { ComposeMount } from './project-path.ts';
 import type { ComposeService, ComposeServices } from './service.ts';

@@ -1,5 +1,5 @@
 import type { Executor } from '../actors/agent/ports/executor.ts';
-import { errorText } from '../domain/errors.ts';
+import { errorText } from '../domain/common/errors.ts';
 import { pause, systemClock, timeoutSignal } from '../lib/clock.ts';
 import { firstToEnd } from '../lib/scopes.ts';
 import { type EngineFacts, engineFacts } from '../engine/engine-facts.ts';

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { Command, Option } from 'commander';
-import { newestLevel } from '../domain/format/levels.ts';
+import { newestLevel } from '../domain/store/format/levels.ts';
 import type { Labels } from '../domain/model/spec.ts';
-import { didYouMean } from '../domain/nearest.ts';
+import { didYouMean } from '../domain/common/nearest.ts';
 import { nodeLabelsFrom } from '../domain/spec/node.ts';
 import { isTcp } from './api-url.ts';
 import { bundledProgram } from './bundled-programs.ts';

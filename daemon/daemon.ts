@@ -1,11 +1,11 @@
 import { setPriority } from 'node:os';
 import { join } from 'node:path';
 import type { Executor } from '../actors/agent/ports/executor.ts';
-import { shellWord } from '../domain/shell.ts';
+import { shellWord } from '../domain/common/shell.ts';
 import { createDockerExecutor } from '../engine/docker-executor.ts';
 import { dockerNetworks } from '../engine/docker-networks.ts';
 import { SwarmNode } from '../actors/node/swarm-node.ts';
-import { errorText } from '../domain/errors.ts';
+import { errorText } from '../domain/common/errors.ts';
 import { aborted, systemClock } from '../lib/clock.ts';
 import { StorageTasks } from '../storage/volumes/storage-tasks.ts';
 import { EngineClient } from '../engine/engine-client.ts';

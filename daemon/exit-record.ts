@@ -1,7 +1,7 @@
 /** Records the task containers from when this machine's engine last stopped them. `workflows/shutdown/` writes it for the daemon. */
 import { mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
-import type { RecordedExit } from '../domain/assign/interruption.ts';
+import type { RecordedExit } from '../domain/orchestration/sessions/interruption.ts';
 import { storedList } from '../storage/stored-list.ts';
 
 /** The path is fixed, because the writer must work even if the daemon's settings are invalid. */

@@ -1,7 +1,7 @@
 import { type DestinationStream, type Logger, type LoggerOptions, pino } from 'pino';
 import { boundedLines } from '../bus/nats/server-lines.ts';
-import { printableJson } from '../domain/printable.ts';
-import { isRecord } from '../domain/same-data.ts';
+import { printableJson } from '../domain/common/printable.ts';
+import { isRecord } from '../domain/common/same-data.ts';
 import type { Report } from '../lib/report.ts';
 import { boundedReport, type Series } from '../lib/throttle.ts';
 import { logOutput } from './log-output.ts';

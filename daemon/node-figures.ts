@@ -1,7 +1,7 @@
 import type { NodeFigures } from '../api/metrics/ports.ts';
-import { renewBy } from '../domain/ca/renewal.ts';
-import { compact } from '../domain/spec/compact.ts';
-import type { CertificateTimes } from '../domain/problems/problem.ts';
+import { renewBy } from '../domain/managers/ca/renewal.ts';
+import { compact } from '../domain/common/compact.ts';
+import type { CertificateTimes } from '../domain/monitoring/problems/problem.ts';
 import { readCertificate } from '../pki/mod.ts';
 import { readings } from '../lib/readings.ts';
 import { spaceOf } from '../storage/disk-space.ts';

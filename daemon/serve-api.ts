@@ -4,7 +4,7 @@ import { listenTcp, type ServerTls } from '../api/listeners/listen-tcp.ts';
 import { listenMetrics } from '../api/metrics/listen.ts';
 import type { LocalSwarm } from '../api/ports.ts';
 import { type Api, createApi } from '../api/server.ts';
-import { errorText } from '../domain/errors.ts';
+import { errorText } from '../domain/common/errors.ts';
 import { tlsInfo } from '../pki/mod.ts';
 import type { Report } from '../lib/report.ts';
 import { stopwatches } from '../lib/stopwatch.ts';

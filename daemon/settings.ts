@@ -1,13 +1,13 @@
 import { InvalidArgumentError } from 'commander';
-import { durationIn } from '../domain/duration.ts';
-import { limits } from '../domain/limits.ts';
+import { durationIn } from '../domain/common/duration.ts';
+import { limits } from '../domain/common/limits.ts';
 import type { Labels } from '../domain/model/spec.ts';
-import { didYouMean } from '../domain/nearest.ts';
-import { isAccess } from '../domain/spec/access-labels.ts';
-import { truthIn } from '../domain/truth.ts';
+import { didYouMean } from '../domain/common/nearest.ts';
+import { isAccess } from '../domain/spec/labels/access.ts';
+import { truthIn } from '../domain/common/truth.ts';
 import { cliListenAddr, httpUrl } from './api-url.ts';
 import { port, refused } from './option-values.ts';
-import { defaultPorts } from '../domain/network/swarm-ports.ts';
+import { defaultPorts } from '../domain/orchestration/network/swarm-ports.ts';
 
 const logLevels = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const;
 

@@ -10,7 +10,7 @@ import { parseTraceParent, setGlobalErrorHandler } from '@opentelemetry/core';
 import { OTLPTraceExporter } from '@opentelemetry/exporter-trace-otlp-http';
 import { detectResources, envDetector, resourceFromAttributes } from '@opentelemetry/resources';
 import { BatchSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace';
-import { errorText } from '../domain/errors.ts';
+import { errorText } from '../domain/common/errors.ts';
 import type { SpanFields, SpanSource } from '../lib/tracer.ts';
 import { batchingFromEnv, samplerFromEnv } from './span-settings.ts';
 

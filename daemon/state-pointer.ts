@@ -1,7 +1,7 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import writeFileAtomic from 'write-file-atomic';
-import { errorText } from '../domain/errors.ts';
+import { errorText } from '../domain/common/errors.ts';
 import type { Report } from '../lib/report.ts';
 import { settings } from './settings.ts';
 

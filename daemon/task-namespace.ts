@@ -1,5 +1,5 @@
 import type { PublishedTask } from '../actors/agent/ports/forwards.ts';
-import type { PortForward, TaskListener } from '../domain/network/port-forwards.ts';
+import type { PortForward, TaskListener } from '../domain/orchestration/network/port-forwards.ts';
 import { type Sandbox, taskSandbox } from '../engine/engine-facts.ts';
 import { listenersIn } from '../netplane/host-ports.ts';
 import { runIn } from './proxy/run-in.ts';

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { addAbortSignal } from 'node:stream';
-import { errorText } from '../domain/errors.ts';
+import { errorText } from '../domain/common/errors.ts';
 import { type Sandbox, taskPlace, taskSandbox } from '../engine/engine-facts.ts';
 import { failureOf, startProcess } from '../lib/process.ts';
 import { firstToEnd } from '../lib/scopes.ts';

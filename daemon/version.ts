@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { builtVersion } from '../domain/version.ts';
+import { builtVersion } from '../domain/common/version.ts';
 
 /** natswarm's own version: from the build, or else from package.json (one level up in the sources, two in dist/). */
 export const version: string = builtVersion === '' ? versionOfSources() : builtVersion;

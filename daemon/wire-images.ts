@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { NodeImages } from '../actors/agent/ports/images.ts';
 import { EngineClient } from '../engine/engine-client.ts';
 import type { NodeIdentity } from '../actors/node/identity.ts';
-import { errorText } from '../domain/errors.ts';
+import { errorText } from '../domain/common/errors.ts';
 import { Rounds } from '../lib/async.ts';
 import { pause, systemClock } from '../lib/clock.ts';
 import { background, type Report } from '../lib/report.ts';

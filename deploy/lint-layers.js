@@ -1,13 +1,21 @@
-// Checks that the folders of domain/ import in the order of the code map. `npm run lint` calls it in the repository's root.
-import { readdirSync, readFileSync } from 'node:fs';
+// Checks that the folders of domain/ import in the order of the code map, and that the unit tests mirror them.
+// `npm run lint` calls it in the repository's root.
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 
 const map = 'docs/internals/code-map.md';
-const rows = readFileSync(map, 'utf8').matchAll(/^\| [a-z ]+ \| `(domain\/[^`]*)` \|/gm);
+const rows = readFileSync(map, 'utf8').matchAll(/^\| `(domain\/[^`]+)` \|/gm);
 const order = Array.from(rows, ([, folder]) => folder);
-const rankOf = (file) => order.indexOf(/^domain\/(?:[^/]+\/)?/.exec(file)?.[0]);
+// A subfolder with a row of its own does not have the rank of its parent.
+const longestFirst = order.toSorted((a, b) => b.length - a.length);
+const rankOf = (file) => order.indexOf(longestFirst.find((folder) => file.startsWith(folder)));
 
-function faultsOf(file) {
+const sourcesIn = (folder) =>
+  readdirSync(folder, { recursive: true })
+    .filter((file) => file.endsWith('.ts'))
+    .map((file) => join(folder, file));
+
+function importFaultsOf(file) {
   if (rankOf(file) < 0) return [`${file}: its folder has no row in ${map}`];
   const imports = readFileSync(file, 'utf8').matchAll(/(?:from |import[ (])'(\.[^']+)'/g);
   return Array.from(imports, ([, path]) => join(dirname(file), path))
@@ -15,8 +23,15 @@ function faultsOf(file) {
     .map((imported) => `${file}: imports ${imported}, which comes later in ${map}`);
 }
 
-const faults = readdirSync('domain', { recursive: true })
-  .filter((file) => file.endsWith('.ts'))
-  .flatMap((file) => faultsOf(join('domain', file)));
+function placeFaultsOf(test) {
+  const mirrored = test.replace('test/unit/', '');
+  const isMirror = rankOf(mirrored) >= 0 && existsSync(dirname(mirrored));
+  return isMirror ? [] : [`${test}: its folder mirrors no folder of domain/`];
+}
+
+const faults = [
+  ...sourcesIn('domain').flatMap(importFaultsOf),
+  ...sourcesIn('test/unit/domain').flatMap(placeFaultsOf),
+];
 for (const fault of faults) process.stderr.write(`${fault}\n`);
 process.exitCode = faults.length > 0 ? 1 : 0;

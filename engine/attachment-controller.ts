@@ -12,7 +12,7 @@ import type { ControllerHooks } from '../actors/agent/ports/hooks.ts';
 import type { LocalNetworks } from '../actors/agent/ports/networks.ts';
 import type { Task } from '../domain/model/objects.ts';
 import { shortIdOf } from '../domain/model/container-id.ts';
-import { attachmentLabel } from '../domain/network/stand-in.ts';
+import { attachmentLabel } from '../domain/orchestration/network/stand-in.ts';
 import { localNetworks } from '../domain/spec/networks.ts';
 import { backoffMs } from '../lib/async.ts';
 import { type Clock, pause } from '../lib/clock.ts';
@@ -37,7 +37,7 @@ const lookMs = 2_000;
 const comesMs = 60_000;
 
 /**
- * Controls the task that attaches a standalone container to swarm networks (`domain/assign/attachment.ts`). The attachment lasts as long as
+ * Controls the task that attaches a standalone container to swarm networks (`domain/orchestration/sessions/attachment.ts`). The attachment lasts as long as
  * the engine has a container there, running or not, because such a container may be started again at any time without a request to
  * natswarm.
  * Its address identifies the container. Where the engine gives the address, a label does that, or its short ID among the names if

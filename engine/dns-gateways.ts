@@ -1,6 +1,6 @@
 import { isIPv4 } from 'node:net';
 import type { ContainerInspectInfo } from 'dockerode';
-import { dnsGatewayLabel } from '../domain/network/container-dns.ts';
+import { dnsGatewayLabel } from '../domain/orchestration/network/container-dns.ts';
 import type { EngineClient } from './engine-client.ts';
 
 /** Returns the gateway that natswarm has put before a container's own servers. Users can set or copy the label, so it is checked. */

@@ -1,7 +1,7 @@
 import { EngineError } from '../actors/agent/ports/executor.ts';
 import type { ContainerFile, ContainerParts } from '../actors/agent/ports/hooks.ts';
 import type { ContainerEndpoint } from '../actors/agent/ports/networks.ts';
-import { Fault } from '../domain/errors.ts';
+import { Fault } from '../domain/common/errors.ts';
 import { containerName, type Task } from '../domain/model/objects.ts';
 import { hostPorts } from '../domain/model/ports.ts';
 import type { ContainerSpec, Labels, Mount, PortConfig } from '../domain/model/spec.ts';
@@ -11,13 +11,13 @@ import {
   accessNeeded,
   devicesOf,
   isPrivileged,
-} from '../domain/spec/access-labels.ts';
+} from '../domain/spec/labels/access.ts';
 import { usableDns } from '../domain/spec/dns.ts';
-import { hostAddressesOf, securityOptionsIn } from '../domain/spec/engine-labels.ts';
+import { hostAddressesOf, securityOptionsIn } from '../domain/spec/labels/engine.ts';
 import { expandContainer } from '../domain/spec/expand.ts';
 import { type TemplateNode, templateDataOf } from '../domain/spec/template/data.ts';
 import { isTemplate } from '../domain/spec/template/template.ts';
-import { tmpfsIn } from '../domain/spec/tmpfs-label.ts';
+import { tmpfsIn } from '../domain/spec/labels/tmpfs.ts';
 
 /*
  * Translates a task to the body of the engine's `POST /containers/create` (swarm-compat §3.5). The functions are pure. Undefined fields

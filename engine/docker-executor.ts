@@ -16,10 +16,10 @@ import {
   type ControllerHooks,
   noHooks,
 } from '../actors/agent/ports/hooks.ts';
-import { limits } from '../domain/limits.ts';
+import { limits } from '../domain/common/limits.ts';
 import type { NodeDescription, Task } from '../domain/model/objects.ts';
 import { runsPlugin } from '../domain/model/plugin.ts';
-import { isAttachment } from '../domain/network/attachable.ts';
+import { isAttachment } from '../domain/orchestration/network/attachable.ts';
 import { isDockerSocket } from '../domain/spec/docker-socket.ts';
 import { backoffMs, Queue } from '../lib/async.ts';
 import { pause, systemClock, timeoutSignal } from '../lib/clock.ts';

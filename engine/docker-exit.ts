@@ -2,9 +2,9 @@
 import type Docker from 'dockerode';
 import type { ContainerExit } from '../actors/agent/ports/executor.ts';
 import { exitError } from '../actors/agent/task-status.ts';
-import type { RecordedExit } from '../domain/assign/interruption.ts';
+import type { RecordedExit } from '../domain/orchestration/sessions/interruption.ts';
 import type { Task } from '../domain/model/objects.ts';
-import { mayFinish } from '../domain/spec/compose-labels.ts';
+import { mayFinish } from '../domain/spec/labels/compose.ts';
 import { linesOf } from '../lib/lines.ts';
 import type { EngineEvents } from './docker-events.ts';
 

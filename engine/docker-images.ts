@@ -1,7 +1,7 @@
 import type Docker from 'dockerode';
 import { abortedError, EngineError, type ImagePull } from '../actors/agent/ports/executor.ts';
-import { limits } from '../domain/limits.ts';
-import { setNewest } from '../domain/maps.ts';
+import { limits } from '../domain/common/limits.ts';
+import { setNewest } from '../domain/common/maps.ts';
 import { registryOf } from '../domain/spec/image.ts';
 import { within } from '../lib/async.ts';
 import type { Clock } from '../lib/clock.ts';

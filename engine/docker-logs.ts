@@ -1,14 +1,14 @@
 import type { IncomingMessage } from 'node:http';
 import { EngineError, type LogOptions, NoContainer } from '../actors/agent/ports/executor.ts';
-import { limits } from '../domain/limits.ts';
+import { limits } from '../domain/common/limits.ts';
 import {
   chunksIn,
   frame,
   frameHeaderBytes,
   toFrames,
   type LogChunk,
-} from '../domain/logs/frames.ts';
-import { pieceBytes, timeOf } from '../domain/logs/place.ts';
+} from '../domain/monitoring/logs/frames.ts';
+import { pieceBytes, timeOf } from '../domain/monitoring/logs/place.ts';
 import { engineError, hasStatus } from './docker-errors.ts';
 import type { EngineClient } from './engine-client.ts';
 

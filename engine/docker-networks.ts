@@ -1,7 +1,7 @@
 import type { NetworkInspectInfo } from 'dockerode';
 import { EngineError } from '../actors/agent/ports/executor.ts';
 import type { StandInNetwork, StandInNetworks } from '../actors/agent/ports/networks.ts';
-import { localLabel, standInLabel } from '../domain/network/stand-in.ts';
+import { localLabel, standInLabel } from '../domain/orchestration/network/stand-in.ts';
 import { asBody, EngineClient } from './engine-client.ts';
 
 const option = {

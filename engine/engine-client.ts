@@ -3,9 +3,9 @@ import { connect, type NetConnectOpts, type Socket } from 'node:net';
 import { callbackify } from 'node:util';
 import Docker from 'dockerode';
 import { EngineError } from '../actors/agent/ports/executor.ts';
-import { limits } from '../domain/limits.ts';
-import { readAtMost } from '../domain/read-at-most.ts';
-import { engineApiMinor } from '../domain/requirements.ts';
+import { limits } from '../domain/common/limits.ts';
+import { readAtMost } from '../domain/common/read-at-most.ts';
+import { engineApiMinor } from '../domain/common/requirements.ts';
 import { engineError, EngineReply, replyError } from './docker-errors.ts';
 
 export const apiVersion = `v1.${engineApiMinor}`;

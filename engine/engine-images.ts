@@ -9,7 +9,7 @@ import {
   type InspectedImage,
   likeness,
   type PinnedImage,
-} from '../domain/images/offer.ts';
+} from '../domain/orchestration/images/offer.ts';
 import { withTag } from './docker-config.ts';
 import { hasStatus, ifAbsent, progressError } from './docker-errors.ts';
 import { apiVersion, type EngineClient } from './engine-client.ts';

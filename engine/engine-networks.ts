@@ -2,7 +2,7 @@ import { ifAbsent } from './docker-errors.ts';
 import type { EngineClient } from './engine-client.ts';
 import { filtered } from '../domain/model/docker-api.ts';
 import type { Labels } from '../domain/model/spec.ts';
-import { networkOfStandIn, standInLabel } from '../domain/network/stand-in.ts';
+import { networkOfStandIn, standInLabel } from '../domain/orchestration/network/stand-in.ts';
 
 /** A network of this node's engine, as its API gives it. */
 export interface NetworkResource {

@@ -1,6 +1,6 @@
 import { lstat, opendir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { keepers } from '../domain/volumes/directories.ts';
+import { keepers } from '../domain/orchestration/volume-placement/directories.ts';
 
 /** The most entries that one search examines. It runs for each report on a volume. */
 export const searchedEntriesMax = 2_000;

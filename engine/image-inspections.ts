@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
-import type { InspectedImage } from '../domain/images/offer.ts';
-import { setNewest } from '../domain/maps.ts';
+import type { InspectedImage } from '../domain/orchestration/images/offer.ts';
+import { setNewest } from '../domain/common/maps.ts';
 import { type Clock, timeoutSignal } from '../lib/clock.ts';
 import { linesOf } from '../lib/lines.ts';
 import type { EngineClient } from './engine-client.ts';

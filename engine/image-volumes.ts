@@ -1,6 +1,6 @@
 import type Docker from 'dockerode';
-import { limits } from '../domain/limits.ts';
-import { setNewest } from '../domain/maps.ts';
+import { limits } from '../domain/common/limits.ts';
+import { setNewest } from '../domain/common/maps.ts';
 import { isPinned } from './docker-config.ts';
 import { cleanTarget } from './volume-takeover.ts';
 

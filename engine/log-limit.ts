@@ -1,7 +1,7 @@
 import type Docker from 'dockerode';
 import { containerName, type Task } from '../domain/model/objects.ts';
-import { defaultLogLimit } from '../domain/spec/cluster-labels.ts';
-import { jobDurationIn } from '../domain/spec/job-labels.ts';
+import { defaultLogLimit } from '../domain/spec/labels/cluster.ts';
+import { jobDurationIn } from '../domain/spec/labels/job.ts';
 import { asBody } from './engine-client.ts';
 
 /** Limits the logs of containers for which neither their service nor the engine configures logging. */

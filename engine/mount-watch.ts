@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import type { ContainerInfo } from 'dockerode';
-import { limits } from '../domain/limits.ts';
+import { limits } from '../domain/common/limits.ts';
 import { linesOf } from '../lib/lines.ts';
 import type { EngineClient } from './engine-client.ts';
 import { isActiveContainer, listContainers } from './engine-containers.ts';

@@ -5,13 +5,13 @@ import { EngineError } from '../actors/agent/ports/executor.ts';
 import { moveMark } from '../domain/model/move-mark.ts';
 import type { Task } from '../domain/model/objects.ts';
 import type { MoveMark } from '../domain/model/volume-home.ts';
-import { isUnknownMove, outdatedText } from '../domain/volumes/marks.ts';
+import { isUnknownMove, outdatedText } from '../domain/orchestration/volume-placement/marks.ts';
 import { type EngineVolume, findVolume } from './docker-volumes.ts';
 import type { EngineClient } from './engine-client.ts';
 import { besideData, readNote, writeNote } from './volume-notes.ts';
 
 /*
- * Reads and writes move marks, which record on the source's disk that a volume was moved (domain/volumes/marks.ts). A mark is the note
+ * Reads and writes move marks, which record on the source's disk that a volume was moved (domain/orchestration/volume-placement/marks.ts). A mark is the note
  * `moved` (see volume-notes.ts). It repeats the note `sent`, and counts only while both agree.
  * A 0.7 node knows no marks, but it also removes `sent` when other files replace the volume's.
  */

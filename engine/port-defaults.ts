@@ -1,6 +1,6 @@
 /** Finds the default addresses on which the engine publishes a container's port if the port specifies none. */
-import type { ResponseOf } from '../domain/operations/mod.ts';
-import { compact } from '../domain/spec/compact.ts';
+import type { ResponseOf } from '../domain/interface/operations/mod.ts';
+import { compact } from '../domain/common/compact.ts';
 import { Queue } from '../lib/async.ts';
 import { ifAbsent } from './docker-errors.ts';
 import type { EngineClient } from './engine-client.ts';

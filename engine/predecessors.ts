@@ -7,7 +7,7 @@ import {
   type PredecessorStop,
   stopFor,
   type TaskContainer,
-} from '../domain/volumes/predecessors.ts';
+} from '../domain/orchestration/volume-placement/predecessors.ts';
 import type { Report } from '../lib/report.ts';
 import { stopGraceSeconds, swarmLabels } from './docker-config.ts';
 import { ifAbsent } from './docker-errors.ts';
@@ -23,7 +23,7 @@ const taskContainerOf = ({ Id, Names, Labels, Mounts }: ContainerInfo): TaskCont
   written: (Mounts ?? []).filter(({ RW }) => RW).map(({ Name, Source }) => Name || Source),
 });
 
-/** Finds and stops predecessors: the containers of this host's earlier node IDs. `domain/volumes/predecessors.ts` has the rules. */
+/** Finds and stops predecessors: the containers of this host's earlier node IDs. `domain/orchestration/volume-placement/predecessors.ts` has the rules. */
 export class Predecessors implements PredecessorControl {
   readonly #engine: Pick<EngineClient, 'send' | 'docker'>;
   readonly #report: Report | undefined;

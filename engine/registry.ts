@@ -1,6 +1,6 @@
-import { errorText } from '../domain/errors.ts';
-import type { Lookup, LookupFailure } from '../domain/images/unresolved-tag.ts';
-import { shellWord } from '../domain/shell.ts';
+import { errorText } from '../domain/common/errors.ts';
+import type { Lookup, LookupFailure } from '../domain/orchestration/images/unresolved-tag.ts';
+import { shellWord } from '../domain/common/shell.ts';
 import { registryHostOf } from '../domain/spec/image.ts';
 import { timeoutSignal } from '../lib/clock.ts';
 import { hasStatus } from './docker-errors.ts';

@@ -3,8 +3,8 @@ import type Docker from 'dockerode';
 import { EngineError } from '../actors/agent/ports/executor.ts';
 import type { Task } from '../domain/model/objects.ts';
 import type { Mount } from '../domain/model/spec.ts';
-import { sameData } from '../domain/same-data.ts';
-import { shellWord } from '../domain/shell.ts';
+import { sameData } from '../domain/common/same-data.ts';
+import { shellWord } from '../domain/common/shell.ts';
 import {
   cleanPath,
   directoryName,
@@ -13,7 +13,7 @@ import {
   isWithin,
   pathOfDirectory,
   volumeWord,
-} from '../domain/volumes/directories.ts';
+} from '../domain/orchestration/volume-placement/directories.ts';
 import {
   directoryAt,
   findDirectory,

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { opendir, readlink, rename, rm, stat, symlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { isDataId } from '../domain/spec/volume-labels.ts';
+import { isDataId } from '../domain/spec/labels/volume.ts';
 import { ifMissing } from '../lib/missing.ts';
 
 /*

@@ -3,16 +3,16 @@ import { rename } from 'node:fs/promises';
 import { dirname, posix } from 'node:path';
 import type Docker from 'dockerode';
 import type { ContainerInspectInfo, VolumeCreateOptions } from 'dockerode';
-import { compareText } from '../domain/ids.ts';
+import { compareText } from '../domain/common/ids.ts';
 import { type Task, taskName } from '../domain/model/objects.ts';
 import type { Mount } from '../domain/model/spec.ts';
 import { dataKindOf } from '../domain/spec/data-paths.ts';
-import { anonymousVolumeName, isVolumeName, keepsData } from '../domain/spec/volume-labels.ts';
+import { anonymousVolumeName, isVolumeName, keepsData } from '../domain/spec/labels/volume.ts';
 import { swarmLabels } from './docker-config.ts';
 import { ifAbsent } from './docker-errors.ts';
 import { asBody } from './engine-client.ts';
 
-/* A task takes over the anonymous volumes of its slot's previous container. domain/volumes/takeover.ts has the leader's part. */
+/* A task takes over the anonymous volumes of its slot's previous container. domain/orchestration/volume-placement/takeover.ts has the leader's part. */
 
 /** Marks a mount that names an anonymous volume on natswarm's behalf, not on a user's. */
 const inheritedLabel = 'natswarm.inherited';

@@ -1,13 +1,13 @@
 import { isIPv4 } from 'node:net';
-import { heldDns } from '../domain/network/container-dns.ts';
-import { limits } from '../domain/limits.ts';
+import { heldDns } from '../domain/orchestration/network/container-dns.ts';
+import { limits } from '../domain/common/limits.ts';
 import {
   type HeldPort,
   type MeshPort,
   meshPortsOf,
   newAmong,
-} from '../domain/network/host-listeners.ts';
-import { sameData } from '../domain/same-data.ts';
+} from '../domain/orchestration/network/host-listeners.ts';
+import { sameData } from '../domain/common/same-data.ts';
 import type { Listener, Machine } from './ports.ts';
 import type { PlaneParts } from './presence.ts';
 import type { Table, TableStore } from './tables/tables.ts';

@@ -1,10 +1,10 @@
 import { isIPv6 } from 'node:net';
 import type { NodeRow } from '../domain/model/network-rows.ts';
-import { type DataPath, PathHistory, type SilentPeers } from '../domain/network/data-paths.ts';
-import { sealedPort } from '../domain/network/swarm-ports.ts';
-import { blockedOutput } from '../domain/network/tunnel-checks.ts';
-import { sameData } from '../domain/same-data.ts';
-import { shortenedInTests } from '../domain/test-waits.ts';
+import { type DataPath, PathHistory, type SilentPeers } from '../domain/orchestration/network/data-paths.ts';
+import { sealedPort } from '../domain/orchestration/network/swarm-ports.ts';
+import { blockedOutput } from '../domain/orchestration/network/tunnel-checks.ts';
+import { sameData } from '../domain/common/same-data.ts';
+import { shortenedInTests } from '../domain/common/test-waits.ts';
 import { type Clock, tick } from '../lib/clock.ts';
 import type { Echo, EchoOptions } from './links/echo.ts';
 import type { Encryption } from './links/encryption.ts';

@@ -1,4 +1,4 @@
-import type { HeldPort } from '../domain/network/host-listeners.ts';
+import type { HeldPort } from '../domain/orchestration/network/host-listeners.ts';
 import type { ArrivalListener } from './connections/arrivals.ts';
 import type { ConnectionList } from './connections/connections.ts';
 import type { Devices } from './firewall/host-rules.ts';

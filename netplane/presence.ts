@@ -1,6 +1,6 @@
 import { isIPv6 } from 'node:net';
 import type { EngineError } from '../actors/agent/ports/executor.ts';
-import { standInId } from '../domain/network/stand-in.ts';
+import { standInId } from '../domain/orchestration/network/stand-in.ts';
 import { changesFrom, type EntryChanges, Ledger } from './tables/ledger.ts';
 import type { DeviceNames } from './links/names.ts';
 import type { Machine } from './ports.ts';

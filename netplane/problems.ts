@@ -1,5 +1,5 @@
-import { limits } from '../domain/limits.ts';
-import { shortenedInTests } from '../domain/test-waits.ts';
+import { limits } from '../domain/common/limits.ts';
+import { shortenedInTests } from '../domain/common/test-waits.ts';
 import type { Report } from '../lib/report.ts';
 
 /** Remedies for the operator, by the pattern of an error message. */

@@ -1,6 +1,6 @@
 import { isIPv6 } from 'node:net';
 import { type OverlayConfig, subnetsOf } from '../domain/model/network.ts';
-import { ipv6Of } from '../domain/network/dual-stack.ts';
+import { ipv6Of } from '../domain/orchestration/network/dual-stack.ts';
 import { rowKey } from '../domain/model/network-rows.ts';
 import { Rounds } from '../lib/async.ts';
 import { Cuts } from './connections/cuts.ts';

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { limits } from '../domain/limits.ts';
+import { limits } from '../domain/common/limits.ts';
 import type { TrafficMode, TunnelReport } from '../domain/model/tunnel.ts';
 import type { Devices } from './links/devices.ts';
 import type { Encryption } from './links/encryption.ts';

@@ -1,5 +1,5 @@
 import type { KeyObject } from 'node:crypto';
-import type { SigningRoot } from '../domain/ca/signing.ts';
+import type { SigningRoot } from '../domain/managers/ca/signing.ts';
 import {
   crossSignRoot,
   issueNodeCertificate,

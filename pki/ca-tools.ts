@@ -1,4 +1,4 @@
-import type { LocalCaTools } from '../domain/ca/ports.ts';
+import type { LocalCaTools } from '../domain/managers/ca/ports.ts';
 import { crossSignRoot, issueRoot, makeIssuer } from './certificate.ts';
 import { orElse } from './errors.ts';
 import { generateKeys, privateKeyFromPem, privateKeyToPem } from './keys.ts';

@@ -1,5 +1,5 @@
 import { createHash, type KeyObject, X509Certificate } from 'node:crypto';
-import { setNewest } from '../domain/maps.ts';
+import { setNewest } from '../domain/common/maps.ts';
 import { contextTag, type Der, expectTag, readChildren, readDer, readTime, tags } from './der.ts';
 import { PkiError } from './errors.ts';
 import { type Role, roleOfUnit } from './identity.ts';

@@ -1,5 +1,5 @@
 import { createHash, type KeyObject, randomBytes, sign } from 'node:crypto';
-import { parseAddress } from '../domain/address.ts';
+import { parseAddress } from '../domain/common/address.ts';
 import { type Certificate, readCertificate } from './certificate-reader.ts';
 import {
   type Asn1,

@@ -3,9 +3,9 @@
  * over the network is a port (`adapters/cfssl.ts`); what comes back is checked here before anybody uses it.
  */
 
-import type { RootMaterial } from '../domain/ca/ports.ts';
-import type { CaAnswer, CaQuestion } from '../domain/ca/questions.ts';
-import type { Signing } from '../domain/ca/signing.ts';
+import type { RootMaterial } from '../domain/managers/ca/ports.ts';
+import type { CaAnswer, CaQuestion } from '../domain/managers/ca/questions.ts';
+import type { Signing } from '../domain/managers/ca/signing.ts';
 import { type Certificate, readCertificate } from './certificate-reader.ts';
 import { PkiError } from './errors.ts';
 import { dnsNames, type Role, roleUnits } from './identity.ts';

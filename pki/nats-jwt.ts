@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { isRecord } from '../domain/same-data.ts';
+import { isRecord } from '../domain/common/same-data.ts';
 import { PkiError } from './errors.ts';
 import { isPublicNKey, type NKey, signWithNKey, toBase32, verifyWithNKey } from './nkey.ts';
 

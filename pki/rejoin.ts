@@ -3,7 +3,7 @@
  * comes back with a join token: a signature of the key of its last certificate (docs/internals/pki.md, "The way back").
  */
 import { createHash, type KeyObject, sign, verify } from 'node:crypto';
-import type { RejoinClaim } from '../domain/ca/ports.ts';
+import type { RejoinClaim } from '../domain/managers/ca/ports.ts';
 import { orElse, PkiError } from './errors.ts';
 import { acceptPublicKey, signatureScheme } from './keys.ts';
 import { pemDecodeOne } from './pem.ts';

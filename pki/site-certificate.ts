@@ -1,5 +1,5 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { encodingError } from '../domain/decoded-text.ts';
+import { encodingError } from '../domain/common/decoded-text.ts';
 import type { OrderResult } from '../domain/proxy/certificates.ts';
 import { privateKeyToPem } from './keys.ts';
 

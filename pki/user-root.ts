@@ -1,5 +1,5 @@
 /** Validates the root CAs that users supply, RSA or EC, with swarmkit's checks and error texts. */
-import type { IssuerId, RootReading } from '../domain/ca/ports.ts';
+import type { IssuerId, RootReading } from '../domain/managers/ca/ports.ts';
 import { type Certificate, readCertificate, readCertificates } from './certificate-reader.ts';
 import { expectTag, readChildren, readDer, tags } from './der.ts';
 import { orElse } from './errors.ts';

@@ -1,5 +1,5 @@
 import type { AnyActorLogic, AnyActorRef, InputFrom, SnapshotFrom } from 'xstate';
-import { errorText } from '../domain/errors.ts';
+import { errorText } from '../domain/common/errors.ts';
 import { aborted } from '../lib/clock.ts';
 import { inScope } from '../lib/scopes.ts';
 import { type ChildActor, type Incarnation, Registry } from '../supervisors/registry.ts';

@@ -1,9 +1,9 @@
 // Tracks what a service actor's commands have requested of the service's spec, and checks whether another client has overwritten it.
 
-import { limits } from '../domain/limits.ts';
+import { limits } from '../domain/common/limits.ts';
 import type { ServiceSpec } from '../domain/model/spec.ts';
-import { sameData } from '../domain/same-data.ts';
-import { checkHttpLabels } from '../domain/spec/http-labels.ts';
+import { sameData } from '../domain/common/same-data.ts';
+import { checkHttpLabels } from '../domain/spec/labels/http.ts';
 import { mergePatch } from '../domain/spec/merge-patch.ts';
 import { convertServiceSpec, serviceType } from '../domain/spec/service.ts';
 import { SwarmError } from './errors.ts';

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import type { NatsConnection } from '@nats-io/nats-core';
-import { errorText } from '../domain/errors.ts';
+import { errorText } from '../domain/common/errors.ts';
 import { pause, systemClock } from '../lib/clock.ts';
 import { untilDone } from '../lib/scopes.ts';
 import type { Credentials } from './credentials.ts';

@@ -1,8 +1,8 @@
-import { TokenBucket } from '../domain/assign/bucket.ts';
-import { errorText } from '../domain/errors.ts';
-import { matchesFilter } from '../domain/events/filter.ts';
+import { TokenBucket } from '../domain/common/bucket.ts';
+import { errorText } from '../domain/common/errors.ts';
+import { matchesFilter } from '../domain/interface/events/filter.ts';
 import { gap } from '../domain/model/event-id.ts';
-import { limits } from '../domain/limits.ts';
+import { limits } from '../domain/common/limits.ts';
 import { backoffMs } from '../lib/async.ts';
 import { pause } from '../lib/clock.ts';
 import { inScope, untilDone } from '../lib/scopes.ts';

@@ -1,7 +1,7 @@
 import { randomUUID, X509Certificate } from 'node:crypto';
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { shellWord } from '../domain/shell.ts';
+import { shellWord } from '../domain/common/shell.ts';
 import { inScope } from '../lib/scopes.ts';
 import { SwarmError } from './errors.ts';
 import type { ClientTls } from './handshake.ts';

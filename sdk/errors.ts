@@ -1,4 +1,4 @@
-import { isLeaderless } from '../domain/fault-reasons.ts';
+import { isLeaderless } from '../domain/common/fault-reasons.ts';
 
 const brand = Symbol.for('natswarm.SwarmError');
 

@@ -1,5 +1,5 @@
 import { background } from '../lib/report.ts';
-import type { EventFilter } from '../domain/events/filter.ts';
+import type { EventFilter } from '../domain/interface/events/filter.ts';
 import { type ClientLink, untold } from './link.ts';
 
 /** Warns of the parts of a filter that are probably mistakes. They are no errors, because a service may be created later. */

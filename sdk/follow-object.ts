@@ -1,4 +1,4 @@
-import { sameData } from '../domain/same-data.ts';
+import { sameData } from '../domain/common/same-data.ts';
 import { hasCode } from './errors.ts';
 import { type EventSource, type Listener, listenTo, type Topic } from './event-router.ts';
 import type { BusAnswer } from './link.ts';

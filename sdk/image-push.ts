@@ -1,4 +1,4 @@
-import type { Call, ResponseOf } from '../domain/operations/mod.ts';
+import type { Call, ResponseOf } from '../domain/interface/operations/mod.ts';
 import { systemClock } from '../lib/clock.ts';
 import { poll } from './requester.ts';
 import type { CallOptions } from './types.ts';

@@ -1,4 +1,4 @@
-import { errorText } from '../domain/errors.ts';
+import { errorText } from '../domain/common/errors.ts';
 import { pause, systemClock } from '../lib/clock.ts';
 import { SwarmError } from './errors.ts';
 import type { ClientLink } from './link.ts';

@@ -1,4 +1,4 @@
-import { limits } from '../domain/limits.ts';
+import { limits } from '../domain/common/limits.ts';
 import { ChangeSignal } from '../lib/async.ts';
 import { pause } from '../lib/clock.ts';
 import { hasCode, isOutage } from './errors.ts';

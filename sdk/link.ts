@@ -1,5 +1,5 @@
 import { errors, type Msg, type NatsConnection, type Subscription } from '@nats-io/nats-core';
-import { hasReason, isLeaderless } from '../domain/fault-reasons.ts';
+import { hasReason, isLeaderless } from '../domain/common/fault-reasons.ts';
 import { Queue, within } from '../lib/async.ts';
 import { type Clock, pause, systemClock } from '../lib/clock.ts';
 import { background } from '../lib/report.ts';

@@ -1,5 +1,5 @@
 import type { ApiNode, ApiTask } from '../domain/model/docker-api.ts';
-import { isTerminal, type TaskState } from '../domain/task-state.ts';
+import { isTerminal, type TaskState } from '../domain/common/task-state.ts';
 import { ifFound, type Reading } from './follow-object.ts';
 import { type Outcome, objectActor } from './object-actor.ts';
 import type { AnySwarm } from './swarm.ts';

@@ -14,8 +14,8 @@ import {
   setup,
   waitFor,
 } from 'xstate';
-import { isUndecided } from '../domain/fault-reasons.ts';
-import { didYouMean } from '../domain/nearest.ts';
+import { isUndecided } from '../domain/common/fault-reasons.ts';
+import { didYouMean } from '../domain/common/nearest.ts';
 import { Queue } from '../lib/async.ts';
 import { hasCode, isOutage, SwarmError } from './errors.ts';
 import { followObject, pollMs, type Reading } from './follow-object.ts';

@@ -1,4 +1,4 @@
-import { probeName } from '../domain/clients/probe.ts';
+import { probeName } from '../domain/interface/clients/probe.ts';
 import { addressOf, type ClientTls, handshake, ServerRefusal } from './handshake.ts';
 
 export interface ProbeResult {

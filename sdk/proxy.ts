@@ -1,4 +1,4 @@
-import type { ResponseOf } from '../domain/operations/mod.ts';
+import type { ResponseOf } from '../domain/interface/operations/mod.ts';
 import { callOf, type OptionsOf, type Requester } from './requester.ts';
 import type { CallOptions } from './types.ts';
 

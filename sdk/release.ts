@@ -1,6 +1,6 @@
-import { hasReason } from '../domain/fault-reasons.ts';
-import type { Call, RequestOf, ResponseOf } from '../domain/operations/mod.ts';
-import { attendanceMs } from '../domain/stacks/history.ts';
+import { hasReason } from '../domain/common/fault-reasons.ts';
+import type { Call, RequestOf, ResponseOf } from '../domain/interface/operations/mod.ts';
+import { attendanceMs } from '../domain/releases/history.ts';
 import { poll } from './requester.ts';
 
 /** Submits and follows releases. A release is one deploy or rollback of a stack, and those of a stack run one at a time. */

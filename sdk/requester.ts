@@ -1,4 +1,4 @@
-import type { BusOperation, Call } from '../domain/operations/mod.ts';
+import type { BusOperation, Call } from '../domain/interface/operations/mod.ts';
 import { pause, systemClock } from '../lib/clock.ts';
 import type { CallOptions, RequestOf } from './types.ts';
 

@@ -1,4 +1,4 @@
-import type { ResponseOf } from '../domain/operations/mod.ts';
+import type { ResponseOf } from '../domain/interface/operations/mod.ts';
 import { poll } from './requester.ts';
 import type { SwarmReader } from './service-view.ts';
 

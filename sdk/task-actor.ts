@@ -1,6 +1,6 @@
 import type { ApiNode, ApiTask } from '../domain/model/docker-api.ts';
 import { shownExitCode } from '../domain/model/task-status.ts';
-import { isTerminal, type TaskState } from '../domain/task-state.ts';
+import { isTerminal, type TaskState } from '../domain/common/task-state.ts';
 import { hasCode } from './errors.ts';
 import { ifFound, type Reading } from './follow-object.ts';
 import { type Outcome, objectActor } from './object-actor.ts';

@@ -1,11 +1,11 @@
 /** `natswarm/sdk/testing`: a swarm in the test's process, with natswarm's own manager and agents and simulated containers. */
 import type { Manager } from '../actors/manager/manager.ts';
 import { jobNameOf } from '../api/operations/dispatch.ts';
-import { nodeGivenUp, nodesSilent } from '../domain/assign/node-status.ts';
-import { Fault } from '../domain/errors.ts';
+import { nodeGivenUp, nodesSilent } from '../domain/orchestration/sessions/node-status.ts';
+import { Fault } from '../domain/common/errors.ts';
 import type { Client } from '../domain/model/client.ts';
 import type { Task } from '../domain/model/objects.ts';
-import { isWanted } from '../domain/task-state.ts';
+import { isWanted } from '../domain/common/task-state.ts';
 import { pause, systemClock } from '../lib/clock.ts';
 import { type SimulatedNode, SimulatedSwarm } from '../simulation/swarm.ts';
 import { printOutput } from '../simulation/task-output.ts';

@@ -1,8 +1,8 @@
 // The SDK's only check of the managers' version. Older ones lack operations, and fields of responses and events.
 
 import type { NatsConnection } from '@nats-io/nats-core';
-import { isOlder } from '../domain/requirements.ts';
-import { floorVersion, outdatedManagersText } from '../domain/version.ts';
+import { isOlder } from '../domain/common/requirements.ts';
+import { floorVersion, outdatedManagersText } from '../domain/common/version.ts';
 import { SwarmError } from './errors.ts';
 
 /** Managers drop such requests when many clients connect at once, so the wait is short. */

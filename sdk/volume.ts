@@ -3,9 +3,9 @@ import {
   type LocalVolume,
   passedVerification,
   type VolumeSnapshot,
-} from '../domain/operations/local-volume.ts';
-import type { BusOperation, RequestOf, ResponseOf } from '../domain/operations/mod.ts';
-import { volumeMeant } from '../domain/volumes/directories.ts';
+} from '../domain/interface/operations/local-volume.ts';
+import type { BusOperation, RequestOf, ResponseOf } from '../domain/interface/operations/mod.ts';
+import { volumeMeant } from '../domain/orchestration/volume-placement/directories.ts';
 import { callOf, type OptionsOf, poll, type Requester } from './requester.ts';
 import type { CallOptions } from './types.ts';
 

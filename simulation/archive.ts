@@ -5,7 +5,7 @@ import {
   type PlacedChange,
   type RecordPlace,
   recordPlaceOf,
-} from '../domain/record-place.ts';
+} from '../domain/common/record-place.ts';
 
 /** A simulated manager's event history, in memory. It outlives the manager's process. */
 export class MemoryArchive<T extends PlacedChange> implements Archive<T> {

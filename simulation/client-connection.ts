@@ -2,9 +2,9 @@ import { errors, type Msg, type NatsConnection, type Status } from '@nats-io/nat
 import { subjectsOf } from '../api/clients/subjects.ts';
 import { type Bus, BusError, type BusMessage } from '../bus/ports.ts';
 import { subjects } from '../bus/subjects.ts';
-import { mayReachActors } from '../domain/clients/rights.ts';
+import { mayReachActors } from '../domain/interface/clients/rights.ts';
 import type { Client } from '../domain/model/client.ts';
-import { plainFields } from '../domain/same-data.ts';
+import { plainFields } from '../domain/common/same-data.ts';
 import { matches } from './network.ts';
 
 type Headers = Readonly<Record<string, string>>;

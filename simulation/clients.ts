@@ -8,7 +8,7 @@ import { EngineIdentity } from '../api/identity.ts';
 import type { LocalSwarm } from '../api/ports.ts';
 import { Turns } from '../api/turns.ts';
 import type { Bus, Unsubscribe } from '../bus/ports.ts';
-import { Fault } from '../domain/errors.ts';
+import { Fault } from '../domain/common/errors.ts';
 import type { Runtime } from '../lib/runtime.ts';
 import type { MemoryArchive } from './archive.ts';
 import { withHeaders } from './client-connection.ts';

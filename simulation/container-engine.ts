@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { abortedError, type ContainerUsage, EngineError } from '../actors/agent/ports/executor.ts';
-import type { LogChunk } from '../domain/logs/frames.ts';
+import type { LogChunk } from '../domain/monitoring/logs/frames.ts';
 import type { NodeDescription, Task } from '../domain/model/objects.ts';
 import type { PortConfig } from '../domain/model/spec.ts';
 import type { Clock } from '../lib/clock.ts';

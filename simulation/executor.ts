@@ -16,7 +16,7 @@ import {
 } from '../actors/agent/ports/executor.ts';
 import { type ControllerHooks, noHooks } from '../actors/agent/ports/hooks.ts';
 import { EarlyExit, exitError } from '../actors/agent/task-status.ts';
-import { toFrames, type LogChunk } from '../domain/logs/frames.ts';
+import { toFrames, type LogChunk } from '../domain/monitoring/logs/frames.ts';
 import type { ContainerStatus, NodeDescription, Task } from '../domain/model/objects.ts';
 import { within } from '../lib/async.ts';
 import { type Container, killed, type SimulatedEngine } from './container-engine.ts';

@@ -1,4 +1,4 @@
-import { newestLevel } from '../domain/format/levels.ts';
+import { newestLevel } from '../domain/store/format/levels.ts';
 import type { Cluster, Node } from '../domain/model/objects.ts';
 
 export const firstRoot = { certPem: 'root 0', keyPem: 'key of root 0' } as const;

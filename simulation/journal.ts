@@ -1,5 +1,5 @@
 import { type Checkpoint, type Journal, JournalError, type LogRecord } from '../bus/ports.ts';
-import { assert } from '../domain/assert.ts';
+import { assert } from '../domain/common/assert.ts';
 import type { Random } from './random.ts';
 import type { SimProcess } from './process.ts';
 

@@ -1,4 +1,4 @@
-import { idFromBytes } from '../domain/ids.ts';
+import { idFromBytes } from '../domain/common/ids.ts';
 
 /** Seeded randomness (xoshiro128**, Blackman and Vigna, public domain). Streams of one seed are independent by name. */
 export class Random {

@@ -1,6 +1,6 @@
 import type { LogItem } from '../actors/manager/remote/log-items.ts';
 import type { LogReading } from '../actors/manager/remote/task-logs.ts';
-import { logNanosOf, timeOf } from '../domain/logs/place.ts';
+import { logNanosOf, timeOf } from '../domain/monitoring/logs/place.ts';
 import type { SimulatedEngine } from './container-engine.ts';
 
 /** Writes a container's whole output, with the timestamps by which readers page through it. */

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import type { Server, Socket } from 'node:net';
-import { loser } from '../domain/fair-share.ts';
+import { loser } from '../domain/common/fair-share.ts';
 
 /**
  * Limits the connections of a server to `max`. When one more arrives, an idle one is closed: the oldest one of the address that has the

@@ -1,5 +1,5 @@
 import { type OnReadOpts, Socket, type SocketConstructorOpts } from 'node:net';
-import { limits } from '../domain/limits.ts';
+import { limits } from '../domain/common/limits.ts';
 
 /** Writes data, and calls `sent` when all of it has been handed to the operating system. */
 export type Write = (data: Buffer, sent: () => void) => void;

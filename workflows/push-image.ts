@@ -1,6 +1,6 @@
 import { Client } from '../client/client.ts';
 import { userMessage } from '../client/user-message.ts';
-import { counted } from '../domain/words.ts';
+import { counted } from '../domain/common/words.ts';
 import { HttpError } from '../lib/http-error.ts';
 import { followPush, type NodePush as Push } from '../sdk/image-push.ts';
 

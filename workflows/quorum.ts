@@ -1,4 +1,4 @@
-import type { Call, HttpOperation } from '../domain/operations/mod.ts';
+import type { Call, HttpOperation } from '../domain/interface/operations/mod.ts';
 
 /** Describes the members of these services that are not up, in words that follow "waiting for"; '' if all are up. */
 export async function awaitedMembers(

@@ -3,7 +3,7 @@ import { subjects } from '../../bus/subjects.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { DrainTerms } from '../../domain/proxy/drain.ts';
 import { isProbe, StreamSorter } from '../../domain/proxy/streams.ts';
-import { drainLimitOf } from '../../domain/spec/drain-label.ts';
+import { drainLimitOf } from '../../domain/spec/labels/drain.ts';
 import { pollMs } from '../../lib/async.ts';
 import { pause } from '../../lib/clock.ts';
 import type { UplinkPorts } from './ports/agent.ts';

@@ -1,7 +1,7 @@
 import { fromCallback } from 'xstate';
 import type { FeedAnswer, FeedAsk } from '../../bus/feed-bodies.ts';
 import type { TunnelWrite } from '../../bus/tunnel-bodies.ts';
-import { errorText, type FaultCode } from '../../domain/errors.ts';
+import { errorText, type FaultCode } from '../../domain/common/errors.ts';
 import { background } from '../../lib/report.ts';
 import { Supervisor } from '../../supervisors/supervisor.ts';
 import type { Message } from '../mailboxes.ts';

@@ -1,7 +1,7 @@
 import type { FeedAnswer } from '../../bus/feed-bodies.ts';
 import { wireFault } from '../../bus/wire-fault.ts';
-import type { Fault } from '../../domain/errors.ts';
-import { limits } from '../../domain/limits.ts';
+import type { Fault } from '../../domain/common/errors.ts';
+import { limits } from '../../domain/common/limits.ts';
 
 /** Buffers a stream for a manager that pulls it. The last response is kept, because it may have got lost. */
 export class Feed {

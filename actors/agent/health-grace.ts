@@ -1,7 +1,7 @@
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { Task, TaskStatus } from '../../domain/model/objects.ts';
 import { isUnhealthy } from '../../domain/model/task-status.ts';
-import { compact } from '../../domain/spec/compact.ts';
+import { compact } from '../../domain/common/compact.ts';
 import type { AgentPartPorts } from './ports/agent.ts';
 
 export interface HealthGracePorts extends Pick<AgentPartPorts, 'clock' | 'wallNow'> {

@@ -7,9 +7,9 @@ import {
 } from '../../bus/image-bodies.ts';
 import type { BusMessage } from '../../bus/ports.ts';
 import { respond } from '../../bus/wire-fault.ts';
-import { errorText, Fault } from '../../domain/errors.ts';
-import type { ImageSource } from '../../domain/images/offer.ts';
-import { limits } from '../../domain/limits.ts';
+import { errorText, Fault } from '../../domain/common/errors.ts';
+import type { ImageSource } from '../../domain/orchestration/images/offer.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { ImageExchange } from './ports/images.ts';
 
 interface Push {

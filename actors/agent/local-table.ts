@@ -1,6 +1,6 @@
 import type { RowsChange } from '../../bus/network-bodies.ts';
 import { rowKey, type TableChange, type TableRow } from '../../domain/model/network-rows.ts';
-import { TableDigest } from '../../domain/network/table-digest.ts';
+import { TableDigest } from '../../domain/orchestration/network/table-digest.ts';
 
 /** This node's copy of one network's table, and the changes that the netplane has not received yet. */
 export class LocalTable {

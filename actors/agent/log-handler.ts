@@ -1,6 +1,6 @@
 import { type LogAsk, logAskFrom } from '../../bus/log-bodies.ts';
-import { Fault } from '../../domain/errors.ts';
-import { limits } from '../../domain/limits.ts';
+import { Fault } from '../../domain/common/errors.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { background } from '../../lib/report.ts';
 import { FeedHandler } from './feed-handler.ts';
 import { Feed } from './feed.ts';

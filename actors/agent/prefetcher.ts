@@ -1,8 +1,8 @@
 import { type PrefetchAsk, prefetchAskFrom } from '../../bus/image-bodies.ts';
 import type { BusMessage } from '../../bus/ports.ts';
 import { respond } from '../../bus/wire-fault.ts';
-import { errorText, Fault } from '../../domain/errors.ts';
-import { limits } from '../../domain/limits.ts';
+import { errorText, Fault } from '../../domain/common/errors.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { FetchReport } from '../../domain/model/release.ts';
 import { type Clock, pause } from '../../lib/clock.ts';
 import { untilDone } from '../../lib/scopes.ts';

@@ -7,10 +7,10 @@ import {
   usageRequestFrom,
 } from '../../bus/probe-bodies.ts';
 import { respond } from '../../bus/wire-fault.ts';
-import { Fault } from '../../domain/errors.ts';
-import { limits } from '../../domain/limits.ts';
+import { Fault } from '../../domain/common/errors.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { type ProbeUrl, probeUrlIn } from '../../domain/spec/probe-url.ts';
-import type { MeasuredTask } from '../../domain/usage/node-sums.ts';
+import type { MeasuredTask } from '../../domain/monitoring/usage/node-sums.ts';
 import type { HostListeners, NodeTunnel } from './ports/networks.ts';
 
 export interface ProbeAnswer {

@@ -1,5 +1,5 @@
 import type { ChecksReport } from '../../bus/proxy-bodies.ts';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { Site } from '../../domain/model/proxy.ts';
 import { type CheckedSite, CheckSchedule } from '../../domain/proxy/checks.ts';
 import type { ChangeSignal } from '../../lib/async.ts';

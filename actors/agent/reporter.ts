@@ -1,9 +1,9 @@
 import { packedBytes } from '../../bus/codec.ts';
 import type { StatusReport } from '../../bus/protocol.ts';
-import { reportPaceOf } from '../../domain/assign/heartbeat.ts';
-import { limits } from '../../domain/limits.ts';
+import { reportPaceOf } from '../../domain/orchestration/sessions/heartbeat.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { TaskStatus } from '../../domain/model/objects.ts';
-import { taskStateRank } from '../../domain/task-state.ts';
+import { taskStateRank } from '../../domain/common/task-state.ts';
 import { background } from '../../lib/report.ts';
 import type { StatusReporter, UplinkPorts } from './ports/agent.ts';
 import { shortErrorText } from './task-status.ts';

@@ -10,9 +10,9 @@ import {
   leaderTermFrom,
 } from '../../bus/protocol.ts';
 import { subjects } from '../../bus/subjects.ts';
-import type { EngineTrouble } from '../../domain/assign/engine-status.ts';
-import { searchMs } from '../../domain/assign/leader-search.ts';
-import { wireFormat } from '../../domain/format/formats.ts';
+import type { EngineTrouble } from '../../domain/orchestration/sessions/engine-status.ts';
+import { searchMs } from '../../domain/orchestration/sessions/leader-search.ts';
+import { wireFormat } from '../../domain/store/format/formats.ts';
 import type { NodeDescription } from '../../domain/model/objects.ts';
 import type { Runtime } from '../../lib/runtime.ts';
 import { inScope } from '../../lib/scopes.ts';

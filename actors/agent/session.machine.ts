@@ -1,8 +1,8 @@
 import { assign, sendTo, setup } from 'xstate';
 import { type Assign, isNewer, type LeaderTerm } from '../../bus/protocol.ts';
-import { searchMs } from '../../domain/assign/leader-search.ts';
+import { searchMs } from '../../domain/orchestration/sessions/leader-search.ts';
 import type { NodeDescription } from '../../domain/model/objects.ts';
-import { sameJson } from '../../domain/same-data.ts';
+import { sameJson } from '../../domain/common/same-data.ts';
 import { provided } from '../../supervisors/provided.ts';
 import { retryPauseMs } from './uplink.ts';
 import {

@@ -1,11 +1,11 @@
 import { relayReplyFrom, socketsReplyFrom } from '../../bus/proxy-bodies.ts';
 import { subjects } from '../../bus/subjects.ts';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { PortResponse, ProbeResult, TaskSockets } from '../../domain/model/sockets.ts';
 import { hasSettled } from '../../domain/proxy/listeners.ts';
 import type { SocketsVerdict } from '../../domain/proxy/socket-reports.ts';
-import { sameData } from '../../domain/same-data.ts';
+import { sameData } from '../../domain/common/same-data.ts';
 import { ChangeSignal, pollMs } from '../../lib/async.ts';
 import { pause } from '../../lib/clock.ts';
 import { background } from '../../lib/report.ts';

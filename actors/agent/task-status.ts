@@ -1,15 +1,15 @@
-import { errorText } from '../../domain/errors.ts';
-import { limits } from '../../domain/limits.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { ContainerStatus, Task, TaskStatus } from '../../domain/model/objects.ts';
 import { lacksUnnamedVolumes } from '../../domain/model/task-status.ts';
-import { taskErrorText } from '../../domain/redaction/errors.ts';
+import { taskErrorText } from '../../domain/monitoring/redaction/errors.ts';
 import {
   type DesiredState,
   failureState,
   isAdvance,
   isWanted,
   type TaskState,
-} from '../../domain/task-state.ts';
+} from '../../domain/common/task-state.ts';
 import {
   type ContainerExit,
   type ContainerRun,

@@ -1,4 +1,4 @@
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import { type Template, templateKey } from '../../domain/model/template.ts';
 

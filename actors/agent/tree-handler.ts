@@ -1,8 +1,8 @@
 import { fromCallback } from 'xstate';
 import { type TreeAnswer, type TreeRow, treeAskFrom } from '../../bus/tree-bodies.ts';
 import { wireFault } from '../../bus/wire-fault.ts';
-import { Fault } from '../../domain/errors.ts';
-import { printableLine } from '../../domain/printable.ts';
+import { Fault } from '../../domain/common/errors.ts';
+import { printableLine } from '../../domain/common/printable.ts';
 import type { Runtime } from '../../lib/runtime.ts';
 import type { Registry, TreeLine } from '../../supervisors/registry.ts';
 import type { Message } from '../mailboxes.ts';

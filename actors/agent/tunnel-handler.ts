@@ -1,7 +1,7 @@
 import type { FeedAnswer } from '../../bus/feed-bodies.ts';
 import { type TunnelAsk, tunnelAskFrom, type TunnelTarget } from '../../bus/tunnel-bodies.ts';
-import { errorText, Fault } from '../../domain/errors.ts';
-import { limits } from '../../domain/limits.ts';
+import { errorText, Fault } from '../../domain/common/errors.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { background } from '../../lib/report.ts';
 import type { ByteStream } from '../byte-stream.ts';
 import { FeedHandler, refusal } from './feed-handler.ts';

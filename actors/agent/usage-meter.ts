@@ -1,6 +1,6 @@
 import type { Task } from '../../domain/model/objects.ts';
-import type { MeasuredTask } from '../../domain/usage/node-sums.ts';
-import type { Used } from '../../domain/usage/overview.ts';
+import type { MeasuredTask } from '../../domain/monitoring/usage/node-sums.ts';
+import type { Used } from '../../domain/monitoring/usage/overview.ts';
 import { Queue } from '../../lib/async.ts';
 import { type Clock, pause, tick, timeoutOn } from '../../lib/clock.ts';
 import { inScope, untilDone } from '../../lib/scopes.ts';

@@ -1,13 +1,13 @@
 import { subjects } from '../../bus/subjects.ts';
 import type { UsageReport } from '../../bus/usage.ts';
-import { errorText } from '../../domain/errors.ts';
-import { limits } from '../../domain/limits.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { Labels } from '../../domain/model/spec.ts';
-import { scaleEveryMs } from '../../domain/orchestrate/autoscale.ts';
+import { scaleEveryMs } from '../../domain/orchestration/planners/autoscale.ts';
 import { figureIn } from '../../domain/spec/figure.ts';
-import { placementOf } from '../../domain/spec/labels.ts';
-import { isMeasured, type LoadSource, loadSourceOf } from '../../domain/spec/scale-labels.ts';
+import { placementOf } from '../../domain/spec/labels/read.ts';
+import { isMeasured, type LoadSource, loadSourceOf } from '../../domain/spec/labels/scale.ts';
 import { Queue } from '../../lib/async.ts';
 import { pause } from '../../lib/clock.ts';
 import type { UplinkPorts } from './ports/agent.ts';

@@ -1,7 +1,7 @@
 import type { BusMessage } from '../../bus/ports.ts';
 import { volumeLeaveFrom } from '../../bus/volume-bodies.ts';
 import { respond } from '../../bus/wire-fault.ts';
-import { Fault } from '../../domain/errors.ts';
+import { Fault } from '../../domain/common/errors.ts';
 import type { Agent } from './agent.ts';
 import type { NodeVolumes } from './ports/volumes.ts';
 

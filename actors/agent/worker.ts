@@ -1,11 +1,11 @@
 import type { Assign } from '../../bus/protocol.ts';
-import { endedTaskFrom, hasEndedOnNode } from '../../domain/assign/ended.ts';
-import { limits } from '../../domain/limits.ts';
+import { endedTaskFrom, hasEndedOnNode } from '../../domain/orchestration/sessions/ended.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { type Task, type TaskStatus, taskName } from '../../domain/model/objects.ts';
 import { isUnhealthy, lacksUnnamedVolumes } from '../../domain/model/task-status.ts';
 import { taskFrom } from '../../domain/model/template.ts';
-import { isAdvance, isTerminal, type TaskState, taskStateRank } from '../../domain/task-state.ts';
-import { isStarted } from '../../domain/usage/overview.ts';
+import { isAdvance, isTerminal, type TaskState, taskStateRank } from '../../domain/common/task-state.ts';
+import { isStarted } from '../../domain/monitoring/usage/overview.ts';
 import { Queue } from '../../lib/async.ts';
 import { pause } from '../../lib/clock.ts';
 import { background } from '../../lib/report.ts';

@@ -1,7 +1,7 @@
 import type { BusMessage, Unsubscribe } from '../../bus/ports.ts';
 import { subjects } from '../../bus/subjects.ts';
 import { usageFrom } from '../../bus/usage.ts';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { Service } from '../../domain/model/objects.ts';
 import {
   type Amounts,
@@ -9,9 +9,9 @@ import {
   type NodeUse,
   type RealUse,
   usedAtFirst,
-} from '../../domain/schedule/real-use.ts';
-import { SmoothedReports } from '../../domain/schedule/smoothed-reports.ts';
-import { placementOf } from '../../domain/spec/labels.ts';
+} from '../../domain/orchestration/scheduler/real-use.ts';
+import { SmoothedReports } from '../../domain/orchestration/scheduler/smoothed-reports.ts';
+import { placementOf } from '../../domain/spec/labels/read.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 import { type LoadPorts, watchLoads, watchReports } from './loads.ts';
 import type { Replica } from './replica/replica.ts';

@@ -1,4 +1,4 @@
-import { daemonFault } from '../../domain/errors.ts';
+import { daemonFault } from '../../domain/common/errors.ts';
 import { ChangeSignal } from '../../lib/async.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import { dockerTexts } from './membership/swarm-texts.ts';

@@ -1,4 +1,4 @@
-import { daemonFault } from '../../domain/errors.ts';
+import { daemonFault } from '../../domain/common/errors.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 import { aborted } from '../../lib/clock.ts';
 import { asyncChild } from '../../supervisors/run.ts';

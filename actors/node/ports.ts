@@ -1,4 +1,4 @@
-import type { InitRequest, JoinRequest } from '../../domain/members/requests.ts';
+import type { InitRequest, JoinRequest } from '../../domain/managers/membership/requests.ts';
 import type { Change } from '../../domain/store/changes.ts';
 import type { View } from '../../domain/store/view.ts';
 import type { Registry } from '../../supervisors/registry.ts';

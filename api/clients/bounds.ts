@@ -1,6 +1,6 @@
 import type { WireFault } from '../../bus/wire-fault.ts';
-import { TokenBucket } from '../../domain/assign/bucket.ts';
-import { limits } from '../../domain/limits.ts';
+import { TokenBucket } from '../../domain/common/bucket.ts';
+import { limits } from '../../domain/common/limits.ts';
 
 const messages = { burst: limits.clientMessagesBurst, perS: limits.clientMessagesPerS } as const;
 const bytes = { burst: limits.clientBytesBurst, perS: limits.clientBytesPerS } as const;

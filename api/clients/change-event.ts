@@ -1,18 +1,18 @@
 import { isDown, isNewlyLost } from '../../domain/model/node-state.ts';
-import type { ActionOf, DataOf, EventKind } from '../../domain/events/schemas.ts';
-import { compareText } from '../../domain/ids.ts';
-import { limits } from '../../domain/limits.ts';
+import type { ActionOf, DataOf, EventKind } from '../../domain/interface/events/schemas.ts';
+import { compareText } from '../../domain/common/ids.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { isJob, jobEndOf, jobRunOf } from '../../domain/model/mode.ts';
 import type { Node, Service, Task } from '../../domain/model/objects.ts';
 import { shownExitCode } from '../../domain/model/task-status.ts';
-import { compact } from '../../domain/spec/compact.ts';
-import { scheduleLabel, scheduleOf } from '../../domain/spec/schedule-labels.ts';
-import { stackOf } from '../../domain/spec/stack-label.ts';
+import { compact } from '../../domain/common/compact.ts';
+import { scheduleLabel, scheduleOf } from '../../domain/spec/labels/schedule.ts';
+import { stackOf } from '../../domain/spec/labels/stack.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 import type { View } from '../../domain/store/view.ts';
-import { isTerminal } from '../../domain/task-state.ts';
-import { copyOn } from '../../domain/volumes/copies.ts';
-import { listed } from '../../domain/words.ts';
+import { isTerminal } from '../../domain/common/task-state.ts';
+import { copyOn } from '../../domain/orchestration/volume-placement/copies.ts';
+import { listed } from '../../domain/common/words.ts';
 import { changedFields } from './changed-fields.ts';
 
 /** Translates changes of the cluster state into the events that bus clients receive. */

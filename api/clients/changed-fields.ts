@@ -1,5 +1,5 @@
 import type { Cluster } from '../../domain/model/objects.ts';
-import { isRecord, sameData } from '../../domain/same-data.ts';
+import { isRecord, sameData } from '../../domain/common/same-data.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 
 /** Fields of a spec whose own fields are listed instead. */

@@ -1,7 +1,7 @@
-import { compareText } from '../../domain/ids.ts';
-import type { ConsumerState, Lease, LeaseHolder } from '../../domain/kinds/lease.ts';
+import { compareText } from '../../domain/common/ids.ts';
+import type { ConsumerState, Lease, LeaseHolder } from '../../domain/store/kinds/lease.ts';
 import type { Client } from '../../domain/model/client.ts';
-import type { ResponseOf } from '../../domain/operations/mod.ts';
+import type { ResponseOf } from '../../domain/interface/operations/mod.ts';
 import type { View } from '../../domain/store/view.ts';
 import type { PastPage, PastQuestion } from '../watch/past.ts';
 import { isWantedBy } from './missed.ts';

@@ -1,8 +1,8 @@
-import { ownerOf } from '../../domain/assign/client-identity.ts';
-import { errorText } from '../../domain/errors.ts';
-import type { Lease } from '../../domain/kinds/lease.ts';
-import { stalledSince } from '../../domain/leases/stall.ts';
-import { compact } from '../../domain/spec/compact.ts';
+import { ownerOf } from '../../domain/orchestration/sessions/client-identity.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import type { Lease } from '../../domain/store/kinds/lease.ts';
+import { stalledSince } from '../../domain/interface/clients/stall.ts';
+import { compact } from '../../domain/common/compact.ts';
 import { tick } from '../../lib/clock.ts';
 import type { MissedEvents } from './missed.ts';
 import type { ClientFrontOptions } from './ports.ts';

@@ -1,10 +1,10 @@
 import { toJsonSchema } from '@valibot/to-json-schema';
 import * as v from 'valibot';
 import { subjects } from '../../bus/subjects.ts';
-import { eventKinds } from '../../domain/events/schemas.ts';
-import { type Definition, needs, takes, whole } from '../../domain/operations/definition.ts';
-import { busOperations } from '../../domain/operations/mod.ts';
-import { fieldsOn } from '../../domain/operations/request.ts';
+import { eventKinds } from '../../domain/interface/events/schemas.ts';
+import { type Definition, needs, takes, whole } from '../../domain/interface/operations/definition.ts';
+import { busOperations } from '../../domain/interface/operations/mod.ts';
+import { fieldsOn } from '../../domain/interface/operations/request.ts';
 import { configType, secretType } from '../../domain/spec/dependency.ts';
 import type { JsonSchema } from '../../domain/model/json-schema.ts';
 import { nodeType } from '../../domain/spec/node.ts';

@@ -1,6 +1,6 @@
 import type { BusMessage } from '../../bus/ports.ts';
 import { subjects } from '../../bus/subjects.ts';
-import { busOperations } from '../../domain/operations/mod.ts';
+import { busOperations } from '../../domain/interface/operations/mod.ts';
 
 const name = 'natswarm';
 

@@ -1,7 +1,7 @@
 import type { Cause } from '../../bus/log-entry.ts';
-import { limits } from '../../domain/limits.ts';
-import type { PlacedChange, RecordPlace } from '../../domain/record-place.ts';
-import { isBehind, isKnownFrom, recordPlaceOf } from '../../domain/record-place.ts';
+import { limits } from '../../domain/common/limits.ts';
+import type { PlacedChange, RecordPlace } from '../../domain/common/record-place.ts';
+import { isBehind, isKnownFrom, recordPlaceOf } from '../../domain/common/record-place.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 import type { View } from '../../domain/store/view.ts';
 import { type BusEvent, changeEvent, lostTaskEvents } from './change-event.ts';

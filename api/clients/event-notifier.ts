@@ -1,6 +1,6 @@
 import type { LogEntry } from '../../bus/log-entry.ts';
 import { subjects } from '../../bus/subjects.ts';
-import { hasClients } from '../../domain/assign/client-identity.ts';
+import { hasClients } from '../../domain/orchestration/sessions/client-identity.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 import { type EventFeed, type PlacedEvent, toldEvent } from './event-feed.ts';
 import type { ClientFrontOptions } from './ports.ts';

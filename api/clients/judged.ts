@@ -1,10 +1,10 @@
-import { mayMiss, requireRight } from '../../domain/clients/rights.ts';
-import { Fault } from '../../domain/errors.ts';
-import { isId } from '../../domain/ids.ts';
+import { mayMiss, requireRight } from '../../domain/interface/clients/rights.ts';
+import { Fault } from '../../domain/common/errors.ts';
+import { isId } from '../../domain/common/ids.ts';
 import type { Client } from '../../domain/model/client.ts';
 import type { Service } from '../../domain/model/objects.ts';
-import type { Definition } from '../../domain/operations/definition.ts';
-import type { Given } from '../../domain/operations/request.ts';
+import type { Definition } from '../../domain/interface/operations/definition.ts';
+import type { Given } from '../../domain/interface/operations/request.ts';
 import { decode } from '../../domain/model/decode.ts';
 import { serviceType } from '../../domain/spec/service.ts';
 import { jobTemplateNamed } from '../../domain/store/lookups.ts';

@@ -1,8 +1,8 @@
 import type { Unsubscribe } from '../../bus/ports.ts';
 import { subjects } from '../../bus/subjects.ts';
-import { TokenBucket } from '../../domain/assign/bucket.ts';
-import { clientOf, revokedBy } from '../../domain/assign/client-identity.ts';
-import { limits } from '../../domain/limits.ts';
+import { TokenBucket } from '../../domain/common/bucket.ts';
+import { clientOf, revokedBy } from '../../domain/orchestration/sessions/client-identity.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { background } from '../../lib/report.ts';
 import { past } from '../watch/past.ts';
 import { ClientBounds } from './bounds.ts';

@@ -1,4 +1,4 @@
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 import { eventNanos, eventOf, type SwarmEvent } from './event.ts';
 

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
-import { TokenBucket } from '../../domain/assign/bucket.ts';
-import { limits } from '../../domain/limits.ts';
+import { TokenBucket } from '../../domain/common/bucket.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { depthMax, tooDeepAt } from '../../lib/json-depth.ts';
 import { HttpError } from './errors.ts';
 import { hasBody } from './headers.ts';

@@ -1,6 +1,6 @@
 import type { Readable } from 'node:stream';
-import { TokenBucket } from '../../domain/assign/bucket.ts';
-import { limits } from '../../domain/limits.ts';
+import { TokenBucket } from '../../domain/common/bucket.ts';
+import { limits } from '../../domain/common/limits.ts';
 
 /**
  * Returns a function that reads and discards a stream's data. All connections share one rate limit, so that clients that send endlessly

@@ -1,6 +1,6 @@
 import { EngineError } from '../../actors/agent/ports/executor.ts';
 import { EngineReply } from '../../engine/docker-errors.ts';
-import { errorText, Fault, type FaultCode } from '../../domain/errors.ts';
+import { errorText, Fault, type FaultCode } from '../../domain/common/errors.ts';
 import { HttpError } from '../../lib/http-error.ts';
 
 export { HttpError };

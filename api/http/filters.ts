@@ -1,7 +1,7 @@
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { runsPlugin } from '../../domain/model/plugin.ts';
 import type { Labels, TaskSpec } from '../../domain/model/spec.ts';
-import { isRecord } from '../../domain/same-data.ts';
+import { isRecord } from '../../domain/common/same-data.ts';
 import { HttpError } from './errors.ts';
 
 type Values = ReadonlyMap<string, boolean>;

@@ -1,4 +1,4 @@
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import { HttpError } from './errors.ts';
 
 /** A query string, parsed like Go's `url.ParseQuery`: invalid pairs are skipped, and the first one is reported. */

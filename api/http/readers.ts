@@ -1,5 +1,5 @@
 import type { ServerResponse } from 'node:http';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { Report } from '../../lib/report.ts';
 import { HttpError } from './errors.ts';
 

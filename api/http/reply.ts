@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { Fault } from '../../domain/errors.ts';
-import { limits } from '../../domain/limits.ts';
+import { Fault } from '../../domain/common/errors.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { RouteReply } from '../call.ts';
 import { discarder } from './discard.ts';
 import { describeError } from './errors.ts';

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
 import { detectPeerClose } from '../../sockets/peer-close.ts';
 import { pipeStreams } from '../../sockets/pipe.ts';

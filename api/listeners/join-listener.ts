@@ -6,13 +6,13 @@ import type { AddressInfo } from 'node:net';
 import type { SecureContextOptions } from 'node:tls';
 import type { JoinHandler } from '../../actors/node/manager/ports.ts';
 import { wireFault } from '../../bus/wire-fault.ts';
-import { daemonFault, Fault } from '../../domain/errors.ts';
-import { limits } from '../../domain/limits.ts';
+import { daemonFault, Fault } from '../../domain/common/errors.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { jsonFrom } from '../../lib/parse-json.ts';
 import type { Report } from '../../lib/report.ts';
 import { boundConnections } from '../../sockets/connection-limit.ts';
 import { answerJoin } from './join-routes.ts';
-import { readAtMost } from '../../domain/read-at-most.ts';
+import { readAtMost } from '../../domain/common/read-at-most.ts';
 
 export interface JoinListenerOptions {
   readonly host: string;

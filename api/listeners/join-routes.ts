@@ -5,7 +5,7 @@ import type { JoinHandler } from '../../actors/node/manager/ports.ts';
 import { startToldFrom } from '../../bus/bodies.ts';
 import { packCheckpoint } from '../../bus/checkpoint-body.ts';
 import { lenient } from '../../bus/wire.ts';
-import { Fault } from '../../domain/errors.ts';
+import { Fault } from '../../domain/common/errors.ts';
 import { nodeLabelsFrom } from '../../domain/spec/node.ts';
 import { PkiError, rejoinChannel } from '../../pki/mod.ts';
 

@@ -1,7 +1,7 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, TLSSocket } from 'node:tls';
-import { limits } from '../../domain/limits.ts';
-import { printableLine } from '../../domain/printable.ts';
+import { limits } from '../../domain/common/limits.ts';
+import { printableLine } from '../../domain/common/printable.ts';
 import type { Report } from '../../lib/report.ts';
 import { boundConnections } from '../../sockets/connection-limit.ts';
 import { forward } from './relay.ts';

@@ -1,6 +1,6 @@
 import type { Server as HttpServer } from 'node:http';
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { pipeStreams } from '../../sockets/pipe.ts';
 
 /** Passes TCP connections to the API server through a private Unix socket. Each begins with one line that identifies the remote client. */

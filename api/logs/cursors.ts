@@ -1,4 +1,4 @@
-import type { LogPlace } from '../../domain/logs/page.ts';
+import type { LogPlace } from '../../domain/monitoring/logs/page.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { OpenLog } from './open-log.ts';
 

@@ -1,4 +1,4 @@
-import type { LogChunk } from '../../domain/logs/frames.ts';
+import type { LogChunk } from '../../domain/monitoring/logs/frames.ts';
 
 const statePattern = /^([0-9a-f]{0,6})\.([0-9a-f]{0,6})$/;
 

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { isLines } from '../../actors/manager/remote/log-items.ts';
 import type { LogReading } from '../../actors/manager/remote/task-logs.ts';
-import type { ReadLine } from '../../domain/logs/page.ts';
-import { timeOf } from '../../domain/logs/place.ts';
+import type { ReadLine } from '../../domain/monitoring/logs/page.ts';
+import { timeOf } from '../../domain/monitoring/logs/place.ts';
 import type { LocalSwarm } from '../ports.ts';
 
 type Swarm = Pick<LocalSwarm, 'taskLogs'>;

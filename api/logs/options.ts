@@ -1,6 +1,6 @@
-import { errorText } from '../../domain/errors.ts';
-import { limits } from '../../domain/limits.ts';
-import type { LogQuery } from '../../domain/logs/options.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import { limits } from '../../domain/common/limits.ts';
+import type { LogQuery } from '../../domain/monitoring/logs/options.ts';
 import { HttpError } from '../http/errors.ts';
 import { parseTimestamp, type Query } from '../http/query.ts';
 

@@ -1,9 +1,9 @@
 import type { IncomingMessage } from 'node:http';
-import { limits } from '../../domain/limits.ts';
-import { frameHeaderBytes, type LogChunk } from '../../domain/logs/frames.ts';
-import { lineTime } from '../../domain/logs/merge.ts';
-import { incompleteLogPrefix } from '../../domain/logs/notices.ts';
-import { pieceBytes } from '../../domain/logs/place.ts';
+import { limits } from '../../domain/common/limits.ts';
+import { frameHeaderBytes, type LogChunk } from '../../domain/monitoring/logs/frames.ts';
+import { lineTime } from '../../domain/monitoring/logs/merge.ts';
+import { incompleteLogPrefix } from '../../domain/monitoring/logs/notices.ts';
+import { pieceBytes } from '../../domain/monitoring/logs/place.ts';
 
 /** A line of a task, or one of the pieces into which the engine splits a long one. */
 export interface Piece extends LogChunk {

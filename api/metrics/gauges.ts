@@ -1,5 +1,5 @@
-import type { LocalState } from '../../domain/members/local-state.ts';
-import type { ServiceSum } from '../../domain/usage/node-sums.ts';
+import type { LocalState } from '../../domain/managers/membership/local-state.ts';
+import type { ServiceSum } from '../../domain/monitoring/usage/node-sums.ts';
 import type { NodeFigures } from './ports.ts';
 import type { Counts, countState } from './state.ts';
 

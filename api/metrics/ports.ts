@@ -1,6 +1,6 @@
-import type { DiskSpace } from '../../domain/disk-room.ts';
-import type { CertificateTimes, WriteError } from '../../domain/problems/problem.ts';
-import type { ServiceSum } from '../../domain/usage/node-sums.ts';
+import type { DiskSpace } from '../../domain/common/disk-room.ts';
+import type { CertificateTimes, WriteError } from '../../domain/monitoring/problems/problem.ts';
+import type { ServiceSum } from '../../domain/monitoring/usage/node-sums.ts';
 
 /** Metrics of this node that are not in the swarm's state. */
 export interface NodeFigures {

@@ -1,7 +1,7 @@
 import type { ChosenEndpoint, ContainerPlace } from '../../actors/agent/ports/networks.ts';
-import type { AttachAsk } from '../../domain/network/attachable.ts';
-import { dnsGatewayLabel, ownServersAmong } from '../../domain/network/container-dns.ts';
-import { attachmentLabel } from '../../domain/network/stand-in.ts';
+import type { AttachAsk } from '../../domain/orchestration/network/attachable.ts';
+import { dnsGatewayLabel, ownServersAmong } from '../../domain/orchestration/network/container-dns.ts';
+import { attachmentLabel } from '../../domain/orchestration/network/stand-in.ts';
 import { fieldsByName } from '../http/body.ts';
 import type { KnownNetwork } from './known-networks.ts';
 import { isBefore } from '../http/version.ts';

@@ -1,4 +1,4 @@
-import { localLabel } from '../../domain/network/stand-in.ts';
+import { localLabel } from '../../domain/orchestration/network/stand-in.ts';
 import type { Deps } from '../call.ts';
 import { clusterIdOf, engineNetworks } from '../../engine/engine-networks.ts';
 import { HttpError } from '../http/errors.ts';

@@ -1,5 +1,5 @@
 import type { Network } from '../../domain/model/objects.ts';
-import { standInLabel } from '../../domain/network/stand-in.ts';
+import { standInLabel } from '../../domain/orchestration/network/stand-in.ts';
 import type { View } from '../../domain/store/view.ts';
 import type { Deps } from '../call.ts';
 import { clusterIdOf, engineNetworks, type NetworkResource } from '../../engine/engine-networks.ts';

@@ -1,7 +1,7 @@
-import { Fault } from '../../domain/errors.ts';
-import { isLeaderless } from '../../domain/fault-reasons.ts';
+import { Fault } from '../../domain/common/errors.ts';
+import { isLeaderless } from '../../domain/common/fault-reasons.ts';
 import type { Network } from '../../domain/model/objects.ts';
-import { standInLabel } from '../../domain/network/stand-in.ts';
+import { standInLabel } from '../../domain/orchestration/network/stand-in.ts';
 import { pruneEngineNetworks } from '../../engine/engine-networks.ts';
 import { type Caller, type Deps, senderIn } from '../call.ts';
 import { Filters } from '../http/filters.ts';

@@ -1,7 +1,7 @@
-import { recipientError } from '../../domain/alert-targets/recipients.ts';
-import { targetWarnings } from '../../domain/alert-targets/target.ts';
+import { recipientError } from '../../domain/monitoring/alert-targets/recipients.ts';
+import { targetWarnings } from '../../domain/monitoring/alert-targets/target.ts';
 import { alertingOf } from '../../domain/model/alerting.ts';
-import { compact } from '../../domain/spec/compact.ts';
+import { compact } from '../../domain/common/compact.ts';
 import type { Handlers } from './handler.ts';
 
 const timeOf = (at: number): string => new Date(at).toISOString();

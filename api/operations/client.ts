@@ -1,9 +1,9 @@
-import { trustedRootsPem } from '../../domain/ca/signing.ts';
-import { allClients, ownerOf } from '../../domain/assign/client-identity.ts';
-import { Fault } from '../../domain/errors.ts';
-import { compareText } from '../../domain/ids.ts';
+import { trustedRootsPem } from '../../domain/managers/ca/signing.ts';
+import { allClients, ownerOf } from '../../domain/orchestration/sessions/client-identity.ts';
+import { Fault } from '../../domain/common/errors.ts';
+import { compareText } from '../../domain/common/ids.ts';
 import type { Client } from '../../domain/model/client.ts';
-import type { ResponseOf } from '../../domain/operations/mod.ts';
+import type { ResponseOf } from '../../domain/interface/operations/mod.ts';
 import type { View } from '../../domain/store/view.ts';
 import { type Deps, senderIn } from '../call.ts';
 import { consumersOf, standbyActorsOf } from '../clients/consumer-view.ts';

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
-import { dispatchedJob } from '../../domain/commands/job.ts';
-import { Fault } from '../../domain/errors.ts';
-import { compareText } from '../../domain/ids.ts';
-import { limits } from '../../domain/limits.ts';
+import { dispatchedJob } from '../../domain/interface/commands/job.ts';
+import { Fault } from '../../domain/common/errors.ts';
+import { compareText } from '../../domain/common/ids.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { type Handlers, responseOf } from './handler.ts';
 
 /** No common ID has this length, so the dashboard can tell these names from those that programs choose. */

@@ -3,8 +3,8 @@ import type {
   OperationWith,
   RequestOf,
   ResponseOf,
-} from '../../domain/operations/mod.ts';
-import { capitalized, type Transport } from '../../domain/operations/request.ts';
+} from '../../domain/interface/operations/mod.ts';
+import { capitalized, type Transport } from '../../domain/interface/operations/request.ts';
 import type { Caller, Deps, ObjectActions } from '../call.ts';
 import { fieldsOrNone } from '../view/readable.ts';
 

@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto';
-import { daemonFault, Fault } from '../../domain/errors.ts';
-import { compareText } from '../../domain/ids.ts';
+import { daemonFault, Fault } from '../../domain/common/errors.ts';
+import { compareText } from '../../domain/common/ids.ts';
 import { decode } from '../../domain/model/decode.ts';
 import { jobEndOf, jobResultView, jobRunOf } from '../../domain/model/mode.ts';
-import { jobWaitMsMax } from '../../domain/operations/job.ts';
-import { hasFinalLogs } from '../../domain/orchestrate/job-end.ts';
-import { isRecord } from '../../domain/same-data.ts';
-import { hasOutcome, jobLabels } from '../../domain/spec/job-labels.ts';
+import { jobWaitMsMax } from '../../domain/interface/operations/job.ts';
+import { hasFinalLogs } from '../../domain/orchestration/planners/job-end.ts';
+import { isRecord } from '../../domain/common/same-data.ts';
+import { hasOutcome, jobLabels } from '../../domain/spec/labels/job.ts';
 import { ignoredFields } from '../../domain/spec/ignored-fields.ts';
 import { serviceType } from '../../domain/spec/service.ts';
 import type { View } from '../../domain/store/view.ts';

@@ -1,5 +1,5 @@
-import { daemonFault } from '../../domain/errors.ts';
-import { limits } from '../../domain/limits.ts';
+import { daemonFault } from '../../domain/common/errors.ts';
+import { limits } from '../../domain/common/limits.ts';
 import {
   pinnedPathsOn,
   tenantsOf,
@@ -10,8 +10,8 @@ import { evacuationOf, pausedUpdateAmong } from '../../domain/maintenance/evacua
 import { obstacleOn, warningsOn } from '../../domain/maintenance/members.ts';
 import type { EngineDisk } from '../../domain/model/disks.ts';
 import { lackOf } from '../../domain/model/engine-disk.ts';
-import { isActive } from '../../domain/orchestrate/update-state.ts';
-import { hasBoundData } from '../../domain/volumes/bound-data.ts';
+import { isActive } from '../../domain/orchestration/planners/update-state.ts';
+import { hasBoundData } from '../../domain/orchestration/volume-placement/bound-data.ts';
 import { portDefaultsOf } from '../../engine/port-defaults.ts';
 import { senderIn } from '../call.ts';
 import { getNode } from '../resolve.ts';

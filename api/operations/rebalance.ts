@@ -1,8 +1,8 @@
-import { errorText, Fault } from '../../domain/errors.ts';
-import { limits } from '../../domain/limits.ts';
+import { errorText, Fault } from '../../domain/common/errors.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { taskName } from '../../domain/model/objects.ts';
-import type { ResponseOf } from '../../domain/operations/mod.ts';
-import { Balance, type Move } from '../../domain/schedule/balance.ts';
+import type { ResponseOf } from '../../domain/interface/operations/mod.ts';
+import { Balance, type Move } from '../../domain/orchestration/scheduler/balance.ts';
 import { hostOfNode } from '../../domain/store/lookups.ts';
 import { senderIn } from '../call.ts';
 import { getService } from '../resolve.ts';

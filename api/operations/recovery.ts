@@ -1,9 +1,9 @@
 import { nextRun } from '../../actors/manager/leader/next-run.ts';
 import { type Recovery, recoveryOf } from '../../domain/model/recovery.ts';
-import { recoveryFileText } from '../../domain/recovery/file.ts';
-import { accessOf } from '../../domain/recovery/repository.ts';
-import { recoveryStatus } from '../../domain/problems/recovery-status.ts';
-import { compact } from '../../domain/spec/compact.ts';
+import { recoveryFileText } from '../../domain/volumes/recovery/file.ts';
+import { accessOf } from '../../domain/volumes/recovery/repository.ts';
+import { recoveryStatus } from '../../domain/monitoring/problems/recovery-status.ts';
+import { compact } from '../../domain/common/compact.ts';
 import { forward, type Handlers } from './handler.ts';
 
 /** The disaster recovery operations: status, export of the recovery file, and the progress of a restore. */

@@ -1,4 +1,4 @@
-import { daemonFault, errorText } from '../../domain/errors.ts';
+import { daemonFault, errorText } from '../../domain/common/errors.ts';
 import { registryHostFrom, registryHostIn } from '../../domain/spec/image.ts';
 import { serverAddressOf, verifyLogin } from '../../engine/registry.ts';
 import { okObjects } from '../call.ts';

@@ -1,7 +1,7 @@
-import { requireFeature } from '../../domain/commands/feature.ts';
-import { definitionOf, type OperationName } from '../../domain/operations/mod.ts';
-import type { Transport } from '../../domain/operations/request.ts';
-import { isRecord } from '../../domain/same-data.ts';
+import { requireFeature } from '../../domain/interface/commands/feature.ts';
+import { definitionOf, type OperationName } from '../../domain/interface/operations/mod.ts';
+import type { Transport } from '../../domain/interface/operations/request.ts';
+import { isRecord } from '../../domain/common/same-data.ts';
 import type { Caller, Deps, ListRequest, ObjectActions } from '../call.ts';
 import { alertHandlers } from './alert.ts';
 import { clientHandlers } from './client.ts';

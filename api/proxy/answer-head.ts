@@ -1,4 +1,4 @@
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { isHopByHop } from '../http/headers.ts';
 import { type BodyReader, ChunkedBody, fieldLine, SizedBody } from './hijack-body.ts';
 

@@ -1,8 +1,8 @@
 import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import type { ServerResponse } from 'node:http';
 import { join } from 'node:path';
-import { errorText } from '../../domain/errors.ts';
-import { limits } from '../../domain/limits.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { Report } from '../../lib/report.ts';
 import { HttpError } from '../http/errors.ts';
 

@@ -1,4 +1,4 @@
-import { Fault } from '../../domain/errors.ts';
+import { Fault } from '../../domain/common/errors.ts';
 import { addressesIn, aliasesIn, createContainerBody, dnsIn } from '../networks/attached-body.ts';
 import { fieldsByName, fieldsOfBody, parseJson, readRequestBody } from '../http/body.ts';
 import { type Deps, ok, type Routes, type RouteCall, type RouteReply } from '../call.ts';

@@ -1,4 +1,4 @@
-import { builtVersion } from '../../domain/version.ts';
+import { builtVersion } from '../../domain/common/version.ts';
 import type { Deps, Routes } from '../call.ts';
 import type { GaugeInput } from '../metrics/gauges.ts';
 import type { Metrics, MetricsText } from '../metrics/metrics.ts';

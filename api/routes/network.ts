@@ -1,7 +1,7 @@
-import { Fault } from '../../domain/errors.ts';
+import { Fault } from '../../domain/common/errors.ts';
 import { shortIdLength } from '../../domain/model/container-id.ts';
 import type { TableRow } from '../../domain/model/network-rows.ts';
-import { tableOf } from '../../domain/network/table.ts';
+import { tableOf } from '../../domain/orchestration/network/table.ts';
 import { predefinedNetworks } from '../../domain/spec/networks.ts';
 import type { View } from '../../domain/store/view.ts';
 import { type InspectedContainer, inspectContainer } from '../../engine/engine-containers.ts';

@@ -1,5 +1,5 @@
 import type { Node } from '../../domain/model/objects.ts';
-import { nodeReasons } from '../../domain/orchestrate/reasons.ts';
+import { nodeReasons } from '../../domain/orchestration/planners/reasons.ts';
 import { nodeSpecFrom } from '../../domain/spec/node.ts';
 import { type Deps, type ObjectActions, ok, okObjects, type Routes } from '../call.ts';
 import { HttpError } from '../http/errors.ts';

@@ -1,4 +1,4 @@
-import { listIn } from '../../domain/kinds/kind.ts';
+import { listIn } from '../../domain/store/kinds/kind.ts';
 import { ok, type RouteReply } from '../call.ts';
 import { fieldsOrNone } from '../view/readable.ts';
 

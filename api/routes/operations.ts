@@ -1,14 +1,14 @@
-import type { Definition, HttpBinding } from '../../domain/operations/definition.ts';
-import { definitionOf, type OperationName, operationNames } from '../../domain/operations/mod.ts';
-import { type Given, readRequest, unwrapped } from '../../domain/operations/request.ts';
-import { plainFields } from '../../domain/same-data.ts';
+import type { Definition, HttpBinding } from '../../domain/interface/operations/definition.ts';
+import { definitionOf, type OperationName, operationNames } from '../../domain/interface/operations/mod.ts';
+import { type Given, readRequest, unwrapped } from '../../domain/interface/operations/request.ts';
+import { plainFields } from '../../domain/common/same-data.ts';
 import { type Deps, listRequest, type RouteCall, type RouteReply, type Routes } from '../call.ts';
 import { readJson } from '../http/body.ts';
 import { HttpError } from '../http/errors.ts';
 import { runList, runOperation, withWarnings } from '../operations/run.ts';
 import { fieldsOrNone } from '../view/readable.ts';
 
-/** Returns the HTTP routes of natswarm's own operations (`domain/operations/`), for those that define one. */
+/** Returns the HTTP routes of natswarm's own operations (`domain/interface/operations/`), for those that define one. */
 export const operationRoutes = (deps: Deps): Routes =>
   Object.fromEntries(
     operationNames.flatMap((name) => {

@@ -1,6 +1,6 @@
-import { errorText } from '../../domain/errors.ts';
-import { loginFor } from '../../domain/images/credentials.ts';
-import { shellWord } from '../../domain/shell.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import { loginFor } from '../../domain/orchestration/images/credentials.ts';
+import { shellWord } from '../../domain/common/shell.ts';
 import { registryHostOf } from '../../domain/spec/image.ts';
 import { hasStatus } from '../../engine/docker-errors.ts';
 import { inspectDistribution, verifyCredential } from '../../engine/registry.ts';

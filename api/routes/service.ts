@@ -1,11 +1,11 @@
-import { listIn } from '../../domain/kinds/kind.ts';
+import { listIn } from '../../domain/store/kinds/kind.ts';
 import { isPinned } from '../../engine/docker-config.ts';
-import { mayMeanOther } from '../../domain/commands/local-images.ts';
-import { loginFor } from '../../domain/images/credentials.ts';
-import { withKeptDigest } from '../../domain/images/kept-digest.ts';
+import { mayMeanOther } from '../../domain/interface/commands/local-images.ts';
+import { loginFor } from '../../domain/orchestration/images/credentials.ts';
+import { withKeptDigest } from '../../domain/orchestration/images/kept-digest.ts';
 import type { Service } from '../../domain/model/objects.ts';
 import type { LocalImage, ServiceSpec } from '../../domain/model/spec.ts';
-import { serviceReasons } from '../../domain/orchestrate/reasons.ts';
+import { serviceReasons } from '../../domain/orchestration/planners/reasons.ts';
 import { checkServiceBody, convertServiceSpec } from '../../domain/spec/service.ts';
 import type { View } from '../../domain/store/view.ts';
 import { readJson } from '../http/body.ts';

@@ -1,5 +1,5 @@
-import { levelOf } from '../../domain/format/levels.ts';
-import type { LogStatus } from '../../domain/members/log-status.ts';
+import { levelOf } from '../../domain/store/format/levels.ts';
+import type { LogStatus } from '../../domain/managers/membership/log-status.ts';
 import { type Deps, ok, type Routes } from '../call.ts';
 import { getNode } from '../resolve.ts';
 

@@ -1,4 +1,4 @@
-import { daemonFault } from '../../domain/errors.ts';
+import { daemonFault } from '../../domain/common/errors.ts';
 import type { Cluster } from '../../domain/model/objects.ts';
 import { decodeInitRequest } from '../../domain/spec/cluster.ts';
 import { always, decode, listType, struct, textType } from '../../domain/model/decode.ts';

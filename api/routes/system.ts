@@ -1,5 +1,5 @@
-import { errorText } from '../../domain/errors.ts';
-import { limits } from '../../domain/limits.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { View } from '../../domain/store/view.ts';
 import { oldestApiVersion, pingHeaders } from '../../engine/engine-facts.ts';
 import { type Deps, ok, type Routes, type RouteCall, type RouteReply } from '../call.ts';

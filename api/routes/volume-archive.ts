@@ -3,9 +3,9 @@ import {
   requireHome,
   requireLiveCopy,
   requireStorageNode,
-} from '../../domain/commands/home-checks.ts';
+} from '../../domain/interface/commands/home-checks.ts';
 import { taskName } from '../../domain/model/objects.ts';
-import { tasksUsing } from '../../domain/volumes/claims.ts';
+import { tasksUsing } from '../../domain/orchestration/volume-placement/claims.ts';
 import { aborted, pause, systemClock } from '../../lib/clock.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { type Deps, ok, type RouteCall, type RouteReply, type Routes, senderIn } from '../call.ts';

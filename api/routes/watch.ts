@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { Fault } from '../../domain/errors.ts';
-import { limits } from '../../domain/limits.ts';
+import { Fault } from '../../domain/common/errors.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { View } from '../../domain/store/view.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { readJson } from '../http/body.ts';

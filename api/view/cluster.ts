@@ -1,4 +1,4 @@
-import { wantedRootPem } from '../../domain/ca/signing.ts';
+import { wantedRootPem } from '../../domain/managers/ca/signing.ts';
 import type { Cluster } from '../../domain/model/objects.ts';
 import type { ClusterSpec } from '../../domain/model/spec.ts';
 import { filled, metaOf } from './meta.ts';

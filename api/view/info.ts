@@ -1,5 +1,5 @@
 import type { View } from '../../domain/store/view.ts';
-import { builtVersion } from '../../domain/version.ts';
+import { builtVersion } from '../../domain/common/version.ts';
 import type { LocalState } from '../ports.ts';
 import { clusterView, type ReadTlsInfo } from './cluster.ts';
 import { filled } from './meta.ts';

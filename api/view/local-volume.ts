@@ -1,19 +1,19 @@
-import { backupFailureOf, backupJobOf } from '../../domain/backups/backup.ts';
+import { backupFailureOf, backupJobOf } from '../../domain/volumes/backups/backup.ts';
 import type { VolumeCopy, VolumeHome } from '../../domain/model/volume-home.ts';
-import type { LocalVolume, LocalVolumeCopy } from '../../domain/operations/local-volume.ts';
-import { testOf } from '../../domain/problems/recovery-status.ts';
-import { verifierOf } from '../../domain/recovery/verification.ts';
-import { compact } from '../../domain/spec/compact.ts';
+import type { LocalVolume, LocalVolumeCopy } from '../../domain/interface/operations/local-volume.ts';
+import { testOf } from '../../domain/monitoring/problems/recovery-status.ts';
+import { verifierOf } from '../../domain/volumes/recovery/verification.ts';
+import { compact } from '../../domain/common/compact.ts';
 import { homesOf, isHome } from '../../domain/store/homes.ts';
 import { hostOfNode, isNodeUp } from '../../domain/store/lookups.ts';
 import type { View } from '../../domain/store/view.ts';
-import { volumeWarnings } from '../../domain/tracking/warnings.ts';
-import { awaitsSource } from '../../domain/transfers/erasure.ts';
-import { lastBackupOf } from '../../domain/volumes/backup-terms.ts';
-import { isOrphanedVolume, presentUsers } from '../../domain/volumes/claims.ts';
-import { hostOfCopy, servicesOfCopy } from '../../domain/volumes/copies.ts';
-import { pathOfDirectory } from '../../domain/volumes/directories.ts';
-import { isOutdatedCopy, outdatedProblem } from '../../domain/volumes/marks.ts';
+import { volumeWarnings } from '../../domain/volumes/discovery/warnings.ts';
+import { awaitsSource } from '../../domain/volumes/transfers/erasure.ts';
+import { lastBackupOf } from '../../domain/orchestration/volume-placement/backup-terms.ts';
+import { isOrphanedVolume, presentUsers } from '../../domain/orchestration/volume-placement/claims.ts';
+import { hostOfCopy, servicesOfCopy } from '../../domain/orchestration/volume-placement/copies.ts';
+import { pathOfDirectory } from '../../domain/orchestration/volume-placement/directories.ts';
+import { isOutdatedCopy, outdatedProblem } from '../../domain/orchestration/volume-placement/marks.ts';
 import { goTime } from './meta.ts';
 
 /** Returns the API view of a local volume: its copies on the nodes, and its backups and transfers. `home` is the volume's stored record. */

@@ -1,5 +1,5 @@
-import { compareText } from '../../domain/ids.ts';
-import { stallCause } from '../../domain/members/stalls.ts';
+import { compareText } from '../../domain/common/ids.ts';
+import { stallCause } from '../../domain/managers/membership/stalls.ts';
 import type { Node, NodeDescription } from '../../domain/model/objects.ts';
 import { filled, metaOf } from './meta.ts';
 import { fieldsOrNone, readDescription, readNodeSpec, textOf } from './readable.ts';

@@ -1,8 +1,8 @@
 import type { Release, StackContent } from '../../domain/model/release.ts';
-import type { ResponseOf } from '../../domain/operations/mod.ts';
-import { compact } from '../../domain/spec/compact.ts';
-import { comparable } from '../../domain/stacks/content.ts';
-import { authorOf } from '../../domain/stacks/history.ts';
+import type { ResponseOf } from '../../domain/interface/operations/mod.ts';
+import { compact } from '../../domain/common/compact.ts';
+import { comparable } from '../../domain/releases/content.ts';
+import { authorOf } from '../../domain/releases/history.ts';
 import { changedFields } from './spec-diff.ts';
 
 type Changes = ResponseOf<'release.diff'>;

@@ -1,7 +1,7 @@
 import diff from 'microdiff';
 import { withSortedPorts } from '../../domain/model/ports.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
-import { printableLine } from '../../domain/printable.ts';
+import { printableLine } from '../../domain/common/printable.ts';
 
 const endings = { CREATE: 'is new', CHANGE: 'changes', REMOVE: 'is removed' } as const;
 

@@ -1,7 +1,7 @@
 import type { Task } from '../../domain/model/objects.ts';
 import { runsPlugin } from '../../domain/model/plugin.ts';
 import { reasonOf } from '../../domain/model/task-status.ts';
-import { taskStateRank } from '../../domain/task-state.ts';
+import { taskStateRank } from '../../domain/common/task-state.ts';
 import { filled, goTime, metaOf } from './meta.ts';
 import { attachmentsView, type Networks, noNetworks } from './network.ts';
 import {

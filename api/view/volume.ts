@@ -1,8 +1,8 @@
 import type { ClusterVolume, VolumePublication } from '../../domain/model/volume.ts';
-import { volumeWait } from '../../domain/assign/volume-wait.ts';
+import { volumeWait } from '../../domain/orchestration/sessions/volume-wait.ts';
 import { clusterVolumeType } from '../../domain/spec/volume.ts';
 import type { View } from '../../domain/store/view.ts';
-import { listIn } from '../../domain/kinds/kind.ts';
+import { listIn } from '../../domain/store/kinds/kind.ts';
 import { readerOf } from '../../domain/model/decode.ts';
 import { filled, metaOf, sorted } from './meta.ts';
 import { fieldsOrNone, textOf } from './readable.ts';

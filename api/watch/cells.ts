@@ -2,11 +2,11 @@ import { isGlobal, isJob, jobRunOf } from '../../domain/model/mode.ts';
 import type { Node, Service, Task } from '../../domain/model/objects.ts';
 import { endedItself } from '../../domain/model/task-phase.ts';
 import { isUnhealthy } from '../../domain/model/task-status.ts';
-import { DirtyCheck } from '../../domain/orchestrate/dirty.ts';
-import { newestOf, type Slot, type SlotKey, slotsOf } from '../../domain/replicas/slot.ts';
-import { isActive, isPaused } from '../../domain/orchestrate/update-state.ts';
+import { DirtyCheck } from '../../domain/orchestration/planners/dirty.ts';
+import { newestOf, type Slot, type SlotKey, slotsOf } from '../../domain/orchestration/replicas/slot.ts';
+import { isActive, isPaused } from '../../domain/orchestration/planners/update-state.ts';
 import type { View } from '../../domain/store/view.ts';
-import { isTerminal, isWanted } from '../../domain/task-state.ts';
+import { isTerminal, isWanted } from '../../domain/common/task-state.ts';
 import { type CellState, cellState } from './rows.ts';
 
 /** A cell of the dashboard's map: a slot of a service, or the slot's former task on a node that is down. */

@@ -1,7 +1,7 @@
 /** Describes what an event has changed, for `natswarm audit`, `natswarm events` and the dashboard. It shows no values that may be secret. */
 
-import type { EventData } from '../../domain/events/schemas.ts';
-import { counted } from '../../domain/words.ts';
+import type { EventData } from '../../domain/interface/events/schemas.ts';
+import { counted } from '../../domain/common/words.ts';
 import { imageName } from './row-of.ts';
 
 /** A release writes these objects again even if their specs are the same. */

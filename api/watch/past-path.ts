@@ -1,4 +1,4 @@
-import type { RecordPlace } from '../../domain/record-place.ts';
+import type { RecordPlace } from '../../domain/common/record-place.ts';
 import type { PastPage } from './past.ts';
 
 interface PastQuery {

@@ -1,4 +1,4 @@
-import type { RecordPlace } from '../../domain/record-place.ts';
+import type { RecordPlace } from '../../domain/common/record-place.ts';
 import type { PlacedEvent, ToldEvent } from '../clients/event-feed.ts';
 
 /** One page of past events, oldest first. */

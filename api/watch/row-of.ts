@@ -8,9 +8,9 @@ import {
 } from '../../domain/model/objects.ts';
 import type { PortConfig } from '../../domain/model/spec.ts';
 import { isStopping } from '../../domain/model/task-phase.ts';
-import { isActive, isPaused } from '../../domain/orchestrate/update-state.ts';
-import { zoneLabel } from '../../domain/spec/labels.ts';
-import { stackOf } from '../../domain/spec/stack-label.ts';
+import { isActive, isPaused } from '../../domain/orchestration/planners/update-state.ts';
+import { zoneLabel } from '../../domain/spec/labels/read.ts';
+import { stackOf } from '../../domain/spec/labels/stack.ts';
 import type { View } from '../../domain/store/view.ts';
 import {
   fieldsOrNone,

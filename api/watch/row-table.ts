@@ -1,4 +1,4 @@
-import { sameData } from '../../domain/same-data.ts';
+import { sameData } from '../../domain/common/same-data.ts';
 import { Numbers } from './numbers.ts';
 
 /** A changed row. A number without a row means that the row was removed. */

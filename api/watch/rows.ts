@@ -1,5 +1,5 @@
 import type { UpdateState } from '../../domain/model/objects.ts';
-import type { Problem } from '../../domain/problems/problem.ts';
+import type { Problem } from '../../domain/monitoring/problems/problem.ts';
 
 /** The lines of `GET /natswarm/watch`. Times are ms since 1970, by the manager's clock; sizes are bytes. */
 
@@ -179,7 +179,7 @@ export const loopKeyPrefix = 'loop/';
 export interface TroubleRow extends Pick<Problem, 'stack' | 'volume' | 'remedy'> {
   /** Identifies the problem until it changes, for "Mute". */
   readonly key: string;
-  /** `service-short`, `node-down` … (`domain/problems/problem.ts`) */
+  /** `service-short`, `node-down` … (`domain/monitoring/problems/problem.ts`) */
   readonly kind: string;
   /** Numbers of the affected objects. Neither is present for problems of the cluster or of this manager. */
   readonly services?: readonly number[];

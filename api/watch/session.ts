@@ -1,8 +1,8 @@
-import { sameData } from '../../domain/same-data.ts';
-import { swarmNameIn } from '../../domain/spec/cluster-labels.ts';
+import { sameData } from '../../domain/common/same-data.ts';
+import { swarmNameIn } from '../../domain/spec/labels/cluster.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 import type { View } from '../../domain/store/view.ts';
-import { builtVersion } from '../../domain/version.ts';
+import { builtVersion } from '../../domain/common/version.ts';
 import { LoadWatch } from './loads.ts';
 import { Picture } from './picture.ts';
 import type { FeedPorts } from './ports.ts';
@@ -10,7 +10,7 @@ import { type Place, RecentLines } from './recent-lines.ts';
 import { nodeName } from './row-of.ts';
 import type { Changes, SwarmRow, Whole } from './rows.ts';
 import { TroubleWatch } from './troubles.ts';
-import { encryptsTraffic } from '../../domain/network/encryption.ts';
+import { encryptsTraffic } from '../../domain/orchestration/network/encryption.ts';
 
 /** Heartbeat: a line without changes shows that the manager is alive. */
 const silenceMsMax = 3_000;

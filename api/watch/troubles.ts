@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import { nextRun } from '../../actors/manager/leader/next-run.ts';
-import { compact } from '../../domain/spec/compact.ts';
-import { sameData } from '../../domain/same-data.ts';
-import type { KnownState, Problem } from '../../domain/problems/problem.ts';
-import { problems } from '../../domain/problems/problems.ts';
+import { compact } from '../../domain/common/compact.ts';
+import { sameData } from '../../domain/common/same-data.ts';
+import type { KnownState, Problem } from '../../domain/monitoring/problems/problem.ts';
+import { problems } from '../../domain/monitoring/problems/problems.ts';
 import { loopKeyPrefix, type TroubleRow } from './rows.ts';
 
 /** Minimum pause between two checks, ms. */

@@ -8,7 +8,7 @@ import {
   type PlacedChange,
   type RecordPlace,
   recordPlaceOf,
-} from '../../domain/record-place.ts';
+} from '../../domain/common/record-place.ts';
 import { decodeBody, encodeBody } from '../codec.ts';
 import type { Archive, ArchivePage } from '../ports.ts';
 import { FrameWriter, readFrames } from './frames.ts';

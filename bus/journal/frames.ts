@@ -7,8 +7,8 @@ import {
   timingSafeEqual,
 } from 'node:crypto';
 import { type FileHandle, open } from 'node:fs/promises';
-import { upgraded } from '../../domain/format/format.ts';
-import { journalFormat } from '../../domain/format/formats.ts';
+import { upgraded } from '../../domain/store/format/format.ts';
+import { journalFormat } from '../../domain/store/format/formats.ts';
 import { JournalError } from '../ports.ts';
 
 /**

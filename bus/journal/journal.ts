@@ -1,7 +1,7 @@
 import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { assert } from '../../domain/assert.ts';
-import { limits } from '../../domain/limits.ts';
+import { assert } from '../../domain/common/assert.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { syncDir } from '../durable-file.ts';
 import { type Checkpoint, type Journal, JournalError, type LogRecord } from '../ports.ts';
 import { readCheckpoint, writeCheckpoint } from './checkpoint-file.ts';

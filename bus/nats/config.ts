@@ -1,5 +1,5 @@
-import { assert } from '../../domain/assert.ts';
-import { limits } from '../../domain/limits.ts';
+import { assert } from '../../domain/common/assert.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { roleUnits } from '../../pki/mod.ts';
 import { subjects } from '../subjects.ts';
 import type { OwnUsers } from './users.ts';

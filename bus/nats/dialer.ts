@@ -3,7 +3,7 @@ import { nextTick } from 'node:process';
 import type { Writable } from 'node:stream';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { connect, errors, type NatsConnection } from 'nats';
-import { searchMs } from '../../domain/assign/leader-search.ts';
+import { searchMs } from '../../domain/orchestration/sessions/leader-search.ts';
 import type { NKey } from '../../pki/mod.ts';
 import { within } from '../../lib/async.ts';
 import { pause, systemClock } from '../../lib/clock.ts';

@@ -1,6 +1,6 @@
 import { JetStreamError } from '@nats-io/jetstream';
 import { errors } from 'nats';
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import { BusError } from '../ports.ts';
 
 /** Returns the innermost cause of an error. NATS' packages wrap errors once or twice. */

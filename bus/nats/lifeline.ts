@@ -1,7 +1,7 @@
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NatsConnection } from 'nats';
-import { searchMs } from '../../domain/assign/leader-search.ts';
+import { searchMs } from '../../domain/orchestration/sessions/leader-search.ts';
 import { systemClock, untilTick } from '../../lib/clock.ts';
 
 /** How often the server gets a ping, and how long it may stay silent, ms. */

@@ -1,5 +1,5 @@
 import { connect } from 'node:net';
-import type { LogServer, LogSurvey } from '../../domain/members/plan.ts';
+import type { LogServer, LogSurvey } from '../../domain/managers/membership/plan.ts';
 import { BusError, type LogGroup } from '../ports.ts';
 import type { NatsLink } from './link.ts';
 import type { NatsLog } from './log.ts';

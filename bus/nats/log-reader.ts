@@ -1,5 +1,5 @@
 import { jetstreamManager } from '@nats-io/jetstream';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { BusError, type LogRecord } from '../ports.ts';
 import { statusOf, toBusError } from './errors.ts';
 import type { NatsLink } from './link.ts';

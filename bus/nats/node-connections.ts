@@ -1,4 +1,4 @@
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { background } from '../../lib/report.ts';
 import type { LimitedUser, Unsubscribe } from '../ports.ts';
 import { accounts } from './config.ts';

@@ -1,4 +1,4 @@
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { authTimeoutSeconds } from './config.ts';
 import type { NatsLink } from './link.ts';
 

@@ -1,4 +1,4 @@
-import { isOlder, requirements, versionIn } from '../../domain/requirements.ts';
+import { isOlder, requirements, versionIn } from '../../domain/common/requirements.ts';
 import { runProcess } from '../../lib/process.ts';
 
 const { natsServer } = requirements;

@@ -1,10 +1,10 @@
 import { operationsAt } from '../../client/client.ts';
 import { waitFor } from '../../client/wait.ts';
 import { duration } from '../../dashboard/model/words.ts';
-import { durationIn } from '../../domain/duration.ts';
+import { durationIn } from '../../domain/common/duration.ts';
 import type { TargetType } from '../../domain/model/alerting.ts';
-import { printableLine } from '../../domain/printable.ts';
-import { shellWord } from '../../domain/shell.ts';
+import { printableLine } from '../../domain/common/printable.ts';
+import { shellWord } from '../../domain/common/shell.ts';
 import { columns, section } from '../../lib/columns.ts';
 
 export interface AlertOptions {

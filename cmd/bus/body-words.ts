@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import type { JsonSchema } from '../../domain/model/json-schema.ts';
-import { truthIn } from '../../domain/truth.ts';
+import { truthIn } from '../../domain/common/truth.ts';
 import { readText } from '../../daemon/read-text.ts';
 import { parseJson } from '../../lib/parse-json.ts';
 

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { operationsAt } from '../../client/client.ts';
-import { rightsThereAre } from '../../domain/clients/rights.ts';
+import { rightsThereAre } from '../../domain/interface/clients/rights.ts';
 import { columns } from '../../lib/columns.ts';
 import { daemonCommand, hostFlag } from '../../client/host.ts';
 import { replaceFlag } from '../../client/new-file.ts';

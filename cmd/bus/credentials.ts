@@ -2,8 +2,8 @@ import { X509Certificate } from 'node:crypto';
 import { lstatSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { getJson, operationsAt } from '../../client/client.ts';
-import { rootRightsIn } from '../../domain/clients/rights.ts';
-import { shellWord } from '../../domain/shell.ts';
+import { rootRightsIn } from '../../domain/interface/clients/rights.ts';
+import { shellWord } from '../../domain/common/shell.ts';
 import {
   createRequest,
   generateKeys,
@@ -15,7 +15,7 @@ import { clientFindings } from '../doctor/client.ts';
 import { renderFindings } from '../doctor/finding.ts';
 import { isOwnFile, ownFolder, requireFree, writeOwnFile } from '../../client/new-file.ts';
 import { parseJson } from '../../lib/parse-json.ts';
-import type { ResponseOf } from '../../domain/operations/mod.ts';
+import type { ResponseOf } from '../../domain/interface/operations/mod.ts';
 
 type Grant = ResponseOf<'client.create'>;
 export interface CreateOptions {

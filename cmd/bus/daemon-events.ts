@@ -3,9 +3,9 @@ import type { PastPage } from '../../api/watch/past.ts';
 import { pastPath } from '../../api/watch/past-path.ts';
 import type { Client } from '../../client/client.ts';
 import { isUnavailable, retry } from '../../client/wait.ts';
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import { generationOf } from '../../domain/model/event-id.ts';
-import type { RecordPlace } from '../../domain/record-place.ts';
+import type { RecordPlace } from '../../domain/common/record-place.ts';
 import { type ChangeEvent, type EventOptions, missed, placeOf } from '../../sdk/events.ts';
 
 const pollEveryMs = 500;

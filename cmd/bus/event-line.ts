@@ -1,5 +1,5 @@
 import { changeWords } from '../../api/watch/change-words.ts';
-import type { EventData } from '../../domain/events/schemas.ts';
+import type { EventData } from '../../domain/interface/events/schemas.ts';
 import type { ChangeEvent } from '../../sdk/mod.ts';
 
 /** Returns `task` for `natswarm.task.running`. */

@@ -1,8 +1,8 @@
 import { setTimeout } from 'node:timers/promises';
 import type { Command } from 'commander';
-import { nearest } from '../../domain/nearest.ts';
+import { nearest } from '../../domain/common/nearest.ts';
 import type { JsonSchema } from '../../domain/model/json-schema.ts';
-import { shellWord } from '../../domain/shell.ts';
+import { shellWord } from '../../domain/common/shell.ts';
 import type { Swarm } from '../../sdk/mod.ts';
 import { columns } from '../../lib/columns.ts';
 import { reporting } from '../reporting.ts';

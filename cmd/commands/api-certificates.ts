@@ -1,7 +1,7 @@
 import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { ownFolder, replaceFlag, requireFree, writeOwnFile } from '../../client/new-file.ts';
-import { shellWord } from '../../domain/shell.ts';
+import { shellWord } from '../../domain/common/shell.ts';
 import { reporting } from '../reporting.ts';
 
 const validityMs = 5 * 365 * 24 * 3_600_000;

@@ -1,6 +1,6 @@
-import type { EventData } from '../../domain/events/schemas.ts';
+import type { EventData } from '../../domain/interface/events/schemas.ts';
 import type { ToldEvent } from '../../api/clients/event-feed.ts';
-import { printableLine } from '../../domain/printable.ts';
+import { printableLine } from '../../domain/common/printable.ts';
 import { changeWords } from '../../api/watch/change-words.ts';
 import { senderText, wordsOf } from '../../dashboard/model/sender-text.ts';
 

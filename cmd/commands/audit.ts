@@ -1,9 +1,9 @@
 import { type Command, Option } from 'commander';
 import { pastPages } from '../../api/watch/past-path.ts';
 import { getJson } from '../../client/client.ts';
-import { kinds } from '../../domain/kinds/table.ts';
+import { kinds } from '../../domain/store/kinds/table.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
-import { printableJson } from '../../domain/printable.ts';
+import { printableJson } from '../../domain/common/printable.ts';
 import { daemonCommand } from '../../client/host.ts';
 import { columns } from '../../lib/columns.ts';
 import { reporting } from '../reporting.ts';

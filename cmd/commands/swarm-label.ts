@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
 import { Client } from '../../client/client.ts';
-import { hasReason } from '../../domain/fault-reasons.ts';
+import { hasReason } from '../../domain/common/fault-reasons.ts';
 import type { ApiCluster } from '../../domain/model/docker-api.ts';
 import type { Labels } from '../../domain/model/spec.ts';
-import { meant } from '../../domain/nearest.ts';
+import { meant } from '../../domain/common/nearest.ts';
 import { hostFlag } from '../../client/host.ts';
 import { repeatable } from '../../daemon/option-values.ts';
 import { reporting } from '../reporting.ts';

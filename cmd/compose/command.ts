@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { hostFlag } from '../../client/host.ts';
 import { repeatable } from '../../daemon/option-values.ts';
-import { shellWord } from '../../domain/shell.ts';
+import { shellWord } from '../../domain/common/shell.ts';
 import { reporting } from '../reporting.ts';
 import { limitIn } from '../time-flag.ts';
 import type { DeployOptions } from './deploy.ts';

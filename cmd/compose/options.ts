@@ -1,5 +1,5 @@
 import { InvalidArgumentError, Option } from 'commander';
-import { meant } from '../../domain/nearest.ts';
+import { meant } from '../../domain/common/nearest.ts';
 
 const ways = ['always', 'changed', 'never'];
 

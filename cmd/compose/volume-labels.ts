@@ -2,7 +2,7 @@ import { nextRun } from '../../actors/manager/leader/next-run.ts';
 import { Client } from '../../client/client.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import type { Labels } from '../../domain/model/spec.ts';
-import { readVolumeLabels } from '../../domain/recovery/volume-labels.ts';
+import { readVolumeLabels } from '../../domain/volumes/recovery/volume-labels.ts';
 
 /** Throws for volume labels that the daemon would reject, before any part of the stack is deployed. Returns other problems as warnings. */
 export async function checkVolumeLabels(

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from 'nats';
 import type { BusTls } from '../../bus/nats/dialer.ts';
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import type { Finding } from '../../domain/model/finding.ts';
 import { parseJson } from '../../lib/parse-json.ts';
 import { Swarm } from '../../sdk/mod.ts';

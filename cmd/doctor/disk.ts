@@ -1,4 +1,4 @@
-import { roomOf } from '../../domain/disk-room.ts';
+import { roomOf } from '../../domain/common/disk-room.ts';
 import type { Finding } from '../../domain/model/finding.ts';
 import { aborted, timeoutSignal } from '../../lib/clock.ts';
 import { ifMissing } from '../../lib/missing.ts';

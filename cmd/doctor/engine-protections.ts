@@ -1,5 +1,5 @@
 import type { Finding } from '../../domain/model/finding.ts';
-import { listed } from '../../domain/words.ts';
+import { listed } from '../../domain/common/words.ts';
 
 /** The protections in the engine's configuration that do not cover the swarm. */
 export interface EngineProtections {

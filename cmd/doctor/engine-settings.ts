@@ -2,7 +2,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import type { ApiInfo } from '../../api/view/info.ts';
 import { getJsonOfAnyVersion } from '../../client/client.ts';
 import type { Finding } from '../../domain/model/finding.ts';
-import { ClusterNames } from '../../domain/network/names.ts';
+import { ClusterNames } from '../../domain/orchestration/network/names.ts';
 import { isNotFound } from '../../lib/http-error.ts';
 import { ifMissing } from '../../lib/missing.ts';
 import { TableFiles } from '../../netplane/tables/table-files.ts';

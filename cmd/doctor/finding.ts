@@ -1,6 +1,6 @@
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import type { FindingLevel, Finding } from '../../domain/model/finding.ts';
-import { counted } from '../../domain/words.ts';
+import { counted } from '../../domain/common/words.ts';
 
 /** Returns a rejection handler that turns an error into a finding which says that the check could not run. */
 export const unchecked =

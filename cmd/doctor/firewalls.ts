@@ -1,8 +1,8 @@
 // Finds the chains of the host's firewalls that drop the swarm's packets by default, and names the rules that they lack.
 // A `Gate` is a firewall chain that the swarm's packets pass through.
 import type { Finding } from '../../domain/model/finding.ts';
-import { sealedPort } from '../../domain/network/swarm-ports.ts';
-import { shellQuoted, shellWords } from '../../domain/shell.ts';
+import { sealedPort } from '../../domain/orchestration/network/swarm-ports.ts';
+import { shellQuoted, shellWords } from '../../domain/common/shell.ts';
 import { type Gate, HostFirewall } from '../../netplane/firewall/host-firewall.ts';
 import { clientsRule } from '../../netplane/firewall/host-rules.ts';
 import { DeviceNames } from '../../netplane/links/names.ts';

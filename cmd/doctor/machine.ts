@@ -1,6 +1,6 @@
 import { readdir } from 'node:fs/promises';
 import type { Finding } from '../../domain/model/finding.ts';
-import { endText } from '../../domain/problems/cluster.ts';
+import { endText } from '../../domain/monitoring/problems/cluster.ts';
 import { certificateTimes } from '../../daemon/node-figures.ts';
 import { ifMissing } from '../../lib/missing.ts';
 import { NodeFiles } from '../../daemon/node/node-files.ts';

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import type { NodeIdentity } from '../../actors/node/identity.ts';
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import type { Check, Finding } from '../../domain/model/finding.ts';
 import { ifMissing } from '../../lib/missing.ts';
 import { parseJson } from '../../lib/parse-json.ts';

@@ -1,6 +1,6 @@
 import type { Finding } from '../../domain/model/finding.ts';
 import { subnetsOf } from '../../domain/model/network.ts';
-import { ipv4Block, overlap } from '../../domain/ipv4.ts';
+import { ipv4Block, overlap } from '../../domain/common/ipv4.ts';
 import type { NetworkRow } from '../../domain/model/network-rows.ts';
 import type { Way } from '../../netplane/ports.ts';
 

@@ -4,9 +4,9 @@ import { defaultHost, hostFrom } from '../../client/host.ts';
 import { renewThrough } from '../../daemon/node/join-cluster.ts';
 import { NodeFiles } from '../../daemon/node/node-files.ts';
 import { tlsOf } from '../../daemon/wiring.ts';
-import { Fault } from '../../domain/errors.ts';
+import { Fault } from '../../domain/common/errors.ts';
 import type { Finding } from '../../domain/model/finding.ts';
-import { shellWord } from '../../domain/shell.ts';
+import { shellWord } from '../../domain/common/shell.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 
 const timeoutMs = 3_000;

@@ -1,6 +1,6 @@
 import { getJsonOfAnyVersion } from '../../client/client.ts';
 import type { Finding } from '../../domain/model/finding.ts';
-import { missingRuncFixes, type RuncBuild } from '../../domain/runc.ts';
+import { missingRuncFixes, type RuncBuild } from '../../domain/common/runc.ts';
 import { run } from '../../netplane/run.ts';
 
 interface EngineComponent {

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { holdSocket } from '../../api/listeners/hold-socket.ts';
 import { socketPathOf } from '../../api/listeners/listen.ts';
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import { dockerSocket } from '../../domain/spec/docker-socket.ts';
 
 export function addHoldSocketCommand(program: Command): void {

@@ -4,7 +4,7 @@ import process from 'node:process';
 import type { Command } from 'commander';
 import type { ApiInfo } from '../../api/view/info.ts';
 import { filtered } from '../../domain/model/docker-api.ts';
-import { standInLabel } from '../../domain/network/stand-in.ts';
+import { standInLabel } from '../../domain/orchestration/network/stand-in.ts';
 import { askHost, askJson, engineHost } from '../../client/ask-daemon.ts';
 import { reporting } from '../reporting.ts';
 import { hasSystemd, unitFiles } from '../../daemon/systemd.ts';

@@ -7,16 +7,16 @@ import {
   scopeOf,
   slotOf,
   targetsNamed,
-} from '../../domain/log-targets/selection.ts';
-import { stoppedAt } from '../../domain/log-targets/stopped.ts';
+} from './selection.ts';
+import { stoppedAt } from './stopped.ts';
 import {
   type ApiNode,
   type ApiService,
   type ApiTask,
   filtered,
 } from '../../domain/model/docker-api.ts';
-import { didYouMean } from '../../domain/nearest.ts';
-import { isTerminal, type TaskState } from '../../domain/task-state.ts';
+import { didYouMean } from '../../domain/common/nearest.ts';
+import { isTerminal, type TaskState } from '../../domain/common/task-state.ts';
 import { ifNotFound, isNotFound } from '../../lib/http-error.ts';
 
 /** A selected task that has been assigned to a node. */

@@ -8,8 +8,8 @@ import {
   lifeActions,
   mayHaveLostTasks,
   type TaskEvent,
-} from '../../domain/log-targets/deleted.ts';
-import { listed } from '../../domain/words.ts';
+} from './deleted-tasks.ts';
+import { listed } from '../../domain/common/words.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import type { Catalog } from './catalog.ts';
 

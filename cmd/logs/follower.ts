@@ -1,12 +1,12 @@
 import type { WholeLines } from '../../api/logs/whole-lines.ts';
 import { progress } from '../../client/progress.ts';
 import { poolSize } from '../../client/tunnel.ts';
-import type { Lines, TaskLine } from '../../domain/logs/merge.ts';
-import { linesDeletedText, linesInDoubtText, nodeAwayText } from '../../domain/logs/notices.ts';
-import { SeenLines } from '../../domain/logs/seen.ts';
-import { setNewest } from '../../domain/maps.ts';
+import type { Lines, TaskLine } from '../../domain/monitoring/logs/merge.ts';
+import { linesDeletedText, linesInDoubtText, nodeAwayText } from '../../domain/monitoring/logs/notices.ts';
+import { SeenLines } from '../../domain/monitoring/logs/seen.ts';
+import { setNewest } from '../../domain/common/maps.ts';
 import { filtered, withoutEvidence } from '../../domain/model/docker-api.ts';
-import { printableLine } from '../../domain/printable.ts';
+import { printableLine } from '../../domain/common/printable.ts';
 import { Queue, Rounds } from '../../lib/async.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
 import { linesOf } from '../../lib/lines.ts';

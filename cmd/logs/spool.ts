@@ -3,7 +3,7 @@ import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { userMessage } from '../../client/user-message.ts';
-import type { Lines, TaskLine } from '../../domain/logs/merge.ts';
+import type { Lines, TaskLine } from '../../domain/monitoring/logs/merge.ts';
 
 /** How much is buffered in memory before a file is used. It is enough for most requests. */
 const memoryBytes = 8 * 1024 * 1024;

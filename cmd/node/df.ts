@@ -1,7 +1,7 @@
 import { operationsAt } from '../../client/client.ts';
 import { bytes, percent } from '../../dashboard/model/words.ts';
-import type { ResponseOf } from '../../domain/operations/mod.ts';
-import { printableLine } from '../../domain/printable.ts';
+import type { ResponseOf } from '../../domain/interface/operations/mod.ts';
+import { printableLine } from '../../domain/common/printable.ts';
 import { columns } from '../../lib/columns.ts';
 
 export interface DfOptions {

@@ -1,7 +1,7 @@
 import { Client } from '../../client/client.ts';
-import { compareText } from '../../domain/ids.ts';
+import { compareText } from '../../domain/common/ids.ts';
 import type { ApiObject } from '../../domain/model/docker-api.ts';
-import { keptSecretWarning } from '../../domain/stacks/secret-values.ts';
+import { keptSecretWarning } from '../../domain/releases/secret-values.ts';
 import { askHost, findHost } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { columns } from '../../lib/columns.ts';

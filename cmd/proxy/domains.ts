@@ -4,8 +4,8 @@ import { failureReport, type Named } from '../../compose/failure.ts';
 import type { StackApi } from '../../compose/stack-api.ts';
 import type { ApiDomain } from '../../domain/model/api-domain.ts';
 import type { ApiService } from '../../domain/model/docker-api.ts';
-import { httpRoutesOf } from '../../domain/spec/http-labels.ts';
-import { listed } from '../../domain/words.ts';
+import { httpRoutesOf } from '../../domain/spec/labels/http.ts';
+import { listed } from '../../domain/common/words.ts';
 
 /**
  * Wait times, ms. `limit` bounds the wait for pending domains. A route's error counts only after it has lasted for `error`, because its

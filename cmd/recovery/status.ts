@@ -1,8 +1,8 @@
 import { duration } from '../../dashboard/model/words.ts';
 import type { RecoveryStatus } from '../../domain/model/api-recovery.ts';
-import { printableLine } from '../../domain/printable.ts';
-import type { BackupStatus } from '../../domain/problems/recovery-status.ts';
-import { counted } from '../../domain/words.ts';
+import { printableLine } from '../../domain/common/printable.ts';
+import type { BackupStatus } from '../../domain/monitoring/problems/recovery-status.ts';
+import { counted } from '../../domain/common/words.ts';
 import { columns, section } from '../../lib/columns.ts';
 
 const ago = (time: string, now: number): string =>

@@ -1,6 +1,6 @@
 import { Narrator } from '../../compose/narrator.ts';
 import type { StackApi } from '../../compose/stack-api.ts';
-import { printableLine } from '../../domain/printable.ts';
+import { printableLine } from '../../domain/common/printable.ts';
 import { followFetch, hasEnded, type ReleaseCall, type ReleaseView } from '../../sdk/release.ts';
 import { aftermathOf } from './aftermath.ts';
 import { outcomeText, progressOf, say, showWarnings } from './follow.ts';

@@ -9,7 +9,7 @@ import {
 import { usageWords } from '../../dashboard/model/usage-words.ts';
 import { bytes, jobCountWords, percent, tagOf } from '../../dashboard/model/words.ts';
 import { cellState, type PageNode, type PageService } from '../../dashboard/model/protocol.ts';
-import type { ServiceUsage, UsageOverview } from '../../domain/usage/overview.ts';
+import type { ServiceUsage, UsageOverview } from '../../domain/monitoring/usage/overview.ts';
 import type { Sort } from './look.ts';
 import { clean } from './text.ts';
 

@@ -1,6 +1,6 @@
 import stringWidth from 'string-width';
 import { plain } from '../../dashboard/model/words.ts';
-import { withoutEscapes } from '../../domain/printable.ts';
+import { withoutEscapes } from '../../domain/common/printable.ts';
 
 const graphemes = new Intl.Segmenter('en', { granularity: 'grapheme' });
 /** Marks and joiners of zero width. */

@@ -1,7 +1,7 @@
 import { usageEveryMs } from '../../dashboard/model/usage-words.ts';
 import type { DaemonApi } from '../../dashboard/server/ports.ts';
-import { errorText } from '../../domain/errors.ts';
-import type { UsageOverview } from '../../domain/usage/overview.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import type { UsageOverview } from '../../domain/monitoring/usage/overview.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
 
 /** The manager's response, or why there is none. */

@@ -5,8 +5,8 @@ import { messageIn, openRequest } from '../../client/ask-daemon.ts';
 import type { Client } from '../../client/client.ts';
 import { showStatus } from '../../client/progress.ts';
 import { bytes } from '../../dashboard/model/words.ts';
-import type { LocalVolume } from '../../domain/operations/local-volume.ts';
-import { volumeMeant } from '../../domain/volumes/directories.ts';
+import type { LocalVolume } from '../../domain/interface/operations/local-volume.ts';
+import { volumeMeant } from '../../domain/orchestration/volume-placement/directories.ts';
 import { type Accepted, accepted, followTransfer } from '../../workflows/volume/follow.ts';
 import type { VolumeOptions } from './options.ts';
 

@@ -2,10 +2,10 @@
 import { fstatSync } from 'node:fs';
 import type { Client } from '../../client/client.ts';
 import { progress } from '../../client/progress.ts';
-import type { VolumeSnapshot } from '../../domain/operations/local-volume.ts';
-import { volumeWord } from '../../domain/volumes/directories.ts';
-import { sizeText, summaryText } from '../../domain/volumes/overwrite.ts';
-import { utcTime } from '../../domain/words.ts';
+import type { VolumeSnapshot } from '../../domain/interface/operations/local-volume.ts';
+import { volumeWord } from '../../domain/orchestration/volume-placement/directories.ts';
+import { sizeText, summaryText } from '../../domain/orchestration/volume-placement/overwrite.ts';
+import { utcTime } from '../../domain/common/words.ts';
 import type { VolumeOptions } from './options.ts';
 
 /** Prints the size and age of the snapshot that a restore would use, or nothing if the repository cannot be read. */

@@ -1,13 +1,13 @@
 import { startPeriodAdvice } from '../new-defaults.ts';
-import { type SpecImage, withImage, withKeptDigest } from '../../domain/images/kept-digest.ts';
+import { type SpecImage, withImage, withKeptDigest } from '../../domain/orchestration/images/kept-digest.ts';
 import type { ContentChange } from '../../domain/model/dependency.ts';
 import type { ApiObject } from '../../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
 import { proxyNetworkNames } from '../../domain/proxy/service.ts';
-import { sameData } from '../../domain/same-data.ts';
+import { sameData } from '../../domain/common/same-data.ts';
 import { envSecretsOf } from '../../domain/spec/env-secrets.ts';
-import { checkHttpLabels, httpRoutesOf } from '../../domain/spec/http-labels.ts';
-import { checkServiceLabelNames } from '../../domain/spec/known-labels.ts';
+import { checkHttpLabels, httpRoutesOf } from '../../domain/spec/labels/http.ts';
+import { checkServiceLabelNames } from '../../domain/spec/labels/known.ts';
 import { checkServiceSpec, convertServiceSpec } from '../../domain/spec/service.ts';
 import type { RehearsedCall } from './rehearsal.ts';
 import { serviceChange } from './service-change.ts';

@@ -3,7 +3,7 @@
  * they are predicted from the stack file, and sent together. A wrong prediction only costs time.
  */
 import { registryHostOf, shortImageName } from '../../domain/spec/image.ts';
-import { stackLabel } from '../../domain/spec/stack-label.ts';
+import { stackLabel } from '../../domain/spec/labels/stack.ts';
 
 /** Paths without an API version. The CLI sends the same headers for all paths of a group. */
 export type ReadGroups = readonly (readonly string[])[];

@@ -1,9 +1,9 @@
 import { changedFields } from '../../api/view/spec-diff.ts';
 import { isJob } from '../../domain/model/mode.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
-import { specDifference } from '../../domain/orchestrate/dirty.ts';
+import { specDifference } from '../../domain/orchestration/planners/dirty.ts';
 import { isJobTemplate } from '../../domain/spec/job-template.ts';
-import { scheduleOf } from '../../domain/spec/schedule-labels.ts';
+import { scheduleOf } from '../../domain/spec/labels/schedule.ts';
 
 export interface ServiceChange {
   /** What happens to its tasks. */

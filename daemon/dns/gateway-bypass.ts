@@ -1,4 +1,4 @@
-import { dnsGatewayLabel } from '../../domain/network/container-dns.ts';
+import { dnsGatewayLabel } from '../../domain/orchestration/network/container-dns.ts';
 import { dnsGateways } from '../../engine/dns-gateways.ts';
 import { followEvents } from '../../engine/engine-changes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';

@@ -5,9 +5,9 @@ import {
   receiveMessageOnPort,
   workerData,
 } from 'node:worker_threads';
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import type { TableChange } from '../../domain/model/network-rows.ts';
-import { ClusterNames } from '../../domain/network/names.ts';
+import { ClusterNames } from '../../domain/orchestration/network/names.ts';
 import type { Report } from '../../lib/report.ts';
 import { nameSource } from '../../netplane/dns/resolv-conf.ts';
 import type { ResolvDirs } from '../../netplane/dns/resolv-files.ts';

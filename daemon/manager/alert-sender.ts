@@ -2,7 +2,7 @@ import { createHmac } from 'node:crypto';
 import { hostname } from 'node:os';
 import { createTransport } from 'nodemailer';
 import MimeNode from 'nodemailer/lib/mime-node';
-import type { Delivery } from '../../domain/alerts/delivery.ts';
+import type { Delivery } from '../../domain/monitoring/alerts/delivery.ts';
 import {
   bodyOf,
   discordBody,
@@ -11,11 +11,11 @@ import {
   slackBody,
   subjectOf,
   webhookBody,
-} from '../../domain/alerts/formats.ts';
-import { connectionError, ehloName, errorInBody } from '../../domain/alerts/protocols.ts';
-import { recipientId, type Refusal, refusalText } from '../../domain/alert-targets/recipients.ts';
-import type { Destination } from '../../domain/alert-targets/target.ts';
-import { compact } from '../../domain/spec/compact.ts';
+} from '../../domain/monitoring/alerts/formats.ts';
+import { connectionError, ehloName, errorInBody } from '../../domain/monitoring/alerts/protocols.ts';
+import { recipientId, type Refusal, refusalText } from '../../domain/monitoring/alert-targets/recipients.ts';
+import type { Destination } from '../../domain/monitoring/alert-targets/target.ts';
+import { compact } from '../../domain/common/compact.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 
 const limitMs = 10_000;

@@ -3,8 +3,8 @@ import type { ManagerClient } from '../../actors/node/manager/ports.ts';
 import { startAnswerFrom } from '../../bus/bodies.ts';
 import { unpackCheckpoint } from '../../bus/checkpoint-body.ts';
 import type { BusTls } from '../../bus/nats/dialer.ts';
-import { daemonFault } from '../../domain/errors.ts';
-import { limits } from '../../domain/limits.ts';
+import { daemonFault } from '../../domain/common/errors.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { type Exchange, exchange, exchangeBytes } from '../node/join-cluster.ts';
 
 const patienceMs = { offer: 3_000, enroll: 20_000, checkpoint: 300_000 } as const;

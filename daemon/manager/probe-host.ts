@@ -1,6 +1,6 @@
 import { connect } from 'node:net';
 import type { ProbeHost } from '../../actors/manager/ports.ts';
-import { defaultPorts } from '../../domain/network/swarm-ports.ts';
+import { defaultPorts } from '../../domain/orchestration/network/swarm-ports.ts';
 
 const patienceMs = 1_000;
 

@@ -1,6 +1,6 @@
 import type { Manager } from '../../actors/manager/manager.ts';
-import { errorText } from '../../domain/errors.ts';
-import { levelOf } from '../../domain/format/levels.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import { levelOf } from '../../domain/store/format/levels.ts';
 import type { Report } from '../../lib/report.ts';
 import type { NodeFiles } from '../node/node-files.ts';
 

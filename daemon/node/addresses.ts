@@ -1,9 +1,9 @@
 import { BlockList, isIP, isIPv4 } from 'node:net';
 import type { NetworkInterfaceInfo } from 'node:os';
-import { daemonFault, type Fault } from '../../domain/errors.ts';
-import { type Endpoint, isPort } from '../../domain/endpoint.ts';
-import { joinPort } from '../../domain/members/requests.ts';
-import { addressText } from '../../domain/address.ts';
+import { daemonFault, type Fault } from '../../domain/common/errors.ts';
+import { type Endpoint, isPort } from '../../domain/common/endpoint.ts';
+import { joinPort } from '../../domain/managers/membership/requests.ts';
+import { addressText } from '../../domain/common/address.ts';
 
 /* Resolves the addresses of `swarm init` with the error texts of Docker's daemon (swarm-compat §2.2). All errors are HTTP 400. */
 

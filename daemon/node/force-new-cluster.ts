@@ -1,6 +1,6 @@
 import { Replica } from '../../actors/manager/replica/replica.ts';
 import type { NodeIdentity } from '../../actors/node/identity.ts';
-import { daemonFault } from '../../domain/errors.ts';
+import { daemonFault } from '../../domain/common/errors.ts';
 import type { ManagerTold } from '../../domain/model/objects.ts';
 import { clusterSpecForInit } from '../../domain/spec/cluster.ts';
 import type { Change } from '../../domain/store/changes.ts';

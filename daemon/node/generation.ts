@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { FileJournal } from '../../bus/journal/journal.ts';
 import type { Checkpoint } from '../../bus/ports.ts';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { NodeFiles } from './node-files.ts';
 
 /*

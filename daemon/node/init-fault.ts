@@ -1,4 +1,4 @@
-import { daemonFault } from '../../domain/errors.ts';
+import { daemonFault } from '../../domain/common/errors.ts';
 
 /** The server is started by a shell: its exit codes for a program that cannot run, and for one that does not exist. */
 const notRunnable = /ended \(code 12[67]\): (?:sh: \d+: exec: )?(.*)/s;

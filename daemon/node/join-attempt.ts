@@ -1,7 +1,7 @@
 import type { JoinAsk } from '../../actors/node/membership/certificate/issued.ts';
 import type { JoinAttempt } from '../../actors/node/membership/join/joining.ts';
 import type { Joined } from '../../actors/node/ports.ts';
-import type { JoinRequest } from '../../domain/members/requests.ts';
+import type { JoinRequest } from '../../domain/managers/membership/requests.ts';
 import { createRequest, generateKeys, privateKeyToPem } from '../../pki/mod.ts';
 import { joinThrough, tokenFrom } from './join-cluster.ts';
 

@@ -2,14 +2,14 @@ import type { KeyObject } from 'node:crypto';
 import { Agent, request } from 'node:https';
 import type { TLSSocket } from 'node:tls';
 import type { Issued, JoinAsk } from '../../actors/node/membership/certificate/issued.ts';
-import { readAtMost } from '../../domain/read-at-most.ts';
+import { readAtMost } from '../../domain/common/read-at-most.ts';
 import { isManagerList } from '../../bus/protocol.ts';
 import { faultOf, wireFaultFrom } from '../../bus/wire-fault.ts';
-import type { RejoinClaim } from '../../domain/ca/ports.ts';
-import { badTokenFault } from '../../domain/commands/join.ts';
-import { daemonFault, Fault } from '../../domain/errors.ts';
-import { limits } from '../../domain/limits.ts';
-import { plainFields } from '../../domain/same-data.ts';
+import type { RejoinClaim } from '../../domain/managers/ca/ports.ts';
+import { badTokenFault } from '../../domain/interface/commands/join.ts';
+import { daemonFault, Fault } from '../../domain/common/errors.ts';
+import { limits } from '../../domain/common/limits.ts';
+import { plainFields } from '../../domain/common/same-data.ts';
 import {
   type JoinToken,
   normalizeCertificates,

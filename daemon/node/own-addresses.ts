@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { isIP, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import type { OwnAddresses } from '../../actors/node/identity.ts';
-import { type Endpoint, joinHostPort } from '../../domain/endpoint.ts';
+import { type Endpoint, joinHostPort } from '../../domain/common/endpoint.ts';
 import type { Config } from '../config.ts';
 import { cliListenAddr } from '../api-url.ts';
 import {

@@ -1,8 +1,8 @@
 import type { NodeIdentity } from '../../actors/node/identity.ts';
 import { firstOf } from '../../actors/node/membership/join/joining.ts';
 import { dockerTexts } from '../../actors/node/membership/swarm-texts.ts';
-import { Fault } from '../../domain/errors.ts';
-import type { JoinRequest } from '../../domain/members/requests.ts';
+import { Fault } from '../../domain/common/errors.ts';
+import type { JoinRequest } from '../../domain/managers/membership/requests.ts';
 import { createRequest, privateKeyFromPem } from '../../pki/mod.ts';
 import { rejoinThrough, tokenFrom } from './join-cluster.ts';
 import type { NodeFiles } from './node-files.ts';

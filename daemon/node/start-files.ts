@@ -9,7 +9,7 @@ import {
   Starts,
 } from '../../actors/node/manager/start-check/starts.ts';
 import { replaceFile } from '../../bus/durable-file.ts';
-import type { DiskMark } from '../../domain/members/starts.ts';
+import type { DiskMark } from '../../domain/managers/membership/starts.ts';
 import type { NodeFiles } from './node-files.ts';
 
 export const newStartId = (): string => randomBytes(8).toString('hex');

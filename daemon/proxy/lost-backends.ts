@@ -1,5 +1,5 @@
 /** Closes a proxy's connections to dead hosts. Traefik would wait minutes for an unplugged host, and has no setting for that. */
-import { probePort } from '../../domain/network/swarm-ports.ts';
+import { probePort } from '../../domain/orchestration/network/swarm-ports.ts';
 import { type Dial, dialerIn, type HostPort } from '../task-network.ts';
 import { placeOf, reasonOf } from './site-probe.ts';
 import { runIn } from './run-in.ts';

@@ -9,7 +9,7 @@ import type { Task } from '../../domain/model/objects.ts';
 import { challengePort, proxyFiles, type Site } from '../../domain/model/proxy.ts';
 import type { CheckedSite } from '../../domain/proxy/checks.ts';
 import { awaitedBackends, challengePath, traefikConfig } from '../../domain/proxy/traefik.ts';
-import { sameData } from '../../domain/same-data.ts';
+import { sameData } from '../../domain/common/same-data.ts';
 import { taskSandbox } from '../../engine/engine-facts.ts';
 import { ifMissing } from '../../lib/missing.ts';
 import { untilDone } from '../../lib/scopes.ts';

@@ -1,10 +1,10 @@
 import type { RoutedTask } from '../../actors/agent/ports/proxy.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { TaskSockets } from '../../domain/model/sockets.ts';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { proxyAddressOf, reachOf, type TcpListener } from '../../domain/proxy/listeners.ts';
 import type { Connection } from '../../domain/proxy/streams.ts';
-import { exposedIn, httpRoutesOf } from '../../domain/spec/http-labels.ts';
+import { exposedIn, httpRoutesOf } from '../../domain/spec/labels/http.ts';
 import type { Sandbox } from '../../engine/engine-facts.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import { forwardsTable, listenersOf, TaskNamespace } from '../task-namespace.ts';

@@ -21,7 +21,7 @@
  * Times are ms since 1970, by the manager's clock. Sizes are bytes. Optional fields are absent if they are empty.
  */
 
-import type { EventData } from '../../domain/events/schemas.ts';
+import type { EventData } from '../../domain/interface/events/schemas.ts';
 import type { Outcome } from '../../api/watch/answers.ts';
 import type { Changes, Whole } from '../../api/watch/rows.ts';
 

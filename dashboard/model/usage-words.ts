@@ -1,7 +1,7 @@
 /** Formats the CPU and memory of services and tasks. */
 
-import type { ServiceUsage, UsageOverview } from '../../domain/usage/overview.ts';
-import { bytes, listed } from '../../domain/words.ts';
+import type { ServiceUsage, UsageOverview } from '../../domain/monitoring/usage/overview.ts';
+import { bytes, listed } from '../../domain/common/words.ts';
 
 /** How often `natswarm top` and the dashboard request the usage, ms. */
 export const usageEveryMs = 5_000;

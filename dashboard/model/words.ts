@@ -1,7 +1,7 @@
 /** Formats numbers, times and sizes. */
 
-import type { ResponseOf } from '../../domain/operations/mod.ts';
-import { listed } from '../../domain/words.ts';
+import type { ResponseOf } from '../../domain/interface/operations/mod.ts';
+import { listed } from '../../domain/common/words.ts';
 import { cellState, type JobCounts, type LabelRow } from './protocol.ts';
 
 const SECOND = 1000;
@@ -58,7 +58,7 @@ export function jobCountWords(jobs: JobCounts): readonly string[] {
 export const labelText = (labels: readonly LabelRow[]): string =>
   labels.map(({ name, value }) => (value === undefined ? name : `${name}=${value}`)).join(', ');
 
-export { bytes } from '../../domain/words.ts';
+export { bytes } from '../../domain/common/words.ts';
 
 export const percent = (share: number): string => `${Math.round(share * 100)}%`;
 

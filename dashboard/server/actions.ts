@@ -1,5 +1,5 @@
 import { imageName } from '../../api/watch/row-of.ts';
-import { shellWord } from '../../domain/shell.ts';
+import { shellWord } from '../../domain/common/shell.ts';
 import { shortImageName } from '../../domain/spec/image.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import type { DockerNode, DockerService } from './docker.ts';

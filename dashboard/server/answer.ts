@@ -1,9 +1,9 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { promisify } from 'node:util';
 import { constants, createGzip, type Gzip, gzip } from 'node:zlib';
-import { readAtMost } from '../../domain/read-at-most.ts';
+import { readAtMost } from '../../domain/common/read-at-most.ts';
 import { Lag } from '../../api/watch/lag.ts';
-import { isRecord } from '../../domain/same-data.ts';
+import { isRecord } from '../../domain/common/same-data.ts';
 import { HttpError } from '../../lib/http-error.ts';
 
 const pack = promisify(gzip);

@@ -1,11 +1,11 @@
 import { differing } from '../../api/clients/changed-fields.ts';
 import type { TreeOfNode } from '../../api/routes/tree.ts';
 import { imageName } from '../../api/watch/row-of.ts';
-import { compareText } from '../../domain/ids.ts';
+import { compareText } from '../../domain/common/ids.ts';
 import type { Labels } from '../../domain/model/spec.ts';
-import { printableLine } from '../../domain/printable.ts';
+import { printableLine } from '../../domain/common/printable.ts';
 import { shortImageName } from '../../domain/spec/image.ts';
-import { scaleLabels } from '../../domain/spec/scale-labels.ts';
+import { scaleLabels } from '../../domain/spec/labels/scale.ts';
 import type { DockerFile, DockerNetwork, DockerNode, DockerService, DockerTask } from './docker.ts';
 import type {
   FileRow,

@@ -1,6 +1,6 @@
 import type { PastPage } from '../../api/watch/past.ts';
 import { pastPages } from '../../api/watch/past-path.ts';
-import type { RecordPlace } from '../../domain/record-place.ts';
+import type { RecordPlace } from '../../domain/common/record-place.ts';
 import { withoutDispatchedJobs } from './job-events.ts';
 import type { DaemonApi } from './ports.ts';
 

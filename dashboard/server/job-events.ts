@@ -1,5 +1,5 @@
 import type { PastPage } from '../../api/watch/past.ts';
-import type { EventData } from '../../domain/events/schemas.ts';
+import type { EventData } from '../../domain/interface/events/schemas.ts';
 import { jobSuffix } from '../../domain/spec/job-template.ts';
 
 /**

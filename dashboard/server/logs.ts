@@ -1,5 +1,5 @@
-import type { TaskLine } from '../../domain/logs/merge.ts';
-import { printableText, withoutEscapes } from '../../domain/printable.ts';
+import type { TaskLine } from '../../domain/monitoring/logs/merge.ts';
+import { printableText, withoutEscapes } from '../../domain/common/printable.ts';
 import type { PageLogLine } from '../model/protocol.ts';
 
 /** Limit for the text of a line, characters. */

@@ -1,7 +1,7 @@
-import type { EventData } from '../../domain/events/schemas.ts';
+import type { EventData } from '../../domain/interface/events/schemas.ts';
 import type { PastPage } from '../../api/watch/past.ts';
 import { imageName } from '../../api/watch/row-of.ts';
-import { printableLine } from '../../domain/printable.ts';
+import { printableLine } from '../../domain/common/printable.ts';
 import type { Texts } from './details.ts';
 import type { Newest } from './event-cache.ts';
 import { changeWords } from '../../api/watch/change-words.ts';

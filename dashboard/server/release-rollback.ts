@@ -1,9 +1,9 @@
 /** The action that does what `natswarm release rollback` does. */
 
 import { crc32 } from 'node:zlib';
-import type { callOver } from '../../domain/operations/http-call.ts';
-import type { ResponseOf } from '../../domain/operations/mod.ts';
-import { shellWord } from '../../domain/shell.ts';
+import type { callOver } from '../../domain/interface/operations/http-call.ts';
+import type { ResponseOf } from '../../domain/interface/operations/mod.ts';
+import { shellWord } from '../../domain/common/shell.ts';
 import type { Preview, StackAction } from '../model/protocol.ts';
 import { assertPreviewed } from './actions.ts';
 

@@ -1,7 +1,7 @@
 import type { TreeOfNode } from '../../api/routes/tree.ts';
 import { filtered } from '../../domain/model/docker-api.ts';
-import { callOver } from '../../domain/operations/http-call.ts';
-import { printableLine } from '../../domain/printable.ts';
+import { callOver } from '../../domain/interface/operations/http-call.ts';
+import { printableLine } from '../../domain/common/printable.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { actionFrom, assertPreviewed, nodeStep, type Step, serviceStep } from './actions.ts';
 import {

@@ -1,6 +1,6 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import type { Report } from '../../lib/report.ts';
 import { LineStream, readBody, send, sendJson } from './answer.ts';

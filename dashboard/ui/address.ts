@@ -4,7 +4,7 @@
  */
 
 import type { By } from './map/layout.ts';
-import { timestampIn } from '../../domain/timestamp.ts';
+import { timestampIn } from '../../domain/common/timestamp.ts';
 
 export type View =
   { readonly kind: 'overview' } | { readonly kind: (typeof kinds)[number]; readonly id: string };

@@ -2,7 +2,7 @@
 
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import { isLive, server } from './model.ts';
 import { repeat } from './repeat.ts';
 

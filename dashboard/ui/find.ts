@@ -5,7 +5,7 @@ import type { View } from './address.ts';
 import type { State } from '../model/state.ts';
 import { cellName, cellsOf, shortName } from '../model/tally.ts';
 import { DAY, tagOf } from '../model/words.ts';
-import { timestampIn } from '../../domain/timestamp.ts';
+import { timestampIn } from '../../domain/common/timestamp.ts';
 
 export interface Found {
   readonly kind: 'service' | 'task' | 'node' | 'network' | 'secret' | 'config' | 'time';

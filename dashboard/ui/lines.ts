@@ -1,4 +1,4 @@
-import { nodeAwayText } from '../../domain/logs/notices.ts';
+import { nodeAwayText } from '../../domain/monitoring/logs/notices.ts';
 import type { PageLogLine } from '../model/protocol.ts';
 
 /** Parses JSON and removes characters that reorder text, so that no name can look like another one. */

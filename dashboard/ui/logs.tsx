@@ -1,6 +1,6 @@
 import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import type { PageLogLine, PageService, PageTask } from '../model/protocol.ts';
 import { inTimeOrder, lastOf, withHostnames } from './lines.ts';
 import { access, hrefOf, isLive, isPast, nodeName, server, shown } from './model.ts';

@@ -4,7 +4,7 @@ import {
   isTerminal,
   isWanted,
   type TaskState,
-} from '../../domain/task-state.ts';
+} from '../../domain/common/task-state.ts';
 import { cellState, type NodeDetails, type PageNode } from '../model/protocol.ts';
 import { NodeActions } from './act/buttons.tsx';
 import { useAnswer } from './answer.ts';

@@ -1,4 +1,4 @@
-import type { ResponseOf } from '../../domain/operations/mod.ts';
+import type { ResponseOf } from '../../domain/interface/operations/mod.ts';
 import { moment, releaseNote } from '../model/words.ts';
 import { StackActions } from './act/buttons.tsx';
 import { useAnswer } from './answer.ts';

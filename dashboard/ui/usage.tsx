@@ -2,8 +2,8 @@
 
 import { signal, useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import { errorText } from '../../domain/errors.ts';
-import type { ServiceUsage, UsageOverview, Used } from '../../domain/usage/overview.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import type { ServiceUsage, UsageOverview, Used } from '../../domain/monitoring/usage/overview.ts';
 import { numberOf } from '../model/state.ts';
 import { silentNodesNote, usageEveryMs, usageWords } from '../model/usage-words.ts';
 import { hrefOf, isLive, isPast, server, shown } from './model.ts';

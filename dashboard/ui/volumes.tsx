@@ -1,6 +1,6 @@
-import { listed } from '../../domain/words.ts';
-import type { LocalVolume } from '../../domain/operations/local-volume.ts';
-import { volumeWord } from '../../domain/volumes/directories.ts';
+import { listed } from '../../domain/common/words.ts';
+import type { LocalVolume } from '../../domain/interface/operations/local-volume.ts';
+import { volumeWord } from '../../domain/orchestration/volume-placement/directories.ts';
 import { bytes, moment } from '../model/words.ts';
 import { useAnswer } from './answer.ts';
 import { findings, isPast, minute } from './model.ts';

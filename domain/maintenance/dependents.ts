@@ -1,21 +1,21 @@
 import { isGlobal, isJob } from '../model/mode.ts';
 import type { Node, Service, Task } from '../model/objects.ts';
 import { templateFrom } from '../model/template.ts';
-import { isOnNetwork, reasonFor } from '../recovery/uncovered.ts';
-import { hasAffinity } from '../schedule/affinity.ts';
+import { isOnNetwork, reasonFor } from '../volumes/recovery/uncovered.ts';
+import { hasAffinity } from '../orchestration/scheduler/affinity.ts';
 import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
-import { filtersOf } from '../schedule/filter.ts';
-import { loadedNodes } from '../schedule/load.ts';
+import { filtersOf } from '../orchestration/scheduler/filter.ts';
+import { loadedNodes } from '../orchestration/scheduler/load.ts';
 import { homesOf, isHome } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
-import { isWanted } from '../task-state.ts';
-import { isOrphanedVolume, slotsMounting } from '../volumes/claims.ts';
-import { volumeOfCopy } from '../volumes/copies.ts';
-import { isDirectory, volumeWord } from '../volumes/directories.ts';
-import { pinnedPathsOfService } from '../volumes/host-paths.ts';
-import { unnamedProblem } from '../volumes/kept-paths.ts';
-import { mountsOf } from '../volumes/mounts.ts';
-import { holdsData } from '../volumes/notices.ts';
+import { isWanted } from '../common/task-state.ts';
+import { isOrphanedVolume, slotsMounting } from '../orchestration/volume-placement/claims.ts';
+import { volumeOfCopy } from '../orchestration/volume-placement/copies.ts';
+import { isDirectory, volumeWord } from '../orchestration/volume-placement/directories.ts';
+import { pinnedPathsOfService } from '../orchestration/volume-placement/host-paths.ts';
+import { unnamedProblem } from '../orchestration/volume-placement/kept-paths.ts';
+import { mountsOf } from '../orchestration/volume-placement/mounts.ts';
+import { holdsData } from '../orchestration/volume-placement/notices.ts';
 
 /** Finds the services and the data that depend on one node, before it is rebooted or retired. */
 

@@ -1,15 +1,15 @@
 import type { Service } from '../model/objects.ts';
-import { DirtyCheck } from '../orchestrate/dirty.ts';
-import { loopIn } from '../replicas/exits.ts';
-import { isGated } from '../orchestrate/gates.ts';
-import { type Slot, slotsOf } from '../replicas/slot.ts';
-import { isActive, isPaused, keepsOldVersions } from '../orchestrate/update-state.ts';
+import { DirtyCheck } from '../orchestration/planners/dirty.ts';
+import { loopIn } from '../orchestration/replicas/exits.ts';
+import { isGated } from '../orchestration/planners/gates.ts';
+import { type Slot, slotsOf } from '../orchestration/replicas/slot.ts';
+import { isActive, isPaused, keepsOldVersions } from '../orchestration/planners/update-state.ts';
 import { isJob } from '../model/mode.ts';
-import { failureText, lastFailure } from '../orchestrate/failure.ts';
+import { failureText, lastFailure } from '../orchestration/planners/failure.ts';
 import type { View } from '../store/view.ts';
-import { hasBoundData } from '../volumes/bound-data.ts';
+import { hasBoundData } from '../orchestration/volume-placement/bound-data.ts';
 import { type Tenant, tenantsOf } from './dependents.ts';
-import { isRebooting } from '../spec/reboot-labels.ts';
+import { isRebooting } from '../spec/labels/reboot.ts';
 
 /** The progress of moving a node's tasks to other nodes. */
 export interface Evacuation {

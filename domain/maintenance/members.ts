@@ -4,12 +4,12 @@
  */
 import type { ApiServiceStatus } from '../model/api-service.ts';
 import type { Service } from '../model/objects.ts';
-import { absenceText, isUp, membersOf, quorumsOn, stopObstacle } from '../replicas/quorum.ts';
-import { quorumOf } from '../spec/quorum-label.ts';
+import { absenceText, isUp, membersOf, quorumsOn, stopObstacle } from '../orchestration/replicas/quorum.ts';
+import { quorumOf } from '../spec/labels/quorum.ts';
 import { hostOfNode, isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
-import { refillNote } from '../tracking/consequences.ts';
-import { listed } from '../words.ts';
+import { refillNote } from '../volumes/discovery/consequences.ts';
+import { listed } from '../common/words.ts';
 import { crowdingOf } from './member-advice.ts';
 
 /** Explains why the members on this node may not stop now. */

@@ -5,9 +5,9 @@
  * with its fields in declared order, so a decoded spec can be stored as it is.
  * One difference: numbers like `1.0` or `1e3` are integers after JSON.parse, so they pass where Go refuses them.
  */
-import { daemonFault, Fault } from '../errors.ts';
-import { limits } from '../limits.ts';
-import { isRecord } from '../same-data.ts';
+import { daemonFault, Fault } from '../common/errors.ts';
+import { limits } from '../common/limits.ts';
+import { isRecord } from '../common/same-data.ts';
 import type { JsonSchema } from './json-schema.ts';
 
 /** The state of one decoding run. */

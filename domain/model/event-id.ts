@@ -1,4 +1,4 @@
-import type { RecordPlace } from '../record-place.ts';
+import type { RecordPlace } from '../common/record-place.ts';
 
 /**
  * An event ID is `GENERATION.INDEX.PART`: the generation of the state log, the index of a record in it, and the event's position in

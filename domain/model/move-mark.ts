@@ -1,6 +1,6 @@
 import * as v from 'valibot';
-import { limits } from '../limits.ts';
-import { isPrintable } from '../printable.ts';
+import { limits } from '../common/limits.ts';
+import { isPrintable } from '../common/printable.ts';
 import { latestTime } from './volume-home.ts';
 
 const name = v.pipe(v.string(), v.maxLength(limits.descriptionNameMax), v.check(isPrintable));

@@ -14,7 +14,7 @@ export interface PortNeed {
   readonly address: string;
 }
 
-/** The resources that a replica had reserved on a node before its present task (`domain/schedule/reservation.ts`). */
+/** The resources that a replica had reserved on a node before its present task (`domain/orchestration/scheduler/reservation.ts`). */
 export interface OldReservation {
   readonly nodeId: string;
   readonly needs: Needs;

@@ -35,7 +35,7 @@ export interface SubnetConfig {
   readonly gateway: string;
   /** The part of the subnet from which addresses are allocated, CIDR; absent for all of it. */
   readonly range?: string;
-  /** Its IPv6 subnet, in which every IPv4 address has a counterpart (`domain/network/dual-stack.ts`). */
+  /** Its IPv6 subnet, in which every IPv4 address has a counterpart (`domain/orchestration/network/dual-stack.ts`). */
   readonly ipv6?: Omit<SubnetConfig, 'vni' | 'ipv6'>;
 }
 

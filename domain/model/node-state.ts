@@ -1,4 +1,4 @@
-import { limits } from '../limits.ts';
+import { limits } from '../common/limits.ts';
 import type { Node, Task } from './objects.ts';
 import type { Absence } from './outage.ts';
 

@@ -1,4 +1,4 @@
-import { compareText } from '../ids.ts';
+import { compareText } from '../common/ids.ts';
 import type { EndpointSpec, PortConfig, ServiceSpec } from './spec.ts';
 
 /** Reports whether the routing mesh publishes the port on every node. */

@@ -1,4 +1,4 @@
-import { shellWord } from '../shell.ts';
+import { shellWord } from '../common/shell.ts';
 import type { NodeName, Scaling } from './objects.ts';
 
 // Reasons explain why a service, a node or the cluster has not converged, like conditions in Kubernetes.

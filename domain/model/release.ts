@@ -158,7 +158,7 @@ export interface ReleaseFailure {
     /** How many replicas of an excused service were healthy at the end. Earlier versions do not record that. */
     readonly well?: number;
   }[];
-  /** All these services are excused (`domain/stacks/excuses.ts`), so the release has kept its changes. */
+  /** All these services are excused (`domain/releases/excuses.ts`), so the release has kept its changes. */
   readonly isExcused?: true;
   /** An earlier failed release may have broken an excused service, so this release is not good either. */
   readonly isUnproven?: true;

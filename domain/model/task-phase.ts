@@ -1,5 +1,5 @@
 // Predicates for the phases of a task's life cycle.
-import { isTerminal, isWanted, taskStateRank } from '../task-state.ts';
+import { isTerminal, isWanted, taskStateRank } from '../common/task-state.ts';
 import type { Task } from './objects.ts';
 import { isUnhealthy } from './task-status.ts';
 

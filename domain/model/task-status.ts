@@ -1,4 +1,4 @@
-import { isTerminal, type TaskState } from '../task-state.ts';
+import { isTerminal, type TaskState } from '../common/task-state.ts';
 import type { PortConfig } from './spec.ts';
 
 export interface ContainerStatus {

@@ -1,4 +1,4 @@
-import { plainFields } from '../same-data.ts';
+import { plainFields } from '../common/same-data.ts';
 import { isJob, jobRunOf } from './mode.ts';
 import type { Service, Task } from './objects.ts';
 import type { ServiceSpec } from './spec.ts';

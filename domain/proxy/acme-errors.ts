@@ -1,5 +1,5 @@
 import type { Registration } from '../model/proxy.ts';
-import { printableLine } from '../printable.ts';
+import { printableLine } from '../common/printable.ts';
 
 /** An error document of RFC 8555. */
 export interface AcmeProblem {

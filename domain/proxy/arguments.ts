@@ -1,11 +1,11 @@
 /** Reads and edits Traefik's static configuration, which is the arguments of the proxy's service. Users may change them, too. */
-import { durationWithin } from '../duration.ts';
+import { durationWithin } from '../common/duration.ts';
 import { type FrontSettings, proxyId } from '../model/proxy.ts';
 import type { ServiceSpec } from '../model/spec.ts';
-import { shellWord } from '../shell.ts';
-import { compact } from '../spec/compact.ts';
+import { shellWord } from '../common/shell.ts';
+import { compact } from '../common/compact.ts';
 import { invalid } from '../spec/faults.ts';
-import { networksForm, networksIn } from '../spec/http-labels.ts';
+import { networksForm, networksIn } from '../spec/labels/http.ts';
 import { proxyServiceOf } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { defaultProxySpec } from './service.ts';

@@ -1,9 +1,9 @@
 import { backoffMs } from '../../lib/async.ts';
-import { limits } from '../limits.ts';
+import { limits } from '../common/limits.ts';
 import type { Dependency } from '../model/dependency.ts';
 import { type Domain, proxyId, type SiteCertificate } from '../model/proxy.ts';
-import { printableLine } from '../printable.ts';
-import { compact } from '../spec/compact.ts';
+import { printableLine } from '../common/printable.ts';
+import { compact } from '../common/compact.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { routeSecretOf, type Route, routesOf } from './routes.ts';

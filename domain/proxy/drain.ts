@@ -1,11 +1,11 @@
 /** A routed task finishes the proxies' requests before it gets its stop signal. These are the leader's decisions about that. */
 import type { Service, Task } from '../model/objects.ts';
 import { isHere } from '../model/task-phase.ts';
-import { drainLimitOf } from '../spec/drain-label.ts';
-import { httpRoutesOf } from '../spec/http-labels.ts';
+import { drainLimitOf } from '../spec/labels/drain.ts';
+import { httpRoutesOf } from '../spec/labels/http.ts';
 import { taskOn } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
-import { isWanted } from '../task-state.ts';
+import { isWanted } from '../common/task-state.ts';
 import { areLoaded, proxyTasks } from './checks.ts';
 import { routesOfService } from './routes.ts';
 

@@ -1,9 +1,9 @@
 /** Interprets the listeners in the network namespace of a routed task. */
-import { limits } from '../limits.ts';
+import { limits } from '../common/limits.ts';
 import type { Task } from '../model/objects.ts';
 import type { TaskSockets } from '../model/sockets.ts';
-import { ipv4Number } from '../ipv4.ts';
-import { shortenedInTests } from '../test-waits.ts';
+import { ipv4Number } from '../common/ipv4.ts';
+import { shortenedInTests } from '../common/test-waits.ts';
 
 export interface TcpListener {
   /** `*` for all addresses of both families. */

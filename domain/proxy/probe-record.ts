@@ -1,5 +1,5 @@
 import type { PortResponse, ProbeResult } from '../model/sockets.ts';
-import { shortenedInTests } from '../test-waits.ts';
+import { shortenedInTests } from '../common/test-waits.ts';
 
 /** What the HTTP probes of one port of a routed task have shown. */
 export interface ProbeRecord {

@@ -4,9 +4,9 @@
  */
 import type { Service, Task } from '../model/objects.ts';
 import type { PortResponse, ResponseProbe } from '../model/sockets.ts';
-import { type HttpRoute, routeLabel } from '../spec/http-labels.ts';
+import { type HttpRoute, routeLabel } from '../spec/labels/http.ts';
 import type { View } from '../store/view.ts';
-import { isWanted } from '../task-state.ts';
+import { isWanted } from '../common/task-state.ts';
 import { isListening, ownRoute, portOf, schemeOf } from './ports.ts';
 import { routesOfService, type ServiceRoute } from './routes.ts';
 

@@ -1,6 +1,6 @@
-import { limits } from '../limits.ts';
+import { limits } from '../common/limits.ts';
 import type { FrontSettings, Site } from '../model/proxy.ts';
-import { sameData } from '../same-data.ts';
+import { sameData } from '../common/same-data.ts';
 
 export interface SitePage {
   /** The version of the last change in this page. */

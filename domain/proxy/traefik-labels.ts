@@ -1,5 +1,5 @@
 import type { Labels } from '../model/spec.ts';
-import { httpLabels, httpRoutesOf } from '../spec/http-labels.ts';
+import { httpLabels, httpRoutesOf } from '../spec/labels/http.ts';
 
 const equivalents: readonly (readonly [word: string, label: string])[] = [
   ['ipallowlist', httpLabels.allow],

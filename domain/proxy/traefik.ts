@@ -1,6 +1,6 @@
 /** Builds Traefik's dynamic configuration. Traefik expands it as a template, so it holds only validated text. */
 import type { FrontSettings, Site, SiteRoute } from '../model/proxy.ts';
-import { textDigest } from '../network/table-digest.ts';
+import { textDigest } from '../orchestration/network/table-digest.ts';
 import { delimiters } from '../spec/url-path.ts';
 
 const challengeDir = '/.well-known/acme-challenge/';

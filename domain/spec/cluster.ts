@@ -1,7 +1,7 @@
 /** Swarm.Spec of Docker's API (swarm-compat §2.3, §2.5). */
-import { limits } from '../limits.ts';
+import { limits } from '../common/limits.ts';
 import type { ClusterSpec, ExternalCa } from '../model/spec.ts';
-import { checkClusterLabels } from './cluster-labels.ts';
+import { checkClusterLabels } from './labels/cluster.ts';
 import type { TypeOf } from '../model/decode.ts';
 import {
   always,
@@ -20,7 +20,7 @@ import {
 } from '../model/decode.ts';
 import { badRequest, invalid, notSupportedYet } from './faults.ts';
 import { quote } from './go-text.ts';
-import { checkLabelNames } from './known-labels.ts';
+import { checkLabelNames } from './labels/known.ts';
 
 const externalCaType = struct('swarm.ExternalCA', {
   Protocol: always(textType('swarm.ExternalCAProtocol')),

@@ -1,7 +1,7 @@
-import { Fault } from '../errors.ts';
+import { Fault } from '../common/errors.ts';
 import type { Node, NodeName } from '../model/objects.ts';
 import type { Labels } from '../model/spec.ts';
-import { contains, parseAddress, parseNetwork } from '../address.ts';
+import { contains, parseAddress, parseNetwork } from '../common/address.ts';
 
 /** One expression of `Placement.Constraints` (swarm-compat §3.3), parsed once and matched against many nodes. */
 export interface Constraint {

@@ -1,6 +1,6 @@
 /** ContainerSpec: converts it to canonical form, and validates it as Swarm's manager does. */
 import type { ContainerSpec, Healthcheck } from '../model/spec.ts';
-import { compact } from './compact.ts';
+import { compact } from '../common/compact.ts';
 import type { TypeOf } from '../model/decode.ts';
 import { checkReferences } from './dependency.ts';
 import { expandContainer } from './expand.ts';

@@ -1,7 +1,7 @@
 /** DNSConfig of a container, which becomes its `/etc/resolv.conf`. */
 import type { ContainerSpec, ServiceSpec } from '../model/spec.ts';
-import { isPrintable, printableLine } from '../printable.ts';
-import { parseAddress } from '../address.ts';
+import { isPrintable, printableLine } from '../common/printable.ts';
+import { parseAddress } from '../common/address.ts';
 import { invalid } from './faults.ts';
 
 type DnsConfig = NonNullable<ContainerSpec['DNSConfig']>;

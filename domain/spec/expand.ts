@@ -1,8 +1,8 @@
 /** The fields of a ContainerSpec that may hold templates (swarm-compat §3.4). */
-import { Fault } from '../errors.ts';
-import { limits } from '../limits.ts';
+import { Fault } from '../common/errors.ts';
+import { limits } from '../common/limits.ts';
 import type { ContainerSpec, Labels, Mount } from '../model/spec.ts';
-import { compact } from './compact.ts';
+import { compact } from '../common/compact.ts';
 import { invalid } from './faults.ts';
 import { quote } from './go-text.ts';
 import { TemplateBudget } from './template/budget.ts';

@@ -1,4 +1,4 @@
-import { daemonFault, Fault } from '../errors.ts';
+import { daemonFault, Fault } from '../common/errors.ts';
 
 /** Returns the error for a spec that breaks a rule of Swarm's manager (400, with the gRPC wrapper). */
 export const invalid = (message: string): Fault => new Fault('InvalidArgument', message);

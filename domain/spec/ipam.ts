@@ -1,5 +1,5 @@
 import type { IpamConfig } from '../model/network.ts';
-import { blockSize, blockText, ipBlock, type IpBlock, ipNumber, isWithin } from '../ip.ts';
+import { blockSize, blockText, ipBlock, type IpBlock, ipNumber, isWithin } from '../common/ip.ts';
 
 /** The smallest subnet, in addresses. It must hold a gateway and at least one container. */
 const subnetSizeMin = 4n;

@@ -1,7 +1,7 @@
 /** A job template is a replicated job that never runs. Programs dispatch copies of it, and set only its parameters. */
-import { limits } from '../limits.ts';
+import { limits } from '../common/limits.ts';
 import type { Labels, ServiceMode } from '../model/spec.ts';
-import { itemsOf, labelOf } from './labels.ts';
+import { itemsOf, labelOf } from './labels/read.ts';
 
 export const jobTemplateLabels = {
   parameters: 'natswarm.job.parameters',

@@ -1,4 +1,4 @@
-import { isRecord } from '../same-data.ts';
+import { isRecord } from '../common/same-data.ts';
 import type { JsonSchema } from '../model/json-schema.ts';
 
 /**

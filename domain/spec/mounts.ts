@@ -1,5 +1,5 @@
 import type { Mount, MountType } from '../model/spec.ts';
-import { compact } from './compact.ts';
+import { compact } from '../common/compact.ts';
 import type { TypeOf } from '../model/decode.ts';
 import { badRequest, invalid } from './faults.ts';
 import { quote } from './go-text.ts';

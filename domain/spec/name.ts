@@ -1,4 +1,4 @@
-import { limits } from '../limits.ts';
+import { limits } from '../common/limits.ts';
 import { invalid } from './faults.ts';
 
 /** A DNS label, or one with `_`. */

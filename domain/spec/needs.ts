@@ -2,8 +2,8 @@ import type { Task } from '../model/objects.ts';
 import type { Needs, PortNeed } from '../model/needs.ts';
 import { portKey } from '../model/ports.ts';
 import type { DiscreteOrNamedResource, Labels, PortConfig } from '../model/spec.ts';
-import { hostAddressesOf } from './engine-labels.ts';
-import { addressText } from '../address.ts';
+import { hostAddressesOf } from './labels/engine.ts';
+import { addressText } from '../common/address.ts';
 
 export type { Needs };
 

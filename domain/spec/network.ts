@@ -1,9 +1,9 @@
 /** Converts the body of `POST /networks/create` to the stored spec, with Docker's errors (swarm-compat §2.8). */
-import { daemonFault, Fault } from '../errors.ts';
-import { limits } from '../limits.ts';
+import { daemonFault, Fault } from '../common/errors.ts';
+import { limits } from '../common/limits.ts';
 import { type IpamConfig, mtuOption, type NetworkSpec, vniOption } from '../model/network.ts';
-import { ipBlock } from '../ip.ts';
-import { compact } from './compact.ts';
+import { ipBlock } from '../common/ip.ts';
+import { compact } from '../common/compact.ts';
 import type { TypeOf } from '../model/decode.ts';
 import {
   always,

@@ -1,7 +1,7 @@
 import type { DualAddress } from '../model/network.ts';
 import type { Task } from '../model/objects.ts';
 import type { NetworkAttachmentConfig, TaskSpec } from '../model/spec.ts';
-import { compact } from './compact.ts';
+import { compact } from '../common/compact.ts';
 import { always, listType, omitEmpty, stringMap, struct, textType } from '../model/decode.ts';
 import { badRequest } from './faults.ts';
 

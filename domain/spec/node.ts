@@ -1,7 +1,7 @@
-import { Fault } from '../errors.ts';
-import { limits } from '../limits.ts';
+import { Fault } from '../common/errors.ts';
+import { limits } from '../common/limits.ts';
 import type { Availability, Labels, NodeRole, NodeSpec } from '../model/spec.ts';
-import { isPrintable } from '../printable.ts';
+import { isPrintable } from '../common/printable.ts';
 import { always, decode, omitEmpty, stringMap, struct, textType } from '../model/decode.ts';
 import { badRequest } from './faults.ts';
 import { quote } from './go-text.ts';

@@ -1,6 +1,6 @@
 import type { Placement } from '../model/spec.ts';
 import { parseConstraints } from './constraint.ts';
-import { compact } from './compact.ts';
+import { compact } from '../common/compact.ts';
 import type { TypeOf } from '../model/decode.ts';
 import type { placementType } from '../model/task-types.ts';
 

@@ -2,7 +2,7 @@
 import type { Service } from '../model/objects.ts';
 import { isMeshPort, isOpen, portKey } from '../model/ports.ts';
 import type { EndpointSpec, PortConfig } from '../model/spec.ts';
-import { compact } from './compact.ts';
+import { compact } from '../common/compact.ts';
 import type { TypeOf } from '../model/decode.ts';
 import { always, listType, omitEmpty, struct, textType, uint32 } from '../model/decode.ts';
 import { badRequest, invalid } from './faults.ts';

@@ -1,4 +1,4 @@
-import { limits } from '../limits.ts';
+import { limits } from '../common/limits.ts';
 
 // Parses the URLs that nodes request for a service, in update checks and for custom metrics. Such a URL either has a host, or is
 // `http://:PORT/PATH`, which addresses the service's own tasks.

@@ -1,8 +1,8 @@
 import type { ServiceSpec } from '../model/spec.ts';
-import { ownerNameOf } from './compose-labels.ts';
-import { volumeSourcesIn } from './engine-labels.ts';
-import { jobBefore } from './gate-labels.ts';
-import { startsAfter } from './labels.ts';
+import { ownerNameOf } from './labels/compose.ts';
+import { volumeSourcesIn } from './labels/engine.ts';
+import { jobBefore } from './labels/gate.ts';
+import { startsAfter } from './labels/read.ts';
 
 /** Returns the names of the services without which this one cannot start or be updated. */
 export const dependenciesOf = ({ Labels, TaskTemplate }: ServiceSpec): readonly string[] =>

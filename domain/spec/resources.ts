@@ -1,5 +1,5 @@
 import type { DiscreteOrNamedResource, ResourceRequirements } from '../model/spec.ts';
-import { compact } from './compact.ts';
+import { compact } from '../common/compact.ts';
 import { invalid } from './faults.ts';
 import { formatG } from './go-text.ts';
 

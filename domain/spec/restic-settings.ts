@@ -1,6 +1,6 @@
-import { checkedText } from '../decoded-text.ts';
+import { checkedText } from '../common/decoded-text.ts';
 import type { Labels } from '../model/spec.ts';
-import { sameData } from '../same-data.ts';
+import { sameData } from '../common/same-data.ts';
 import { envLines, envValue, unquoted } from './env-file.ts';
 import { invalid } from './faults.ts';
 

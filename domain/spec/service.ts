@@ -3,15 +3,15 @@
  * Swarm's checks and errors (swarm-compat §2.6, §3.1). The order is Docker's (decoding, the daemon's conversion, the manager's
  * validation), so that the same error comes first.
  */
-import { limits } from '../limits.ts';
+import { limits } from '../common/limits.ts';
 import { isJob } from '../model/mode.ts';
 import { runsPlugin } from '../model/plugin.ts';
 import { usesMesh } from '../model/ports.ts';
 import type { NetworkAttachmentConfig, ServiceMode, ServiceSpec, TaskSpec } from '../model/spec.ts';
-import { checkAccessLabels } from './access-labels.ts';
-import { checkCanaryLabels } from './canary-labels.ts';
-import { compact } from './compact.ts';
-import { withLabelledFields } from './compose-labels.ts';
+import { checkAccessLabels } from './labels/access.ts';
+import { checkCanaryLabels } from './labels/canary.ts';
+import { compact } from '../common/compact.ts';
+import { withLabelledFields } from './labels/compose.ts';
 import { checkContainer, containerFrom } from './container.ts';
 import {
   always,
@@ -27,13 +27,13 @@ import {
 import { checkDns } from './dns.ts';
 import { badRequest, invalid } from './faults.ts';
 import { isJobTemplate, templateMode } from './job-template.ts';
-import { checkPlacementLabel, checkPriorityLabel, checkStartLabel } from './labels.ts';
+import { checkPlacementLabel, checkPriorityLabel, checkStartLabel } from './labels/read.ts';
 import { checkName } from './name.ts';
 import { checkNetworks, networksFrom, networksType } from './networks.ts';
 import { checkPlacement, placementFrom } from './placement.ts';
 import { checkRestart, checkUpdateConfig, restartFrom, updateConfigFrom } from './policies.ts';
 import { checkEndpoint, endpointSpecFrom, endpointType } from './ports.ts';
-import { checkPublishLabels } from './publish-labels.ts';
+import { checkPublishLabels } from './labels/publish.ts';
 import { checkResources, resourcesFrom } from './resources.ts';
 import {
   containerType,

@@ -1,7 +1,7 @@
 /** Cluster volumes as clients send them, with the checks and texts of Swarm's manager. */
-import { isId } from '../ids.ts';
+import { isId } from '../common/ids.ts';
 import type { ClusterVolume, VolumeAccessMode, VolumeSpec } from '../model/volume.ts';
-import { compact } from './compact.ts';
+import { compact } from '../common/compact.ts';
 import {
   always,
   decode,

@@ -1,4 +1,4 @@
-import type { Kind, ObjectOf } from '../kinds/table.ts';
+import type { Kind, ObjectOf } from './kinds/table.ts';
 import type { OwnPart } from '../model/template.ts';
 
 /** An object without `meta`, which the store adds when it applies the transaction. */

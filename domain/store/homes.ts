@@ -1,4 +1,4 @@
-import { assert } from '../assert.ts';
+import { assert } from '../common/assert.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
 import type { Draft } from './changes.ts';
 
@@ -15,7 +15,7 @@ export const isSameCopy = (a: VolumeCopy, b: VolumeCopy): boolean =>
   a.nodeId === b.nodeId && a.volume === b.volume;
 
 /**
- * Asserts that a change of a volume's record erases no data that is still needed (rules 1 to 3 of `domain/volumes/lifecycle.ts`). The
+ * Asserts that a change of a volume's record erases no data that is still needed (rules 1 to 3 of `domain/orchestration/volume-placement/lifecycle.ts`). The
  * leader calls it for each such change, before the commit.
  */
 export function assertCopyRules(before: Home | undefined, after: Home): void {

@@ -1,4 +1,4 @@
-import { limits } from '../limits.ts';
+import { limits } from '../common/limits.ts';
 
 /**
  * Measures the log since the last checkpoint, in records and in bytes, because the size of records varies.

@@ -1,5 +1,5 @@
 /** Queries of the state that the core and the features share. */
-import { Fault } from '../errors.ts';
+import { Fault } from '../common/errors.ts';
 import { jobRunOf } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { proxyId } from '../model/proxy.ts';
@@ -8,7 +8,7 @@ import type { StackContent } from '../model/release.ts';
 import type { Labels } from '../model/spec.ts';
 import { isHere } from '../model/task-phase.ts';
 import { isJobTemplate } from '../spec/job-template.ts';
-import { stackOf } from '../spec/stack-label.ts';
+import { stackOf } from '../spec/labels/stack.ts';
 import type { View } from './view.ts';
 
 export const hostOfNode = (view: View, nodeId: string): string =>

@@ -1,4 +1,4 @@
-import { assert } from '../assert.ts';
+import { assert } from '../common/assert.ts';
 import {
   type IndexOf,
   type Kind,
@@ -7,10 +7,10 @@ import {
   type Objects,
   ofKinds,
   table,
-} from '../kinds/table.ts';
+} from './kinds/table.ts';
 import type { Cluster, Meta, Node, Service, Task } from '../model/objects.ts';
 import { templateFrom } from '../model/template.ts';
-import { compact } from '../spec/compact.ts';
+import { compact } from '../common/compact.ts';
 import type { Applied, Change, CreateTask, Transaction } from './changes.ts';
 import { Collection } from './collection.ts';
 import { assertSuccession } from './succession.ts';

@@ -1,6 +1,6 @@
-import { assert } from '../assert.ts';
+import { assert } from '../common/assert.ts';
 import type { Task } from '../model/objects.ts';
-import { taskStateRank } from '../task-state.ts';
+import { taskStateRank } from '../common/task-state.ts';
 import type { Applied } from './changes.ts';
 import { assertCopyRules } from './homes.ts';
 

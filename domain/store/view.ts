@@ -1,4 +1,4 @@
-import type { IndexOf, Kind, ObjectOf } from '../kinds/table.ts';
+import type { IndexOf, Kind, ObjectOf } from './kinds/table.ts';
 import type { Cluster, Node, Service, Task } from '../model/objects.ts';
 
 /** Read access to the state, for decisions. The objects are immutable. */

@@ -2,7 +2,7 @@ import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hasStatus } from '../docker-errors.ts';
 import type { EngineClient } from '../engine-client.ts';
-import { errorText, Fault } from '../../domain/errors.ts';
+import { errorText, Fault } from '../../domain/common/errors.ts';
 import { callPlugin, type PluginAddress } from './plugin-call.ts';
 
 /** Where the engine finds plugins. */

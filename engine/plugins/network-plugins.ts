@@ -1,7 +1,7 @@
 import type { EngineClient } from '../engine-client.ts';
 import type { NetworkDrivers } from '../../actors/manager/ports.ts';
-import { Fault } from '../../domain/errors.ts';
-import { limits } from '../../domain/limits.ts';
+import { Fault } from '../../domain/common/errors.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { AddressRange } from '../../domain/model/network.ts';
 import { decode, omitEmpty, stringMap, struct, textType } from '../../domain/model/decode.ts';
 import { timeoutSignal } from '../../lib/clock.ts';

@@ -1,7 +1,7 @@
 import { type IncomingMessage, request as requestHttp } from 'node:http';
 import { type RequestOptions, request as requestHttps } from 'node:https';
-import { limits } from '../../domain/limits.ts';
-import { readAtMost } from '../../domain/read-at-most.ts';
+import { limits } from '../../domain/common/limits.ts';
+import { readAtMost } from '../../domain/common/read-at-most.ts';
 import { jsonFrom } from '../../lib/parse-json.ts';
 
 /** The address of a plugin, as options of its requests. */

@@ -1,6 +1,6 @@
 import type { EngineClient } from '../engine-client.ts';
 import type { SecretDrivers } from '../../actors/manager/ports.ts';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { decode, omitEmpty, struct, textType, base64Bytes } from '../../domain/model/decode.ts';
 import { checkData } from '../../domain/spec/dependency.ts';
 import { timeoutSignal } from '../../lib/clock.ts';

@@ -1,4 +1,4 @@
-import { ipv6Of } from '../../domain/network/dual-stack.ts';
+import { ipv6Of } from '../../domain/orchestration/network/dual-stack.ts';
 import type { Table } from '../tables/tables.ts';
 import { conntrackEntries } from './conntrack.ts';
 

@@ -1,4 +1,4 @@
-import { textDigest } from '../../domain/network/table-digest.ts';
+import { textDigest } from '../../domain/orchestration/network/table-digest.ts';
 
 /*
  * Holds the clients of a service that is scaled to zero. Their packets are dropped, so that they retransmit until a task is serving.

@@ -1,4 +1,4 @@
-import { heldDns } from '../../domain/network/container-dns.ts';
+import { heldDns } from '../../domain/orchestration/network/container-dns.ts';
 
 const dnsFlow = /^udp [ \d]+src=\S+ dst=(\S+) sport=\d+ dport=53 .*?src=(\S+)/gm;
 /** A late response to a deleted flow begins a flow of its own, and the client's next queries count as its replies. */

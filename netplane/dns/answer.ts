@@ -1,6 +1,6 @@
 import * as dns from 'dns-packet';
 import { type Answer, decode, encode, type Packet, type Question } from 'dns-packet';
-import { addressText } from '../../domain/address.ts';
+import { addressText } from '../../domain/common/address.ts';
 import type { NameSource } from './ports.ts';
 
 /** Responses are not cached: a client that resolves the name for each connection always receives the current tasks. */

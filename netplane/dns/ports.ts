@@ -1,4 +1,4 @@
-import type { Resolved } from '../../domain/network/names.ts';
+import type { Resolved } from '../../domain/orchestration/network/names.ts';
 
 /** The names that containers may resolve. */
 export interface NameSource {

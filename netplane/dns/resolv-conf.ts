@@ -5,8 +5,8 @@ import {
   engineResolver,
   engineServersMax,
   isOwnLoopback,
-} from '../../domain/network/container-dns.ts';
-import type { ClusterNames } from '../../domain/network/names.ts';
+} from '../../domain/orchestration/network/container-dns.ts';
+import type { ClusterNames } from '../../domain/orchestration/network/names.ts';
 import { isNameserver, usableDns } from '../../domain/spec/dns.ts';
 import type { NameSource } from './ports.ts';
 

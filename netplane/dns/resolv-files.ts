@@ -13,15 +13,15 @@ import {
 import { join } from 'node:path';
 import type { FileOwner } from '../../actors/agent/ports/hooks.ts';
 import type { ContainerNetwork } from '../../actors/agent/ports/networks.ts';
-import { isInSubnet } from '../../domain/ipv4.ts';
+import { isInSubnet } from '../../domain/common/ipv4.ts';
 import type { Task } from '../../domain/model/objects.ts';
-import { isAttachment } from '../../domain/network/attachable.ts';
+import { isAttachment } from '../../domain/orchestration/network/attachable.ts';
 import {
   engineServers,
   isOwnLoopback,
   ownServersAmong,
   withHiddenNdots,
-} from '../../domain/network/container-dns.ts';
+} from '../../domain/orchestration/network/container-dns.ts';
 import { usableDns } from '../../domain/spec/dns.ts';
 import { optionsIn, resolvConf } from './resolv-conf.ts';
 

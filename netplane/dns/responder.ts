@@ -2,8 +2,8 @@ import { createSocket, type SocketOptions, type Socket as UdpSocket } from 'node
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { heldDns } from '../../domain/network/container-dns.ts';
-import { limits } from '../../domain/limits.ts';
+import { heldDns } from '../../domain/orchestration/network/container-dns.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { background, type Report } from '../../lib/report.ts';
 import { answer, failure, isKnown } from './answer.ts';
 import { askUpstreams } from './forward.ts';

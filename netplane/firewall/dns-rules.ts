@@ -1,4 +1,4 @@
-import { heldDns } from '../../domain/network/container-dns.ts';
+import { heldDns } from '../../domain/orchestration/network/container-dns.ts';
 
 /* nftables rules for containers' DNS queries. The "held" sockets are the DNS sockets that systemd keeps open while the daemon restarts. */
 

@@ -1,5 +1,5 @@
-import { isWhole } from '../../domain/network/engine-rules.ts';
-import { acceptRulesIn } from '../../domain/network/forward-chain.ts';
+import { isWhole } from '../../domain/orchestration/network/engine-rules.ts';
+import { acceptRulesIn } from '../../domain/orchestration/network/forward-chain.ts';
 import { Rounds } from '../../lib/async.ts';
 import { EngineIptables } from './engine-iptables.ts';
 import { proxiedPorts } from './engine-proxies.ts';

@@ -3,12 +3,12 @@ import {
   isFlushed,
   isWhole,
   restoration,
-} from '../../domain/network/engine-rules.ts';
+} from '../../domain/orchestration/network/engine-rules.ts';
 import {
   acceptRulesIn,
   planForwardChain,
   planJumpMove,
-} from '../../domain/network/forward-chain.ts';
+} from '../../domain/orchestration/network/forward-chain.ts';
 import { ifNoRules, type RunProgram } from '../run.ts';
 
 /**

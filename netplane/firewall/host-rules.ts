@@ -1,7 +1,7 @@
 /** The rules that natswarm inserts into other firewalls of the machine (host-firewall.ts). */
 import { challengePort } from '../../domain/model/proxy.ts';
-import { heldDns } from '../../domain/network/container-dns.ts';
-import { probePort, sealedPort } from '../../domain/network/swarm-ports.ts';
+import { heldDns } from '../../domain/orchestration/network/container-dns.ts';
+import { probePort, sealedPort } from '../../domain/orchestration/network/swarm-ports.ts';
 import type { DeviceNames } from '../links/names.ts';
 import { routingMarks } from '../links/routing.ts';
 

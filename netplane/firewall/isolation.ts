@@ -1,5 +1,5 @@
 /** Rules that keep unrelated services apart. */
-import { probePort } from '../../domain/network/swarm-ports.ts';
+import { probePort } from '../../domain/orchestration/network/swarm-ports.ts';
 import { routingMarks } from '../links/routing.ts';
 import type { Entries } from '../tables/ledger.ts';
 import { markBits } from '../tables/traces.ts';

@@ -1,7 +1,7 @@
-import { probePort, sealedPort } from '../../domain/network/swarm-ports.ts';
+import { probePort, sealedPort } from '../../domain/orchestration/network/swarm-ports.ts';
 import { echoRule } from '../links/echo.ts';
 import { probeLength } from '../links/tunnel-probe.ts';
-import { tunnelSubnet } from '../../domain/network/encryption.ts';
+import { tunnelSubnet } from '../../domain/orchestration/network/encryption.ts';
 import type { Machine } from '../ports.ts';
 
 const table = 'table ip tunnel_natswarm';

@@ -1,7 +1,7 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { isIPv6 } from 'node:net';
-import { echoPort } from '../../domain/network/swarm-ports.ts';
+import { echoPort } from '../../domain/orchestration/network/swarm-ports.ts';
 import type { ProbeOutcome } from './tunnel-probe.ts';
 
 export interface EchoOptions {

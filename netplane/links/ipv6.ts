@@ -1,6 +1,6 @@
 import { EngineError } from '../../actors/agent/ports/executor.ts';
 import type { StandInNetwork } from '../../actors/agent/ports/networks.ts';
-import { blocksOverlap, ipBlock } from '../../domain/ip.ts';
+import { blocksOverlap, ipBlock } from '../../domain/common/ip.ts';
 import type { Way } from '../ports.ts';
 
 /**

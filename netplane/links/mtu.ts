@@ -1,11 +1,11 @@
 import { readFile, readlink } from 'node:fs/promises';
-import { ipv4Block, ipv4Number, isIn } from '../../domain/ipv4.ts';
+import { ipv4Block, ipv4Number, isIn } from '../../domain/common/ipv4.ts';
 import type { NetworkRow } from '../../domain/model/network-rows.ts';
 import {
   mtuMin,
   tunnelOverheadBytes,
   vxlanOverheadBytes,
-} from '../../domain/network/encryption.ts';
+} from '../../domain/orchestration/network/encryption.ts';
 import { Queue } from '../../lib/async.ts';
 import { launchersMax } from '../launcher.ts';
 import type { NetworkDevice, PortMtu } from '../ports.ts';

@@ -1,14 +1,14 @@
 import { isIPv6 } from 'node:net';
 import type { StandInNetwork } from '../../actors/agent/ports/networks.ts';
-import { addressText } from '../../domain/address.ts';
+import { addressText } from '../../domain/common/address.ts';
 import { subnetsOf } from '../../domain/model/network.ts';
-import { ipv6Of } from '../../domain/network/dual-stack.ts';
+import { ipv6Of } from '../../domain/orchestration/network/dual-stack.ts';
 import type { DeviceNames } from './names.ts';
 import type { Firewall, NetworkDevice, Opening, Routing } from '../ports.ts';
 import type { Presence } from '../presence.ts';
 import { routingTable } from './routing.ts';
 import { gatewayMac, gatewayOf } from '../tables/traces.ts';
-import { sealedPort } from '../../domain/network/swarm-ports.ts';
+import { sealedPort } from '../../domain/orchestration/network/swarm-ports.ts';
 
 /** A network on this machine: a bridge of the engine with a VXLAN device to the other nodes. */
 export interface LocalOverlay extends StandInNetwork {

@@ -1,5 +1,5 @@
 import { createSocket } from 'node:dgram';
-import { sealedPort } from '../../domain/network/swarm-ports.ts';
+import { sealedPort } from '../../domain/orchestration/network/swarm-ports.ts';
 
 /** The UDP length of a probe: the header and one byte, which is shorter than any VXLAN packet. */
 export const probeLength = 9;

@@ -1,4 +1,4 @@
-import { addressText, parseAddress } from '../../domain/address.ts';
+import { addressText, parseAddress } from '../../domain/common/address.ts';
 
 /* Packets between nodes use IPv4 or IPv6, like the nodes' addresses; their content is IPv4. */
 

@@ -1,6 +1,6 @@
 import { createPrivateKey, createPublicKey, randomBytes } from 'node:crypto';
-import { errorText } from '../../domain/errors.ts';
-import { tunnelOverheadBytes } from '../../domain/network/encryption.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import { tunnelOverheadBytes } from '../../domain/orchestration/network/encryption.ts';
 import type { RunProgram } from '../run.ts';
 
 /** Keys are base64, as WireGuard's own tools print them. */

@@ -1,4 +1,4 @@
-import type { ClusterNames } from '../../domain/network/names.ts';
+import type { ClusterNames } from '../../domain/orchestration/network/names.ts';
 import {
   type NetworkRow,
   type NodeRow,

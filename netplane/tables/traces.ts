@@ -1,7 +1,7 @@
 import { isIPv4, isIPv6 } from 'node:net';
 import { subnetsOf } from '../../domain/model/network.ts';
-import { ipv6Of } from '../../domain/network/dual-stack.ts';
-import { ipv4Block, ipv4Number, isIn } from '../../domain/ipv4.ts';
+import { ipv6Of } from '../../domain/orchestration/network/dual-stack.ts';
+import { ipv4Block, ipv4Number, isIn } from '../../domain/common/ipv4.ts';
 import {
   type NetworkRow,
   type NodeRow,

@@ -3,8 +3,8 @@ import { type IncomingMessage } from 'node:http';
 import { request } from 'node:https';
 import { isIP } from 'node:net';
 import { connect } from 'node:tls';
-import { errorText } from '../../domain/errors.ts';
-import { readAtMost } from '../../domain/read-at-most.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import { readAtMost } from '../../domain/common/read-at-most.ts';
 import { PkiError } from '../errors.ts';
 import type { CfsslClient, CfsslConnect } from '../external-ca.ts';
 

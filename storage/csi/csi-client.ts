@@ -1,6 +1,6 @@
 import { Client, credentials, type ServiceDefinition } from '@grpc/grpc-js';
 import { fromJSON } from '@grpc/proto-loader';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { type CsiService, csiProtocol } from './csi-protocol.ts';
 
 const services = fromJSON(csiProtocol as Parameters<typeof fromJSON>[0], {

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import type { NodeVolumes } from '../../actors/agent/ports/volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
-import { errorText } from '../../domain/errors.ts';
-import { limits } from '../../domain/limits.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { NodeCsiInfo } from '../../domain/model/csi.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { within } from '../../lib/async.ts';

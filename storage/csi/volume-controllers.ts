@@ -3,7 +3,7 @@ import type { VolumeAsk, VolumeControllers } from '../../actors/manager/ports.ts
 import type { Labels } from '../../domain/model/spec.ts';
 import type { Topology } from '../../domain/model/csi.ts';
 import type { VolumeSpec } from '../../domain/model/volume.ts';
-import type { StepResult } from '../../domain/orchestrate/volume-steps.ts';
+import type { StepResult } from '../../domain/orchestration/planners/volume-steps.ts';
 import { findPlugin, type PluginDirs } from '../../engine/plugins/engine-plugins.ts';
 import { capabilityOf, isCapable, withCsi } from './csi.ts';
 import type { CsiPlugin } from './csi-client.ts';

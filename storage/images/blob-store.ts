@@ -2,8 +2,8 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { open, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { EngineError } from '../../actors/agent/ports/executor.ts';
-import { limits } from '../../domain/limits.ts';
-import type { DiskSpace } from '../../domain/disk-room.ts';
+import { limits } from '../../domain/common/limits.ts';
+import type { DiskSpace } from '../../domain/common/disk-room.ts';
 import { spaceOf } from '../disk-space.ts';
 import { Blob } from './blob.ts';
 

@@ -1,7 +1,7 @@
 import type { StoredList } from '../../actors/agent/ports/agent.ts';
 import { EngineError } from '../../actors/agent/ports/executor.ts';
 import type { CleanupAsk, ImageList } from '../../bus/image-bodies.ts';
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import {
   type BuildPeriod,
   isNameless,
@@ -10,9 +10,9 @@ import {
   stepsMax,
   stepsText,
   withoutRemoved,
-} from '../../domain/images/build-steps.ts';
-import type { InspectedImage } from '../../domain/images/offer.ts';
-import { ImageOrigins } from '../../domain/images/origins.ts';
+} from '../../domain/orchestration/images/build-steps.ts';
+import type { InspectedImage } from '../../domain/orchestration/images/offer.ts';
+import { ImageOrigins } from '../../domain/orchestration/images/origins.ts';
 import {
   currentRecord,
   type ImageRecord,
@@ -20,8 +20,8 @@ import {
   referredToBy,
   tagsOf,
   withRecord,
-} from '../../domain/images/removable.ts';
-import { sameData } from '../../domain/same-data.ts';
+} from '../../domain/orchestration/images/removable.ts';
+import { sameData } from '../../domain/common/same-data.ts';
 import { shortImageName } from '../../domain/spec/image.ts';
 import { hasStatus } from '../../engine/docker-errors.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
@@ -44,7 +44,7 @@ type UsageTest = (image: ListedImage) => Promise<boolean>;
 /** How long a new image is exempt from automatic cleanup, because it may be about to be deployed. */
 const graceMs = 600_000;
 
-/** Records the images that natswarm brings to this node, and removes them by the rule of `domain/images/removable.ts`. */
+/** Records the images that natswarm brings to this node, and removes them by the rule of `domain/orchestration/images/removable.ts`. */
 export class ImageCleanup {
   readonly #engine: Engine;
   readonly #records: StoredList<ImageRecord>;

@@ -1,4 +1,4 @@
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { background, type Report } from '../../lib/report.ts';
 import type { BlobStore } from './blob-store.ts';

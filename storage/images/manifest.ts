@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import * as v from 'valibot';
 import { countWithin, readAs } from '../../bus/wire.ts';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { jsonFrom } from '../../lib/parse-json.ts';
 
 export const digestPattern = /^sha256:[0-9a-f]{64}$/;

@@ -1,10 +1,10 @@
 import { open } from 'node:fs/promises';
 import { Agent, type IncomingMessage, request } from 'node:http';
 import type { BusTls } from '../../bus/nats/dialer.ts';
-import type { ImageSource } from '../../domain/images/offer.ts';
-import type { PieceRun } from '../../domain/images/pieces.ts';
-import { limits } from '../../domain/limits.ts';
-import { readAtMost } from '../../domain/read-at-most.ts';
+import type { ImageSource } from '../../domain/orchestration/images/offer.ts';
+import type { PieceRun } from '../../domain/orchestration/images/pieces.ts';
+import { limits } from '../../domain/common/limits.ts';
+import { readAtMost } from '../../domain/common/read-at-most.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
 import type { Blob } from './blob.ts';

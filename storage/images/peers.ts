@@ -1,15 +1,15 @@
 import { EngineError } from '../../actors/agent/ports/executor.ts';
 import type { BusTls } from '../../bus/nats/dialer.ts';
-import { errorText } from '../../domain/errors.ts';
-import type { ImageSource } from '../../domain/images/offer.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import type { ImageSource } from '../../domain/orchestration/images/offer.ts';
 import {
   choosePieces,
   type Holder,
   type PieceRun,
   type PieceShare,
   pieceStates,
-} from '../../domain/images/pieces.ts';
-import { limits } from '../../domain/limits.ts';
+} from '../../domain/orchestration/images/pieces.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { backoffMs } from '../../lib/async.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
 import { background, type Report } from '../../lib/report.ts';

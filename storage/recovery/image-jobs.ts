@@ -2,10 +2,10 @@ import { randomUUID } from 'node:crypto';
 import { pipeline } from 'node:stream/promises';
 import type { JobResult } from '../../actors/agent/ports/storage.ts';
 import type { VolumeJob } from '../../bus/storage-bodies.ts';
-import { errorText } from '../../domain/errors.ts';
-import { aliasOf } from '../../domain/images/offer.ts';
-import { imageSnapshotIn, imageTag } from '../../domain/recovery/images.ts';
-import { completeSnapshots } from '../../domain/backups/snapshots.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import { aliasOf } from '../../domain/orchestration/images/offer.ts';
+import { imageSnapshotIn, imageTag } from '../../domain/volumes/recovery/images.ts';
+import { completeSnapshots } from '../../domain/volumes/backups/snapshots.ts';
 import { withTag } from '../../engine/docker-config.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import {

@@ -2,10 +2,10 @@ import { randomUUID } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import { finished } from 'node:stream/promises';
 import type { RecoveryStore } from '../../actors/manager/ports.ts';
-import { errorText } from '../../domain/errors.ts';
-import { imageSnapshotIn, imageTag } from '../../domain/recovery/images.ts';
-import { imageRepository, stateRepository } from '../../domain/recovery/repository.ts';
-import { completeSnapshots, expiredSnapshots } from '../../domain/backups/snapshots.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import { imageSnapshotIn, imageTag } from '../../domain/volumes/recovery/images.ts';
+import { imageRepository, stateRepository } from '../../domain/volumes/recovery/repository.ts';
+import { completeSnapshots, expiredSnapshots } from '../../domain/volumes/backups/snapshots.ts';
 import { withPrograms, writeTo } from '../volumes/programs.ts';
 import { isAbsentRepository, Repository } from '../volumes/restic.ts';
 

@@ -7,13 +7,13 @@ import {
   FinalError,
   type FoundContainer,
 } from '../../actors/agent/ports/executor.ts';
-import { assert } from '../../domain/assert.ts';
-import { termsFor } from '../../domain/backups/backup.ts';
-import { runIdOf } from '../../domain/backups/snapshots.ts';
-import { decodedText } from '../../domain/decoded-text.ts';
-import { setNewest } from '../../domain/maps.ts';
+import { assert } from '../../domain/common/assert.ts';
+import { termsFor } from '../../domain/volumes/backups/backup.ts';
+import { runIdOf } from '../../domain/volumes/backups/snapshots.ts';
+import { decodedText } from '../../domain/common/decoded-text.ts';
+import { setNewest } from '../../domain/common/maps.ts';
 import type { ContainerStatus } from '../../domain/model/objects.ts';
-import { type BackupPlan, copiesFiles, volumesSavedBy } from '../../domain/spec/backup-labels.ts';
+import { type BackupPlan, copiesFiles, volumesSavedBy } from '../../domain/spec/labels/backup.ts';
 import type { StorageTask } from '../../engine/docker-executor.ts';
 import { inspectContainer } from '../../engine/engine-containers.ts';
 import { requireUnmarked } from '../../engine/move-marks.ts';

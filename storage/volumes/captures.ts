@@ -1,9 +1,9 @@
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { assert } from '../../domain/assert.ts';
-import { errorText } from '../../domain/errors.ts';
-import { snapshotTags } from '../../domain/backups/snapshots.ts';
-import { sameData } from '../../domain/same-data.ts';
+import { assert } from '../../domain/common/assert.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import { snapshotTags } from '../../domain/volumes/backups/snapshots.ts';
+import { sameData } from '../../domain/common/same-data.ts';
 import { singleFile } from '../../engine/directories.ts';
 import { isEmptyDir } from '../../engine/volume-notes.ts';
 import { ownerOf } from './layout.ts';

@@ -1,10 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import { PassThrough, type Writable } from 'node:stream';
-import { errorText } from '../../domain/errors.ts';
-import { variableValues } from '../../domain/redaction/private-values.ts';
-import { type PrivateValue, redact } from '../../domain/redaction/redact.ts';
-import type { BackupPlan } from '../../domain/spec/backup-labels.ts';
-import { ArchiveMatcher, type ArchiveRoot } from '../../domain/transfers/archive-layout.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import { variableValues } from '../../domain/monitoring/redaction/private-values.ts';
+import { type PrivateValue, redact } from '../../domain/monitoring/redaction/redact.ts';
+import type { BackupPlan } from '../../domain/spec/labels/backup.ts';
+import { ArchiveMatcher, type ArchiveRoot } from '../../domain/volumes/transfers/archive-layout.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import { execIn, inspectContainer, isActiveContainer } from '../../engine/engine-containers.ts';
 import { within } from '../../lib/async.ts';

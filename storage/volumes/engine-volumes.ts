@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import type { VolumeJob } from '../../bus/storage-bodies.ts';
-import { daemonFault, type Fault } from '../../domain/errors.ts';
-import { isDirectory, volumeWord } from '../../domain/volumes/directories.ts';
-import { refusals } from '../../domain/transfers/erasure.ts';
+import { daemonFault, type Fault } from '../../domain/common/errors.ts';
+import { isDirectory, volumeWord } from '../../domain/orchestration/volume-placement/directories.ts';
+import { refusals } from '../../domain/volumes/transfers/erasure.ts';
 import { swarmLabels } from '../../engine/docker-config.ts';
 import { EngineReply, hasStatus } from '../../engine/docker-errors.ts';
 import type { EngineVolume } from '../../engine/docker-volumes.ts';
@@ -79,7 +79,7 @@ export async function untilUnused(
 type Expected = Pick<Extract<VolumeJob, { do: 'remove' }>, 'dataId' | 'mustBeUnchanged'>;
 
 /**
- * Erases a copy of a volume. It is the only function that does (`domain/volumes/lifecycle.ts` decides when). It also removes the stopped
+ * Erases a copy of a volume. It is the only function that does (`domain/orchestration/volume-placement/lifecycle.ts` decides when). It also removes the stopped
  * containers of past tasks that still refer to the volume. A tracked directory belongs to its user, and is only forgotten.
  */
 export async function eraseVolume(

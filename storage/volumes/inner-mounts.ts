@@ -1,7 +1,7 @@
 import { FinalError } from '../../actors/agent/ports/executor.ts';
 import type { BackupTerms } from '../../domain/model/backup-terms.ts';
-import { directoriesLabel } from '../../domain/spec/volume-labels.ts';
-import { isWithin, volumeWord } from '../../domain/volumes/directories.ts';
+import { directoriesLabel } from '../../domain/spec/labels/volume.ts';
+import { isWithin, volumeWord } from '../../domain/orchestration/volume-placement/directories.ts';
 import { holdsNothing } from '../../engine/holds-nothing.ts';
 import { mountsBelow } from '../mounts.ts';
 import { isOnLocalType } from './path-storage.ts';

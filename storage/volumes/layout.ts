@@ -6,8 +6,8 @@ import type {
   ArchiveMatcher,
   ArchiveRoot,
   FileEntry,
-} from '../../domain/transfers/archive-layout.ts';
-import { type StoredSnapshot, tagOf } from '../../domain/backups/snapshots.ts';
+} from '../../domain/volumes/transfers/archive-layout.ts';
+import { type StoredSnapshot, tagOf } from '../../domain/volumes/backups/snapshots.ts';
 import { launch, type Launched } from './programs.ts';
 
 /**

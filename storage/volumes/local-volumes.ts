@@ -7,17 +7,17 @@ import type {
   VolumeStorage,
 } from '../../actors/agent/ports/storage.ts';
 import type { VolumeArchive, VolumeJob, VolumeOffer } from '../../bus/storage-bodies.ts';
-import { listedSnapshots, type Snapshot } from '../../domain/backups/snapshots.ts';
-import { errorText } from '../../domain/errors.ts';
+import { listedSnapshots, type Snapshot } from '../../domain/volumes/backups/snapshots.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import type { DiskUsage, EngineDisks } from '../../domain/model/disks.ts';
 import type { PathStorage } from '../../domain/model/host-path.ts';
 import type { MoveMark, Observation, PathFacts } from '../../domain/model/volume-home.ts';
-import { compact } from '../../domain/spec/compact.ts';
-import { isNodeLocal, isVolumeName } from '../../domain/spec/volume-labels.ts';
-import { serverAddressIn } from '../../domain/tracking/devices.ts';
-import { spareName } from '../../domain/volumes/copies.ts';
-import { isUnknownMove, outdatedText } from '../../domain/volumes/marks.ts';
-import { occupiedTargetText } from '../../domain/volumes/overwrite.ts';
+import { compact } from '../../domain/common/compact.ts';
+import { isNodeLocal, isVolumeName } from '../../domain/spec/labels/volume.ts';
+import { serverAddressIn } from '../../domain/volumes/discovery/devices.ts';
+import { spareName } from '../../domain/orchestration/volume-placement/copies.ts';
+import { isUnknownMove, outdatedText } from '../../domain/orchestration/volume-placement/marks.ts';
+import { occupiedTargetText } from '../../domain/orchestration/volume-placement/overwrite.ts';
 import { locate } from '../../engine/directories.ts';
 import { type EngineVolume, listVolumes } from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';

@@ -3,7 +3,7 @@
  * the commands of one machine share a login. A script arranges that, because a restore runs restic on servers without natswarm.
  */
 import { createHash } from 'node:crypto';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 
 /** The sessions that share one SSH login. sshd allows ten by default, and frees them a moment after they end. */

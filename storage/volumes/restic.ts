@@ -1,6 +1,6 @@
 import type { JobRun } from '../../actors/agent/ports/storage.ts';
-import { errorText } from '../../domain/errors.ts';
-import { limits } from '../../domain/limits.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import {
   type ResticSettings,
@@ -12,7 +12,7 @@ import {
   snapshotTags,
   type StoredSnapshot,
   tagOf,
-} from '../../domain/backups/snapshots.ts';
+} from '../../domain/volumes/backups/snapshots.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
 import {
   exitCodeIn,

@@ -1,9 +1,9 @@
 import { mkdir } from 'node:fs/promises';
 import type { JobResult, JobRun } from '../../actors/agent/ports/storage.ts';
 import type { VolumeJob } from '../../bus/storage-bodies.ts';
-import { isDataId } from '../../domain/spec/volume-labels.ts';
-import { ArchiveMatcher } from '../../domain/transfers/archive-layout.ts';
-import { volumeWord } from '../../domain/volumes/directories.ts';
+import { isDataId } from '../../domain/spec/labels/volume.ts';
+import { ArchiveMatcher } from '../../domain/volumes/transfers/archive-layout.ts';
+import { volumeWord } from '../../domain/orchestration/volume-placement/directories.ts';
 import {
   chooseSnapshot,
   completeSnapshots,
@@ -12,7 +12,7 @@ import {
   type Snapshot,
   snapshotTags,
   tagOf,
-} from '../../domain/backups/snapshots.ts';
+} from '../../domain/volumes/backups/snapshots.ts';
 import type { EngineVolume } from '../../engine/docker-volumes.ts';
 import { extractInto, gunzipped } from './archive.ts';
 import { requireSpace } from './engine-volumes.ts';

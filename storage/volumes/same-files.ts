@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { createReadStream, type Stats } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
-import { shellWord, shellWords } from '../../domain/shell.ts';
-import { holdsNoData, isWithin } from '../../domain/volumes/directories.ts';
+import { shellWord, shellWords } from '../../domain/common/shell.ts';
+import { holdsNoData, isWithin } from '../../domain/orchestration/volume-placement/directories.ts';
 import type { EngineVolume } from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import { inspectContainer } from '../../engine/engine-containers.ts';

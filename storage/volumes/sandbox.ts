@@ -1,4 +1,4 @@
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 
 /*
  * Confines the programs that copy volumes. Whatever a peer, an archive, a repository or a link in the volume makes them do, they have

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { hasRoom } from '../../domain/recovery/verification.ts';
+import { hasRoom } from '../../domain/volumes/recovery/verification.ts';
 import type { EngineVolume } from '../../engine/docker-volumes.ts';
 import { besideData, isEmptyDir } from '../../engine/volume-notes.ts';
 import { pause, systemClock } from '../../lib/clock.ts';

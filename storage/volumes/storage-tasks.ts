@@ -1,7 +1,7 @@
 import type { StoredList } from '../../actors/agent/ports/agent.ts';
 import type { Controller } from '../../actors/agent/ports/executor.ts';
-import { verifyPlanOf } from '../../domain/recovery/verify-plan.ts';
-import { backupPlanOf } from '../../domain/spec/backup-labels.ts';
+import { verifyPlanOf } from '../../domain/volumes/recovery/verify-plan.ts';
+import { backupPlanOf } from '../../domain/spec/labels/backup.ts';
 import type { StorageTask } from '../../engine/docker-executor.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import { Queue } from '../../lib/async.ts';

@@ -7,7 +7,7 @@ import {
   isSystemPath,
   isWithin,
   pathOfDirectory,
-} from '../../domain/volumes/directories.ts';
+} from '../../domain/orchestration/volume-placement/directories.ts';
 import {
   directoryAt,
   findDirectory,

@@ -1,6 +1,6 @@
 import { statSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { decodedText } from '../../domain/decoded-text.ts';
+import { decodedText } from '../../domain/common/decoded-text.ts';
 import type {
   ContainerExit,
   ContainerRun,
@@ -8,14 +8,14 @@ import type {
   FoundContainer,
 } from '../../actors/agent/ports/executor.ts';
 import { type ContainerParts, noHooks } from '../../actors/agent/ports/hooks.ts';
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import type { ContainerStatus } from '../../domain/model/objects.ts';
 import type { Mount } from '../../domain/model/spec.ts';
 import {
   outputMark,
   type VerifyPlan,
   verifySecretFile,
-} from '../../domain/recovery/verify-plan.ts';
+} from '../../domain/volumes/recovery/verify-plan.ts';
 import { singleFile } from '../../engine/directories.ts';
 import type { StorageTask } from '../../engine/docker-executor.ts';
 import {

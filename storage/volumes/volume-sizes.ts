@@ -1,4 +1,4 @@
-import { budgetParts, isMeasurementDue } from '../../domain/volumes/size-budget.ts';
+import { budgetParts, isMeasurementDue } from '../../domain/orchestration/volume-placement/size-budget.ts';
 import { Queue, within } from '../../lib/async.ts';
 import type { Clock } from '../../lib/clock.ts';
 
@@ -28,7 +28,7 @@ interface Entry {
 /** A volume on which no report was requested for this long is forgotten, ms. */
 const keptMs = 3_600_000;
 
-/** Caches the sizes of a node's volumes, and measures them one at a time, by the rules in `domain/volumes/size-budget.ts`. */
+/** Caches the sizes of a node's volumes, and measures them one at a time, by the rules in `domain/orchestration/volume-placement/size-budget.ts`. */
 export class VolumeSizes {
   readonly #clock: Pick<Clock, 'now'>;
   readonly #diskUsage: (dir: string) => Promise<number>;

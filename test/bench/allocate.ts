@@ -1,9 +1,9 @@
 import { strict as assert } from 'node:assert';
 import { performance } from 'node:perf_hooks';
-import { Allocator } from '../../domain/allocate/allocator.ts';
+import { Allocator } from '../../domain/orchestration/allocator/allocator.ts';
 import type { Change } from '../../domain/store/changes.ts';
 import { Store } from '../../domain/store/store.ts';
-import { aNetwork, aService, put } from '../unit/domain/network/state.ts';
+import { aNetwork, aService, put } from '../unit/domain/orchestration/network/state.ts';
 import { median } from './statistics.ts';
 
 const networks = Array.from({ length: 10 }, (_, i) => `net${i}`);

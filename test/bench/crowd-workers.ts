@@ -3,7 +3,7 @@
 
 import { randomBytes } from 'node:crypto';
 import process from 'node:process';
-import { newestLevel } from '../../domain/format/levels.ts';
+import { newestLevel } from '../../domain/store/format/levels.ts';
 import { Agent } from '../../actors/agent/agent.ts';
 import { StorageHandler } from '../../actors/agent/storage-handler.ts';
 import { BusConnection } from '../../bus/nats/bus.ts';
@@ -11,7 +11,7 @@ import { connectLink, type NatsLink } from '../../bus/nats/link.ts';
 import { type LeaderTerm, membershipFrom } from '../../bus/protocol.ts';
 import { subjects } from '../../bus/subjects.ts';
 import { joinThrough, tokenFrom } from '../../daemon/node/join-cluster.ts';
-import { idFromBytes } from '../../domain/ids.ts';
+import { idFromBytes } from '../../domain/common/ids.ts';
 import { createRequest, generateKeys, privateKeyToPem } from '../../pki/mod.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { Registry } from '../../supervisors/registry.ts';

@@ -1,5 +1,5 @@
 import { filtered } from '../../domain/model/docker-api.ts';
-import { stackLabel } from '../../domain/spec/stack-label.ts';
+import { stackLabel } from '../../domain/spec/labels/stack.ts';
 import type { Daemon } from '../support/daemon.ts';
 import { until } from '../support/engine.ts';
 import { withManager } from '../support/one-manager.ts';

@@ -5,7 +5,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { LocalVolume } from '../../domain/operations/local-volume.ts';
+import type { LocalVolume } from '../../domain/interface/operations/local-volume.ts';
 import { loadImages, SLEEP, until } from '../support/engine.ts';
 import { type OneManager, withManager } from '../support/one-manager.ts';
 import { range } from '../support/tier.ts';

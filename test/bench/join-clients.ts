@@ -3,7 +3,7 @@
 
 import process from 'node:process';
 import { connect, createSecureContext, type SecureContext } from 'node:tls';
-import { newestLevel } from '../../domain/format/levels.ts';
+import { newestLevel } from '../../domain/store/format/levels.ts';
 import { createRequest, generateKeys } from '../../pki/mod.ts';
 
 export interface JoinOrder {

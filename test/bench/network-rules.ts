@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ipv4Text } from '../../domain/ipv4.ts';
+import { ipv4Text } from '../../domain/common/ipv4.ts';
 import type { TableRow } from '../../domain/model/network-rows.ts';
 import { DeviceNames } from '../../netplane/links/names.ts';
 import { Presence } from '../../netplane/presence.ts';
@@ -8,7 +8,7 @@ import { Problems } from '../../netplane/problems.ts';
 import { run } from '../../netplane/run.ts';
 import { Table } from '../../netplane/tables/tables.ts';
 import { Traffic } from '../../netplane/traffic.ts';
-import { aNetworkRow } from '../unit/domain/network/state.ts';
+import { aNetworkRow } from '../unit/domain/orchestration/network/state.ts';
 import { median } from './statistics.ts';
 
 const services = 10_000;

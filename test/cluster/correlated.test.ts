@@ -1,7 +1,7 @@
 // The leader and a worker lose power together. test/sim/deadlines.test.ts has the exact deadline.
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { searchMsMax } from '../../domain/assign/leader-search.ts';
+import { searchMsMax } from '../../domain/orchestration/sessions/leader-search.ts';
 import { until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { join, swarmOfManagers, untilManagers } from '../support/swarm-hosts.ts';

@@ -3,7 +3,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join as pathTo } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { newestLevel } from '../../domain/format/levels.ts';
+import { newestLevel } from '../../domain/store/format/levels.ts';
 import type { Daemon } from '../support/daemon.ts';
 import { SLEEP, until } from '../support/engine.ts';
 import { HostVersions } from '../support/host-versions.ts';

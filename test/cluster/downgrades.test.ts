@@ -3,7 +3,7 @@
 import { chmodSync } from 'node:fs';
 import { afterAll, beforeAll, test as always, expect } from '@jest/globals';
 import { version } from '../../daemon/version.ts';
-import { newestLevel } from '../../domain/format/levels.ts';
+import { newestLevel } from '../../domain/store/format/levels.ts';
 import { must } from '../support/debian-host.ts';
 import { BASH, type CommandResult, until } from '../support/engine.ts';
 import { releasedProgram } from '../support/released-program.ts';

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { stalledAfterMs } from '../../domain/members/stalls.ts';
+import { stalledAfterMs } from '../../domain/managers/membership/stalls.ts';
 import { type Hosts, startHosts } from '../support/hosts.ts';
 import { join, Load, swarmOfManagers, untilManagers } from '../support/swarm-hosts.ts';
 import { powerOn } from '../support/volumes.ts';

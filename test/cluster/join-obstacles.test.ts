@@ -2,7 +2,7 @@
 
 import { spawn } from 'node:child_process';
 import { afterEach, expect, test } from '@jest/globals';
-import { newestLevel } from '../../domain/format/levels.ts';
+import { newestLevel } from '../../domain/store/format/levels.ts';
 import { until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { isWorker, swarmOfManagers, write } from '../support/swarm-hosts.ts';

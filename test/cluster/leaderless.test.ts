@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { afterEach, expect, test } from '@jest/globals';
 import { createActor } from 'xstate';
-import { noLeaderText } from '../../domain/errors.ts';
+import { noLeaderText } from '../../domain/common/errors.ts';
 import { Swarm, serviceActor, succeeded } from '../../sdk/mod.ts';
 import { letIn } from '../support/bus-clients.ts';
 import type { Daemon } from '../support/daemon.ts';

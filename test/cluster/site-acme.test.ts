@@ -7,7 +7,7 @@ import { createServer, request, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { TokenBucket } from '../../domain/assign/bucket.ts';
+import { TokenBucket } from '../../domain/common/bucket.ts';
 import { until } from '../support/engine.ts';
 import { visit } from '../support/https.ts';
 import { selfSigned } from '../support/pebble.ts';

@@ -1,7 +1,7 @@
 // `natswarm node upgrade` on an autolocked swarm of 0.4.0, with the managers s1 to s3. Each test continues from the previous one.
 
 import { afterAll, test as always, beforeAll, expect } from '@jest/globals';
-import { floorLevel } from '../../domain/format/levels.ts';
+import { floorLevel } from '../../domain/store/format/levels.ts';
 import { version } from '../../daemon/version.ts';
 import { must } from '../support/debian-host.ts';
 import { BASH, type CommandResult, SLEEP, until } from '../support/engine.ts';

@@ -3,7 +3,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, test } from '@jest/globals';
-import { floorLevel, newestLevel } from '../../domain/format/levels.ts';
+import { floorLevel, newestLevel } from '../../domain/store/format/levels.ts';
 import { SLEEP, until } from '../support/engine.ts';
 import { isExtended } from '../support/extended.ts';
 import { containersOn, HostVersions } from '../support/host-versions.ts';

@@ -1,7 +1,7 @@
 // Rolling upgrades: daemons that take themselves for an older or a newer natswarm, one after the other, under load.
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { floorLevel } from '../../domain/format/levels.ts';
+import { floorLevel } from '../../domain/store/format/levels.ts';
 import { SLEEP, until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import {

@@ -3,7 +3,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join as pathTo } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import type { VolumeSnapshot } from '../../domain/operations/local-volume.ts';
+import type { VolumeSnapshot } from '../../domain/interface/operations/local-volume.ts';
 import { SLEEP, until } from '../support/engine.ts';
 import { HostVersions } from '../support/host-versions.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';

@@ -3,7 +3,7 @@
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import type { VolumeSnapshot } from '../../domain/operations/local-volume.ts';
+import type { VolumeSnapshot } from '../../domain/interface/operations/local-volume.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { type CommandResult, SLEEP, until } from '../support/engine.ts';
 import type { Host, Hosts } from '../support/hosts.ts';

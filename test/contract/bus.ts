@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { Bus, BusMessage } from '../../bus/ports.ts';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 
 /** One bus for a whole suite, and the means to trouble it. */
 export interface BusHarness {

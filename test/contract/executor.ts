@@ -5,7 +5,7 @@ import {
   type LogOptions,
   NoContainer,
 } from '../../actors/agent/ports/executor.ts';
-import { chunksIn } from '../../domain/logs/frames.ts';
+import { chunksIn } from '../../domain/monitoring/logs/frames.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { ContainerSpec } from '../../domain/model/spec.ts';
 

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import type { JobResult, VolumeStorage } from '../../actors/agent/ports/storage.ts';
 import type { VolumeJob, VolumeOffer } from '../../bus/storage-bodies.ts';
-import { spareName } from '../../domain/volumes/copies.ts';
+import { spareName } from '../../domain/orchestration/volume-placement/copies.ts';
 
 export interface StorageNode {
   readonly id: string;

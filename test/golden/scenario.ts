@@ -1,14 +1,14 @@
 // A scenario is a text: lines that begin with `$ ` are commands, the lines below each are what comes of it.
 
-import { durationIn } from '../../domain/duration.ts';
-import { errorText } from '../../domain/errors.ts';
+import { durationIn } from '../../domain/common/duration.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import { type Node, type Service, type Task, taskName } from '../../domain/model/objects.ts';
 import { reasonText } from '../../domain/model/reason.ts';
-import { serviceReasons } from '../../domain/orchestrate/reasons.ts';
+import { serviceReasons } from '../../domain/orchestration/planners/reasons.ts';
 import type { Applied } from '../../domain/store/changes.ts';
-import { isTerminal } from '../../domain/task-state.ts';
-import { problems } from '../../domain/problems/problems.ts';
-import { NetworkWorld } from '../unit/domain/allocate/world.ts';
+import { isTerminal } from '../../domain/common/task-state.ts';
+import { problems } from '../../domain/monitoring/problems/problems.ts';
+import { NetworkWorld } from '../unit/domain/orchestration/allocator/world.ts';
 import { withFlags } from './service-flags.ts';
 
 /** The scenario with what its commands print today. */

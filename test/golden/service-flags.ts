@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { durationIn } from '../../domain/duration.ts';
+import { durationIn } from '../../domain/common/duration.ts';
 
 const nanos = (text: string): number => (durationIn(text) ?? Number.NaN) * 1e6;
 const bytes = (text: string): number => Number(text.replace(/G$/, '')) * 2 ** 30;

@@ -11,9 +11,9 @@ import { afterEach, describe, expect, test } from '@jest/globals';
 import { SMTPServer, type SMTPServerOptions } from 'smtp-server';
 import { Webhook } from 'standardwebhooks';
 import { sendAlert } from '../../daemon/manager/alert-sender.ts';
-import type { Delivery } from '../../domain/alerts/delivery.ts';
-import { ehloName } from '../../domain/alerts/protocols.ts';
-import { destinationIn } from '../../domain/alert-targets/target.ts';
+import type { Delivery } from '../../domain/monitoring/alerts/delivery.ts';
+import { ehloName } from '../../domain/monitoring/alerts/protocols.ts';
+import { destinationIn } from '../../domain/monitoring/alert-targets/target.ts';
 import type { TargetType } from '../../domain/model/alerting.ts';
 import { AlertedSwarm } from '../support/alerted-swarm.ts';
 

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { json } from 'node:stream/consumers';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { aService, aTask, FakeSwarm, type Front, startFront } from '../support/api.ts';
 
 /** Lists that are larger than V8's longest text, and than a client wants to hold. */

@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { Agent, get, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { noLeader } from '../../actors/manager/faults.ts';
-import { Fault } from '../../domain/errors.ts';
+import { Fault } from '../../domain/common/errors.ts';
 import type { Service } from '../../domain/model/objects.ts';
 import {
   aNetwork,

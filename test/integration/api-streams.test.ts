@@ -10,8 +10,8 @@ import {
 } from 'node:http';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { LogChunk } from '../../domain/logs/frames.ts';
-import { daemonFault, Fault } from '../../domain/errors.ts';
+import type { LogChunk } from '../../domain/monitoring/logs/frames.ts';
+import { daemonFault, Fault } from '../../domain/common/errors.ts';
 import {
   aService,
   aTask,

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from '@jest/globals';
-import { completeSnapshots, firstPassOf } from '../../domain/backups/snapshots.ts';
+import { completeSnapshots, firstPassOf } from '../../domain/volumes/backups/snapshots.ts';
 import { Random } from '../../simulation/random.ts';
 import { type Captured, DirectoryCapture } from '../../storage/volumes/captures.ts';
 import { Repository } from '../../storage/volumes/restic.ts';

@@ -6,7 +6,7 @@ import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { connect as connectTls, type ConnectionOptions, type TLSSocket } from 'node:tls';
-import { newestLevel } from '../../domain/format/levels.ts';
+import { newestLevel } from '../../domain/store/format/levels.ts';
 import { createRequest, generateKeys } from '../../pki/mod.ts';
 import { residentBytes } from '../support/daemon.ts';
 import { run, until } from '../support/engine.ts';

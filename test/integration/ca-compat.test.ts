@@ -1,13 +1,13 @@
-// What dockerd's own swarm mode says to changes of the root, against the decisions of domain/ca.
+// What dockerd's own swarm mode says to changes of the root, against the decisions of domain/managers/ca.
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { request } from 'node:http';
-import { caAfter } from '../../domain/ca/rotation.ts';
-import { Fault } from '../../domain/errors.ts';
+import { caAfter } from '../../domain/managers/ca/rotation.ts';
+import { Fault } from '../../domain/common/errors.ts';
 import { clusterSpecForUpdate } from '../../domain/spec/cluster.ts';
 import { caTools, createCluster } from '../../pki/mod.ts';
 import { type Engine, startEngine } from '../support/engine.ts';
-import { clusterWith, keyKinds, opensslKey, opensslRoot } from '../unit/domain/ca/helpers.ts';
+import { clusterWith, keyKinds, opensslKey, opensslRoot } from '../unit/domain/managers/ca/helpers.ts';
 import { openssl } from '../unit/pki/support.ts';
 
 let engine: Engine;

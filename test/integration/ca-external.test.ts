@@ -10,7 +10,7 @@ import type { Daemon } from '../support/daemon.ts';
 import { until } from '../support/engine.ts';
 import { certificate, type Pair, startPair } from '../support/pair.ts';
 import { nodeIdOf } from '../support/swarm-hosts.ts';
-import { opensslRoot } from '../unit/domain/ca/helpers.ts';
+import { opensslRoot } from '../unit/domain/managers/ca/helpers.ts';
 
 interface ExternalCa {
   readonly url: string;

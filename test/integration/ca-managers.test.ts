@@ -5,7 +5,7 @@ import { type BusConnection, connectBus } from '../../bus/nats/bus.ts';
 import { subjects } from '../../bus/subjects.ts';
 import { tlsOf } from '../../daemon/wiring.ts';
 import { NodeFiles } from '../../daemon/node/node-files.ts';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { Daemon } from '../support/daemon.ts';
 import { SLEEP, until } from '../support/engine.ts';
 import { joinThrough } from '../support/join.ts';

@@ -1,4 +1,4 @@
-// `docker swarm ca --rotate` of the real CLI, with its progress, against the API in front of decisions of domain/ca and
+// `docker swarm ca --rotate` of the real CLI, with its progress, against the API in front of decisions of domain/managers/ca and
 // real certificates. Manager and nodes are played here; the real ones are in ca-rotation.test.ts.
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
@@ -6,9 +6,9 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createApi } from '../../api/server.ts';
-import { planRotation } from '../../domain/ca/plan-rotation.ts';
-import { authorityOf, trustedRootsPem } from '../../domain/ca/signing.ts';
-import { commands } from '../../domain/commands/mod.ts';
+import { planRotation } from '../../domain/managers/ca/plan-rotation.ts';
+import { authorityOf, trustedRootsPem } from '../../domain/managers/ca/signing.ts';
+import { commands } from '../../domain/interface/commands/mod.ts';
 import type { Cluster } from '../../domain/model/objects.ts';
 import {
   Authority,
@@ -21,7 +21,7 @@ import {
 } from '../../pki/mod.ts';
 import { aCluster, aNode, FakeSwarm } from '../support/api.ts';
 import { dockerCli, until } from '../support/engine.ts';
-import { opensslRoot } from '../unit/domain/ca/helpers.ts';
+import { opensslRoot } from '../unit/domain/managers/ca/helpers.ts';
 
 const tools = {
   ...caTools(Date.now),

@@ -7,7 +7,7 @@ import { nodeTlsInfo, readCertificates } from '../../pki/mod.ts';
 import { SLEEP, until } from '../support/engine.ts';
 import { certificate, type Pair, startPair } from '../support/pair.ts';
 import { nodeIdOf } from '../support/swarm-hosts.ts';
-import { type KeyKind, opensslRoot } from '../unit/domain/ca/helpers.ts';
+import { type KeyKind, opensslRoot } from '../unit/domain/managers/ca/helpers.ts';
 import { joinThrough } from '../support/join.ts';
 
 let pair: Pair;

@@ -16,7 +16,7 @@ import {
   verifyNodeCertificate,
 } from '../../pki/mod.ts';
 import { isCfsslInstalled, startCfssl } from '../support/cfssl.ts';
-import { type KeyKind, keyKinds, opensslRoot } from '../unit/domain/ca/helpers.ts';
+import { type KeyKind, keyKinds, opensslRoot } from '../unit/domain/managers/ca/helpers.ts';
 import { openssl } from '../unit/pki/support.ts';
 
 /** cfssl's certificates begin five minutes ago, openssl's now. */

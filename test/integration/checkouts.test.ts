@@ -4,7 +4,7 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import type { LocalVolume } from '../../domain/operations/local-volume.ts';
+import type { LocalVolume } from '../../domain/interface/operations/local-volume.ts';
 import { BackupNode } from '../support/backup-node.ts';
 import { builtEntry } from '../support/daemon.ts';
 import { type CommandResult, run, SLEEP, until } from '../support/engine.ts';

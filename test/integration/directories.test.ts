@@ -3,7 +3,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { directoryName } from '../../domain/volumes/directories.ts';
+import { directoryName } from '../../domain/orchestration/volume-placement/directories.ts';
 import { BackupNode } from '../support/backup-node.ts';
 import { type CommandResult, run, SLEEP, until } from '../support/engine.ts';
 import { said } from '../support/swarm-hosts.ts';

@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { Executor } from '../../actors/agent/ports/executor.ts';
 import { createDockerExecutor } from '../../engine/docker-executor.ts';
-import { chunksIn } from '../../domain/logs/frames.ts';
+import { chunksIn } from '../../domain/monitoring/logs/frames.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { ContainerSpec, Healthcheck } from '../../domain/model/spec.ts';
 import { type Behaviour, type ExecutorHarness, executorContract } from '../contract/executor.ts';

@@ -2,9 +2,9 @@
 
 import { afterEach, describe, expect, test } from '@jest/globals';
 import { createServer, type AddressInfo, type Socket } from 'node:net';
-import { planRotation } from '../../domain/ca/plan-rotation.ts';
-import { CaInquiry } from '../../domain/ca/questions.ts';
-import { signingOf } from '../../domain/ca/signing.ts';
+import { planRotation } from '../../domain/managers/ca/plan-rotation.ts';
+import { CaInquiry } from '../../domain/managers/ca/questions.ts';
+import { signingOf } from '../../domain/managers/ca/signing.ts';
 import { Store } from '../../domain/store/store.ts';
 import { cfsslConnect } from '../../pki/adapters/cfssl.ts';
 import {
@@ -28,7 +28,7 @@ import {
   keyKinds,
   nodeOf,
   opensslRoot,
-} from '../unit/domain/ca/helpers.ts';
+} from '../unit/domain/managers/ca/helpers.ts';
 
 /** A little ahead: openssl's certificates begin when they are made. */
 const nowMs = (): number => Date.now() + 60_000;

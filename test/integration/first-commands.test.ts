@@ -1,7 +1,7 @@
 // What a script does at once after `docker swarm init`.
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { newestLevel } from '../../domain/format/levels.ts';
+import { newestLevel } from '../../domain/store/format/levels.ts';
 import { type Daemon, startDaemon } from '../support/daemon.ts';
 import { type Engine, SLEEP, startEngine } from '../support/engine.ts';
 

@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { NatsConnection } from 'nats';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { until } from '../support/engine.ts';
 import { connectRaw, joinRaw } from '../support/intruder.ts';
 import { type Pair, startPair } from '../support/pair.ts';

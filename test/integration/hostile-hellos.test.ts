@@ -2,8 +2,8 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { NatsConnection } from 'nats';
-import { newestLevel } from '../../domain/format/levels.ts';
-import { limits } from '../../domain/limits.ts';
+import { newestLevel } from '../../domain/store/format/levels.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { connectRaw, joinRaw } from '../support/intruder.ts';
 import { type Pair, startPair } from '../support/pair.ts';
 

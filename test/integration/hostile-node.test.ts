@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { NatsConnection } from 'nats';
-import { newestLevel } from '../../domain/format/levels.ts';
+import { newestLevel } from '../../domain/store/format/levels.ts';
 import { createRequest, generateKeys } from '../../pki/mod.ts';
 import { until } from '../support/engine.ts';
 import { connectRaw, joinRaw, post } from '../support/intruder.ts';

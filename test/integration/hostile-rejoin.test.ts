@@ -4,7 +4,7 @@
 import { createHash, type KeyObject } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { exchange, renewThrough } from '../../daemon/node/join-cluster.ts';
-import { newestLevel } from '../../domain/format/levels.ts';
+import { newestLevel } from '../../domain/store/format/levels.ts';
 import {
   createRequest,
   generateKeys,

@@ -20,7 +20,7 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { restic as resticRequirement } from '../../cmd/doctor/programs.ts';
-import { requirements } from '../../domain/requirements.ts';
+import { requirements } from '../../domain/common/requirements.ts';
 import { bareRoot } from '../support/bare-root.ts';
 import { must } from '../support/debian-host.ts';
 import { run } from '../support/engine.ts';

@@ -1,7 +1,7 @@
 // How many nodes there may be, and how fast they come: labels of the cluster, with the real CLI and raw TLS clients.
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { newestLevel } from '../../domain/format/levels.ts';
+import { newestLevel } from '../../domain/store/format/levels.ts';
 import { createRequest, generateKeys } from '../../pki/mod.ts';
 import { type Answer, joinRaw, post } from '../support/intruder.ts';
 import { type Pair, startPair } from '../support/pair.ts';

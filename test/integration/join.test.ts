@@ -6,7 +6,7 @@ import { createServer, type Server } from 'node:https';
 import { join } from 'node:path';
 import { type AddressInfo, connect as connectTcp } from 'node:net';
 import { connect as connectTls } from 'node:tls';
-import { newestLevel } from '../../domain/format/levels.ts';
+import { newestLevel } from '../../domain/store/format/levels.ts';
 import {
   Authority,
   createCluster,

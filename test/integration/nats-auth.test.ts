@@ -6,7 +6,7 @@ import type { BusTls } from '../../bus/nats/dialer.ts';
 import { connectLink, type NatsLink } from '../../bus/nats/link.ts';
 import type { NatsLog } from '../../bus/nats/log.ts';
 import { createOwnUsers } from '../../bus/nats/users.ts';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import {
   Authority,
   createCluster,

@@ -6,7 +6,7 @@ import { encodingHeader } from '../../bus/codec.ts';
 import { type BusConnection, connectBus } from '../../bus/nats/bus.ts';
 import { socketOf } from '../../bus/nats/dialer.ts';
 import { connectLink, type NatsLink } from '../../bus/nats/link.ts';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { busContract } from '../contract/bus.ts';
 import { until } from '../support/engine.ts';
 import { freePort } from '../support/free-port.ts';

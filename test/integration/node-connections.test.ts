@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { NatsConnection } from 'nats';
 import { NodeConnections } from '../../bus/nats/node-connections.ts';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { until } from '../support/engine.ts';
 import { connectRaw, type Stolen } from '../support/intruder.ts';
 import { TestBus } from '../support/nats.ts';

@@ -11,7 +11,7 @@ import {
   serviceNames,
 } from '../../compose/compose.ts';
 import { stackFile } from '../../compose/stack-file.ts';
-import { ownNameLabel } from '../../domain/spec/own-name-label.ts';
+import { ownNameLabel } from '../../domain/spec/labels/own-name.ts';
 import {
   composeDir,
   composeFixtures,

@@ -11,7 +11,7 @@ import {
   definitionOf,
   type HttpOperation,
   type OperationName,
-} from '../../domain/operations/mod.ts';
+} from '../../domain/interface/operations/mod.ts';
 import type { Swarm } from '../../sdk/mod.ts';
 import { letIn, Programs } from '../support/bus-clients.ts';
 import { loadImages, run, SLEEP, until } from '../support/engine.ts';

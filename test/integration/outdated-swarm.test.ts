@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { chmod, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { outdatedManagersText } from '../../domain/version.ts';
+import { outdatedManagersText } from '../../domain/common/version.ts';
 import { builtEntry, Daemon } from '../support/daemon.ts';
 import {
   type CommandResult,

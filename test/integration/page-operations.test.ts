@@ -13,8 +13,8 @@ import type { Applied } from '../../domain/store/changes.ts';
 import { FakeSwarm, startFront } from '../support/api.ts';
 import { until } from '../support/engine.ts';
 import { findChromium, type Looks, openPage, startBrowser } from '../support/page/browser.ts';
-import { advanceFetches } from '../unit/domain/stacks/fetches.ts';
-import { service, Shop } from '../unit/domain/stacks/world.ts';
+import { advanceFetches } from '../unit/domain/releases/fetches.ts';
+import { service, Shop } from '../unit/domain/releases/world.ts';
 
 const MINUTE = 60_000;
 const token = 'the-token';

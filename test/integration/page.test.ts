@@ -5,7 +5,7 @@ import type { Page } from 'playwright-core';
 import { releases, volumes } from '../support/page/details.ts';
 import { cellState, type Status } from '../../dashboard/model/protocol.ts';
 import { layoutOf } from '../../dashboard/ui/map/layout.ts';
-import { directoryName } from '../../domain/volumes/directories.ts';
+import { directoryName } from '../../domain/orchestration/volume-placement/directories.ts';
 import { type Looks, pageSession } from '../support/page/browser.ts';
 import { type SceneName, scenes } from '../support/page/scenes.ts';
 import { idOf, noon, numberOf, paint, wholeOf } from '../support/page/swarm.ts';

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { getCACertificates, setDefaultCACertificates, type TLSSocket } from 'node:tls';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { probeTask } from '../../daemon/probe-task.ts';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { probePorts } from '../../domain/proxy/streams.ts';
 import { type ProbeUrl, probeUrlIn } from '../../domain/spec/probe-url.ts';
 import { until } from '../support/engine.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { readState } from '../../workflows/recovery/read-backups.ts';
 import type { RecoveryStatus } from '../../domain/model/api-recovery.ts';
-import { recoveryFileIn } from '../../domain/recovery/file.ts';
+import { recoveryFileIn } from '../../domain/volumes/recovery/file.ts';
 import { launch } from '../../storage/volumes/programs.ts';
 import { fullTest } from '../support/full-test.ts';
 import { BackupNode } from '../support/backup-node.ts';

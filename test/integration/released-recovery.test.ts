@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { readState } from '../../workflows/recovery/read-backups.ts';
-import { recoveryFileIn } from '../../domain/recovery/file.ts';
+import { recoveryFileIn } from '../../domain/volumes/recovery/file.ts';
 import { launch } from '../../storage/volumes/programs.ts';
 import { BackupNode } from '../support/backup-node.ts';
 import { builtEntry } from '../support/daemon.ts';

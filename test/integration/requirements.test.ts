@@ -10,7 +10,7 @@ import {
   rsyncFinding,
 } from '../../cmd/doctor/programs.ts';
 import type { Finding } from '../../domain/model/finding.ts';
-import { requirements } from '../../domain/requirements.ts';
+import { requirements } from '../../domain/common/requirements.ts';
 import { builtEntry } from '../support/daemon.ts';
 import { run } from '../support/engine.ts';
 import { installerValue, projectRoot } from '../support/project-files.ts';

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { EngineReply } from '../../engine/docker-errors.ts';
 import { secretPlugins } from '../../engine/plugins/secret-plugins.ts';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 
 let dir: string;
 let server: Server;

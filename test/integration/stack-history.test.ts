@@ -7,7 +7,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import * as v from 'valibot';
-import { definitionOf } from '../../domain/operations/mod.ts';
+import { definitionOf } from '../../domain/interface/operations/mod.ts';
 import type { StackHistory } from '../../sdk/mod.ts';
 import { Programs } from '../support/bus-clients.ts';
 import { builtEntry } from '../support/daemon.ts';

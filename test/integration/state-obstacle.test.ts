@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { NodeFiles } from '../../daemon/node/node-files.ts';
 import { version } from '../../daemon/version.ts';
-import { floorLevel, newestLevel } from '../../domain/format/levels.ts';
+import { floorLevel, newestLevel } from '../../domain/store/format/levels.ts';
 import { BASH, type CommandResult, run } from '../support/engine.ts';
 
 let root: string;

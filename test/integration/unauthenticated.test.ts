@@ -3,7 +3,7 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { UnauthenticatedConnections } from '../../bus/nats/unauthenticated.ts';
 import { openSockets } from '../../daemon/manager/open-sockets.ts';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { until } from '../support/engine.ts';
 import { connectRaw } from '../support/intruder.ts';

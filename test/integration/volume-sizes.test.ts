@@ -3,9 +3,9 @@
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { Observation } from '../../domain/model/volume-home.ts';
-import { directoryName } from '../../domain/volumes/directories.ts';
+import { directoryName } from '../../domain/orchestration/volume-placement/directories.ts';
 import { createVolume, type EngineVolume, removeVolume } from '../../engine/docker-volumes.ts';
 import { type EngineCall, EngineClient } from '../../engine/engine-client.ts';
 import { MountWatch } from '../../engine/mount-watch.ts';

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type Docker from 'dockerode';
 import { containerName, type Task } from '../../domain/model/objects.ts';
 import type { Mount } from '../../domain/model/spec.ts';
-import { anonymousVolumeName } from '../../domain/spec/volume-labels.ts';
+import { anonymousVolumeName } from '../../domain/spec/labels/volume.ts';
 import { withKeptVolumes } from '../../engine/docker-volumes.ts';
 import { asBody, EngineClient } from '../../engine/engine-client.ts';
 import { checkTaskVolumes } from '../../engine/task-volumes.ts';

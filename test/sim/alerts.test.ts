@@ -1,13 +1,13 @@
 // When alerts are sent, on the simulated clock.
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
-import { attemptsMax, type Delivery } from '../../domain/alerts/delivery.ts';
-import { subjectOf } from '../../domain/alerts/formats.ts';
-import { AlertTracker } from '../../domain/alerts/tracker.ts';
+import { attemptsMax, type Delivery } from '../../domain/monitoring/alerts/delivery.ts';
+import { subjectOf } from '../../domain/monitoring/alerts/formats.ts';
+import { AlertTracker } from '../../domain/monitoring/alerts/tracker.ts';
 import { alertingOf } from '../../domain/model/alerting.ts';
 import { jobRunOf } from '../../domain/model/mode.ts';
 import type { Service } from '../../domain/model/objects.ts';
-import { problems } from '../../domain/problems/problems.ts';
+import { problems } from '../../domain/monitoring/problems/problems.ts';
 import { fullTest } from '../support/full-test.ts';
 import { sample } from '../support/tier.ts';
 import { Scenario } from './combination/scenario.ts';

@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
-import { errorText, Fault } from '../../domain/errors.ts';
-import { replicasOf } from '../../domain/orchestrate/sleep.ts';
+import { errorText, Fault } from '../../domain/common/errors.ts';
+import { replicasOf } from '../../domain/orchestration/planners/sleep.ts';
 import { hasWholeSweeps, isFull, range, seedsToRun } from '../support/tier.ts';
-import { replicas, show } from '../unit/domain/orchestrate/world.ts';
+import { replicas, show } from '../unit/domain/orchestration/planners/world.ts';
 import { checkEvidence } from './check/evidence.ts';
 import { checkReleases } from './check/releases.ts';
 import { BackupTests } from './combination/backup-tests.ts';

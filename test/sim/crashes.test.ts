@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { subjects } from '../../bus/subjects.ts';
-import { isTerminal } from '../../domain/task-state.ts';
+import { isTerminal } from '../../domain/common/task-state.ts';
 import { crash, isCrash, kindOf, oneOfEachKind } from '../support/crash.ts';
 import { sample } from '../support/tier.ts';
 import { checkAdvance } from './check/advance.ts';

@@ -1,7 +1,7 @@
 // What there is no room for on the managers' disks waits or is refused: what nodes say before what users do.
 
 import { expect, test } from '@jest/globals';
-import type { Room } from '../../domain/disk-room.ts';
+import type { Room } from '../../domain/common/disk-room.ts';
 import type { Outcome } from './check/acknowledged.ts';
 import { drawOptions } from './options.ts';
 import { boot } from './world/boot.ts';

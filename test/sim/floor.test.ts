@@ -3,9 +3,9 @@
 import { describe, expect, test } from '@jest/globals';
 import { helloReplyFrom } from '../../bus/protocol.ts';
 import { subjects } from '../../bus/subjects.ts';
-import { floorLevel, levelOf, newestLevel } from '../../domain/format/levels.ts';
+import { floorLevel, levelOf, newestLevel } from '../../domain/store/format/levels.ts';
 import type { Node } from '../../domain/model/objects.ts';
-import { problems } from '../../domain/problems/problems.ts';
+import { problems } from '../../domain/monitoring/problems/problems.ts';
 import { type Change, patchNode, patchOf } from '../../domain/store/changes.ts';
 import { Calm } from './calm.ts';
 import type { SimHost } from './world/daemon.ts';

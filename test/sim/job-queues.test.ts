@@ -6,7 +6,7 @@ import type { Task } from '../../domain/model/objects.ts';
 import type { Program } from '../../simulation/container-engine.ts';
 import { fullTest } from '../support/full-test.ts';
 import { range } from '../support/tier.ts';
-import { service } from '../unit/domain/stacks/world.ts';
+import { service } from '../unit/domain/releases/world.ts';
 import { drawOptions } from './options.ts';
 import { boot } from './world/boot.ts';
 import { Cluster } from './world/cluster.ts';

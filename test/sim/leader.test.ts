@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { Outcome } from './check/acknowledged.ts';
 import type { RecordCheck } from './check/audit.ts';
 import { drawOptions } from './options.ts';

@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { drawOptions } from './options.ts';
 import type { Outcome } from './check/acknowledged.ts';
 import { unconverged } from './check/converged.ts';

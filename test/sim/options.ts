@@ -1,4 +1,4 @@
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import { Random } from '../../simulation/random.ts';
 
 export const faultKinds = [

@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
 import type { Task } from '../../domain/model/objects.ts';
 import type { Mount } from '../../domain/model/spec.ts';
-import { rebootLabels } from '../../domain/spec/reboot-labels.ts';
-import { type Fate, forever, replicas, type SpecPatch } from '../unit/domain/orchestrate/world.ts';
+import { rebootLabels } from '../../domain/spec/labels/reboot.ts';
+import { type Fate, forever, replicas, type SpecPatch } from '../unit/domain/orchestration/planners/world.ts';
 import { containersOf } from './combination/containers.ts';
 import { reboot } from './combination/reboot.ts';
 import { Scenario } from './combination/scenario.ts';

@@ -2,12 +2,12 @@
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { releaseView } from '../../api/view/release.ts';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../../domain/common/limits.ts';
 import type { Service } from '../../domain/model/objects.ts';
 import type { Release } from '../../domain/model/release.ts';
-import { listedOf } from '../../domain/stacks/history.ts';
-import { replicas } from '../unit/domain/orchestrate/world.ts';
-import { service } from '../unit/domain/stacks/world.ts';
+import { listedOf } from '../../domain/releases/history.ts';
+import { replicas } from '../unit/domain/orchestration/planners/world.ts';
+import { service } from '../unit/domain/releases/world.ts';
 import { drawOptions } from './options.ts';
 import { boot } from './world/boot.ts';
 import { Cluster } from './world/cluster.ts';

@@ -2,9 +2,9 @@
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import type { Release } from '../../domain/model/release.ts';
-import { fetchingOf, releasesOf, unfinishedOf } from '../../domain/stacks/history.ts';
-import { replicas } from '../unit/domain/orchestrate/world.ts';
-import { service } from '../unit/domain/stacks/world.ts';
+import { fetchingOf, releasesOf, unfinishedOf } from '../../domain/releases/history.ts';
+import { replicas } from '../unit/domain/orchestration/planners/world.ts';
+import { service } from '../unit/domain/releases/world.ts';
 import { drawOptions } from './options.ts';
 import { boot } from './world/boot.ts';
 import { Cluster } from './world/cluster.ts';

@@ -1,10 +1,10 @@
 // Releases whose leader is killed, and the size of a long history.
 
 import { expect, test } from '@jest/globals';
-import { fetchingOf, listedOf, unfinishedOf } from '../../domain/stacks/history.ts';
-import { ofKinds } from '../../domain/kinds/table.ts';
+import { fetchingOf, listedOf, unfinishedOf } from '../../domain/releases/history.ts';
+import { ofKinds } from '../../domain/store/kinds/table.ts';
 import { hasWholeSweeps, range } from '../support/tier.ts';
-import { file, service, Shop, withFiles } from '../unit/domain/stacks/world.ts';
+import { file, service, Shop, withFiles } from '../unit/domain/releases/world.ts';
 import { drawOptions } from './options.ts';
 import { boot } from './world/boot.ts';
 import { Cluster } from './world/cluster.ts';

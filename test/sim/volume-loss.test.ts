@@ -2,7 +2,7 @@
 
 import { beforeEach, expect, test } from '@jest/globals';
 import { range } from '../support/tier.ts';
-import { replicas } from '../unit/domain/orchestrate/world.ts';
+import { replicas } from '../unit/domain/orchestration/planners/world.ts';
 import { Scenario } from './combination/scenario.ts';
 import { listedCopies, volumeCommands } from './combination/volume-steps.ts';
 

@@ -1,5 +1,5 @@
 import { subjects } from '../../bus/subjects.ts';
-import { newestLevel } from '../../domain/format/levels.ts';
+import { newestLevel } from '../../domain/store/format/levels.ts';
 import type { Random } from '../../simulation/random.ts';
 import { fabric, type Other, stolen, watched, watchedAlias } from './others.ts';
 

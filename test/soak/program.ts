@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NatsConnection } from 'nats';
-import { busOperations } from '../../domain/operations/mod.ts';
+import { busOperations } from '../../domain/interface/operations/mod.ts';
 import { subjects } from '../../bus/subjects.ts';
 import type { Random } from '../../simulation/random.ts';
 import { connectPlain, letIn } from '../support/bus-clients.ts';

@@ -7,11 +7,11 @@ import {
   alertingOf,
   type AlertTarget,
 } from '../../domain/model/alerting.ts';
-import type { Problem } from '../../domain/problems/problem.ts';
-import { problems } from '../../domain/problems/problems.ts';
-import { compact } from '../../domain/spec/compact.ts';
+import type { Problem } from '../../domain/monitoring/problems/problem.ts';
+import { problems } from '../../domain/monitoring/problems/problems.ts';
+import { compact } from '../../domain/common/compact.ts';
 import { patchOf } from '../../domain/store/changes.ts';
-import { RecoveryWorld } from '../unit/domain/recovery/world.ts';
+import { RecoveryWorld } from '../unit/domain/volumes/recovery/world.ts';
 
 type Send = NonNullable<ManagerOptions['sendAlert']>;
 

@@ -1,4 +1,4 @@
-import { busOperations } from '../../domain/operations/mod.ts';
+import { busOperations } from '../../domain/interface/operations/mod.ts';
 import { subjects } from '../../bus/subjects.ts';
 import { Swarm } from '../../sdk/mod.ts';
 import { Random } from '../../simulation/random.ts';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { connect, type NatsConnection } from 'nats';
 import type { Issued } from '../../actors/node/membership/certificate/issued.ts';
-import { newestLevel } from '../../domain/format/levels.ts';
+import { newestLevel } from '../../domain/store/format/levels.ts';
 import { createRequest, generateKeys, privateKeyToPem } from '../../pki/mod.ts';
 import type { Daemon } from './daemon.ts';
 

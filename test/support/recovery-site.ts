@@ -7,7 +7,7 @@ import { readdirSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { recoveryFileIn } from '../../domain/recovery/file.ts';
+import { recoveryFileIn } from '../../domain/volumes/recovery/file.ts';
 import { BASH, imageArchive, SLEEP, until } from './engine.ts';
 import type { Laptop } from './hosts/laptop.ts';
 import { must } from './hosts/processes.ts';

@@ -4,7 +4,7 @@
 import { createCipheriv, createHash, scryptSync } from 'node:crypto';
 import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { recoveryFileIn } from '../../domain/recovery/file.ts';
+import { recoveryFileIn } from '../../domain/volumes/recovery/file.ts';
 
 interface KeyFile {
   readonly N: number;

@@ -1,4 +1,4 @@
-// Shortens the product's long waits for tests on hosts that would mostly sit them out. See domain/test-waits.ts.
+// Shortens the product's long waits for tests on hosts that would mostly sit them out. See domain/common/test-waits.ts.
 
 import type { HostOptions } from './hosts.ts';
 

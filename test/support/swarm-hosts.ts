@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { noLeaderText } from '../../domain/errors.ts';
+import { noLeaderText } from '../../domain/common/errors.ts';
 import type { Daemon } from './daemon.ts';
 import type { CommandResult } from './engine.ts';
 import { until } from './engine.ts';

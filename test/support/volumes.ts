@@ -1,7 +1,7 @@
 // Local volumes on test hosts.
 
 import { join } from 'node:path';
-import type { LocalVolume } from '../../domain/operations/local-volume.ts';
+import type { LocalVolume } from '../../domain/interface/operations/local-volume.ts';
 import { run } from './engine.ts';
 import { type Host, type Hosts, startHosts } from './hosts.ts';
 import { said, swarmOfManagers, untilManagers } from './swarm-hosts.ts';

@@ -3,8 +3,8 @@
 import { expect, test } from '@jest/globals';
 import { toJsonSchema } from '@valibot/to-json-schema';
 import * as v from 'valibot';
-import { causeFields, eventKinds } from '../../domain/events/schemas.ts';
-import type { FieldSchemas } from '../../domain/read-fields.ts';
+import { causeFields, eventKinds } from '../../domain/interface/events/schemas.ts';
+import type { FieldSchemas } from '../../domain/common/read-fields.ts';
 import { generatedPage, readProjectFile } from '../support/project-files.ts';
 
 function fieldCells(fields: FieldSchemas): readonly string[] {
@@ -35,7 +35,7 @@ function sharedRows(kinds: readonly (readonly [string, FieldSchemas])[]): readon
 }
 
 const start =
-  '<!-- Generated from domain/events/ by: UPDATE_DOCS=1 npx jest test/unit/docs-events -->';
+  '<!-- Generated from domain/interface/events/ by: UPDATE_DOCS=1 npx jest test/unit/docs-events -->';
 const end = '<!-- End of the generated part -->';
 
 test('docs/bus.md lists every event type and field', () => {

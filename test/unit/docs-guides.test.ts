@@ -4,7 +4,7 @@ import { expect, test } from '@jest/globals';
 import type { Command } from 'commander';
 import { relative } from 'node:path';
 import { addCommands, program } from '../../cmd/program.ts';
-import { requirements } from '../../domain/requirements.ts';
+import { requirements } from '../../domain/common/requirements.ts';
 import { guides, matchesOf } from '../support/documents.ts';
 import { programs } from '../support/page-examples.ts';
 import { readProjectFile } from '../support/project-files.ts';

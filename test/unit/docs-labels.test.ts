@@ -1,8 +1,8 @@
 // Generates docs/labels.md from the label definitions. Run with UPDATE_DOCS=1 to rewrite the page.
 
 import { expect, test } from '@jest/globals';
-import { knownLabels } from '../../domain/spec/known-labels.ts';
-import { labelDescriptions } from '../../domain/spec/label-descriptions.ts';
+import { knownLabels } from '../../domain/spec/labels/known.ts';
+import { labelDescriptions } from '../../domain/spec/labels/descriptions.ts';
 import { generatedPage } from '../support/project-files.ts';
 
 const table = (names: readonly string[]): string =>
@@ -16,7 +16,7 @@ const table = (names: readonly string[]): string =>
 
 const page = `# Label reference
 
-<!-- Generated from domain/spec/label-descriptions.ts by: UPDATE_DOCS=1 npx jest test/unit/docs-labels -->
+<!-- Generated from domain/spec/labels/descriptions.ts by: UPDATE_DOCS=1 npx jest test/unit/docs-labels -->
 
 Labels that begin with \`natswarm.\` configure features that have no Docker flag. natswarm rejects a label that is unknown or set on the
 wrong kind of object, and suggests a correction. For daemon options, see [Settings](settings.md).

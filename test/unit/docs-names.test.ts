@@ -4,8 +4,8 @@
 import { describe, expect, test } from '@jest/globals';
 import { subjects } from '../../bus/subjects.ts';
 import { addCommands, program } from '../../cmd/program.ts';
-import { commands } from '../../domain/commands/mod.ts';
-import { definitionOf, operationNames } from '../../domain/operations/mod.ts';
+import { commands } from '../../domain/interface/commands/mod.ts';
+import { definitionOf, operationNames } from '../../domain/interface/operations/mod.ts';
 import { documents, manual, matchesOf, prose, rowsOf } from '../support/documents.ts';
 import { isProduct, projectFiles, readProjectFile } from '../support/project-files.ts';
 

@@ -1,8 +1,8 @@
 // Generates the table of operations in docs/bus-operations.md. Run with UPDATE_DOCS=1 to rewrite it.
 
 import { expect, test } from '@jest/globals';
-import type { Definition } from '../../domain/operations/definition.ts';
-import { busOperations, definitionOf, operationNames } from '../../domain/operations/mod.ts';
+import type { Definition } from '../../domain/interface/operations/definition.ts';
+import { busOperations, definitionOf, operationNames } from '../../domain/interface/operations/mod.ts';
 import { generatedPage, readProjectFile } from '../support/project-files.ts';
 
 function fieldsOf({ request, needsOneOf = [] }: Definition): string {
@@ -49,7 +49,7 @@ const rows = [
 ];
 
 const marker =
-  '<!-- Generated from domain/operations/ by: UPDATE_DOCS=1 npx jest test/unit/docs-operations -->';
+  '<!-- Generated from domain/interface/operations/ by: UPDATE_DOCS=1 npx jest test/unit/docs-operations -->';
 
 test('docs/bus-operations.md has the table of operations', () => {
   const page = 'docs/bus-operations.md';

@@ -2,9 +2,9 @@
 
 import { expect, test } from '@jest/globals';
 import { version } from '../../daemon/version.ts';
-import { floorLevel, newestLevel } from '../../domain/format/levels.ts';
-import { isOlder } from '../../domain/requirements.ts';
-import { floorVersion } from '../../domain/version.ts';
+import { floorLevel, newestLevel } from '../../domain/store/format/levels.ts';
+import { isOlder } from '../../domain/common/requirements.ts';
+import { floorVersion } from '../../domain/common/version.ts';
 import { documents } from '../support/documents.ts';
 import { projectFiles, readProjectFile } from '../support/project-files.ts';
 import { latestRelease, recordedReleases, type Release, releases } from '../support/releases.ts';

@@ -2,7 +2,7 @@
 
 import { dirname, join } from 'node:path';
 import { expect, test } from '@jest/globals';
-import * as levels from '../../domain/format/levels.ts';
+import * as levels from '../../domain/store/format/levels.ts';
 import { isProduct, projectFiles, projectRoot, readProjectFile } from '../support/project-files.ts';
 
 const linesMax = { product: 400, others: 500 } as const;

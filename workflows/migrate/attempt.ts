@@ -1,5 +1,5 @@
 import { progress } from '../../client/progress.ts';
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 
 /** Runs one creation step of an import. If it fails, `what` and the reason are appended to `failed` instead of being thrown. */
 export async function attempt(

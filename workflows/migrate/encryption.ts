@@ -4,7 +4,7 @@ import { type Ask, callsOver } from '../../client/client.ts';
 import { progress } from '../../client/progress.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { waitFor, WaitTimeout } from '../../client/wait.ts';
-import { problemLines } from '../../domain/network/tunnel-checks.ts';
+import { problemLines } from '../../domain/orchestration/network/tunnel-checks.ts';
 import { Tunnel } from '../../netplane/links/wireguard.ts';
 import { run } from '../../netplane/run.ts';
 import { membersAt } from '../node/join.ts';

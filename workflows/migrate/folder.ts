@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { readText } from '../../daemon/read-text.ts';
-import { errorText } from '../../domain/errors.ts';
-import { shellWord } from '../../domain/shell.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import { shellWord } from '../../domain/common/shell.ts';
 import { parseJson } from '../../lib/parse-json.ts';
 import { ownFolder, requireFree, requireOwn, writeOwnFile } from '../../client/new-file.ts';
 import { writeSecrets } from './secret-files.ts';

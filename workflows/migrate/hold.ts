@@ -1,8 +1,8 @@
 import { asNode, hostnameOf } from '../../domain/model/api-node.ts';
-import { shellWord } from '../../domain/shell.ts';
+import { shellWord } from '../../domain/common/shell.ts';
 import { nodeMatches, parseConstraints } from '../../domain/spec/constraint.ts';
 import type { ApiMount, ApiNode, ApiService, Spec } from '../../domain/model/docker-api.ts';
-import { isSystemPath } from '../../domain/volumes/directories.ts';
+import { isSystemPath } from '../../domain/orchestration/volume-placement/directories.ts';
 import type { FoundSwarm } from './found.ts';
 
 /** Placement constraints that keep a service on its current nodes during a migration. */

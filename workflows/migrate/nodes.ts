@@ -1,10 +1,10 @@
 import type { ApiInfo } from '../../api/view/info.ts';
 import { progress } from '../../client/progress.ts';
 import { waitFor } from '../../client/wait.ts';
-import { sameData } from '../../domain/same-data.ts';
+import { sameData } from '../../domain/common/same-data.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { type Ask, Client } from '../../client/client.ts';
-import { shellWord } from '../../domain/shell.ts';
+import { shellWord } from '../../domain/common/shell.ts';
 import { isSwarmEncrypted } from '../node/tunnel.ts';
 import { reverseFlags } from './direction.ts';
 import { checkTunnels } from './encryption.ts';

@@ -1,4 +1,4 @@
-import { counted } from '../../domain/words.ts';
+import { counted } from '../../domain/common/words.ts';
 import { columns } from '../../lib/columns.ts';
 import type { ApiNode, ApiService } from '../../domain/model/docker-api.ts';
 import type { FoundSwarm } from './found.ts';

@@ -5,9 +5,9 @@
  */
 import { asNode, hostnameOf } from '../../domain/model/api-node.ts';
 import type { ApiNode, Spec } from '../../domain/model/docker-api.ts';
-import { shellQuoted, shellWord } from '../../domain/shell.ts';
+import { shellQuoted, shellWord } from '../../domain/common/shell.ts';
 import { nodeMatches, parseConstraints } from '../../domain/spec/constraint.ts';
-import { listed } from '../../domain/words.ts';
+import { listed } from '../../domain/common/words.ts';
 import {
   constraintsOf,
   dependsOnNode,

@@ -1,12 +1,12 @@
 import { readText } from '../../daemon/read-text.ts';
 import { progress } from '../../client/progress.ts';
-import { meant } from '../../domain/nearest.ts';
+import { meant } from '../../domain/common/nearest.ts';
 import { findHost } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { isSsh } from '../../client/ssh-address.ts';
 import { withTunnel } from '../../client/tunnel.ts';
 import { type Ask, Client } from '../../client/client.ts';
-import { shellWord } from '../../domain/shell.ts';
+import { shellWord } from '../../domain/common/shell.ts';
 import type { Summary } from '../summary.ts';
 import { reverseFlags } from './direction.ts';
 import { checkTunnels } from './encryption.ts';

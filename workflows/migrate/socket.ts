@@ -3,7 +3,7 @@ import { Client } from '../../client/client.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { progress } from '../../client/progress.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import type { ApiContainer, Spec } from '../../domain/model/docker-api.ts';
 import {
   isDockerSocket,
@@ -11,7 +11,7 @@ import {
   movedSocket,
   takeSocketCommand,
 } from '../../domain/spec/docker-socket.ts';
-import { listed } from '../../domain/words.ts';
+import { listed } from '../../domain/common/words.ts';
 import { keepingContainers, setLiveRestore } from '../socket/live-restore.ts';
 import { holdingSignals, thisMachine } from '../socket/service-manager.ts';
 import { isTaken, returnSocket, type ServiceMachine, takeSocket } from '../socket/take-socket.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { ApiInfo } from '../../api/view/info.ts';
 import { during, progress } from '../../client/progress.ts';
 import { waitFor } from '../../client/wait.ts';
-import { hasReason } from '../../domain/fault-reasons.ts';
+import { hasReason } from '../../domain/common/fault-reasons.ts';
 import { runProcess } from '../../lib/process.ts';
 import { parseJoinToken, rootMatchesToken } from '../../pki/mod.ts';
 import type { DaemonHost } from '../../client/host.ts';

@@ -1,10 +1,10 @@
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import type { DependencyKind } from '../../domain/model/dependency.ts';
 import { vniOption } from '../../domain/model/network.ts';
 import type { Labels, PortConfig } from '../../domain/model/spec.ts';
 import { parseConstraints } from '../../domain/spec/constraint.ts';
 import { dependencySpecFrom } from '../../domain/spec/dependency.ts';
-import { checkServiceLabelNames } from '../../domain/spec/known-labels.ts';
+import { checkServiceLabelNames } from '../../domain/spec/labels/known.ts';
 import { networkSpecFrom } from '../../domain/spec/network.ts';
 import { withAllocatedPorts } from '../../domain/spec/ports.ts';
 import { checkServiceSpec, convertServiceSpec } from '../../domain/spec/service.ts';
@@ -17,7 +17,7 @@ import type {
   Port,
   Spec,
 } from '../../domain/model/docker-api.ts';
-import { volumeLabels } from '../../domain/spec/volume-labels.ts';
+import { volumeLabels } from '../../domain/spec/labels/volume.ts';
 import type { FoundSwarm } from './found.ts';
 import {
   constraintsOf,

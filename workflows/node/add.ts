@@ -1,10 +1,10 @@
 import { progress } from '../../client/progress.ts';
 import { version } from '../../daemon/version.ts';
-import { errorText } from '../../domain/errors.ts';
-import { hasReason } from '../../domain/fault-reasons.ts';
-import { levelBefore } from '../../domain/format/levels.ts';
-import { shellWord } from '../../domain/shell.ts';
-import { counted } from '../../domain/words.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import { hasReason } from '../../domain/common/fault-reasons.ts';
+import { levelBefore } from '../../domain/store/format/levels.ts';
+import { shellWord } from '../../domain/common/shell.ts';
+import { counted } from '../../domain/common/words.ts';
 import { findHost, withVersionCheck } from '../../client/ask-daemon.ts';
 import { type Ask, callsOver, Client } from '../../client/client.ts';
 import { userMessage } from '../../client/user-message.ts';

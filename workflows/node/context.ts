@@ -1,7 +1,7 @@
 import { defaultSocket } from '../../client/host.ts';
 import { progress } from '../../client/progress.ts';
 import { destinationOf, type SshAddress } from '../../client/ssh-address.ts';
-import { shellWord } from '../../domain/shell.ts';
+import { shellWord } from '../../domain/common/shell.ts';
 import { type Outcome, runProcess } from '../../lib/process.ts';
 
 const dockerContext = (...args: readonly string[]): Promise<Outcome> =>

@@ -5,7 +5,7 @@ import { answerTo } from '../../client/confirm.ts';
 import { progress } from '../../client/progress.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { waitFor } from '../../client/wait.ts';
-import { floorVersion } from '../../domain/version.ts';
+import { floorVersion } from '../../domain/common/version.ts';
 import type { Summary } from '../summary.ts';
 import { switchEncryption } from './encryption.ts';
 import { membersAt } from './join.ts';

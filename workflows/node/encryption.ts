@@ -1,9 +1,9 @@
 import type { Client } from '../../client/client.ts';
 import { during } from '../../client/progress.ts';
 import { waitFor, WaitTimeout } from '../../client/wait.ts';
-import { problemLines } from '../../domain/network/tunnel-checks.ts';
-import type { ResponseOf } from '../../domain/operations/mod.ts';
-import { counted } from '../../domain/words.ts';
+import { problemLines } from '../../domain/orchestration/network/tunnel-checks.ts';
+import type { ResponseOf } from '../../domain/interface/operations/mod.ts';
+import { counted } from '../../domain/common/words.ts';
 import type { Summary } from '../summary.ts';
 
 type NodeMode = ResponseOf<'encryption.status'>['Nodes'][number];

@@ -1,4 +1,4 @@
-import { isOlder } from '../../domain/requirements.ts';
+import { isOlder } from '../../domain/common/requirements.ts';
 
 /** A script that prints a server's facts and changes nothing. It reads a stopped engine's settings, because a request would start it. */
 export const factsScript = `

@@ -3,8 +3,8 @@
  * outdated workers, and outdated managers stop once an upgraded one leads. So an upgrade includes every outdated node that it can, and
  * must leave a majority of working managers.
  */
-import { majorityOf } from '../../domain/majority.ts';
-import { floorVersion } from '../../domain/version.ts';
+import { majorityOf } from '../../domain/common/majority.ts';
+import { floorVersion } from '../../domain/common/version.ts';
 import { runsOldVersion, isReachable, type Member, nameOfMember } from './members.ts';
 
 /** An outdated node that the command cannot upgrade. */

@@ -1,7 +1,7 @@
 import { waitFor } from '../../client/wait.ts';
 import { splitHostPort } from '../../daemon/node/addresses.ts';
 import type { Finding } from '../../domain/model/finding.ts';
-import { counted } from '../../domain/words.ts';
+import { counted } from '../../domain/common/words.ts';
 import type { Ask } from '../../client/client.ts';
 import { isHealthy, type Member, nameOfMember } from './members.ts';
 import type { Server } from './server.ts';

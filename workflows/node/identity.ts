@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
 import { splitHostPort } from '../../daemon/node/addresses.ts';
-import { addressText } from '../../domain/address.ts';
+import { addressText } from '../../domain/common/address.ts';
 import type { Facts } from './facts.ts';
 import type { Member } from './members.ts';
 

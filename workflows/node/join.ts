@@ -1,4 +1,4 @@
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import type { Ask } from '../../client/client.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { destinationLabel, isReachable, type Member } from './members.ts';

@@ -1,9 +1,9 @@
-import { errorText } from '../../domain/errors.ts';
-import { levelText, newestLevel } from '../../domain/format/levels.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import { levelText, newestLevel } from '../../domain/store/format/levels.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
-import { isOlder } from '../../domain/requirements.ts';
-import { shellWord } from '../../domain/shell.ts';
-import { floorVersion } from '../../domain/version.ts';
+import { isOlder } from '../../domain/common/requirements.ts';
+import { shellWord } from '../../domain/common/shell.ts';
+import { floorVersion } from '../../domain/common/version.ts';
 import { printable, type SshAddress, sshAddress } from '../../client/ssh-address.ts';
 
 /** The label with a node's SSH destination. Workers cannot set node labels. Older managers would reject the prefix `natswarm.`. */

@@ -3,7 +3,7 @@ import { userMessage } from '../../client/user-message.ts';
 import { isConfirmed } from '../../client/confirm.ts';
 import { progress } from '../../client/progress.ts';
 import type { Ask } from '../../client/client.ts';
-import { shellWord } from '../../domain/shell.ts';
+import { shellWord } from '../../domain/common/shell.ts';
 import {
   labelCommand,
   localRemedy,

@@ -1,8 +1,8 @@
 import { userMessage } from '../../client/user-message.ts';
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import { awaitedIn, awaitedText } from '../../domain/maintenance/awaited.ts';
-import { shellWord } from '../../domain/shell.ts';
-import { rebootLabels } from '../../domain/spec/reboot-labels.ts';
+import { shellWord } from '../../domain/common/shell.ts';
+import { rebootLabels } from '../../domain/spec/labels/reboot.ts';
 import type { Health, Maintenance, SwarmAccess } from './maintenance.ts';
 import { type Member, nameOfMember } from './members.ts';
 import { type JobWait, pauseForJobs } from './running-jobs.ts';

@@ -5,8 +5,8 @@ import { outcomeOf, SshConnection, sshFailed } from '../../client/ssh.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { waitFor } from '../../client/wait.ts';
 import { needsUpgrade } from '../../domain/model/reason.ts';
-import { rebootLabels } from '../../domain/spec/reboot-labels.ts';
-import { counted, listed } from '../../domain/words.ts';
+import { rebootLabels } from '../../domain/spec/labels/reboot.ts';
+import { counted, listed } from '../../domain/common/words.ts';
 import { Interruption } from '../../client/interruption.ts';
 import { Maintenance, type MaintenanceOptions, ManagerAccess } from './maintenance.ts';
 import {

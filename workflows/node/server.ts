@@ -3,7 +3,7 @@ import type { ApiInfo } from '../../api/view/info.ts';
 import { progress } from '../../client/progress.ts';
 import { version } from '../../daemon/version.ts';
 import type { Finding } from '../../domain/model/finding.ts';
-import { shellWord } from '../../domain/shell.ts';
+import { shellWord } from '../../domain/common/shell.ts';
 import { parseJson } from '../../lib/parse-json.ts';
 import { type DaemonHost, defaultSocket } from '../../client/host.ts';
 import { type Outcome, outcomeOf, SshConnection, sshFailed } from '../../client/ssh.ts';

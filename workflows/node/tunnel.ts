@@ -1,7 +1,7 @@
 import { type Ask, callsOver } from '../../client/client.ts';
 import { during } from '../../client/progress.ts';
-import { problemLines, uncheckedLabel } from '../../domain/network/tunnel-checks.ts';
-import { shellWord } from '../../domain/shell.ts';
+import { problemLines, uncheckedLabel } from '../../domain/orchestration/network/tunnel-checks.ts';
+import { shellWord } from '../../domain/common/shell.ts';
 import { changeSpec, join, type JoinOptions, membersAt } from './join.ts';
 import { type Member, nameOfMember } from './members.ts';
 import { swarmAt } from './record.ts';

@@ -3,8 +3,8 @@ import type { Ask } from '../../client/client.ts';
 import { printable } from '../../client/ssh-address.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { version } from '../../daemon/version.ts';
-import { errorText } from '../../domain/errors.ts';
-import { shellWord } from '../../domain/shell.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import { shellWord } from '../../domain/common/shell.ts';
 import { upgradeObstacle } from './facts.ts';
 import {
   crossesFloor,

@@ -3,8 +3,8 @@ import {
   dormantRulesWarning,
   type ServerRules,
   type ServicePorts,
-} from '../../domain/network/dormant-rules.ts';
-import { counted } from '../../domain/words.ts';
+} from '../../domain/orchestration/network/dormant-rules.ts';
+import { counted } from '../../domain/common/words.ts';
 import { findHostOfAnyVersion } from '../../client/ask-daemon.ts';
 import { type Ask, Client } from '../../client/client.ts';
 import { isConfirmed } from '../../client/confirm.ts';

@@ -1,7 +1,7 @@
 import { waitFor } from '../../client/wait.ts';
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import type { Ask } from '../../client/client.ts';
-import { shellWord } from '../../domain/shell.ts';
+import { shellWord } from '../../domain/common/shell.ts';
 import { isHealthy, type Member } from './members.ts';
 import type { Server } from './server.ts';
 

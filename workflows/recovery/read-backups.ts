@@ -1,20 +1,20 @@
 import { type Backup, unpackRecovery } from '../../actors/manager/replica/backup.ts';
 import { decodeCheckpoint } from '../../actors/manager/replica/checkpoint.ts';
-import { errorText } from '../../domain/errors.ts';
-import { newestLevel } from '../../domain/format/levels.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import { newestLevel } from '../../domain/store/format/levels.ts';
 import { dataText } from '../../domain/model/dependency.ts';
 import { recoveryOf, type SavedImage } from '../../domain/model/recovery.ts';
-import type { RecoveryFile } from '../../domain/recovery/file.ts';
+import type { RecoveryFile } from '../../domain/volumes/recovery/file.ts';
 import {
   imageRepository,
   stateRepository,
   withPasswordsOf,
-} from '../../domain/recovery/repository.ts';
-import { type FoundSnapshot, lostVolumes } from '../../domain/recovery/restore-plan.ts';
+} from '../../domain/volumes/recovery/repository.ts';
+import { type FoundSnapshot, lostVolumes } from '../../domain/volumes/recovery/restore-plan.ts';
 import { repositoryLocation } from '../../domain/spec/restic-settings.ts';
 import { Store } from '../../domain/store/store.ts';
-import { repositorySecret, secretOfBackups } from '../../domain/backups/backup.ts';
-import { completeSnapshots, tagOf } from '../../domain/backups/snapshots.ts';
+import { repositorySecret, secretOfBackups } from '../../domain/volumes/backups/backup.ts';
+import { completeSnapshots, tagOf } from '../../domain/volumes/backups/snapshots.ts';
 import { Queue } from '../../lib/async.ts';
 import { readSnapshot } from '../../storage/recovery/state-store.ts';
 import { isAbsentRepository, type RemoteRestic, Repository } from '../../storage/volumes/restic.ts';

@@ -1,15 +1,15 @@
 import { bytes } from '../../dashboard/model/words.ts';
 import type { ApiDomain } from '../../domain/model/api-domain.ts';
-import type { LocalVolume } from '../../domain/operations/local-volume.ts';
+import type { LocalVolume } from '../../domain/interface/operations/local-volume.ts';
 import { isJob } from '../../domain/model/mode.ts';
 import type { RestoreVolume, SwarmRestore } from '../../domain/model/swarm-restore.ts';
-import { printableLine } from '../../domain/printable.ts';
-import { untrackedData } from '../../domain/recovery/uncovered.ts';
-import { drillRefusal } from '../../domain/schedule/drill.ts';
-import { shellWord } from '../../domain/shell.ts';
-import { counted } from '../../domain/words.ts';
-import { volumeWord } from '../../domain/volumes/directories.ts';
-import { sizeText, summaryText } from '../../domain/volumes/overwrite.ts';
+import { printableLine } from '../../domain/common/printable.ts';
+import { untrackedData } from '../../domain/volumes/recovery/uncovered.ts';
+import { drillRefusal } from '../../domain/orchestration/scheduler/drill.ts';
+import { shellWord } from '../../domain/common/shell.ts';
+import { counted } from '../../domain/common/words.ts';
+import { volumeWord } from '../../domain/orchestration/volume-placement/directories.ts';
+import { sizeText, summaryText } from '../../domain/orchestration/volume-placement/overwrite.ts';
 import { columns, section } from '../../lib/columns.ts';
 import type { Server } from '../node/server.ts';
 import type { Prepared } from './prepare.ts';
@@ -18,7 +18,7 @@ import type { SavedState } from './read-backups.ts';
 import { isLost } from './restore-data.ts';
 import type { ServiceState } from './services.ts';
 import type { TunnelProblem } from '../../domain/model/tunnel.ts';
-import { problemLines } from '../../domain/network/tunnel-checks.ts';
+import { problemLines } from '../../domain/orchestration/network/tunnel-checks.ts';
 
 // Formats the plan and the result of `natswarm recovery restore` for the terminal.
 

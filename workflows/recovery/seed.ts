@@ -3,7 +3,7 @@ import { decodeCheckpoint, encodeCheckpoint } from '../../actors/manager/replica
 import { outcomeOf } from '../../client/ssh.ts';
 import { waitFor } from '../../client/wait.ts';
 import type { SwarmRestore } from '../../domain/model/swarm-restore.ts';
-import { restoredState } from '../../domain/recovery/restored-state.ts';
+import { restoredState } from '../../domain/volumes/recovery/restored-state.ts';
 import { formatUnlockKey, newKey } from '../../pki/mod.ts';
 import { sealBackup } from './state-backup.ts';
 import { installLock, outputOf, type Server } from '../node/server.ts';

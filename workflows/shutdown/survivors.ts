@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { poll } from '../../client/wait.ts';
 import { readExitRecord, writeExitRecord } from '../../daemon/exit-record.ts';
-import { addInterruptions } from '../../domain/assign/interruption.ts';
+import { addInterruptions } from '../../domain/orchestration/sessions/interruption.ts';
 import { runProcess } from '../../lib/process.ts';
 import { storedList } from '../../storage/stored-list.ts';
 

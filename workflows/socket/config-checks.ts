@@ -1,6 +1,6 @@
 // Validates the engine's and the daemon's configuration files. Moving the socket restarts both, and neither starts with an invalid file.
 import { checkConfigText, defaultConfigFile } from '../../daemon/config.ts';
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import { engineConfigPath } from './engine-place.ts';
 import { settingsIn } from './settings-file.ts';
 

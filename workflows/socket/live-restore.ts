@@ -1,7 +1,7 @@
 // Manages the engine's `live-restore` setting, which lets containers survive the restart that moves its socket.
 import type { ApiInfo } from '../../api/view/info.ts';
 import { waitFor } from '../../client/wait.ts';
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import { dockerSocket } from '../../domain/spec/docker-socket.ts';
 import { requireValidEngineConfig } from './config-checks.ts';
 import { engineConfigPath } from './engine-place.ts';

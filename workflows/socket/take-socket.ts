@@ -1,8 +1,8 @@
 import type { ApiInfo } from '../../api/view/info.ts';
 import { defaultConfigFile as settingsFile } from '../../daemon/config.ts';
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import type { ApiContainer } from '../../domain/model/docker-api.ts';
-import { shellWord } from '../../domain/shell.ts';
+import { shellWord } from '../../domain/common/shell.ts';
 import { dockerSocket, isDockerSocket, movedSocket } from '../../domain/spec/docker-socket.ts';
 import { jsonFrom } from '../../lib/parse-json.ts';
 import {

@@ -1,15 +1,15 @@
 import type { Client } from '../../client/client.ts';
 import { showStatus, showWarning } from '../../client/progress.ts';
 import { type Patience, poll, retry } from '../../client/wait.ts';
-import type { RequestOf, ResponseOf } from '../../domain/operations/mod.ts';
+import type { RequestOf, ResponseOf } from '../../domain/interface/operations/mod.ts';
 import { bytes } from '../../dashboard/model/words.ts';
-import { errorText } from '../../domain/errors.ts';
+import { errorText } from '../../domain/common/errors.ts';
 import {
   hasTransferEnded,
   type LocalVolume,
   type LocalVolumeCopy,
-} from '../../domain/operations/local-volume.ts';
-import { shellWord } from '../../domain/shell.ts';
+} from '../../domain/interface/operations/local-volume.ts';
+import { shellWord } from '../../domain/common/shell.ts';
 import { isNotFound } from '../../lib/http-error.ts';
 
 /** How long a command waits for a leader or a daemon that restarts, ms. */

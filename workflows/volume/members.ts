@@ -3,8 +3,8 @@ import type { Client } from '../../client/client.ts';
 import { showStatus } from '../../client/progress.ts';
 import { waitFor, WaitTimeout } from '../../client/wait.ts';
 import { type ApiService, filtered } from '../../domain/model/docker-api.ts';
-import type { LocalVolume } from '../../domain/operations/local-volume.ts';
-import { quorumLabel, quorumOf } from '../../domain/spec/quorum-label.ts';
+import type { LocalVolume } from '../../domain/interface/operations/local-volume.ts';
+import { quorumLabel, quorumOf } from '../../domain/spec/labels/quorum.ts';
 import { awaitedMembers } from '../quorum.ts';
 
 const rejoinLimitS = 600;

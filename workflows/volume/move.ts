@@ -1,9 +1,9 @@
 import type { Client } from '../../client/client.ts';
 import { showStatus } from '../../client/progress.ts';
-import { errorText } from '../../domain/errors.ts';
-import type { LocalVolume } from '../../domain/operations/local-volume.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import type { LocalVolume } from '../../domain/interface/operations/local-volume.ts';
 import type { ApiNode, ApiService } from '../../domain/model/docker-api.ts';
-import { compact } from '../../domain/spec/compact.ts';
+import { compact } from '../../domain/common/compact.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { pushToNodes } from '../push-image.ts';
 import { changeVolume, followTransfer, liveCopies } from './follow.ts';

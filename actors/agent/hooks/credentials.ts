@@ -1,8 +1,8 @@
-import type { TaskGrant } from '../../../domain/assign/dependency.ts';
-import type { Membership } from '../../../domain/ca/membership.ts';
-import { renewAt } from '../../../domain/ca/renewal.ts';
+import type { TaskGrant } from '../../../domain/orchestration/sessions/dependency.ts';
+import type { Membership } from '../../../domain/managers/ca/membership.ts';
+import { renewAt } from '../../../domain/managers/ca/renewal.ts';
 import type { Task } from '../../../domain/model/objects.ts';
-import { hasClientLabel } from '../../../domain/spec/client-label.ts';
+import { hasClientLabel } from '../../../domain/spec/labels/client.ts';
 import { ChangeSignal } from '../../../lib/async.ts';
 import { pause } from '../../../lib/clock.ts';
 import { background } from '../../../lib/report.ts';

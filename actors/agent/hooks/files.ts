@@ -1,5 +1,5 @@
-import type { DependencyAnswer } from '../../../domain/assign/dependency.ts';
-import { Fault } from '../../../domain/errors.ts';
+import type { DependencyAnswer } from '../../../domain/orchestration/sessions/dependency.ts';
+import { Fault } from '../../../domain/common/errors.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import type { FileTarget } from '../../../domain/model/spec.ts';
 import { pathOf, type Reference, referencesOf } from '../../../domain/spec/dependency.ts';

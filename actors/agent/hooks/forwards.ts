@@ -4,8 +4,8 @@ import {
   mayNeedForwards,
   type PortForward,
   portForwards,
-} from '../../../domain/network/port-forwards.ts';
-import { sameData } from '../../../domain/same-data.ts';
+} from '../../../domain/orchestration/network/port-forwards.ts';
+import { sameData } from '../../../domain/common/same-data.ts';
 import { ChangeSignal, pollMs } from '../../../lib/async.ts';
 import { pause } from '../../../lib/clock.ts';
 import { background } from '../../../lib/report.ts';

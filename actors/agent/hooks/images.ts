@@ -1,12 +1,12 @@
 import { sourcesReplyFrom } from '../../../bus/image-bodies.ts';
 import { subjects } from '../../../bus/subjects.ts';
-import { errorText } from '../../../domain/errors.ts';
+import { errorText } from '../../../domain/common/errors.ts';
 import {
   type ImageSource,
   onlyPinned,
   type PinnedImage,
   platformName,
-} from '../../../domain/images/offer.ts';
+} from '../../../domain/orchestration/images/offer.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import { dispatchLabels } from '../../../domain/spec/job-template.ts';
 import { backoffMs } from '../../../lib/async.ts';

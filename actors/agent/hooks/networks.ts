@@ -1,8 +1,8 @@
 import type { ServeAsk } from '../../../bus/network-bodies.ts';
-import { Fault } from '../../../domain/errors.ts';
+import { Fault } from '../../../domain/common/errors.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import { localNetworks } from '../../../domain/spec/networks.ts';
-import { isWanted } from '../../../domain/task-state.ts';
+import { isWanted } from '../../../domain/common/task-state.ts';
 import { pause } from '../../../lib/clock.ts';
 import { inScope } from '../../../lib/scopes.ts';
 import { abortedError } from '../ports/executor.ts';

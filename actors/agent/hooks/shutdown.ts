@@ -1,5 +1,5 @@
 import type { Task } from '../../../domain/model/objects.ts';
-import { isAttachment } from '../../../domain/network/attachable.ts';
+import { isAttachment } from '../../../domain/orchestration/network/attachable.ts';
 import { type Clock, pause } from '../../../lib/clock.ts';
 import { abortedError } from '../ports/executor.ts';
 import type { TaskHook } from '../ports/hooks.ts';

@@ -1,5 +1,5 @@
 import type { Task } from '../../../domain/model/objects.ts';
-import { isWanted } from '../../../domain/task-state.ts';
+import { isWanted } from '../../../domain/common/task-state.ts';
 import { pause } from '../../../lib/clock.ts';
 import { background } from '../../../lib/report.ts';
 import { drain } from '../drain.ts';

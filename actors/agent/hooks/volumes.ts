@@ -1,5 +1,5 @@
-import type { NodeVolume } from '../../../domain/assign/node-volume.ts';
-import { errorText } from '../../../domain/errors.ts';
+import type { NodeVolume } from '../../../domain/orchestration/sessions/node-volume.ts';
+import { errorText } from '../../../domain/common/errors.ts';
 import type { VolumeAttachment } from '../../../domain/model/csi.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import { backoffMs } from '../../../lib/async.ts';

@@ -1,8 +1,8 @@
-import type { ExitKind } from '../../../domain/assign/interruption.ts';
-import type { LogQuery } from '../../../domain/logs/options.ts';
+import type { ExitKind } from '../../../domain/orchestration/sessions/interruption.ts';
+import type { LogQuery } from '../../../domain/monitoring/logs/options.ts';
 import type { ContainerStatus, NodeDescription, Task } from '../../../domain/model/objects.ts';
 import type { PortConfig } from '../../../domain/model/spec.ts';
-import type { PredecessorStop } from '../../../domain/volumes/predecessors.ts';
+import type { PredecessorStop } from '../../../domain/orchestration/volume-placement/predecessors.ts';
 import type { StoredList } from './agent.ts';
 import type { ControllerHooks } from './hooks.ts';
 import type { LocalNetworks } from './networks.ts';
@@ -130,7 +130,7 @@ export interface Executor {
   /** Removes the container of a task that is no longer assigned. */
   removeOrphan(taskId: string, scope: AbortSignal): Promise<void>;
   /**
-   * Yields a task's log as whole frames (domain/logs/frames.ts), until the log ends (without `follow`) or the scope is aborted.
+   * Yields a task's log as whole frames (domain/monitoring/logs/frames.ts), until the log ends (without `follow`) or the scope is aborted.
    * The container must have the task's labels.
    */
   logs(task: LogSubject, options: LogQuery, scope: AbortSignal): AsyncIterable<Uint8Array>;

@@ -1,5 +1,5 @@
-import type { TaskGrant } from '../../../domain/assign/dependency.ts';
-import type { Validity } from '../../../domain/ca/renewal.ts';
+import type { TaskGrant } from '../../../domain/orchestration/sessions/dependency.ts';
+import type { Validity } from '../../../domain/managers/ca/renewal.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import type { FileTarget } from '../../../domain/model/spec.ts';
 import type { TemplateNode } from '../../../domain/spec/template/data.ts';

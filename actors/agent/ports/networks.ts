@@ -1,7 +1,7 @@
 import type { Unsubscribe } from '../../../bus/ports.ts';
 import type { NetworkSpec } from '../../../domain/model/network.ts';
 import type { NodeDescription, Task } from '../../../domain/model/objects.ts';
-import type { HeldPort, MeshPort } from '../../../domain/network/host-listeners.ts';
+import type { HeldPort, MeshPort } from '../../../domain/orchestration/network/host-listeners.ts';
 import type { TableChange } from '../../../domain/model/network-rows.ts';
 import type { TrafficMode, TunnelReport } from '../../../domain/model/tunnel.ts';
 import type { Clock } from '../../../lib/clock.ts';

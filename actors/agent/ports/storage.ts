@@ -1,9 +1,9 @@
 import type { VolumeJob, VolumeOffer } from '../../../bus/storage-bodies.ts';
-import type { Snapshot } from '../../../domain/backups/snapshots.ts';
+import type { Snapshot } from '../../../domain/volumes/backups/snapshots.ts';
 import type { DiskUsage, EngineDisks } from '../../../domain/model/disks.ts';
 import type { PathStorage } from '../../../domain/model/host-path.ts';
 import type { MoveMark, Observation, PathFacts } from '../../../domain/model/volume-home.ts';
-import type { StepReport } from '../../../domain/transfers/transfer.ts';
+import type { StepReport } from '../../../domain/volumes/transfers/transfer.ts';
 
 export type { ByteStream } from '../../byte-stream.ts';
 

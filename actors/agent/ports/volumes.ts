@@ -1,4 +1,4 @@
-import type { NodeVolume } from '../../../domain/assign/node-volume.ts';
+import type { NodeVolume } from '../../../domain/orchestration/sessions/node-volume.ts';
 import type { NodeCsiInfo } from '../../../domain/model/csi.ts';
 
 /** The fields that are needed to unmount a volume. */

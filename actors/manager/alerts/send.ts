@@ -3,15 +3,15 @@ import {
   type Message,
   messageFor,
   type Sent,
-} from '../../../domain/alerts/delivery.ts';
-import type { Envelope } from '../../../domain/alerts/formats.ts';
-import { refusalText } from '../../../domain/alert-targets/recipients.ts';
-import { endingOf } from '../../../domain/alerts/relations.ts';
-import { destinationFor, secretText } from '../../../domain/alert-targets/target.ts';
-import { errorText } from '../../../domain/errors.ts';
+} from '../../../domain/monitoring/alerts/delivery.ts';
+import type { Envelope } from '../../../domain/monitoring/alerts/formats.ts';
+import { refusalText } from '../../../domain/monitoring/alert-targets/recipients.ts';
+import { endingOf } from '../../../domain/monitoring/alerts/relations.ts';
+import { destinationFor, secretText } from '../../../domain/monitoring/alert-targets/target.ts';
+import { errorText } from '../../../domain/common/errors.ts';
 import { alertingOf, type AlertState, type AlertTarget } from '../../../domain/model/alerting.ts';
 import { isRestoring } from '../../../domain/model/recovery.ts';
-import { swarmNameIn } from '../../../domain/spec/cluster-labels.ts';
+import { swarmNameIn } from '../../../domain/spec/labels/cluster.ts';
 import { isDrill } from '../../../domain/store/lookups.ts';
 import type { View } from '../../../domain/store/view.ts';
 import type { ManagerOptions } from '../ports.ts';

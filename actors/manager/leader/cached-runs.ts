@@ -1,4 +1,4 @@
-import type { NextRun } from '../../../domain/spec/schedule-labels.ts';
+import type { NextRun } from '../../../domain/spec/labels/schedule.ts';
 
 export const cachedPatternsMax = 1_000;
 

@@ -7,15 +7,15 @@ import {
   type Decision,
   readBody,
   specFields,
-} from '../../../domain/commands/command.ts';
-import { commands } from '../../../domain/commands/mod.ts';
-import { decideOnce } from '../../../domain/commands/once.ts';
-import type { SentLoad } from '../../../domain/commands/service.ts';
-import { refusedFor } from '../../../domain/disk-room.ts';
-import { Fault } from '../../../domain/errors.ts';
-import type { Lease } from '../../../domain/kinds/lease.ts';
-import { limits } from '../../../domain/limits.ts';
-import { newMeshPorts, refuseHeldPorts } from '../../../domain/network/host-listeners.ts';
+} from '../../../domain/interface/commands/command.ts';
+import { commands } from '../../../domain/interface/commands/mod.ts';
+import { decideOnce } from '../../../domain/interface/commands/once.ts';
+import type { SentLoad } from '../../../domain/interface/commands/service.ts';
+import { refusedFor } from '../../../domain/common/disk-room.ts';
+import { Fault } from '../../../domain/common/errors.ts';
+import type { Lease } from '../../../domain/store/kinds/lease.ts';
+import { limits } from '../../../domain/common/limits.ts';
+import { newMeshPorts, refuseHeldPorts } from '../../../domain/orchestration/network/host-listeners.ts';
 import { dependencySpecFrom } from '../../../domain/spec/dependency.ts';
 import { networkPluginIn } from '../../../domain/spec/network.ts';
 import { background } from '../../../lib/report.ts';

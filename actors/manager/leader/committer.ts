@@ -6,11 +6,11 @@ import {
   type TracedChanges,
 } from '../../../bus/log-entry.ts';
 import type { LogRecord, StateLog } from '../../../bus/ports.ts';
-import { assert } from '../../../domain/assert.ts';
-import { withNamesakes } from '../../../domain/assign/namesakes.ts';
-import { Fault } from '../../../domain/errors.ts';
-import { limits } from '../../../domain/limits.ts';
-import { isClosed } from '../../../domain/members/form.ts';
+import { assert } from '../../../domain/common/assert.ts';
+import { withNamesakes } from '../../../domain/orchestration/sessions/namesakes.ts';
+import { Fault } from '../../../domain/common/errors.ts';
+import { limits } from '../../../domain/common/limits.ts';
+import { isClosed } from '../../../domain/managers/membership/form.ts';
 import type { Change, Transaction } from '../../../domain/store/changes.ts';
 import type { Store } from '../../../domain/store/store.ts';
 import type { Context, View } from '../../../domain/store/view.ts';

@@ -2,7 +2,7 @@ import type { Abdication } from '../../../bus/bodies.ts';
 import type { Unsubscribe } from '../../../bus/ports.ts';
 import type { LeaderTerm } from '../../../bus/protocol.ts';
 import { subjects } from '../../../bus/subjects.ts';
-import type { RealUse } from '../../../domain/schedule/real-use.ts';
+import type { RealUse } from '../../../domain/orchestration/scheduler/real-use.ts';
 import { aborted } from '../../../lib/clock.ts';
 import type { ActorSpec } from '../../../supervisors/child.ts';
 import { asyncChild } from '../../../supervisors/run.ts';

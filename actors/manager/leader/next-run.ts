@@ -1,5 +1,5 @@
 import { Cron } from 'croner';
-import { type NextRun, never } from '../../../domain/spec/schedule-labels.ts';
+import { type NextRun, never } from '../../../domain/spec/labels/schedule.ts';
 import { cachedRuns } from './cached-runs.ts';
 
 const evaluate: NextRun = ({ pattern, timezone }, after) => {

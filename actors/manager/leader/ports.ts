@@ -1,6 +1,6 @@
 import type { Bus } from '../../../bus/ports.ts';
 import type { LeaderTerm } from '../../../bus/protocol.ts';
-import type { Room } from '../../../domain/disk-room.ts';
+import type { Room } from '../../../domain/common/disk-room.ts';
 import type { Registry } from '../../../supervisors/registry.ts';
 import type { Runtime } from '../../../lib/runtime.ts';
 import type { Replica } from '../replica/replica.ts';

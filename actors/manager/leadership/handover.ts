@@ -1,5 +1,5 @@
 import type { LogGroup } from '../../../bus/ports.ts';
-import { leavesLead } from '../../../domain/members/form.ts';
+import { leavesLead } from '../../../domain/managers/membership/form.ts';
 import { pause } from '../../../lib/clock.ts';
 import type { Runtime } from '../../../lib/runtime.ts';
 import type { Replica } from '../replica/replica.ts';

@@ -1,6 +1,6 @@
 import { fromCallback, setup } from 'xstate';
 import type { HeartbeatReply } from '../../../bus/bodies.ts';
-import type { Room } from '../../../domain/disk-room.ts';
+import type { Room } from '../../../domain/common/disk-room.ts';
 import { type Clock, untilTick } from '../../../lib/clock.ts';
 import { background, type Report } from '../../../lib/report.ts';
 import { provided, providedCallback } from '../../../supervisors/provided.ts';

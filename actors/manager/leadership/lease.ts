@@ -5,7 +5,7 @@ import {
 } from '../../../bus/bodies.ts';
 import { BusError } from '../../../bus/ports.ts';
 import { subjects } from '../../../bus/subjects.ts';
-import { type Room, roomOfMajority } from '../../../domain/disk-room.ts';
+import { type Room, roomOfMajority } from '../../../domain/common/disk-room.ts';
 import { ChangeSignal } from '../../../lib/async.ts';
 import { ActorChild } from '../../../supervisors/child.ts';
 import { reasonOf } from '../../../supervisors/restart-policy.ts';

@@ -1,4 +1,4 @@
-import { limits } from '../../../domain/limits.ts';
+import { limits } from '../../../domain/common/limits.ts';
 import { Queue } from '../../../lib/async.ts';
 import { aborted, type Clock } from '../../../lib/clock.ts';
 

@@ -1,7 +1,7 @@
 import type { Bus } from '../../../bus/ports.ts';
 import { modeReplyFrom, tunnelReportFrom, type TunnelRequest } from '../../../bus/probe-bodies.ts';
 import { subjects } from '../../../bus/subjects.ts';
-import { limits } from '../../../domain/limits.ts';
+import { limits } from '../../../domain/common/limits.ts';
 import type { TrafficMode, TunnelReport } from '../../../domain/model/tunnel.ts';
 
 type Requests = Pick<Bus, 'request'>;

@@ -1,10 +1,10 @@
-import { Fault } from '../../../domain/errors.ts';
-import { limits } from '../../../domain/limits.ts';
-import { Backlog, type Delivery } from '../../../domain/logs/backlog.ts';
-import { DeletedSpan } from '../../../domain/logs/deleted-span.ts';
-import type { LogChunk } from '../../../domain/logs/frames.ts';
-import type { LogQuery } from '../../../domain/logs/options.ts';
-import { LogPosition, timeOf } from '../../../domain/logs/place.ts';
+import { Fault } from '../../../domain/common/errors.ts';
+import { limits } from '../../../domain/common/limits.ts';
+import { Backlog, type Delivery } from '../../../domain/monitoring/logs/backlog.ts';
+import { DeletedSpan } from '../../../domain/monitoring/logs/deleted-span.ts';
+import type { LogChunk } from '../../../domain/monitoring/logs/frames.ts';
+import type { LogQuery } from '../../../domain/monitoring/logs/options.ts';
+import { LogPosition, timeOf } from '../../../domain/monitoring/logs/place.ts';
 import { isLines, type LogItem } from './log-items.ts';
 
 /** One read of a log on its node. */

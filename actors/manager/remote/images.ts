@@ -8,11 +8,11 @@ import {
 import type { Bus } from '../../../bus/ports.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import { wireFaultFrom } from '../../../bus/wire-fault.ts';
-import { errorText, Fault } from '../../../domain/errors.ts';
-import { imagesInUse, imagesToKeep } from '../../../domain/images/in-use.ts';
-import { onlyPinned, type PinnedImage, sourcesOfOne } from '../../../domain/images/offer.ts';
-import { limits } from '../../../domain/limits.ts';
-import { plainFields } from '../../../domain/same-data.ts';
+import { errorText, Fault } from '../../../domain/common/errors.ts';
+import { imagesInUse, imagesToKeep } from '../../../domain/orchestration/images/in-use.ts';
+import { onlyPinned, type PinnedImage, sourcesOfOne } from '../../../domain/orchestration/images/offer.ts';
+import { limits } from '../../../domain/common/limits.ts';
+import { plainFields } from '../../../domain/common/same-data.ts';
 import type { View } from '../../../domain/store/view.ts';
 import type { SearchResult } from './image-search.ts';
 import { inTurn } from './trees.ts';

@@ -1,4 +1,4 @@
-import type { LogChunk } from '../../../domain/logs/frames.ts';
+import type { LogChunk } from '../../../domain/monitoring/logs/frames.ts';
 
 /** The node with a followed log does not reply; the lines continue when it is back. */
 export interface NodeAway {

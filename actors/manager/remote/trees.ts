@@ -1,8 +1,8 @@
 import { subjects } from '../../../bus/subjects.ts';
 import { refusalFrom, type TreeAnswer, treeAnswerFrom } from '../../../bus/tree-bodies.ts';
-import { errorText } from '../../../domain/errors.ts';
-import { limits } from '../../../domain/limits.ts';
-import { plainFields } from '../../../domain/same-data.ts';
+import { errorText } from '../../../domain/common/errors.ts';
+import { limits } from '../../../domain/common/limits.ts';
+import { plainFields } from '../../../domain/common/same-data.ts';
 import { ask, type Reach } from '../../mailboxes.ts';
 
 /** The actors of one node, or an `error` if they are unknown. */

@@ -1,7 +1,7 @@
 import type { Bus } from '../../../bus/ports.ts';
 import { usageReplyFrom, type UsageRequest } from '../../../bus/probe-bodies.ts';
 import { subjects } from '../../../bus/subjects.ts';
-import type { Used } from '../../../domain/usage/overview.ts';
+import type { Used } from '../../../domain/monitoring/usage/overview.ts';
 
 const responseMs = 5_000;
 const request: UsageRequest = { measure: 'usage' };

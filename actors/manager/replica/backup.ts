@@ -2,8 +2,8 @@ import * as v from 'valibot';
 import { checkpointBody } from '../../../bus/checkpoint-body.ts';
 import { pack, unpack } from '../../../bus/codec.ts';
 import { readAs } from '../../../bus/wire.ts';
-import { upgraded } from '../../../domain/format/format.ts';
-import { backupFormat } from '../../../domain/format/formats.ts';
+import { upgraded } from '../../../domain/store/format/format.ts';
+import { backupFormat } from '../../../domain/store/format/formats.ts';
 import type { SavedImage } from '../../../domain/model/recovery.ts';
 
 const integer = v.pipe(v.number(), v.safeInteger());

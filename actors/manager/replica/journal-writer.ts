@@ -1,5 +1,5 @@
 import { type Checkpoint, type Journal, JournalError, type LogRecord } from '../../../bus/ports.ts';
-import { limits } from '../../../domain/limits.ts';
+import { limits } from '../../../domain/common/limits.ts';
 
 /** Writes applied records to the journal. After a record that the disk refuses, none follows until the next checkpoint. */
 export class JournalWriter {

@@ -6,8 +6,8 @@ import {
   type LogRecord,
   type StateLog,
 } from '../../../bus/ports.ts';
-import { assert } from '../../../domain/assert.ts';
-import { limits } from '../../../domain/limits.ts';
+import { assert } from '../../../domain/common/assert.ts';
+import { limits } from '../../../domain/common/limits.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { LogWeight } from '../../../domain/store/log-weight.ts';
 import { Store } from '../../../domain/store/store.ts';

@@ -1,8 +1,8 @@
 import { descriptionFrom } from '../../../bus/description.ts';
 import { taskStatusFrom } from '../../../bus/protocol.ts';
-import type { ObjectOf } from '../../../domain/kinds/table.ts';
+import type { ObjectOf } from '../../../domain/store/kinds/table.ts';
 import type { Node, TaskStatus } from '../../../domain/model/objects.ts';
-import { printableText } from '../../../domain/printable.ts';
+import { printableText } from '../../../domain/common/printable.ts';
 import type { Change } from '../../../domain/store/changes.ts';
 
 /**

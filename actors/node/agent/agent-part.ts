@@ -7,11 +7,11 @@ import {
   type NodeLoad,
 } from '../../../bus/protocol.ts';
 import { subjects } from '../../../bus/subjects.ts';
-import type { ManagerAddress } from '../../../domain/ca/membership.ts';
-import { errorText } from '../../../domain/errors.ts';
+import type { ManagerAddress } from '../../../domain/managers/ca/membership.ts';
+import { errorText } from '../../../domain/common/errors.ts';
 import type { NodeDescription, NodeTls } from '../../../domain/model/objects.ts';
 import type { NodeRole } from '../../../domain/model/spec.ts';
-import { sumsByService } from '../../../domain/usage/node-sums.ts';
+import { sumsByService } from '../../../domain/monitoring/usage/node-sums.ts';
 import { aborted, tick } from '../../../lib/clock.ts';
 import { readings } from '../../../lib/readings.ts';
 import { background, type Report } from '../../../lib/report.ts';

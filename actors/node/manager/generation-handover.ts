@@ -1,6 +1,6 @@
 import type { Checkpoint, LogGroup } from '../../../bus/ports.ts';
-import { routePeers } from '../../../domain/members/form.ts';
-import { lacksCopy } from '../../../domain/members/plan.ts';
+import { routePeers } from '../../../domain/managers/membership/form.ts';
+import { lacksCopy } from '../../../domain/managers/membership/plan.ts';
 import type { LogForm } from '../../../domain/model/objects.ts';
 import { pollMs, within } from '../../../lib/async.ts';
 import { type Clock, pause } from '../../../lib/clock.ts';

@@ -1,5 +1,5 @@
-import { Fault } from '../../../domain/errors.ts';
-import { bestInformedFirst, placedManagers } from '../../../domain/members/form.ts';
+import { Fault } from '../../../domain/common/errors.ts';
+import { bestInformedFirst, placedManagers } from '../../../domain/managers/membership/form.ts';
 import { pollMs } from '../../../lib/async.ts';
 import { pause, tick } from '../../../lib/clock.ts';
 import type { Report } from '../../../lib/report.ts';

@@ -1,4 +1,4 @@
-import { type RoutePeer, routePeers, upcoming } from '../../../domain/members/form.ts';
+import { type RoutePeer, routePeers, upcoming } from '../../../domain/managers/membership/form.ts';
 import type { LogForm } from '../../../domain/model/objects.ts';
 import type { View } from '../../../domain/store/view.ts';
 

@@ -1,6 +1,6 @@
 import { JournalError } from '../../../bus/ports.ts';
-import { levelOf, requireLevel, tooLow } from '../../../domain/format/levels.ts';
-import { isVoter } from '../../../domain/members/form.ts';
+import { levelOf, requireLevel, tooLow } from '../../../domain/store/format/levels.ts';
+import { isVoter } from '../../../domain/managers/membership/form.ts';
 import { aborted, timeoutOn } from '../../../lib/clock.ts';
 import { background, type Report } from '../../../lib/report.ts';
 import { firstToEnd } from '../../../lib/scopes.ts';

@@ -1,5 +1,5 @@
 import { assign, fromCallback, setup } from 'xstate';
-import { Incompatible } from '../../../domain/format/format.ts';
+import { Incompatible } from '../../../domain/store/format/format.ts';
 import { type Backoff, backoffMs } from '../../../lib/async.ts';
 import { provided, providedStep } from '../../../supervisors/provided.ts';
 import type { LogMembership } from './log-membership.ts';

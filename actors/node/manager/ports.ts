@@ -7,9 +7,9 @@ import type {
   LogGroup,
   StateLog,
 } from '../../../bus/ports.ts';
-import type { ManagerAddress } from '../../../domain/ca/membership.ts';
-import type { DiskSpace } from '../../../domain/disk-room.ts';
-import type { RoutePeer } from '../../../domain/members/form.ts';
+import type { ManagerAddress } from '../../../domain/managers/ca/membership.ts';
+import type { DiskSpace } from '../../../domain/common/disk-room.ts';
+import type { RoutePeer } from '../../../domain/managers/membership/form.ts';
 import type { ManagerTold } from '../../../domain/model/objects.ts';
 import type { Registry } from '../../../supervisors/registry.ts';
 import type { Report } from '../../../lib/report.ts';

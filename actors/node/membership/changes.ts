@@ -1,6 +1,6 @@
-import { daemonFault, type Fault } from '../../../domain/errors.ts';
-import { limits } from '../../../domain/limits.ts';
-import type { InitRequest, JoinRequest } from '../../../domain/members/requests.ts';
+import { daemonFault, type Fault } from '../../../domain/common/errors.ts';
+import { limits } from '../../../domain/common/limits.ts';
+import type { InitRequest, JoinRequest } from '../../../domain/managers/membership/requests.ts';
 import { isManager, type NodeIdentity, type OwnAddresses } from '../identity.ts';
 import { dockerTexts } from './swarm-texts.ts';
 

@@ -1,6 +1,6 @@
 import { assign, fromPromise, setup } from 'xstate';
-import { daemonFault, errorText, Fault } from '../../../domain/errors.ts';
-import type { JoinRequest } from '../../../domain/members/requests.ts';
+import { daemonFault, errorText, Fault } from '../../../domain/common/errors.ts';
+import type { JoinRequest } from '../../../domain/managers/membership/requests.ts';
 import { provided, providedStep } from '../../../supervisors/provided.ts';
 import {
   type Course,

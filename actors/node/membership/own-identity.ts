@@ -1,4 +1,4 @@
-import { joinHostPort } from '../../../domain/endpoint.ts';
+import { joinHostPort } from '../../../domain/common/endpoint.ts';
 import { isManager, type NodeIdentity } from '../identity.ts';
 import type { NodeDisk } from '../ports.ts';
 

@@ -1,4 +1,4 @@
-import { errorText } from '../../../domain/errors.ts';
+import { errorText } from '../../../domain/common/errors.ts';
 import { isManager, type NodeIdentity } from '../identity.ts';
 
 /** A part of the node, as the log and the actors' tree name it. */

@@ -1,9 +1,9 @@
-import { daemonFault, errorText } from '../../../domain/errors.ts';
+import { daemonFault, errorText } from '../../../domain/common/errors.ts';
 import {
   checkedJoin,
   type InitRequest,
   type JoinRequest,
-} from '../../../domain/members/requests.ts';
+} from '../../../domain/managers/membership/requests.ts';
 import type { NodeRole } from '../../../domain/model/spec.ts';
 import { timeoutOn } from '../../../lib/clock.ts';
 import { removeContainers } from '../../agent/agent.ts';

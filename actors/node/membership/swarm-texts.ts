@@ -1,7 +1,7 @@
-import { majorityOf } from '../../../domain/majority.ts';
-import { countsForQuorum, isVoter, placedManagers } from '../../../domain/members/form.ts';
+import { majorityOf } from '../../../domain/common/majority.ts';
+import { countsForQuorum, isVoter, placedManagers } from '../../../domain/managers/membership/form.ts';
 import type { View } from '../../../domain/store/view.ts';
-import { nodeLossNote, swarmLossNote } from '../../../domain/tracking/consequences.ts';
+import { nodeLossNote, swarmLossNote } from '../../../domain/volumes/discovery/consequences.ts';
 
 /** Texts of Docker's daemon about a node's membership. */
 export const dockerTexts = {

@@ -1,7 +1,7 @@
-import { limits } from '../../../domain/limits.ts';
+import { limits } from '../../../domain/common/limits.ts';
 import type { ManagerPlace, Node, NodeState } from '../../../domain/model/objects.ts';
 import type { NodeRole, NodeSpec } from '../../../domain/model/spec.ts';
-import { compact } from '../../../domain/spec/compact.ts';
+import { compact } from '../../../domain/common/compact.ts';
 import { type History, type Step, unknownTime } from './history.ts';
 
 const changesState = ({ state, previousState }: Step): boolean => state !== previousState;

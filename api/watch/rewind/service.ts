@@ -1,8 +1,8 @@
 import type { Service, Task, UpdateStatus } from '../../../domain/model/objects.ts';
 import type { ServiceSpec } from '../../../domain/model/spec.ts';
-import { compact } from '../../../domain/spec/compact.ts';
+import { compact } from '../../../domain/common/compact.ts';
 import { convertServiceSpec } from '../../../domain/spec/service.ts';
-import { stackLabel } from '../../../domain/spec/stack-label.ts';
+import { stackLabel } from '../../../domain/spec/labels/stack.ts';
 import { type History, lookBackMs, type Step, unknownTime } from './history.ts';
 
 const changesTasks = ({ previousImage, changed = [] }: Step): boolean =>

@@ -3,11 +3,11 @@
  * dashboard's own rules to the result. Events record less than the state, so what depends on anything else is omitted.
  */
 
-import { type Objects, ofKinds } from '../../../domain/kinds/table.ts';
+import { type Objects, ofKinds } from '../../../domain/store/kinds/table.ts';
 import { isJob } from '../../../domain/model/mode.ts';
 import type { Service } from '../../../domain/model/objects.ts';
-import type { Problem, ProblemKind } from '../../../domain/problems/problem.ts';
-import { problems } from '../../../domain/problems/problems.ts';
+import type { Problem, ProblemKind } from '../../../domain/monitoring/problems/problem.ts';
+import { problems } from '../../../domain/monitoring/problems/problems.ts';
 import { Store } from '../../../domain/store/store.ts';
 import type { View } from '../../../domain/store/view.ts';
 import { Picture } from '../picture.ts';

@@ -1,14 +1,14 @@
 import { isGlobal, isJob, jobRunOf } from '../../../domain/model/mode.ts';
 import type { Node, Service, Task } from '../../../domain/model/objects.ts';
 import { type Template, templateFrom } from '../../../domain/model/template.ts';
-import { restartDelayMs } from '../../../domain/replicas/health.ts';
-import { compact } from '../../../domain/spec/compact.ts';
+import { restartDelayMs } from '../../../domain/orchestration/replicas/health.ts';
+import { compact } from '../../../domain/common/compact.ts';
 import {
   type DesiredState,
   isTerminal,
   isWanted,
   type TaskState,
-} from '../../../domain/task-state.ts';
+} from '../../../domain/common/task-state.ts';
 import { type History, type Step, unknownTime } from './history.ts';
 import type { Succession } from './slots.ts';
 

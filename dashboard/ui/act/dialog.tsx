@@ -1,6 +1,6 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import { errorText } from '../../../domain/errors.ts';
+import { errorText } from '../../../domain/common/errors.ts';
 import { HttpError } from '../../../lib/http-error.ts';
 import type { Action, PageNode, PageService, Preview } from '../../model/protocol.ts';
 import { useModal } from '../modal.ts';

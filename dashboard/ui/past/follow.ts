@@ -1,7 +1,7 @@
 /** Follows the events of the last day, and the state at the selected time. */
 
 import { computed, effect } from '@preact/signals';
-import { errorText } from '../../../domain/errors.ts';
+import { errorText } from '../../../domain/common/errors.ts';
 import type { PastEvents, PastState } from '../../model/protocol.ts';
 import { DAY } from '../../model/words.ts';
 import { address, events, isLive, now, past, present, server } from '../model.ts';

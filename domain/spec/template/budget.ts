@@ -1,4 +1,4 @@
-import { limits } from '../../limits.ts';
+import { limits } from '../../common/limits.ts';
 import { TemplateError } from './error.ts';
 
 /** Characters that cost as much as one step of the evaluation. */

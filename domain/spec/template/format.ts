@@ -1,5 +1,5 @@
 /** Go's fmt for the values of templates: Sprint, Sprintln and Sprintf. */
-import { limits } from '../../limits.ts';
+import { limits } from '../../common/limits.ts';
 import { CallError, unsupported } from './error.ts';
 import { type Directive, formatFloat, formatInteger, formatString, pad } from './format-scalar.ts';
 import { type Nil, type Struct, sortedEntries, string, typeOf, type Value } from './value.ts';

@@ -1,10 +1,10 @@
-import { networksOfService, networksOfTask } from '../../../domain/allocate/wants.ts';
+import { networksOfService, networksOfTask } from '../../../domain/orchestration/allocator/wants.ts';
 import { subnetsOf } from '../../../domain/model/network.ts';
 import type { Network, Task } from '../../../domain/model/objects.ts';
 import { isMeshPort, isOpen, portKey } from '../../../domain/model/ports.ts';
-import { ipv4Block, ipv4Number, isIn, overlap, sizeOf } from '../../../domain/ipv4.ts';
+import { ipv4Block, ipv4Number, isIn, overlap, sizeOf } from '../../../domain/common/ipv4.ts';
 import type { View } from '../../../domain/store/view.ts';
-import { isTerminal } from '../../../domain/task-state.ts';
+import { isTerminal } from '../../../domain/common/task-state.ts';
 import type { Seen } from './audit.ts';
 import { Violation } from './violation.ts';
 

@@ -1,5 +1,5 @@
 import type { Service, Task } from '../../../domain/model/objects.ts';
-import { taskStateRank, type TaskState } from '../../../domain/task-state.ts';
+import { taskStateRank, type TaskState } from '../../../domain/common/task-state.ts';
 import type { Agent } from '../../../actors/agent/agent.ts';
 import type { Cluster } from '../world/cluster.ts';
 import { mayOverlap, placeOf } from './slots.ts';

@@ -1,11 +1,11 @@
 import { isJob, jobRunOf } from '../../../domain/model/mode.ts';
 import type { Node, Service, Task } from '../../../domain/model/objects.ts';
-import { DirtyCheck } from '../../../domain/orchestrate/dirty.ts';
+import { DirtyCheck } from '../../../domain/orchestration/planners/dirty.ts';
 import { nodeMatches, parseConstraints } from '../../../domain/spec/constraint.ts';
-import { jobBefore } from '../../../domain/spec/gate-labels.ts';
+import { jobBefore } from '../../../domain/spec/labels/gate.ts';
 import { taskOrKept } from '../../../domain/store/evidence.ts';
 import type { Store } from '../../../domain/store/store.ts';
-import { isTerminal, isWanted } from '../../../domain/task-state.ts';
+import { isTerminal, isWanted } from '../../../domain/common/task-state.ts';
 import { behaviourOf, runsWell } from '../workload/specs.ts';
 import type { Cluster } from '../world/cluster.ts';
 import { mustWait } from './addresses.ts';

@@ -1,4 +1,4 @@
-import { searchMsMax } from '../../../domain/assign/leader-search.ts';
+import { searchMsMax } from '../../../domain/orchestration/sessions/leader-search.ts';
 import type { Cluster } from '../world/cluster.ts';
 import type { SimHost } from '../world/daemon.ts';
 import { Violation } from './violation.ts';

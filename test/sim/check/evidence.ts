@@ -1,4 +1,4 @@
-import { isTerminal } from '../../../domain/task-state.ts';
+import { isTerminal } from '../../../domain/common/task-state.ts';
 import type { Cluster } from '../world/cluster.ts';
 import type { Seen } from './audit.ts';
 import { Violation } from './violation.ts';

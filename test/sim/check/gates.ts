@@ -1,8 +1,8 @@
 import { isJob, jobRunOf } from '../../../domain/model/mode.ts';
 import type { Service, Task } from '../../../domain/model/objects.ts';
-import { DirtyCheck } from '../../../domain/orchestrate/dirty.ts';
-import { canaryOf } from '../../../domain/spec/canary-labels.ts';
-import { jobBefore, updateCheckOf } from '../../../domain/spec/gate-labels.ts';
+import { DirtyCheck } from '../../../domain/orchestration/planners/dirty.ts';
+import { canaryOf } from '../../../domain/spec/labels/canary.ts';
+import { jobBefore, updateCheckOf } from '../../../domain/spec/labels/gate.ts';
 import type { Store } from '../../../domain/store/store.ts';
 import { statusOf } from '../workload/specs.ts';
 import type { Seen } from './audit.ts';

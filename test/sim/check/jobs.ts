@@ -1,7 +1,7 @@
 import { isGlobal, isJob, jobRunOf } from '../../../domain/model/mode.ts';
 import type { Service, Task } from '../../../domain/model/objects.ts';
 import type { Store } from '../../../domain/store/store.ts';
-import { isTerminal, isWanted } from '../../../domain/task-state.ts';
+import { isTerminal, isWanted } from '../../../domain/common/task-state.ts';
 import type { Seen } from './audit.ts';
 import { Violation } from './violation.ts';
 

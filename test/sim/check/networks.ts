@@ -1,8 +1,8 @@
 import { isDown } from '../../../domain/model/node-state.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import { rowKey, type TaskRow } from '../../../domain/model/network-rows.ts';
-import { tablesOfNode, tableOf, tableRowOf } from '../../../domain/network/table.ts';
-import { isWanted } from '../../../domain/task-state.ts';
+import { tablesOfNode, tableOf, tableRowOf } from '../../../domain/orchestration/network/table.ts';
+import { isWanted } from '../../../domain/common/task-state.ts';
 import type { Cluster } from '../world/cluster.ts';
 import type { SimHost } from '../world/daemon.ts';
 import type { RecordCheck } from './audit.ts';

@@ -1,11 +1,11 @@
 import { isGivenUp } from '../../../domain/model/node-state.ts';
 import { jobRunOf } from '../../../domain/model/mode.ts';
 import type { Node, Service, Task } from '../../../domain/model/objects.ts';
-import { DirtyCheck } from '../../../domain/orchestrate/dirty.ts';
+import { DirtyCheck } from '../../../domain/orchestration/planners/dirty.ts';
 import { nodeMatches, parseConstraints } from '../../../domain/spec/constraint.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import type { Store } from '../../../domain/store/store.ts';
-import { isTerminal, isWanted } from '../../../domain/task-state.ts';
+import { isTerminal, isWanted } from '../../../domain/common/task-state.ts';
 import { runsWell } from '../workload/specs.ts';
 import type { Cluster } from '../world/cluster.ts';
 import { isBuilt } from '../world/images.ts';

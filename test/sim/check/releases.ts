@@ -1,6 +1,6 @@
 import type { Service } from '../../../domain/model/objects.ts';
 import { nodeMatches, parseConstraints } from '../../../domain/spec/constraint.ts';
-import { servicesOf } from '../../../domain/stacks/content.ts';
+import { servicesOf } from '../../../domain/releases/content.ts';
 import type { View } from '../../../domain/store/view.ts';
 import type { Seen } from './audit.ts';
 import { Violation } from './violation.ts';

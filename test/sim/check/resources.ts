@@ -1,5 +1,5 @@
 import type { Store } from '../../../domain/store/store.ts';
-import { isTerminal, taskStateRank } from '../../../domain/task-state.ts';
+import { isTerminal, taskStateRank } from '../../../domain/common/task-state.ts';
 import type { Seen } from './audit.ts';
 import { Violation } from './violation.ts';
 

@@ -1,8 +1,8 @@
 import type { Service, Task } from '../../../domain/model/objects.ts';
-import { updateVersionOf } from '../../../domain/orchestrate/update-state.ts';
+import { updateVersionOf } from '../../../domain/orchestration/planners/update-state.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import type { Store } from '../../../domain/store/store.ts';
-import { isTerminal, isWanted } from '../../../domain/task-state.ts';
+import { isTerminal, isWanted } from '../../../domain/common/task-state.ts';
 import type { Seen } from './audit.ts';
 import { nodesThatCameBack, placeOf } from './slots.ts';
 import { Violation } from './violation.ts';

@@ -1,4 +1,4 @@
-import { scaleRuleOf } from '../../../domain/spec/scale-labels.ts';
+import { scaleRuleOf } from '../../../domain/spec/labels/scale.ts';
 import type { Seen } from './audit.ts';
 import { Violation } from './violation.ts';
 

@@ -2,7 +2,7 @@ import type { Node, Service, Task } from '../../../domain/model/objects.ts';
 import { isLostWith } from '../../../domain/model/node-state.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import type { Store } from '../../../domain/store/store.ts';
-import { isTerminal, taskStateRank } from '../../../domain/task-state.ts';
+import { isTerminal, taskStateRank } from '../../../domain/common/task-state.ts';
 import type { Seen } from './audit.ts';
 import { Violation } from './violation.ts';
 

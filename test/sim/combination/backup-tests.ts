@@ -1,8 +1,8 @@
 import { strict as assert } from 'node:assert';
-import { verifyPlanOf } from '../../../domain/recovery/verify-plan.ts';
+import { verifyPlanOf } from '../../../domain/volumes/recovery/verify-plan.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { Random } from '../../../simulation/random.ts';
-import { replicas } from '../../unit/domain/orchestrate/world.ts';
+import { replicas } from '../../unit/domain/orchestration/planners/world.ts';
 import type { Scenario } from './scenario.ts';
 
 const id = 'vault';

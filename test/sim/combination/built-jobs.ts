@@ -2,8 +2,8 @@ import { strict as assert } from 'node:assert';
 import { jobEndOf } from '../../../domain/model/mode.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { Random } from '../../../simulation/random.ts';
-import { Builds } from '../../unit/domain/orchestrate/builds.ts';
-import type { World } from '../../unit/domain/orchestrate/world.ts';
+import { Builds } from '../../unit/domain/orchestration/planners/builds.ts';
+import type { World } from '../../unit/domain/orchestration/planners/world.ts';
 import { isUp } from './containers.ts';
 
 const spec = {

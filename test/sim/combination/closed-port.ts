@@ -1,5 +1,5 @@
 import { strict as assert } from 'node:assert';
-import { isRebooting } from '../../../domain/spec/reboot-labels.ts';
+import { isRebooting } from '../../../domain/spec/labels/reboot.ts';
 import { type Applied, patchNode } from '../../../domain/store/changes.ts';
 import { Random } from '../../../simulation/random.ts';
 import type { Scenario } from './scenario.ts';

@@ -1,8 +1,8 @@
 import { isOutdated } from '../../../domain/model/node-state.ts';
 import type { Node, Service, Task } from '../../../domain/model/objects.ts';
-import { replicasOf } from '../../../domain/orchestrate/sleep.ts';
+import { replicasOf } from '../../../domain/orchestration/planners/sleep.ts';
 import { nodeMatches, parseConstraints } from '../../../domain/spec/constraint.ts';
-import type { World } from '../../unit/domain/orchestrate/world.ts';
+import type { World } from '../../unit/domain/orchestration/planners/world.ts';
 
 /** What someone sees who logs in to each server. */
 

@@ -3,7 +3,7 @@ import type { Task } from '../../../domain/model/objects.ts';
 import { taskOrKept } from '../../../domain/store/evidence.ts';
 import { patchNode } from '../../../domain/store/changes.ts';
 import { Random } from '../../../simulation/random.ts';
-import { replicas } from '../../unit/domain/orchestrate/world.ts';
+import { replicas } from '../../unit/domain/orchestration/planners/world.ts';
 import { containersOf } from './containers.ts';
 import type { Scenario } from './scenario.ts';
 

@@ -1,8 +1,8 @@
 import { strict as assert } from 'node:assert';
 import type { VolumeStorage } from '../../../actors/agent/ports/storage.ts';
 import type { Task } from '../../../domain/model/objects.ts';
-import { isWanted } from '../../../domain/task-state.ts';
-import { isDirectory } from '../../../domain/volumes/directories.ts';
+import { isWanted } from '../../../domain/common/task-state.ts';
+import { isDirectory } from '../../../domain/orchestration/volume-placement/directories.ts';
 import type { SimRepositories } from '../world/repositories.ts';
 import type { SimVolumes } from '../world/volumes.ts';
 

@@ -1,8 +1,8 @@
 import { strict as assert } from 'node:assert';
 import type { Applied } from '../../../domain/store/changes.ts';
-import { isTerminal, isWanted } from '../../../domain/task-state.ts';
+import { isTerminal, isWanted } from '../../../domain/common/task-state.ts';
 import { Random } from '../../../simulation/random.ts';
-import type { World } from '../../unit/domain/orchestrate/world.ts';
+import type { World } from '../../unit/domain/orchestration/planners/world.ts';
 
 const concurrency = 2;
 const Labels = {

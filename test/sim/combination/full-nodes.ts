@@ -2,7 +2,7 @@ import { strict as assert } from 'node:assert';
 import { isSchedulable } from '../../../domain/model/node-state.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { Random } from '../../../simulation/random.ts';
-import { replicas } from '../../unit/domain/orchestrate/world.ts';
+import { replicas } from '../../unit/domain/orchestration/planners/world.ts';
 import { containersOf } from './containers.ts';
 import type { Scenario } from './scenario.ts';
 

@@ -1,10 +1,10 @@
 import { strict as assert } from 'node:assert';
 import type { Service, Task } from '../../../domain/model/objects.ts';
 import type { TaskSpec } from '../../../domain/model/spec.ts';
-import { replicasOf } from '../../../domain/orchestrate/sleep.ts';
+import { replicasOf } from '../../../domain/orchestration/planners/sleep.ts';
 import { envSecretsOf } from '../../../domain/spec/env-secrets.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
-import { isTerminal, isWanted } from '../../../domain/task-state.ts';
+import { isTerminal, isWanted } from '../../../domain/common/task-state.ts';
 import { tookHealthy } from '../check/rolling.ts';
 import { placeOf } from '../check/slots.ts';
 import { canaryWaitMs, imageOf, replicasMax, type Scenario, windowPeriodMs } from './scenario.ts';

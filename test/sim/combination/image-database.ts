@@ -1,8 +1,8 @@
 import { strict as assert } from 'node:assert';
 import type { Task } from '../../../domain/model/objects.ts';
-import { anonymousVolumeName } from '../../../domain/spec/volume-labels.ts';
+import { anonymousVolumeName } from '../../../domain/spec/labels/volume.ts';
 import { Random } from '../../../simulation/random.ts';
-import { replicas, seconds } from '../../unit/domain/orchestrate/world.ts';
+import { replicas, seconds } from '../../unit/domain/orchestration/planners/world.ts';
 import { containersOf } from './containers.ts';
 import type { Scenario } from './scenario.ts';
 import { volumeCommands } from './volume-steps.ts';

@@ -1,9 +1,9 @@
 import { strict as assert } from 'node:assert';
 import { isDeepStrictEqual } from 'node:util';
 import type { Task } from '../../../domain/model/objects.ts';
-import { replicasOf } from '../../../domain/orchestrate/sleep.ts';
+import { replicasOf } from '../../../domain/orchestration/planners/sleep.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
-import type { World } from '../../unit/domain/orchestrate/world.ts';
+import type { World } from '../../unit/domain/orchestration/planners/world.ts';
 import { containersOf } from './containers.ts';
 
 /**

@@ -1,12 +1,12 @@
 import { strict as assert } from 'node:assert';
 import { alertsOf } from '../../../actors/manager/leader/reconcile/alerts.ts';
 import type { ClusterReconciler } from '../../../actors/manager/leader/reconcile/reconciler.ts';
-import { bodyOf, type Envelope } from '../../../domain/alerts/formats.ts';
+import { bodyOf, type Envelope } from '../../../domain/monitoring/alerts/formats.ts';
 import { isJob } from '../../../domain/model/mode.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import { hostOfNode } from '../../../domain/store/lookups.ts';
-import { isTerminal } from '../../../domain/task-state.ts';
-import type { World } from '../../unit/domain/orchestrate/world.ts';
+import { isTerminal } from '../../../domain/common/task-state.ts';
+import type { World } from '../../unit/domain/orchestration/planners/world.ts';
 import { containersOf, isUp, lacksContainers } from './containers.ts';
 
 const minute = 60_000;

@@ -3,7 +3,7 @@ import type { JobEnd } from '../../../domain/model/job-end.ts';
 import type { Service, Task } from '../../../domain/model/objects.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { Random } from '../../../simulation/random.ts';
-import type { World } from '../../unit/domain/orchestrate/world.ts';
+import type { World } from '../../unit/domain/orchestration/planners/world.ts';
 import { DispatchedJobs } from './dispatched-jobs.ts';
 
 const timeoutMs = 60_000;

@@ -1,11 +1,11 @@
 import { strict as assert } from 'node:assert';
 import { isDeepStrictEqual } from 'node:util';
 import { lostTaskEvents } from '../../../api/clients/change-event.ts';
-import { nodeOutdated } from '../../../domain/assign/outdated-node.ts';
-import { floorLevel } from '../../../domain/format/levels.ts';
+import { nodeOutdated } from '../../../domain/orchestration/sessions/outdated-node.ts';
+import { floorLevel } from '../../../domain/store/format/levels.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import { type Applied, patchNode } from '../../../domain/store/changes.ts';
-import { isWanted } from '../../../domain/task-state.ts';
+import { isWanted } from '../../../domain/common/task-state.ts';
 import { isUp } from './containers.ts';
 import type { Scenario } from './scenario.ts';
 

@@ -1,11 +1,11 @@
 import { strict as assert } from 'node:assert';
-import { memberNodesUnheard } from '../../../domain/assign/unheard-nodes.ts';
-import { planStack } from '../../../domain/commands/stacks/plan-stack.ts';
+import { memberNodesUnheard } from '../../../domain/orchestration/sessions/unheard-nodes.ts';
+import { planStack } from '../../../domain/interface/commands/releases/plan-stack.ts';
 import { type Service, type Task, taskName } from '../../../domain/model/objects.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { Random } from '../../../simulation/random.ts';
-import { memberSpecs, type Shape, type Version } from '../../unit/domain/replicas/database.ts';
-import { advanceFetches } from '../../unit/domain/stacks/fetches.ts';
+import { memberSpecs, type Shape, type Version } from '../../unit/domain/orchestration/replicas/database.ts';
+import { advanceFetches } from '../../unit/domain/releases/fetches.ts';
 import { checkQuorum } from '../check/quorum.ts';
 import { containersOf, isUp } from './containers.ts';
 import { reboot } from './reboot.ts';

@@ -1,10 +1,10 @@
 import { strict as assert } from 'node:assert';
 import type { Task } from '../../../domain/model/objects.ts';
 import type { Mount, UpdateConfig } from '../../../domain/model/spec.ts';
-import { replicasOf } from '../../../domain/orchestrate/sleep.ts';
+import { replicasOf } from '../../../domain/orchestration/planners/sleep.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { Random } from '../../../simulation/random.ts';
-import { replicas, seconds, type SpecPatch } from '../../unit/domain/orchestrate/world.ts';
+import { replicas, seconds, type SpecPatch } from '../../unit/domain/orchestration/planners/world.ts';
 import { FreeCapacity, type Server, type Shortage } from '../check/free-capacity.ts';
 import { containersOf, isUp, lacksContainers } from './containers.ts';
 import { checkLastReplica } from './last-replica.ts';

@@ -2,8 +2,8 @@ import { schedules } from '../../../actors/manager/leader/reconcile/schedules.ts
 import { isDown, isLostWith } from '../../../domain/model/node-state.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import type { UpdateConfig } from '../../../domain/model/spec.ts';
-import { checked, dueCheckOf } from '../../../domain/orchestrate/update-check.ts';
-import type { VolumePolicy } from '../../../domain/spec/volume-labels.ts';
+import { checked, dueCheckOf } from '../../../domain/orchestration/planners/update-check.ts';
+import type { VolumePolicy } from '../../../domain/spec/labels/volume.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import {
   clusterOf,
@@ -12,7 +12,7 @@ import {
   replicas,
   seconds,
   specOf,
-} from '../../unit/domain/orchestrate/world.ts';
+} from '../../unit/domain/orchestration/planners/world.ts';
 import { certify, serve, withProxy } from '../../unit/domain/proxy/world.ts';
 import { Random } from '../../../simulation/random.ts';
 import { Disks } from './disks.ts';

@@ -1,14 +1,14 @@
 import { strict as assert } from 'node:assert';
-import { rollbackOf } from '../../../domain/commands/release.ts';
-import { planStack } from '../../../domain/commands/stacks/plan-stack.ts';
-import { Fault } from '../../../domain/errors.ts';
+import { rollbackOf } from '../../../domain/interface/commands/release.ts';
+import { planStack } from '../../../domain/interface/commands/releases/plan-stack.ts';
+import { Fault } from '../../../domain/common/errors.ts';
 import type { Service, Task } from '../../../domain/model/objects.ts';
 import { endedItself } from '../../../domain/model/task-phase.ts';
-import { outageGraceLabel } from '../../../domain/spec/outage-label.ts';
-import { currentOf, unfinishedOf } from '../../../domain/stacks/history.ts';
+import { outageGraceLabel } from '../../../domain/spec/labels/outage.ts';
+import { currentOf, unfinishedOf } from '../../../domain/releases/history.ts';
 import type { Random } from '../../../simulation/random.ts';
-import type { World } from '../../unit/domain/orchestrate/world.ts';
-import { advanceFetches } from '../../unit/domain/stacks/fetches.ts';
+import type { World } from '../../unit/domain/orchestration/planners/world.ts';
+import { advanceFetches } from '../../unit/domain/releases/fetches.ts';
 import { containersOf, isUp, lacksContainers } from './containers.ts';
 
 /** What the containers of one version have shown. One that ran only briefly stays `unknown`. */

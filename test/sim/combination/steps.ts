@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import type { Service } from '../../../domain/model/objects.ts';
-import { planScale } from '../../../domain/orchestrate/autoscale.ts';
-import { planSleep, planWake, replicasOf } from '../../../domain/orchestrate/sleep.ts';
-import { isActive, isPaused } from '../../../domain/orchestrate/update-state.ts';
-import { Balance } from '../../../domain/schedule/balance.ts';
-import { scaleRuleOf } from '../../../domain/spec/scale-labels.ts';
+import { planScale } from '../../../domain/orchestration/planners/autoscale.ts';
+import { planSleep, planWake, replicasOf } from '../../../domain/orchestration/planners/sleep.ts';
+import { isActive, isPaused } from '../../../domain/orchestration/planners/update-state.ts';
+import { Balance } from '../../../domain/orchestration/scheduler/balance.ts';
+import { scaleRuleOf } from '../../../domain/spec/labels/scale.ts';
 import { range } from '../../support/tier.ts';
-import { replicas } from '../../unit/domain/orchestrate/world.ts';
+import { replicas } from '../../unit/domain/orchestration/planners/world.ts';
 import { http } from '../../unit/domain/proxy/world.ts';
 import { reboot } from './reboot.ts';
 import { imageOf, replicasMax, type Scenario } from './scenario.ts';

@@ -2,13 +2,13 @@ import { strict as assert } from 'node:assert';
 import { EventFeed, type PlacedEvent } from '../../../api/clients/event-feed.ts';
 import { MissedEvents } from '../../../api/clients/missed.ts';
 import type { ClientFrontOptions } from '../../../api/clients/ports.ts';
-import { leaseId } from '../../../domain/kinds/lease.ts';
-import { planLeases } from '../../../domain/leases/holders.ts';
+import { leaseId } from '../../../domain/store/kinds/lease.ts';
+import { planLeases } from '../../../domain/interface/clients/holders.ts';
 import type { Client } from '../../../domain/model/client.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { MemoryArchive } from '../../../simulation/archive.ts';
 import { VirtualClock } from '../../../simulation/virtual-clock.ts';
-import type { World } from '../../unit/domain/orchestrate/world.ts';
+import type { World } from '../../unit/domain/orchestration/planners/world.ts';
 
 const name = 'tickets';
 const filter = { types: ['natswarm.task.failed', 'natswarm.task.lost'], services: ['web'] };

@@ -1,14 +1,14 @@
 import { strict as assert } from 'node:assert';
 import type { Task } from '../../../domain/model/objects.ts';
 import type { Site } from '../../../domain/model/proxy.ts';
-import { textDigest } from '../../../domain/network/table-digest.ts';
+import { textDigest } from '../../../domain/orchestration/network/table-digest.ts';
 import { sitesChecked } from '../../../domain/proxy/checks.ts';
 import { drainTermsOf } from '../../../domain/proxy/drain.ts';
 import { affectsSites, sitesOf } from '../../../domain/proxy/sites.ts';
 import { domainsOf } from '../../../domain/proxy/status.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
-import { isWanted } from '../../../domain/task-state.ts';
-import type { World } from '../../unit/domain/orchestrate/world.ts';
+import { isWanted } from '../../../domain/common/task-state.ts';
+import type { World } from '../../unit/domain/orchestration/planners/world.ts';
 import { listen, serve } from '../../unit/domain/proxy/world.ts';
 import { containersOf, isUp } from './containers.ts';
 

@@ -1,10 +1,10 @@
 import { strict as assert } from 'node:assert';
 import { nodesTableId } from '../../../domain/model/network-rows.ts';
-import { tableRowOf } from '../../../domain/network/table.ts';
-import { touchedRows } from '../../../domain/network/touched.ts';
+import { tableRowOf } from '../../../domain/orchestration/network/table.ts';
+import { touchedRows } from '../../../domain/orchestration/network/touched.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { Random } from '../../../simulation/random.ts';
-import type { World } from '../../unit/domain/orchestrate/world.ts';
+import type { World } from '../../unit/domain/orchestration/planners/world.ts';
 
 /** Turns the swarm's encryption on and off. It judges by the rows that nodes would be sent, and by where tasks start. */
 export class Wiretap {

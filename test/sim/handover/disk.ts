@@ -8,8 +8,8 @@ import {
 } from '../../../actors/node/manager/start-check/starts.ts';
 import type { Checkpoint } from '../../../bus/ports.ts';
 import type { LeaderTerm } from '../../../bus/protocol.ts';
-import type { ManagerAddress } from '../../../domain/ca/membership.ts';
-import type { RoutePeer } from '../../../domain/members/form.ts';
+import type { ManagerAddress } from '../../../domain/managers/ca/membership.ts';
+import type { RoutePeer } from '../../../domain/managers/membership/form.ts';
 import { JournalDisk } from '../../../simulation/journal.ts';
 import type { Certificate } from '../world/pki.ts';
 import type { SimProcess } from '../../../simulation/process.ts';

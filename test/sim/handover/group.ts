@@ -1,5 +1,5 @@
 import type { LogGroup } from '../../../bus/ports.ts';
-import type { LogServer } from '../../../domain/members/plan.ts';
+import type { LogServer } from '../../../domain/managers/membership/plan.ts';
 import { pause } from '../../../lib/clock.ts';
 import { exchange } from './exchange.ts';
 import type { HandoverHost } from './host.ts';

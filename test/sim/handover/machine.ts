@@ -1,6 +1,6 @@
 import type { KeyLock } from '../../../actors/node/manager/log-membership.ts';
 import type { JoinHandler } from '../../../actors/node/manager/ports.ts';
-import { daemonFault, Fault } from '../../../domain/errors.ts';
+import { daemonFault, Fault } from '../../../domain/common/errors.ts';
 import { pause } from '../../../lib/clock.ts';
 import { certificateText } from '../world/pki.ts';
 import type { SimProcess } from '../../../simulation/process.ts';

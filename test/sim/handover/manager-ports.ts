@@ -8,7 +8,7 @@ import type {
   OwnServer,
 } from '../../../actors/node/manager/ports.ts';
 import type { Checkpoint } from '../../../bus/ports.ts';
-import { newestLevel } from '../../../domain/format/levels.ts';
+import { newestLevel } from '../../../domain/store/format/levels.ts';
 import type { Registry } from '../../../supervisors/registry.ts';
 import type { Report } from '../../../lib/report.ts';
 import { guardLog } from '../world/guards.ts';

@@ -1,6 +1,6 @@
 import { isMajority } from '../../../actors/manager/leadership/quorum.ts';
 import { isRoleSettled } from '../../../api/promotion.ts';
-import { isGoing, isVoter, placedManagers } from '../../../domain/members/form.ts';
+import { isGoing, isVoter, placedManagers } from '../../../domain/managers/membership/form.ts';
 import { Violation } from '../check/violation.ts';
 import { Random } from '../../../simulation/random.ts';
 import type { HandoverHost } from './host.ts';

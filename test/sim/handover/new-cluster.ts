@@ -1,4 +1,4 @@
-import { newestLevel } from '../../../domain/format/levels.ts';
+import { newestLevel } from '../../../domain/store/format/levels.ts';
 import type { Node } from '../../../domain/model/objects.ts';
 import type { NodeRole } from '../../../domain/model/spec.ts';
 import { clusterSpecForInit } from '../../../domain/spec/cluster.ts';

@@ -3,7 +3,7 @@ import type { NodeIdentity } from '../../../actors/node/identity.ts';
 import type { Issued } from '../../../actors/node/membership/certificate/issued.ts';
 import type { CertificateDisk } from '../../../actors/node/membership/certificate/node-renewal.ts';
 import type { NodeDisk, NodePorts, SwarmEntrances } from '../../../actors/node/ports.ts';
-import { newestLevel } from '../../../domain/format/levels.ts';
+import { newestLevel } from '../../../domain/store/format/levels.ts';
 import { Registry } from '../../../supervisors/registry.ts';
 import type { Report } from '../../../lib/report.ts';
 import { simulatedExecutor } from '../../../simulation/executor.ts';

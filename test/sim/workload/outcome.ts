@@ -2,7 +2,7 @@ import type { Manager } from '../../../actors/manager/manager.ts';
 import type { CommandReply } from '../../../bus/bodies.ts';
 import type { Bus, BusError } from '../../../bus/ports.ts';
 import { subjects } from '../../../bus/subjects.ts';
-import { Fault } from '../../../domain/errors.ts';
+import { Fault } from '../../../domain/common/errors.ts';
 import type { View } from '../../../domain/store/view.ts';
 import type { Outcome } from '../check/acknowledged.ts';
 import type { SimProcess } from '../../../simulation/process.ts';

@@ -2,7 +2,7 @@ import {
   provideRenewal,
   type renewalMachine,
 } from '../../../actors/node/membership/certificate/renewal.machine.ts';
-import { wantedRootPem } from '../../../domain/ca/signing.ts';
+import { wantedRootPem } from '../../../domain/managers/ca/signing.ts';
 import { ActorChild } from '../../../supervisors/child.ts';
 import type { Registry } from '../../../supervisors/registry.ts';
 import { inScope } from '../../../lib/scopes.ts';

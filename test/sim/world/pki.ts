@@ -3,9 +3,9 @@ import type {
   CertificateTools,
   NodeKey,
 } from '../../../actors/node/membership/certificate/certificate-issuer.ts';
-import type { LocalCaTools } from '../../../domain/ca/ports.ts';
-import { wantedRootPem } from '../../../domain/ca/signing.ts';
-import { Fault } from '../../../domain/errors.ts';
+import type { LocalCaTools } from '../../../domain/managers/ca/ports.ts';
+import { wantedRootPem } from '../../../domain/managers/ca/signing.ts';
+import { Fault } from '../../../domain/common/errors.ts';
 import type { NodeTls } from '../../../domain/model/objects.ts';
 import type { NodeRole } from '../../../domain/model/spec.ts';
 import type { Random } from '../../../simulation/random.ts';

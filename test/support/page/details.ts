@@ -13,9 +13,9 @@ import type {
 } from '../../../dashboard/model/protocol.ts';
 import { cellState } from '../../../dashboard/model/protocol.ts';
 import type { ApiDomain } from '../../../domain/model/api-domain.ts';
-import type { LocalVolume } from '../../../domain/operations/local-volume.ts';
-import type { ResponseOf } from '../../../domain/operations/mod.ts';
-import { byMemory, type UsageOverview } from '../../../domain/usage/overview.ts';
+import type { LocalVolume } from '../../../domain/interface/operations/local-volume.ts';
+import type { ResponseOf } from '../../../domain/interface/operations/mod.ts';
+import { byMemory, type UsageOverview } from '../../../domain/monitoring/usage/overview.ts';
 import { DAY, type Draft, idOf, MINUTE, noon } from './swarm.ts';
 
 const dockerStates = ['running', 'running', 'running', 'starting', 'pending', 'failed', 'running'];

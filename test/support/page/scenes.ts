@@ -3,7 +3,7 @@
 import type { PastEvent, PageService } from '../../../dashboard/model/protocol.ts';
 import { cellState } from '../../../dashboard/model/protocol.ts';
 import type { ApiDomain } from '../../../domain/model/api-domain.ts';
-import type { LocalVolume } from '../../../domain/operations/local-volume.ts';
+import type { LocalVolume } from '../../../domain/interface/operations/local-volume.ts';
 import { randomFrom } from './random.ts';
 import {
   addCell,

@@ -12,7 +12,7 @@ import type {
 import { cellState } from '../../../dashboard/model/protocol.ts';
 import type { ApiDomain } from '../../../domain/model/api-domain.ts';
 import { randomFrom } from './random.ts';
-import type { LocalVolume } from '../../../domain/operations/local-volume.ts';
+import type { LocalVolume } from '../../../domain/interface/operations/local-volume.ts';
 
 /** The time of all scenes. */
 export const noon = Date.UTC(2026, 2, 12, 14, 32, 7);

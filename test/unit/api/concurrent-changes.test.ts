@@ -4,7 +4,7 @@ import { expect, test } from '@jest/globals';
 import type { Deps } from '../../../api/call.ts';
 import { serviceHandlers } from '../../../api/operations/service.ts';
 import { Random } from '../../../simulation/random.ts';
-import { World } from '../domain/commands/helpers.ts';
+import { World } from '../domain/interface/commands/helpers.ts';
 import { body } from '../domain/spec/helpers.ts';
 
 function swarmOf(

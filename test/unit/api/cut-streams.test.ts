@@ -5,7 +5,7 @@ import { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { CutStreams } from '../../../api/proxy/cut-streams.ts';
-import { limits } from '../../../domain/limits.ts';
+import { limits } from '../../../domain/common/limits.ts';
 
 let dir: string;
 let logged: string[];

@@ -3,7 +3,7 @@ import { eventJson, eventOf, type SwarmEvent } from '../../../api/events/event.t
 import { includesEvent } from '../../../api/events/filter.ts';
 import { Recorder } from '../../../api/events/recorder.ts';
 import { Filters } from '../../../api/http/filters.ts';
-import { limits } from '../../../domain/limits.ts';
+import { limits } from '../../../domain/common/limits.ts';
 import type { Node, Service } from '../../../domain/model/objects.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import {

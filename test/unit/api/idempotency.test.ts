@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { lostLeadership, noAnswer, noLeader } from '../../../actors/manager/faults.ts';
 import { replyAgain } from '../../../api/idempotency.ts';
 import type { LocalSwarm } from '../../../api/ports.ts';
-import { Fault } from '../../../domain/errors.ts';
+import { Fault } from '../../../domain/common/errors.ts';
 
 test.each([
   [noLeader(), 'no-leader', 0],

@@ -1,7 +1,7 @@
 // Without this route, the CLI of 0.6 takes the swarm for an old one, and silently omits labels.
 
 import { expect, test } from '@jest/globals';
-import { floorLevel, newestLevel } from '../../../domain/format/levels.ts';
+import { floorLevel, newestLevel } from '../../../domain/store/format/levels.ts';
 import type { Node } from '../../../domain/model/objects.ts';
 import { aNode, ask, FakeSwarm, startFront } from '../../support/api.ts';
 

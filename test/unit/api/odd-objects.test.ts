@@ -23,7 +23,7 @@ import {
   tlsInfo,
   wall,
 } from '../../support/api.ts';
-import { randomOf } from '../domain/orchestrate/world.ts';
+import { randomOf } from '../domain/orchestration/planners/world.ts';
 
 /** What Go's json reads into a field: null and what is missing into any. */
 type Form =

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { handlers } from '../../../api/operations/run.ts';
-import { commands } from '../../../domain/commands/mod.ts';
-import { definitionOf, operationNames } from '../../../domain/operations/mod.ts';
+import { commands } from '../../../domain/interface/commands/mod.ts';
+import { definitionOf, operationNames } from '../../../domain/interface/operations/mod.ts';
 
 test('each operation has a handler, or a command of its name', () => {
   const isOfConnection = (name: (typeof operationNames)[number]): boolean =>

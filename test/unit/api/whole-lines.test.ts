@@ -3,11 +3,11 @@ import { PassThrough, Readable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { FramedPieces, type PieceParser, TerminalPieces } from '../../../api/logs/pieces.ts';
 import { WholeLines } from '../../../api/logs/whole-lines.ts';
-import { limits } from '../../../domain/limits.ts';
-import { frame } from '../../../domain/logs/frames.ts';
-import { lineTimeAt, type TaskLine } from '../../../domain/logs/merge.ts';
-import { incompleteLogPrefix } from '../../../domain/logs/notices.ts';
-import { pieceBytes } from '../../../domain/logs/place.ts';
+import { limits } from '../../../domain/common/limits.ts';
+import { frame } from '../../../domain/monitoring/logs/frames.ts';
+import { lineTimeAt, type TaskLine } from '../../../domain/monitoring/logs/merge.ts';
+import { incompleteLogPrefix } from '../../../domain/monitoring/logs/notices.ts';
+import { pieceBytes } from '../../../domain/monitoring/logs/place.ts';
 import { Random } from '../../../simulation/random.ts';
 import { VirtualClock } from '../../../simulation/virtual-clock.ts';
 

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { descriptionFrom } from '../../../bus/description.ts';
 import { heartbeatFrom, helloFrom, statusUpdatesFrom } from '../../../bus/protocol.ts';
-import { limits } from '../../../domain/limits.ts';
+import { limits } from '../../../domain/common/limits.ts';
 
 const whole = {
   hostname: 'h',

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { loser, surplus, type Unauthenticated } from '../../../domain/fair-share.ts';
+import { loser, surplus, type Unauthenticated } from '../../../domain/common/fair-share.ts';
 
 /** Connections of some addresses, mixed; the ID says how old. */
 function held(counts: Readonly<Record<string, number>>): readonly Unauthenticated[] {

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { feedAnswerFrom } from '../../../bus/feed-bodies.ts';
 import { logAskFrom } from '../../../bus/log-bodies.ts';
-import { limits } from '../../../domain/limits.ts';
+import { limits } from '../../../domain/common/limits.ts';
 
 const options = {
   stdout: true,

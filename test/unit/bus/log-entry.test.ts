@@ -8,7 +8,7 @@ import {
   LogEntryError,
   packChange,
 } from '../../../bus/log-entry.ts';
-import { Incompatible } from '../../../domain/format/format.ts';
+import { Incompatible } from '../../../domain/store/format/format.ts';
 import type { Change } from '../../../domain/store/changes.ts';
 
 const head = {

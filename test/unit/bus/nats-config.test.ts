@@ -8,7 +8,7 @@ import {
 } from '../../../bus/nats/config.ts';
 import { parseLine } from '../../../bus/nats/server.ts';
 import { subjects } from '../../../bus/subjects.ts';
-import { limits } from '../../../domain/limits.ts';
+import { limits } from '../../../domain/common/limits.ts';
 
 const options: ConfigOptions = {
   serverName: 'node1-00000000',

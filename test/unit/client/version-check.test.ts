@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import { VersionCheck } from '../../../client/version-check.ts';
-import { floorLevel } from '../../../domain/format/levels.ts';
+import { floorLevel } from '../../../domain/store/format/levels.ts';
 import { HttpError } from '../../../lib/http-error.ts';
 
 const remedy = 'run "natswarm node upgrade"';

@@ -10,9 +10,9 @@ import { socketHost } from '../../../client/ask-daemon.ts';
 import { aftermathOf } from '../../../cmd/release/aftermath.ts';
 import { failureReport } from '../../../compose/failure.ts';
 import { StackApi } from '../../../compose/stack-api.ts';
-import { definitionOf } from '../../../domain/operations/mod.ts';
+import { definitionOf } from '../../../domain/interface/operations/mod.ts';
 import type { ReleaseView } from '../../../sdk/release.ts';
-import { service, Shop } from '../domain/stacks/world.ts';
+import { service, Shop } from '../domain/releases/world.ts';
 
 type Responses = Readonly<Record<string, unknown>>;
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import type { LogTask } from '../../../cmd/logs/catalog.ts';
 import { jsonFormat, textFormat } from '../../../cmd/logs/output.ts';
 import { Spool } from '../../../cmd/logs/spool.ts';
-import { lineTimeAt, type TaskLine } from '../../../domain/logs/merge.ts';
+import { lineTimeAt, type TaskLine } from '../../../domain/monitoring/logs/merge.ts';
 
 const task: LogTask = {
   ID: 'abcdefghijklmnopqrstuvwxy',

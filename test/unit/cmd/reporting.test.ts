@@ -10,7 +10,7 @@ import { StackApi } from '../../../compose/stack-api.ts';
 import { userMessage } from '../../../client/user-message.ts';
 import { lookupProgress } from '../../../compose/stack-deploy.ts';
 import { parseJson } from '../../../lib/parse-json.ts';
-import { frame } from '../../../domain/logs/frames.ts';
+import { frame } from '../../../domain/monitoring/logs/frames.ts';
 
 test.each([
   ['web: rpc error: code = NotFound desc = not found', 'web: not found'],

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { timeFlag } from '../../../cmd/time-flag.ts';
-import { timestampIn } from '../../../domain/timestamp.ts';
+import { timestampIn } from '../../../domain/common/timestamp.ts';
 
 test.each([
   ['2026-12-24T18:00', new Date(2026, 11, 24, 18).getTime()],

@@ -6,8 +6,8 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { refuseEmptyDirectories } from '../../../compose/empty-directories.ts';
 import { type ComposeMount, realPath } from '../../../compose/project-path.ts';
 import type { ApiNode, ApiService } from '../../../domain/model/docker-api.ts';
-import type { LocalVolume, LocalVolumeCopy } from '../../../domain/operations/local-volume.ts';
-import { directoryName } from '../../../domain/volumes/directories.ts';
+import type { LocalVolume, LocalVolumeCopy } from '../../../domain/interface/operations/local-volume.ts';
+import { directoryName } from '../../../domain/orchestration/volume-placement/directories.ts';
 import { holdsNothing } from '../../../engine/holds-nothing.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'natswarm-empty-'));

@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
 import { leftBehindWarnings } from '../../../compose/left-behind.ts';
 import type { ComposeMount } from '../../../compose/project-path.ts';
-import type { LocalVolume } from '../../../domain/operations/local-volume.ts';
+import type { LocalVolume } from '../../../domain/interface/operations/local-volume.ts';
 import type { ApiService } from '../../../domain/model/docker-api.ts';
-import { volumeMeant } from '../../../domain/volumes/directories.ts';
+import { volumeMeant } from '../../../domain/orchestration/volume-placement/directories.ts';
 
 const mountOf = (place: string): ComposeMount =>
   place.startsWith('/')

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { type DeclaredNetwork, networkDrifts } from '../../../compose/network-drift.ts';
 import type { ApiNetwork } from '../../../domain/model/docker-api.ts';
 import { mtuOption, vniOption } from '../../../domain/model/network.ts';
-import { stackLabel } from '../../../domain/spec/stack-label.ts';
+import { stackLabel } from '../../../domain/spec/labels/stack.ts';
 
 type Deployed = Partial<ApiNetwork>;
 

@@ -4,8 +4,8 @@ import { expect, test } from '@jest/globals';
 import { type DeployedStack, refuseUnplaceable } from '../../../compose/replacements.ts';
 import type { StackApi } from '../../../compose/stack-api.ts';
 import type { ServiceSpec } from '../../../domain/model/spec.ts';
-import { forecastPlacement } from '../../../domain/tracking/forecast.ts';
-import { clusterOf, specOf, type World } from '../domain/orchestrate/world.ts';
+import { forecastPlacement } from '../../../domain/volumes/discovery/forecast.ts';
+import { clusterOf, specOf, type World } from '../domain/orchestration/planners/world.ts';
 
 const devices = { 'natswarm.devices': '/dev/fuse' };
 const fileOf = (Name: string, Mode: number) => ({ Configs: [{ File: { Name, Mode } }] });

@@ -6,8 +6,8 @@ import { afterAll, expect, test } from '@jest/globals';
 import type { DirectoryVolume } from '../../../compose/portable-mounts.ts';
 import type { Seed } from '../../../compose/seed.ts';
 import { checkSeeds } from '../../../compose/stale-volumes.ts';
-import { limits } from '../../../domain/limits.ts';
-import type { LocalVolume } from '../../../domain/operations/local-volume.ts';
+import { limits } from '../../../domain/common/limits.ts';
+import type { LocalVolume } from '../../../domain/interface/operations/local-volume.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'natswarm-stale-'));
 afterAll(() => rmSync(root, { recursive: true }));

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { switchedVolumeWarnings } from '../../../compose/switched-volumes.ts';
 import type { ApiService } from '../../../domain/model/docker-api.ts';
-import type { LocalVolume } from '../../../domain/operations/local-volume.ts';
+import type { LocalVolume } from '../../../domain/interface/operations/local-volume.ts';
 
 interface Scene {
   /** The mount of the deployed service `db`, which was removed if there is none. */

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import type { ContainerInspectInfo } from 'dockerode';
 import { gatewayOf } from '../../../engine/dns-gateways.ts';
-import { dnsGatewayLabel } from '../../../domain/network/container-dns.ts';
+import { dnsGatewayLabel } from '../../../domain/orchestration/network/container-dns.ts';
 
 const gateway = '10.0.1.1';
 const hostile = `${gateway} }; flush ruleset`;

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { EngineError } from '../../../actors/agent/ports/executor.ts';
 import { EngineEvents } from '../../../engine/docker-events.ts';
-import { limits } from '../../../domain/limits.ts';
+import { limits } from '../../../domain/common/limits.ts';
 import { settle } from '../../support/settle.ts';
 import { VirtualClock } from '../../../simulation/virtual-clock.ts';
 import { ScriptedEngine, TestStream } from './builders.ts';

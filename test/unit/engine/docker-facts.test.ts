@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import type { ContainerInspectInfo } from 'dockerode';
 import { descriptionOf, exitOf, factsOf, foundOf, hasEnded } from '../../../engine/docker-facts.ts';
-import { versionShown } from '../../../domain/version.ts';
+import { versionShown } from '../../../domain/common/version.ts';
 import { exited, inspected, running, taskOf } from './builders.ts';
 
 const facts = (state: object, ports: unknown = {}, task = taskOf()) =>

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { EngineError } from '../../../actors/agent/ports/executor.ts';
 import { Images } from '../../../engine/docker-images.ts';
-import { limits } from '../../../domain/limits.ts';
+import { limits } from '../../../domain/common/limits.ts';
 import { settle } from '../../support/settle.ts';
 import { VirtualClock } from '../../../simulation/virtual-clock.ts';
 import { reply, ScriptedEngine, TestStream } from './builders.ts';

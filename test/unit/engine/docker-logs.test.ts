@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
 import { EngineError, type LogOptions } from '../../../actors/agent/ports/executor.ts';
 import { containerLog, framedLines, wholeFrames } from '../../../engine/docker-logs.ts';
-import { chunksIn } from '../../../domain/logs/frames.ts';
-import { limits } from '../../../domain/limits.ts';
+import { chunksIn } from '../../../domain/monitoring/logs/frames.ts';
+import { limits } from '../../../domain/common/limits.ts';
 import { bytes, ScriptedEngine } from './builders.ts';
 
 function frame(kind: number, text: string): Buffer {

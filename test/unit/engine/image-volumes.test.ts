@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { limits } from '../../../domain/limits.ts';
+import { limits } from '../../../domain/common/limits.ts';
 import { dockerOver } from '../../../engine/engine-client.ts';
 import { ImageVolumes } from '../../../engine/image-volumes.ts';
 import { reply } from './builders.ts';

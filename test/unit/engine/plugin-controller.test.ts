@@ -6,7 +6,7 @@ import { InstalledPlugins, PluginController } from '../../../engine/plugin-contr
 import type { PluginSpec } from '../../../domain/model/plugin.ts';
 import { VirtualClock } from '../../../simulation/virtual-clock.ts';
 import { settleOn } from '../../support/virtual-time.ts';
-import { taskDraft } from '../domain/commands/helpers.ts';
+import { taskDraft } from '../domain/interface/commands/helpers.ts';
 
 const scope = new AbortController().signal;
 const meta = { version: 1, createdAt: 0, updatedAt: 0 };

@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import type { NodeNetplane } from '../../../actors/agent/ports/networks.ts';
 import type { Task } from '../../../domain/model/objects.ts';
-import { ClusterNames as DnsNames } from '../../../domain/network/names.ts';
+import { ClusterNames as DnsNames } from '../../../domain/orchestration/network/names.ts';
 import type { TableRow, TaskRow } from '../../../domain/model/network-rows.ts';
 import { createNetplane } from '../../../netplane/netplane.ts';
 import { TableFiles } from '../../../netplane/tables/table-files.ts';
 import { TableStore } from '../../../netplane/tables/tables.ts';
 import { settle } from '../../support/settle.ts';
-import { aNetworkRow } from '../domain/network/state.ts';
+import { aNetworkRow } from '../domain/orchestration/network/state.ts';
 import { Host, keysInMemory } from './host.ts';
 
 let dir: string;

@@ -2,13 +2,13 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { ClusterNames } from '../../../domain/network/names.ts';
+import { ClusterNames } from '../../../domain/orchestration/network/names.ts';
 import type { TableRow } from '../../../domain/model/network-rows.ts';
 import type { EncryptedWay } from '../../../netplane/links/encryption.ts';
 import { createNetplane } from '../../../netplane/netplane.ts';
 import { TableFiles } from '../../../netplane/tables/table-files.ts';
 import { TableStore } from '../../../netplane/tables/tables.ts';
-import { aNetworkRow } from '../domain/network/state.ts';
+import { aNetworkRow } from '../domain/orchestration/network/state.ts';
 import { Host, keysInMemory } from './host.ts';
 
 let dir: string;

@@ -1,11 +1,11 @@
 import { expect, test } from '@jest/globals';
-import type { MeshPort } from '../../../domain/network/host-listeners.ts';
+import type { MeshPort } from '../../../domain/orchestration/network/host-listeners.ts';
 import type { ServiceRow } from '../../../domain/model/network-rows.ts';
 import { HostPorts, listenersIn } from '../../../netplane/host-ports.ts';
 import type { Presence } from '../../../netplane/presence.ts';
 import { Problems } from '../../../netplane/problems.ts';
 import { Table } from '../../../netplane/tables/tables.ts';
-import { aNetworkRow } from '../domain/network/state.ts';
+import { aNetworkRow } from '../domain/orchestration/network/state.ts';
 
 const ss = `udp   UNCONN 0      0       127.0.0.53%lo:53         0.0.0.0:*    users:(("systemd-resolve",pid=512,fd=13))
 udp   UNCONN 0      0             0.0.0.0:4789       0.0.0.0:*

@@ -4,12 +4,12 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { ClusterNames } from '../../../domain/network/names.ts';
+import { ClusterNames } from '../../../domain/orchestration/network/names.ts';
 import { createNetplane } from '../../../netplane/netplane.ts';
 import type { Machine } from '../../../netplane/ports.ts';
 import { TableFiles } from '../../../netplane/tables/table-files.ts';
 import { TableStore } from '../../../netplane/tables/tables.ts';
-import { aNetworkRow } from '../domain/network/state.ts';
+import { aNetworkRow } from '../domain/orchestration/network/state.ts';
 import { keysInMemory } from './host.ts';
 
 let dir: string;

@@ -19,7 +19,7 @@ import {
 } from '../../../pki/external-ca.ts';
 import { caTools } from '../../../pki/ca-tools.ts';
 import { opensslSign } from '../../support/cfssl-server.ts';
-import { opensslRoot } from '../domain/ca/helpers.ts';
+import { opensslRoot } from '../domain/managers/ca/helpers.ts';
 
 const now = (): number => Date.now();
 const root = opensslRoot('P-256');

@@ -13,7 +13,7 @@ import {
   verifyNodeCertificate,
 } from '../../../pki/mod.ts';
 import { readUserRoot } from '../../../pki/user-root.ts';
-import { type KeyKind, keyKinds, opensslKey, opensslRoot } from '../domain/ca/helpers.ts';
+import { type KeyKind, keyKinds, opensslKey, opensslRoot } from '../domain/managers/ca/helpers.ts';
 import { openssl } from './support.ts';
 
 const tools = caTools(Date.now);

@@ -3,10 +3,10 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import * as v from 'valibot';
 import { jobNameOf } from '../../../api/operations/dispatch.ts';
-import { rootRightsIn } from '../../../domain/clients/rights.ts';
-import { limits } from '../../../domain/limits.ts';
-import type { Definition } from '../../../domain/operations/definition.ts';
-import { busOperations } from '../../../domain/operations/mod.ts';
+import { rootRightsIn } from '../../../domain/interface/clients/rights.ts';
+import { limits } from '../../../domain/common/limits.ts';
+import type { Definition } from '../../../domain/interface/operations/definition.ts';
+import { busOperations } from '../../../domain/interface/operations/mod.ts';
 import type { Swarm, SwarmError } from '../../../sdk/mod.ts';
 import { TestSwarm } from '../../../sdk/testing.ts';
 

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { EventFeed, toldEvent } from '../../../api/clients/event-feed.ts';
-import { filterError, matchesFilter } from '../../../domain/events/filter.ts';
-import type { RecordPlace } from '../../../domain/record-place.ts';
+import { filterError, matchesFilter } from '../../../domain/interface/events/filter.ts';
+import type { RecordPlace } from '../../../domain/common/record-place.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { SwarmError } from '../../../sdk/errors.ts';

@@ -2,7 +2,7 @@
 
 import type { NatsConnection } from '@nats-io/nats-core';
 import { describe, expect, test } from '@jest/globals';
-import { lostLeadershipText, noLeaderText } from '../../../domain/errors.ts';
+import { lostLeadershipText, noLeaderText } from '../../../domain/common/errors.ts';
 import { Lease } from '../../../sdk/lease.ts';
 import { ClientLink } from '../../../sdk/link.ts';
 import { AnySwarm } from '../../../sdk/swarm.ts';

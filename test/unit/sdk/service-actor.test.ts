@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import { createActor, waitFor } from 'xstate';
-import { isLeaderless } from '../../../domain/fault-reasons.ts';
+import { isLeaderless } from '../../../domain/common/fault-reasons.ts';
 import { SwarmError } from '../../../sdk/errors.ts';
 import type { ChangeEvent, EventOptions } from '../../../sdk/events.ts';
 import { succeeded } from '../../../sdk/object-actors.ts';

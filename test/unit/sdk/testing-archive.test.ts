@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import type { PlacedChange } from '../../../domain/record-place.ts';
+import type { PlacedChange } from '../../../domain/common/record-place.ts';
 import { MemoryArchive } from '../../../simulation/archive.ts';
 
 const item = (index: number, part = 0): PlacedChange => ({ index, part, at: index * 1_000 });

@@ -1,7 +1,7 @@
 // The SDK's types. Most of this file is only compiled: `npm run check` fails where a line no longer holds.
 
 import { expect, test } from '@jest/globals';
-import { eventTypes } from '../../../domain/events/schemas.ts';
+import { eventTypes } from '../../../domain/interface/events/schemas.ts';
 import type { Swarm } from '../../../sdk/mod.ts';
 import type { EventType } from '../../../sdk/types.ts';
 

@@ -1,7 +1,7 @@
-import type { DependencyAnswer, DrivenSecret } from '../../../../domain/assign/dependency.ts';
-import { Fault } from '../../../../domain/errors.ts';
-import { limits } from '../../../../domain/limits.ts';
-import { driverErrorText } from '../../../../domain/redaction/errors.ts';
+import type { DependencyAnswer, DrivenSecret } from '../../../../domain/orchestration/sessions/dependency.ts';
+import { Fault } from '../../../../domain/common/errors.ts';
+import { limits } from '../../../../domain/common/limits.ts';
+import { driverErrorText } from '../../../../domain/monitoring/redaction/errors.ts';
 import { KeyedQueue, within } from '../../../../lib/async.ts';
 import { timeoutOn } from '../../../../lib/clock.ts';
 import { firstToEnd } from '../../../../lib/scopes.ts';

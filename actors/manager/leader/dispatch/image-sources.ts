@@ -2,11 +2,11 @@ import { sourcesAskFrom } from '../../../../bus/image-bodies.ts';
 import type { BusMessage } from '../../../../bus/ports.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import { respond } from '../../../../bus/wire-fault.ts';
-import { assignmentOf } from '../../../../domain/assign/assignments.ts';
-import { Fault } from '../../../../domain/errors.ts';
-import { sourcesOfOne } from '../../../../domain/images/offer.ts';
-import { limits } from '../../../../domain/limits.ts';
-import { isTerminal } from '../../../../domain/task-state.ts';
+import { assignmentOf } from '../../../../domain/orchestration/sessions/assignments.ts';
+import { Fault } from '../../../../domain/common/errors.ts';
+import { sourcesOfOne } from '../../../../domain/orchestration/images/offer.ts';
+import { limits } from '../../../../domain/common/limits.ts';
+import { isTerminal } from '../../../../domain/common/task-state.ts';
 import { ImageSearch } from '../../remote/image-search.ts';
 import type { TermPorts } from '../ports.ts';
 

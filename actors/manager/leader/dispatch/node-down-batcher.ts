@@ -1,4 +1,4 @@
-import { limits } from '../../../../domain/limits.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 import type { Clock } from '../../../../lib/clock.ts';
 
 /** Shortest time between two declarations, ms: a single loss does not wait, many are gathered. */

@@ -1,10 +1,10 @@
 import { assertEvent, assign, fromPromise, setup, type SnapshotFrom } from 'xstate';
 import type { Assign, Heartbeat, Hello, HelloReply, LeaderTerm } from '../../../../bus/protocol.ts';
 import { wireFault } from '../../../../bus/wire-fault.ts';
-import type { EngineTrouble } from '../../../../domain/assign/engine-status.ts';
-import type { HeartbeatPeriod } from '../../../../domain/assign/heartbeat.ts';
-import { searchMs } from '../../../../domain/assign/leader-search.ts';
-import { newestLevel } from '../../../../domain/format/levels.ts';
+import type { EngineTrouble } from '../../../../domain/orchestration/sessions/engine-status.ts';
+import type { HeartbeatPeriod } from '../../../../domain/orchestration/sessions/heartbeat.ts';
+import { searchMs } from '../../../../domain/orchestration/sessions/leader-search.ts';
+import { newestLevel } from '../../../../domain/store/format/levels.ts';
 import type { Clock } from '../../../../lib/clock.ts';
 import { provided, providedStep } from '../../../../supervisors/provided.ts';
 import { AssignmentFeed, type Parts, promptFor } from './assignment-feed.ts';

@@ -5,10 +5,10 @@ import {
   type TableNews,
   type TableState,
 } from '../../../../bus/network-bodies.ts';
-import { limits } from '../../../../domain/limits.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 import { nodesTableId, rowKey, type TableRow } from '../../../../domain/model/network-rows.ts';
-import { TableDigest } from '../../../../domain/network/table-digest.ts';
-import { tableOf, tableRowOf } from '../../../../domain/network/table.ts';
+import { TableDigest } from '../../../../domain/orchestration/network/table-digest.ts';
+import { tableOf, tableRowOf } from '../../../../domain/orchestration/network/table.ts';
 import type { View } from '../../../../domain/store/view.ts';
 import { background, type Report } from '../../../../lib/report.ts';
 import { AckRounds, type AckRoundsPorts } from './ack-rounds.ts';

@@ -1,9 +1,9 @@
-import { heartbeatMs, withResults } from '../../../../domain/alerts/delivery.ts';
-import { AlertTracker } from '../../../../domain/alerts/tracker.ts';
+import { heartbeatMs, withResults } from '../../../../domain/monitoring/alerts/delivery.ts';
+import { AlertTracker } from '../../../../domain/monitoring/alerts/tracker.ts';
 import { type Alerting, alertingId, alertingOf } from '../../../../domain/model/alerting.ts';
-import { sameData } from '../../../../domain/same-data.ts';
+import { sameData } from '../../../../domain/common/same-data.ts';
 import { patchOf } from '../../../../domain/store/changes.ts';
-import { problems } from '../../../../domain/problems/problems.ts';
+import { problems } from '../../../../domain/monitoring/problems/problems.ts';
 import { isAlerting, lookEveryMs, sendDue } from '../../alerts/send.ts';
 import type { ManagerOptions } from '../../ports.ts';
 import { nextRun } from '../next-run.ts';

@@ -1,4 +1,4 @@
-import { Allocator } from '../../../../domain/allocate/allocator.ts';
+import { Allocator } from '../../../../domain/orchestration/allocator/allocator.ts';
 import { findListeners, type PortCheckPorts } from '../port-check.ts';
 import {
   type ClusterReconciler,

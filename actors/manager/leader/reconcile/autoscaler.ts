@@ -1,7 +1,7 @@
 import type { BusMessage, Unsubscribe } from '../../../../bus/ports.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import { usageFrom } from '../../../../bus/usage.ts';
-import type { SentLoad } from '../../../../domain/commands/service.ts';
+import type { SentLoad } from '../../../../domain/interface/commands/service.ts';
 import type { Node, Service } from '../../../../domain/model/objects.ts';
 import {
   type Demand,
@@ -13,15 +13,15 @@ import {
   sentUsage,
   type TaskUsage,
   withDemand,
-} from '../../../../domain/orchestrate/autoscale.ts';
-import { planSleep, planWake } from '../../../../domain/orchestrate/sleep.ts';
+} from '../../../../domain/orchestration/planners/autoscale.ts';
+import { planSleep, planWake } from '../../../../domain/orchestration/planners/sleep.ts';
 import { isAwaited } from '../../../../domain/proxy/backends.ts';
 import {
   isAsleep,
   isCounted,
   scaleRuleOf,
   takesSentLoad,
-} from '../../../../domain/spec/scale-labels.ts';
+} from '../../../../domain/spec/labels/scale.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import { Admission, type AdmissionPorts } from '../dispatch/admission.ts';
 import { ConnectionCounts, type CountedConnections } from './connection-counts.ts';

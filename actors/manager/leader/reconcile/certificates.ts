@@ -13,7 +13,7 @@ import {
 } from '../../../../domain/proxy/certificates.ts';
 import { areLoaded } from '../../../../domain/proxy/checks.ts';
 import { affectsSites } from '../../../../domain/proxy/sites.ts';
-import { sameData } from '../../../../domain/same-data.ts';
+import { sameData } from '../../../../domain/common/same-data.ts';
 import { type Applied, patchOf } from '../../../../domain/store/changes.ts';
 import { isDrill } from '../../../../domain/store/lookups.ts';
 import { type Clock, pause } from '../../../../lib/clock.ts';

@@ -1,4 +1,4 @@
-import { planEvidence } from '../../../../domain/orchestrate/evidence.ts';
+import { planEvidence } from '../../../../domain/orchestration/planners/evidence.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
 

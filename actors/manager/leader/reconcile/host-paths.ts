@@ -8,7 +8,7 @@ import {
   type PathUse,
   pathUsesOf,
   planHostPaths,
-} from '../../../../domain/tracking/host-paths.ts';
+} from '../../../../domain/volumes/discovery/host-paths.ts';
 import { askStorage } from '../../remote/storage.ts';
 import { inTurn } from '../../remote/trees.ts';
 import { type ClusterReconciler, commitPlan } from './reconciler.ts';

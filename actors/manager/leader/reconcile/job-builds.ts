@@ -1,7 +1,7 @@
 import { hasBuildFrom } from '../../../../bus/image-bodies.ts';
 import type { Bus } from '../../../../bus/ports.ts';
 import { subjects } from '../../../../bus/subjects.ts';
-import { buildsToWatch, planBuilds } from '../../../../domain/orchestrate/job-builds.ts';
+import { buildsToWatch, planBuilds } from '../../../../domain/orchestration/planners/job-builds.ts';
 import { isDown } from '../../../../domain/model/node-state.ts';
 import type { ContainerSpec } from '../../../../domain/model/spec.ts';
 import { isJobTemplate } from '../../../../domain/spec/job-template.ts';

@@ -1,5 +1,5 @@
-import { type Lease, leaseId, type LeasePurpose } from '../../../../domain/kinds/lease.ts';
-import { planLeases } from '../../../../domain/leases/holders.ts';
+import { type Lease, leaseId, type LeasePurpose } from '../../../../domain/store/kinds/lease.ts';
+import { planLeases } from '../../../../domain/interface/clients/holders.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import type { Clock } from '../../../../lib/clock.ts';
 import type { PlanOutcome } from './reconciler.machine.ts';

@@ -4,8 +4,8 @@ import {
   isVoter,
   placedManagers,
   membershipEnded,
-} from '../../../../domain/members/form.ts';
-import { type LogSurvey, type MemberStep, planMembers } from '../../../../domain/members/plan.ts';
+} from '../../../../domain/managers/membership/form.ts';
+import { type LogSurvey, type MemberStep, planMembers } from '../../../../domain/managers/membership/plan.ts';
 import type { LogForm, Node } from '../../../../domain/model/objects.ts';
 import { type Applied, type Change, patchNode, patchOf } from '../../../../domain/store/changes.ts';
 import type { View } from '../../../../domain/store/view.ts';

@@ -1,6 +1,6 @@
 import type { VolumeJob } from '../../../../bus/storage-bodies.ts';
-import { Fault } from '../../../../domain/errors.ts';
-import type { StepReport } from '../../../../domain/transfers/transfer.ts';
+import { Fault } from '../../../../domain/common/errors.ts';
+import type { StepReport } from '../../../../domain/volumes/transfers/transfer.ts';
 import { type Clock, pause } from '../../../../lib/clock.ts';
 import { askStorage } from '../../remote/storage.ts';
 import type { StoragePorts } from './volume-homes.ts';

@@ -1,5 +1,5 @@
 import type { Node } from '../../../../domain/model/objects.ts';
-import { planNode } from '../../../../domain/orchestrate/plan-node.ts';
+import { planNode } from '../../../../domain/orchestration/planners/plan-node.ts';
 import type { View } from '../../../../domain/store/view.ts';
 import { type ObjectReconciler } from './reconciler.ts';
 import { nodeMattersToPlans } from './services.ts';

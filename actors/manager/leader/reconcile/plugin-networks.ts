@@ -1,6 +1,6 @@
-import { limits } from '../../../../domain/limits.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 import type { Network } from '../../../../domain/model/objects.ts';
-import { driverErrorText } from '../../../../domain/redaction/errors.ts';
+import { driverErrorText } from '../../../../domain/monitoring/redaction/errors.ts';
 import { type Applied, patchOf } from '../../../../domain/store/changes.ts';
 import { within } from '../../../../lib/async.ts';
 import { timeoutOn } from '../../../../lib/clock.ts';

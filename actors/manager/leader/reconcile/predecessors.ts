@@ -1,7 +1,7 @@
-import { Fault } from '../../../../domain/errors.ts';
-import { limits } from '../../../../domain/limits.ts';
+import { Fault } from '../../../../domain/common/errors.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 import { isNodeUp } from '../../../../domain/store/lookups.ts';
-import { stopsAmong } from '../../../../domain/volumes/predecessors.ts';
+import { stopsAmong } from '../../../../domain/orchestration/volume-placement/predecessors.ts';
 import { backoffMs, Queue } from '../../../../lib/async.ts';
 import { askStorage } from '../../remote/storage.ts';
 import type { ClusterReconciler } from './reconciler.ts';

@@ -1,6 +1,6 @@
-import { limits } from '../../../../domain/limits.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 import { reasonText } from '../../../../domain/model/reason.ts';
-import type { Plan } from '../../../../domain/orchestrate/plan.ts';
+import type { Plan } from '../../../../domain/orchestration/planners/plan.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import type { Context, View } from '../../../../domain/store/view.ts';
 import { inSlices } from '../../../../lib/async.ts';

@@ -1,4 +1,4 @@
-import { planRecoveryJobs } from '../../../../domain/recovery/jobs.ts';
+import { planRecoveryJobs } from '../../../../domain/volumes/recovery/jobs.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import { nextRun } from '../next-run.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';

@@ -1,12 +1,12 @@
-import { errorText } from '../../../../domain/errors.ts';
+import { errorText } from '../../../../domain/common/errors.ts';
 import {
   isRecoveryOn,
   type Recovery,
   recoveryId,
   recoveryOf,
 } from '../../../../domain/model/recovery.ts';
-import { imageNeeds } from '../../../../domain/recovery/images.ts';
-import { accessOf, type RecoveryAccess } from '../../../../domain/recovery/repository.ts';
+import { imageNeeds } from '../../../../domain/volumes/recovery/images.ts';
+import { accessOf, type RecoveryAccess } from '../../../../domain/volumes/recovery/repository.ts';
 import {
   nextImageTest,
   type Outcome,
@@ -14,9 +14,9 @@ import {
   secretIdOf,
   type StateRun,
   stateRunEnded,
-} from '../../../../domain/recovery/state-runs.ts';
-import { keepRulesIn } from '../../../../domain/spec/backup-labels.ts';
-import { compact } from '../../../../domain/spec/compact.ts';
+} from '../../../../domain/volumes/recovery/state-runs.ts';
+import { keepRulesIn } from '../../../../domain/spec/labels/backup.ts';
+import { compact } from '../../../../domain/common/compact.ts';
 import { repositoryLocation } from '../../../../domain/spec/restic-settings.ts';
 import { type Applied, type Change, patchOf } from '../../../../domain/store/changes.ts';
 import type { Context, View } from '../../../../domain/store/view.ts';

@@ -1,13 +1,13 @@
 import type { Task } from '../../../../domain/model/objects.ts';
 import { runsHealthy } from '../../../../domain/model/task-status.ts';
-import { switchesEncryption } from '../../../../domain/network/encryption.ts';
-import type { RealUse } from '../../../../domain/schedule/real-use.ts';
-import { Scheduler } from '../../../../domain/schedule/schedule.ts';
-import { startLabel } from '../../../../domain/spec/labels.ts';
-import { quorumLabel } from '../../../../domain/spec/quorum-label.ts';
-import { directoriesLabel, volumeLabels } from '../../../../domain/spec/volume-labels.ts';
+import { switchesEncryption } from '../../../../domain/orchestration/network/encryption.ts';
+import type { RealUse } from '../../../../domain/orchestration/scheduler/real-use.ts';
+import { Scheduler } from '../../../../domain/orchestration/scheduler/schedule.ts';
+import { startLabel } from '../../../../domain/spec/labels/read.ts';
+import { quorumLabel } from '../../../../domain/spec/labels/quorum.ts';
+import { directoriesLabel, volumeLabels } from '../../../../domain/spec/labels/volume.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
-import { isTerminal, isWanted } from '../../../../domain/task-state.ts';
+import { isTerminal, isWanted } from '../../../../domain/common/task-state.ts';
 import { type TraceSpan, tracer } from '../../../../lib/tracer.ts';
 import { changedId } from '../../traces.ts';
 import {

@@ -1,8 +1,8 @@
 import type { Service } from '../../../../domain/model/objects.ts';
-import type { Plan } from '../../../../domain/orchestrate/plan.ts';
-import { isActive } from '../../../../domain/orchestrate/update-state.ts';
-import { never, scheduleOf } from '../../../../domain/spec/schedule-labels.ts';
-import { updateWindowsOf, windowAt } from '../../../../domain/spec/window-labels.ts';
+import type { Plan } from '../../../../domain/orchestration/planners/plan.ts';
+import { isActive } from '../../../../domain/orchestration/planners/update-state.ts';
+import { never, scheduleOf } from '../../../../domain/spec/labels/schedule.ts';
+import { updateWindowsOf, windowAt } from '../../../../domain/spec/labels/window.ts';
 import { isDrill } from '../../../../domain/store/lookups.ts';
 import type { Context, View } from '../../../../domain/store/view.ts';
 import { nextRun } from '../next-run.ts';

@@ -1,16 +1,16 @@
 import { isGlobal } from '../../../../domain/model/mode.ts';
 import { isDown } from '../../../../domain/model/node-state.ts';
 import type { Node, Task } from '../../../../domain/model/objects.ts';
-import { nextInQueue } from '../../../../domain/orchestrate/job-queue.ts';
-import { plansAroundMembers } from '../../../../domain/orchestrate/member-plans.ts';
-import { planService } from '../../../../domain/orchestrate/plan-service.ts';
-import { servicePhase } from '../../../../domain/orchestrate/service-phase.ts';
-import { volumePolicyIn } from '../../../../domain/spec/volume-labels.ts';
+import { nextInQueue } from '../../../../domain/orchestration/planners/job-queue.ts';
+import { plansAroundMembers } from '../../../../domain/orchestration/planners/member-plans.ts';
+import { planService } from '../../../../domain/orchestration/planners/plan-service.ts';
+import { servicePhase } from '../../../../domain/orchestration/planners/service-phase.ts';
+import { volumePolicyIn } from '../../../../domain/spec/labels/volume.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import { proxyServiceOf } from '../../../../domain/store/lookups.ts';
 import type { View } from '../../../../domain/store/view.ts';
-import { isTerminal } from '../../../../domain/task-state.ts';
-import { sidecarsOf } from '../../../../domain/volumes/claims.ts';
+import { isTerminal } from '../../../../domain/common/task-state.ts';
+import { sidecarsOf } from '../../../../domain/orchestration/volume-placement/claims.ts';
 import { type ObjectReconciler } from './reconciler.ts';
 
 /** Plans the tasks of each service, and its updates. */
@@ -60,7 +60,7 @@ function isUnderWay({ status, desired, isStranded }: Task): boolean {
 /**
  * Returns the services whose plan may change with a task. Between its acceptance by a node and its end, a task matters only to updates
  * and the proxy, which wait until it runs, and when it is preempted. A task that gets no node or address matters too, because it may
- * block others, or another slot may stand in for it (domain/orchestrate/stand-ins.ts).
+ * block others, or another slot may stand in for it (domain/orchestration/planners/stand-ins.ts).
  */
 function ofTask(view: View, { before, after }: TaskChange): readonly string[] {
   const task = after ?? before;

@@ -1,5 +1,5 @@
-import { hasTasks } from '../../../../domain/assign/node-status.ts';
-import { limits } from '../../../../domain/limits.ts';
+import { hasTasks } from '../../../../domain/orchestration/sessions/node-status.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 import { isSilent } from '../../../../domain/model/node-state.ts';
 import type { Node, Task } from '../../../../domain/model/objects.ts';
 import {
@@ -8,7 +8,7 @@ import {
   soleWritersOn,
   writerProbes,
   writersProbed,
-} from '../../../../domain/orchestrate/sole-writer.ts';
+} from '../../../../domain/orchestration/planners/sole-writer.ts';
 import { changesSilence, type HostProbePorts, hostAnswers, taskAnswers } from './host-probes.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
 

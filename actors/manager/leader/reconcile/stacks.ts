@@ -1,5 +1,5 @@
-import { needsPlan, planStack } from '../../../../domain/commands/stacks/plan-stack.ts';
-import { stackOf } from '../../../../domain/spec/stack-label.ts';
+import { needsPlan, planStack } from '../../../../domain/interface/commands/releases/plan-stack.ts';
+import { stackOf } from '../../../../domain/spec/labels/stack.ts';
 import type { ObjectReconciler } from './reconciler.ts';
 
 /** Advances and reviews releases (the deploys and rollbacks of stacks), and expires the release histories of removed stacks. */

@@ -1,12 +1,12 @@
 import type { VolumeJob } from '../../../../bus/storage-bodies.ts';
-import { mayRemoveSnapshots, repositorySecret } from '../../../../domain/backups/backup.ts';
-import { errorText } from '../../../../domain/errors.ts';
+import { mayRemoveSnapshots, repositorySecret } from '../../../../domain/volumes/backups/backup.ts';
+import { errorText } from '../../../../domain/common/errors.ts';
 import type {
   VolumeCopy,
   VolumeHome,
   VolumeTransfer,
 } from '../../../../domain/model/volume-home.ts';
-import { compact } from '../../../../domain/spec/compact.ts';
+import { compact } from '../../../../domain/common/compact.ts';
 import type { Applied, Change } from '../../../../domain/store/changes.ts';
 import { homesOf } from '../../../../domain/store/homes.ts';
 import { hostOfNode } from '../../../../domain/store/lookups.ts';
@@ -16,8 +16,8 @@ import {
   dueErasures,
   judgeErasure,
   witnessesOf,
-} from '../../../../domain/transfers/erasure.ts';
-import { markingOf, unmarkedWarning } from '../../../../domain/transfers/marking.ts';
+} from '../../../../domain/volumes/transfers/erasure.ts';
+import { markingOf, unmarkedWarning } from '../../../../domain/volumes/transfers/marking.ts';
 import {
   advanceTransfer,
   isPastReturn,
@@ -26,9 +26,9 @@ import {
   transferFailed,
   transferObstacle,
   volumesOfTransfer,
-} from '../../../../domain/transfers/transfer.ts';
-import { volumeOfCopy } from '../../../../domain/volumes/copies.ts';
-import { lastMoveOf } from '../../../../domain/volumes/marks.ts';
+} from '../../../../domain/volumes/transfers/transfer.ts';
+import { volumeOfCopy } from '../../../../domain/orchestration/volume-placement/copies.ts';
+import { lastMoveOf } from '../../../../domain/orchestration/volume-placement/marks.ts';
 import { askStorage, changeMark, observeCopies } from '../../remote/storage.ts';
 import { isRefusal, jobPollMs, jobRetries, NodeJobs } from './node-jobs.ts';
 import type { PlanOutcome } from './reconciler.machine.ts';

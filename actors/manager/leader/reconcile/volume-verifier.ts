@@ -1,7 +1,7 @@
 import type { ListedSnapshot } from '../../../../bus/storage-bodies.ts';
-import type { DiskSpace } from '../../../../domain/disk-room.ts';
-import { errorText } from '../../../../domain/errors.ts';
-import { limits } from '../../../../domain/limits.ts';
+import type { DiskSpace } from '../../../../domain/common/disk-room.ts';
+import { errorText } from '../../../../domain/common/errors.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 import type { VerifyRequest, VolumeHome } from '../../../../domain/model/volume-home.ts';
 import {
   followVerification,
@@ -11,25 +11,25 @@ import {
   nextVerification,
   verificationEnded,
   withVerification,
-} from '../../../../domain/recovery/verification.ts';
+} from '../../../../domain/volumes/recovery/verification.ts';
 import {
   constraintAdvice,
   verifierConstraints,
   verifiersOf,
-} from '../../../../domain/recovery/verifiers.ts';
+} from '../../../../domain/volumes/recovery/verifiers.ts';
 import {
   type ChosenSnapshots,
   snapshotsToVerify,
   verificationBegun,
   volumesToVerify,
-} from '../../../../domain/recovery/verify-job.ts';
-import { verifyLabel } from '../../../../domain/recovery/verify-plan.ts';
-import { VolumeLabels } from '../../../../domain/recovery/volume-settings.ts';
-import { sameData } from '../../../../domain/same-data.ts';
+} from '../../../../domain/volumes/recovery/verify-job.ts';
+import { verifyLabel } from '../../../../domain/volumes/recovery/verify-plan.ts';
+import { VolumeLabels } from '../../../../domain/volumes/recovery/volume-settings.ts';
+import { sameData } from '../../../../domain/common/same-data.ts';
 import type { Applied, Change } from '../../../../domain/store/changes.ts';
 import { hostOfNode } from '../../../../domain/store/lookups.ts';
 import type { Context, View } from '../../../../domain/store/view.ts';
-import { repositorySecret, secretOfBackups } from '../../../../domain/backups/backup.ts';
+import { repositorySecret, secretOfBackups } from '../../../../domain/volumes/backups/backup.ts';
 import { askStorage, snapshotsOn } from '../../remote/storage.ts';
 import { nextRun } from '../next-run.ts';
 import type { PlanOutcome } from './reconciler.machine.ts';

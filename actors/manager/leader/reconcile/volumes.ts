@@ -1,10 +1,10 @@
 import { statusReplyFrom } from '../../../../bus/protocol.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import { faultOf } from '../../../../bus/wire-fault.ts';
-import { volumeSecrets } from '../../../../domain/assign/node-volume.ts';
-import { limits } from '../../../../domain/limits.ts';
+import { volumeSecrets } from '../../../../domain/orchestration/sessions/node-volume.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 import type { ClusterVolume } from '../../../../domain/model/volume.ts';
-import { planVolume } from '../../../../domain/orchestrate/plan-volume.ts';
+import { planVolume } from '../../../../domain/orchestration/planners/plan-volume.ts';
 import {
   isDue,
   isSameStep,
@@ -14,8 +14,8 @@ import {
   stepFailed,
   stepsToBegin,
   type VolumeStep,
-} from '../../../../domain/orchestrate/volume-steps.ts';
-import { driverErrorText } from '../../../../domain/redaction/errors.ts';
+} from '../../../../domain/orchestration/planners/volume-steps.ts';
+import { driverErrorText } from '../../../../domain/monitoring/redaction/errors.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import { backoffMs, KeyedQueue, within } from '../../../../lib/async.ts';
 import { timeoutOn } from '../../../../lib/clock.ts';

@@ -1,10 +1,10 @@
-import { placedManagers } from '../../../../domain/members/form.ts';
+import { placedManagers } from '../../../../domain/managers/membership/form.ts';
 import {
   type DiskMark,
   laterMark,
   type Start,
   startsKept,
-} from '../../../../domain/members/starts.ts';
+} from '../../../../domain/managers/membership/starts.ts';
 import type { View } from '../../../../domain/store/view.ts';
 import { Queue, Rounds } from '../../../../lib/async.ts';
 

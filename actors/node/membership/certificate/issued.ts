@@ -1,4 +1,4 @@
-import type { ManagerAddress } from '../../../../domain/ca/membership.ts';
+import type { ManagerAddress } from '../../../../domain/managers/ca/membership.ts';
 import type { Labels, NodeRole } from '../../../../domain/model/spec.ts';
 
 /** What a node that wants to join sends; nothing of it is trusted. */

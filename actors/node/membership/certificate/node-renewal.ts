@@ -1,4 +1,4 @@
-import type { HeldCertificate } from '../../../../domain/ca/renewal.ts';
+import type { HeldCertificate } from '../../../../domain/managers/ca/renewal.ts';
 import type { Runtime } from '../../../../lib/runtime.ts';
 import type { Part } from '../../../../supervisors/trees.ts';
 import { firstOf } from '../join/joining.ts';

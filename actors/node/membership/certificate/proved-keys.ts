@@ -1,4 +1,4 @@
-import { isKeyUnknown } from '../../../../domain/assign/issued-keys.ts';
+import { isKeyUnknown } from '../../../../domain/orchestration/sessions/issued-keys.ts';
 import type { RunningManager } from '../../manager/ports.ts';
 
 /** Records the first key that a node of an earlier version proves. After a failure the next connection tries again. */

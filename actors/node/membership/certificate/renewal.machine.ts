@@ -1,6 +1,6 @@
 import { assign, fromPromise, setup } from 'xstate';
-import { type HeldCertificate, renewalOf, renewalRetryAt } from '../../../../domain/ca/renewal.ts';
-import { errorText } from '../../../../domain/errors.ts';
+import { type HeldCertificate, renewalOf, renewalRetryAt } from '../../../../domain/managers/ca/renewal.ts';
+import { errorText } from '../../../../domain/common/errors.ts';
 import { provided, providedStep } from '../../../../supervisors/provided.ts';
 import type { Report } from '../../../../lib/report.ts';
 
@@ -52,7 +52,7 @@ const renewal = setup({
   delays: { untilDue: lookAgainMs },
 });
 
-/** Renews the node's certificate at the time that `domain/ca/renewal.ts` gives, and repeats it after failures. */
+/** Renews the node's certificate at the time that `domain/managers/ca/renewal.ts` gives, and repeats it after failures. */
 export const renewalMachine = renewal.createMachine({
   id: 'renewal',
   context: { at: 0, failures: 0, first: undefined },

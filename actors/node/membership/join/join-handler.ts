@@ -1,7 +1,7 @@
 import type { StartAnswer, StartTold } from '../../../../bus/bodies.ts';
 import type { Checkpoint } from '../../../../bus/ports.ts';
-import { trustedRootsPem } from '../../../../domain/ca/signing.ts';
-import { daemonFault, Fault } from '../../../../domain/errors.ts';
+import { trustedRootsPem } from '../../../../domain/managers/ca/signing.ts';
+import { daemonFault, Fault } from '../../../../domain/common/errors.ts';
 import type { ManagerTold, Node } from '../../../../domain/model/objects.ts';
 import type { Report } from '../../../../lib/report.ts';
 import type { Manager } from '../../../manager/manager.ts';

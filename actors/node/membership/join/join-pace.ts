@@ -1,5 +1,5 @@
-import { Fault } from '../../../../domain/errors.ts';
-import { limits } from '../../../../domain/limits.ts';
+import { Fault } from '../../../../domain/common/errors.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 import { type Clock, pause } from '../../../../lib/clock.ts';
 import { inScope } from '../../../../lib/scopes.ts';
 

@@ -1,5 +1,5 @@
-import { Fault } from '../../../../domain/errors.ts';
-import type { JoinRequest } from '../../../../domain/members/requests.ts';
+import { Fault } from '../../../../domain/common/errors.ts';
+import type { JoinRequest } from '../../../../domain/managers/membership/requests.ts';
 import { backoffMs } from '../../../../lib/async.ts';
 import { type Clock, pause } from '../../../../lib/clock.ts';
 import type { OwnAddresses } from '../../identity.ts';

@@ -1,5 +1,5 @@
 import type { Task, TaskStatus } from '../../../../domain/model/objects.ts';
-import type { DesiredState, TaskState } from '../../../../domain/task-state.ts';
+import type { DesiredState, TaskState } from '../../../../domain/common/task-state.ts';
 
 export interface TaskOptions {
   readonly state?: TaskState;

@@ -9,7 +9,7 @@ import type { ContainerHost } from '../../../../actors/agent/ports/hooks.ts';
 import type { Netplane } from '../../../../actors/agent/ports/networks.ts';
 import { Reporter } from '../../../../actors/agent/reporter.ts';
 import { notifyLeave, notifyStop } from '../../../../actors/agent/uplink.ts';
-import { Fault } from '../../../../domain/errors.ts';
+import { Fault } from '../../../../domain/common/errors.ts';
 import { MemoryHub } from '../../../support/memory-bus.ts';
 import { settle } from '../../../support/settle.ts';
 import { VirtualClock } from '../../../../simulation/virtual-clock.ts';

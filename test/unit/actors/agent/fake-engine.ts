@@ -8,7 +8,7 @@ import {
   type FoundContainer,
 } from '../../../../actors/agent/ports/executor.ts';
 import { type ControllerHooks, noHooks } from '../../../../actors/agent/ports/hooks.ts';
-import { frame } from '../../../../domain/logs/frames.ts';
+import { frame } from '../../../../domain/monitoring/logs/frames.ts';
 import type { NodeDescription, Task } from '../../../../domain/model/objects.ts';
 
 interface Container {

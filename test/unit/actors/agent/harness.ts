@@ -10,7 +10,7 @@ import type {
   StatusReport,
 } from '../../../../bus/protocol.ts';
 import { subjects } from '../../../../bus/subjects.ts';
-import { endedOf, hasEndedOnNode } from '../../../../domain/assign/ended.ts';
+import { endedOf, hasEndedOnNode } from '../../../../domain/orchestration/sessions/ended.ts';
 import type { Task, TaskStatus } from '../../../../domain/model/objects.ts';
 import { ownPartOf, templateOf } from '../../../../domain/model/template.ts';
 import { Registry } from '../../../../supervisors/registry.ts';

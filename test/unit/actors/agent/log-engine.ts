@@ -3,8 +3,8 @@ import {
   type LogSubject,
   NoContainer,
 } from '../../../../actors/agent/ports/executor.ts';
-import { toFrames, type LogChunk } from '../../../../domain/logs/frames.ts';
-import { logNanosOf } from '../../../../domain/logs/place.ts';
+import { toFrames, type LogChunk } from '../../../../domain/monitoring/logs/frames.ts';
+import { logNanosOf } from '../../../../domain/monitoring/logs/place.ts';
 
 /** Every line that there is. */
 export const allLines: LogOptions = {

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { TaskTemplates } from '../../../../actors/agent/templates.ts';
 import { subjects } from '../../../../bus/subjects.ts';
-import { limits } from '../../../../domain/limits.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 import { templateOf } from '../../../../domain/model/template.ts';
 import { buildTask } from './builders.ts';
 import { buildAgent, runningAgent } from './harness.ts';

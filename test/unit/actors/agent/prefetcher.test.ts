@@ -2,7 +2,7 @@ import { beforeEach, expect, test } from '@jest/globals';
 import { EngineError, type ImagePull } from '../../../../actors/agent/ports/executor.ts';
 import { Prefetcher } from '../../../../actors/agent/prefetcher.ts';
 import { fetchReportFrom } from '../../../../bus/image-bodies.ts';
-import { limits } from '../../../../domain/limits.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 import { aborted, pause } from '../../../../lib/clock.ts';
 import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 import { range } from '../../../support/tier.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { createActor } from 'xstate';
 import { probeMachine } from '../../../../actors/agent/probe.machine.ts';
-import { limits } from '../../../../domain/limits.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 import type { PortResponse, ProbeResult } from '../../../../domain/model/sockets.ts';
 import { pause } from '../../../../lib/clock.ts';
 import { VirtualClock } from '../../../../simulation/virtual-clock.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { subjects } from '../../../../bus/subjects.ts';
-import { newestLevel } from '../../../../domain/format/levels.ts';
+import { newestLevel } from '../../../../domain/store/format/levels.ts';
 import { buildTask } from './builders.ts';
 import { description } from './fake-engine.ts';
 import { buildAgent, runningAgent } from './harness.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { addInterruptions, recordExits } from '../../../../domain/assign/interruption.ts';
+import { addInterruptions, recordExits } from '../../../../domain/orchestration/sessions/interruption.ts';
 import { buildTask } from './builders.ts';
 import { buildAgent } from './harness.ts';
 

@@ -7,12 +7,12 @@ import {
   observeCopies,
   snapshotsOn,
 } from '../../../../actors/manager/remote/storage.ts';
-import { limits } from '../../../../domain/limits.ts';
-import { newCopy } from '../../../../domain/volumes/copies.ts';
+import { limits } from '../../../../domain/common/limits.ts';
+import { newCopy } from '../../../../domain/orchestration/volume-placement/copies.ts';
 import { aborted } from '../../../../lib/clock.ts';
 import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 import { SimVolumes } from '../../../sim/world/volumes.ts';
-import { clusterOf } from '../../domain/orchestrate/world.ts';
+import { clusterOf } from '../../domain/orchestration/planners/world.ts';
 
 function build() {
   const clock = new VirtualClock();

@@ -10,7 +10,7 @@ import {
   type NextStep,
   shortErrorText,
 } from '../../../../actors/agent/task-status.ts';
-import type { TaskState } from '../../../../domain/task-state.ts';
+import type { TaskState } from '../../../../domain/common/task-state.ts';
 
 const container = { id: 'c', pid: 1, exitCode: 0 };
 const found: Readonly<Record<FoundContainer['kind'], FoundContainer>> = {

@@ -3,7 +3,7 @@ import { ProbeHandler } from '../../../../actors/agent/probe-handler.ts';
 import { type MeterPorts, UsageMeter } from '../../../../actors/agent/usage-meter.ts';
 import { usageOn } from '../../../../actors/manager/remote/usage.ts';
 import { subjects } from '../../../../bus/subjects.ts';
-import { limits } from '../../../../domain/limits.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 import { aborted } from '../../../../lib/clock.ts';
 import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 import { MemoryHub } from '../../../support/memory-bus.ts';

@@ -2,12 +2,12 @@ import { expect, test } from '@jest/globals';
 import { CaReconciler } from '../../../../actors/manager/leader/reconcile/ca.ts';
 import type { MembershipNotice } from '../../../../bus/protocol.ts';
 import { subjects } from '../../../../bus/subjects.ts';
-import { caAfter } from '../../../../domain/ca/rotation.ts';
-import type { Command, CommandContext } from '../../../../domain/commands/command.ts';
+import { caAfter } from '../../../../domain/managers/ca/rotation.ts';
+import type { Command, CommandContext } from '../../../../domain/interface/commands/command.ts';
 import { Store } from '../../../../domain/store/store.ts';
 import { MemoryHub } from '../../../support/memory-bus.ts';
 import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
-import { clusterWith, firstRoot, nodeOf, nothing, tools, wall } from '../../domain/ca/helpers.ts';
+import { clusterWith, firstRoot, nodeOf, nothing, tools, wall } from '../../domain/managers/ca/helpers.ts';
 
 /** The leader's reconciler of the CA, with one node that is ready, and what that node was told. */
 function duty() {

@@ -5,12 +5,12 @@ import type { Committer } from '../../../../actors/manager/leader/committer.ts';
 import { Autoscaler } from '../../../../actors/manager/leader/reconcile/autoscaler.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import type { UsageReport } from '../../../../bus/usage.ts';
-import { serviceReasons } from '../../../../domain/orchestrate/reasons.ts';
+import { serviceReasons } from '../../../../domain/orchestration/planners/reasons.ts';
 import { Registry } from '../../../../supervisors/registry.ts';
 import { MemoryHub } from '../../../support/memory-bus.ts';
 import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
-import { NetworkWorld } from '../../domain/allocate/world.ts';
-import { randomOf } from '../../domain/orchestrate/world.ts';
+import { NetworkWorld } from '../../domain/orchestration/allocator/world.ts';
+import { randomOf } from '../../domain/orchestration/planners/world.ts';
 
 const nodes = ['n1', 'n2', 'n3'];
 const labels = (more: Record<string, string> = {}) => ({

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { OwnAlerts } from '../../../../actors/manager/alerts/own-alerts.ts';
 import type { Bus } from '../../../../bus/ports.ts';
 import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
-import { Pager } from '../../domain/alerts/pager.ts';
+import { Pager } from '../../domain/monitoring/alerts/pager.ts';
 
 test('a lost quorum is reported after an error, and while the disk cannot be read', async () => {
   const [clock, scope] = [new VirtualClock(), new AbortController()];

@@ -4,7 +4,7 @@ import type { LogEntry } from '../../../../bus/log-entry.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import { MemoryHub } from '../../../support/memory-bus.ts';
 import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
-import { World } from '../../domain/orchestrate/world.ts';
+import { World } from '../../domain/orchestration/planners/world.ts';
 
 function build() {
   const world = new World(2);

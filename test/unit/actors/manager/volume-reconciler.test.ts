@@ -3,13 +3,13 @@ import { schedulerOf } from '../../../../actors/manager/leader/reconcile/schedul
 import { VolumeReconciler } from '../../../../actors/manager/leader/reconcile/volumes.ts';
 import type { VolumeAsk, VolumeControllers } from '../../../../actors/manager/ports.ts';
 import { subjects } from '../../../../bus/subjects.ts';
-import { limits } from '../../../../domain/limits.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 import type { VolumeSpec } from '../../../../domain/model/volume.ts';
-import { unknownUse } from '../../../../domain/schedule/real-use.ts';
+import { unknownUse } from '../../../../domain/orchestration/scheduler/real-use.ts';
 import { MemoryHub } from '../../../support/memory-bus.ts';
 import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 import { pauseOn, settleOn } from '../../../support/virtual-time.ts';
-import { nodeDraft, taskDraft, World } from '../../domain/commands/helpers.ts';
+import { nodeDraft, taskDraft, World } from '../../domain/interface/commands/helpers.ts';
 
 const specOf = (Name: string, driver = 'csi'): VolumeSpec => ({
   Name,

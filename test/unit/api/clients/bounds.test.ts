@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { ClientBounds } from '../../../../api/clients/bounds.ts';
-import { limits } from '../../../../domain/limits.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 
 const { clientMessagesPerS: perS, clientMessagesBurst: burst, clientRefusalsBurst } = limits;
 

@@ -6,9 +6,9 @@ import { Parser } from '@asyncapi/parser';
 import { describeApi } from '../../../../api/clients/description.ts';
 import { subjectsOf } from '../../../../api/clients/subjects.ts';
 import { permissionsOf } from '../../../../bus/nats/auth.ts';
-import { readRequest } from '../../../../domain/operations/request.ts';
+import { readRequest } from '../../../../domain/interface/operations/request.ts';
 import type { Client } from '../../../../domain/model/client.ts';
-import { busOperations } from '../../../../domain/operations/mod.ts';
+import { busOperations } from '../../../../domain/interface/operations/mod.ts';
 
 test('the description is an AsyncAPI document without a fault', async () => {
   const { document, diagnostics } = await new Parser().parse(JSON.stringify(describeApi()));

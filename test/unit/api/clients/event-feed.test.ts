@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
 import { EventFeed, toldEvent } from '../../../../api/clients/event-feed.ts';
-import { limits } from '../../../../domain/limits.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import { aCluster, aService } from '../../../support/api.ts';
-import { World } from '../../domain/orchestrate/world.ts';
+import { World } from '../../domain/orchestration/planners/world.ts';
 
 const all = (): boolean => true;
 

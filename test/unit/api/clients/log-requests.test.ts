@@ -10,7 +10,7 @@ import type { ClientFrontOptions } from '../../../../api/clients/ports.ts';
 import type { BusMessage } from '../../../../bus/ports.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import type { Node, Task } from '../../../../domain/model/objects.ts';
-import type { ResponseOf } from '../../../../domain/operations/mod.ts';
+import type { ResponseOf } from '../../../../domain/interface/operations/mod.ts';
 import { Store } from '../../../../domain/store/store.ts';
 import { JobLog } from '../../../../sdk/job-log.ts';
 import { VirtualClock } from '../../../../simulation/virtual-clock.ts';

@@ -1,5 +1,5 @@
 // Every right with every operation on every kind of object, as a client's requests come from the bus. What is allowed is said here once
-// more, in other words than in domain/clients/rights.ts.
+// more, in other words than in domain/interface/clients/rights.ts.
 
 import { describe, expect, test } from '@jest/globals';
 import { Discovery } from '../../../../api/clients/discovery.ts';
@@ -9,9 +9,9 @@ import { MissedEvents } from '../../../../api/clients/missed.ts';
 import type { ClientFrontOptions } from '../../../../api/clients/ports.ts';
 import { ClientRequests } from '../../../../api/clients/requests.ts';
 import { subjects } from '../../../../bus/subjects.ts';
-import { busOperations } from '../../../../domain/operations/mod.ts';
+import { busOperations } from '../../../../domain/interface/operations/mod.ts';
 import type { Network } from '../../../../domain/model/objects.ts';
-import { clusterOf } from '../../domain/orchestrate/world.ts';
+import { clusterOf } from '../../domain/orchestration/planners/world.ts';
 import { Consumers } from '../../../../api/clients/consumers.ts';
 
 /** The others refuse the shared body below; rights.test.ts and integration/operations have them. */

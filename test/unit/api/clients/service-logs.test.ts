@@ -2,9 +2,9 @@ import { expect, test } from '@jest/globals';
 import type { LogReading } from '../../../../actors/manager/remote/task-logs.ts';
 import { readLogPage, stampBehind } from '../../../../api/clients/service-logs.ts';
 import { cursorLimits, LogCursors } from '../../../../api/logs/cursors.ts';
-import { Fault } from '../../../../domain/errors.ts';
-import { limits } from '../../../../domain/limits.ts';
-import type { LogChunk } from '../../../../domain/logs/frames.ts';
+import { Fault } from '../../../../domain/common/errors.ts';
+import { limits } from '../../../../domain/common/limits.ts';
+import type { LogChunk } from '../../../../domain/monitoring/logs/frames.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 

@@ -1,11 +1,11 @@
 import { expect, test } from '@jest/globals';
 import * as v from 'valibot';
 import { EventFeed, type PlacedEvent } from '../../../../api/clients/event-feed.ts';
-import { eventKinds } from '../../../../domain/events/schemas.ts';
+import { eventKinds } from '../../../../domain/interface/events/schemas.ts';
 import type { Node } from '../../../../domain/model/objects.ts';
 import { type Applied, patchNode } from '../../../../domain/store/changes.ts';
 import type { View } from '../../../../domain/store/view.ts';
-import { World } from '../../domain/orchestrate/world.ts';
+import { World } from '../../domain/orchestration/planners/world.ts';
 
 /** Three running tasks on one node, and the events from then on. */
 function running(): { readonly world: World; readonly events: PlacedEvent[] } {

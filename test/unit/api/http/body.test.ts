@@ -3,7 +3,7 @@ import { PassThrough } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { beforeEach, expect, jest, test } from '@jest/globals';
 import { readRequestBody } from '../../../../api/http/body.ts';
-import { limits } from '../../../../domain/limits.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 
 /** So long between two tests that what one has sent is nothing to the next. */
 let at = performance.now();

@@ -3,7 +3,7 @@ import { PassThrough } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from '@jest/globals';
 import { discarder } from '../../../../api/http/discard.ts';
-import { limits } from '../../../../domain/limits.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 
 const { discardBurstBytes: burst, discardBytesPerS: perS } = limits;
 

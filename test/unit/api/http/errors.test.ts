@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { describeError, HttpError } from '../../../../api/http/errors.ts';
-import { daemonFault, Fault, type FaultCode } from '../../../../domain/errors.ts';
+import { daemonFault, Fault, type FaultCode } from '../../../../domain/common/errors.ts';
 
 test.each([
   ['InvalidArgument', 400],

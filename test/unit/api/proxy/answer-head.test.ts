@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { answerHead } from '../../../../api/proxy/answer-head.ts';
-import { limits } from '../../../../domain/limits.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 
 const head = (text: string) => answerHead(Buffer.from(text, 'latin1'));
 

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { mayBeTasks, taskInSlot, taskOfContainer } from '../../../../api/proxy/task-containers.ts';
 import { containerName, type Task } from '../../../../domain/model/objects.ts';
 import { patchOf } from '../../../../domain/store/changes.ts';
-import { clusterOf, replicas, type World } from '../../domain/orchestrate/world.ts';
+import { clusterOf, replicas, type World } from '../../domain/orchestration/planners/world.ts';
 
 const containerId = 'c'.repeat(64);
 

@@ -2,13 +2,13 @@ import { expect, test } from '@jest/globals';
 import { nextRun } from '../../../../actors/manager/leader/next-run.ts';
 import { rehearse } from '../../../../api/watch/preview.ts';
 import { whyOf } from '../../../../api/watch/why.ts';
-import type { Command } from '../../../../domain/commands/command.ts';
-import { commands } from '../../../../domain/commands/mod.ts';
+import type { Command } from '../../../../domain/interface/commands/command.ts';
+import { commands } from '../../../../domain/interface/commands/mod.ts';
 import type { Node, Task } from '../../../../domain/model/objects.ts';
-import { unknownUse } from '../../../../domain/schedule/real-use.ts';
-import { scheduleLabel } from '../../../../domain/spec/schedule-labels.ts';
-import { clusterDraft } from '../../domain/commands/helpers.ts';
-import { forever, replicas, World } from '../../domain/orchestrate/world.ts';
+import { unknownUse } from '../../../../domain/orchestration/scheduler/real-use.ts';
+import { scheduleLabel } from '../../../../domain/spec/labels/schedule.ts';
+import { clusterDraft } from '../../domain/interface/commands/helpers.ts';
+import { forever, replicas, World } from '../../domain/orchestration/planners/world.ts';
 
 function swarm(nodes: number): World {
   const world = new World(nodes);

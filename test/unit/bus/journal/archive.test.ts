@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { FileArchive } from '../../../../bus/journal/archive.ts';
-import type { PlacedChange, RecordPlace } from '../../../../domain/record-place.ts';
+import type { PlacedChange, RecordPlace } from '../../../../domain/common/record-place.ts';
 
 interface Item extends PlacedChange {
   readonly text: string;

@@ -15,7 +15,7 @@ import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globa
 import { FrameWriter } from '../../../../bus/journal/frames.ts';
 import { FileJournal } from '../../../../bus/journal/journal.ts';
 import { JournalError, type LogRecord } from '../../../../bus/ports.ts';
-import { limits } from '../../../../domain/limits.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 import { journalContract } from '../../../contract/journal.ts';
 
 const key = Buffer.alloc(32, 7);

@@ -5,7 +5,7 @@ import { cellState, type TroubleRow } from '../../../../dashboard/model/protocol
 import { draw, type Seen, type Size } from '../../../../cmd/top/draw.ts';
 import { firstLook, type Look } from '../../../../cmd/top/look.ts';
 import { widthOf } from '../../../../cmd/top/text.ts';
-import type { UsageOverview } from '../../../../domain/usage/overview.ts';
+import type { UsageOverview } from '../../../../domain/monitoring/usage/overview.ts';
 import {
   anySwarm,
   type Draft,

@@ -5,7 +5,7 @@ import {
   resolveAdvertise,
   resolveListen,
 } from '../../../../daemon/node/addresses.ts';
-import { joinHostPort } from '../../../../domain/endpoint.ts';
+import { joinHostPort } from '../../../../domain/common/endpoint.ts';
 
 const at = (address: string, internal = false): NetworkInterfaceInfo =>
   ({ address, family: address.includes(':') ? 'IPv6' : 'IPv4', internal }) as NetworkInterfaceInfo;

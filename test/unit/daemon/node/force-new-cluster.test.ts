@@ -10,7 +10,7 @@ import { NodeFiles } from '../../../../daemon/node/node-files.ts';
 import { startsIn } from '../../../../daemon/node/start-files.ts';
 import { Store } from '../../../../domain/store/store.ts';
 import { newKey } from '../../../../pki/mod.ts';
-import { nodeDraft } from '../../domain/commands/helpers.ts';
+import { nodeDraft } from '../../domain/interface/commands/helpers.ts';
 
 let dir = '';
 let files: NodeFiles;

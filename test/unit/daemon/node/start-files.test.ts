@@ -6,8 +6,8 @@ import { SeenDisks } from '../../../../actors/node/manager/start-check/starts.ts
 import { putAside, setStateAside, statesAside } from '../../../../daemon/node/generation.ts';
 import { NodeFiles } from '../../../../daemon/node/node-files.ts';
 import { seenFile, startsIn } from '../../../../daemon/node/start-files.ts';
-import { limits } from '../../../../domain/limits.ts';
-import { startsKept } from '../../../../domain/members/starts.ts';
+import { limits } from '../../../../domain/common/limits.ts';
+import { startsKept } from '../../../../domain/managers/membership/starts.ts';
 
 let dir = '';
 let files: NodeFiles;

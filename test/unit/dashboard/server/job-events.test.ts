@@ -4,7 +4,7 @@ import { jobNameOf } from '../../../../api/operations/dispatch.ts';
 import { EventCache } from '../../../../dashboard/server/event-cache.ts';
 import { pastEvents } from '../../../../dashboard/server/past-events.ts';
 import { createTemplate } from '../../api/watch/template-world.ts';
-import { clusterOf } from '../../domain/orchestrate/world.ts';
+import { clusterOf } from '../../domain/orchestration/planners/world.ts';
 
 test('the history omits dispatched jobs, but not their template or a service with a similar name', async () => {
   const world = clusterOf(1);

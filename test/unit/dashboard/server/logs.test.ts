@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { logLine } from '../../../../dashboard/server/logs.ts';
-import type { TaskLine } from '../../../../domain/logs/merge.ts';
+import type { TaskLine } from '../../../../domain/monitoring/logs/merge.ts';
 
 const lineOf = (text: string) =>
   logLine({ time: '2026-01-01T00:00:00Z', stream: 'stdout', text } as TaskLine, 'web.1');

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { failureLine } from '../../../../dashboard/server/logs.ts';
 import { lastOf, withHostnames } from '../../../../dashboard/ui/lines.ts';
-import { nodeAwayText, nodeUnavailableText } from '../../../../domain/logs/notices.ts';
+import { nodeAwayText, nodeUnavailableText } from '../../../../domain/monitoring/logs/notices.ts';
 
 const failure = failureLine(['id1', 'id2'].map(nodeUnavailableText).join(', '));
 

@@ -4,7 +4,7 @@ import { serviceStatusHandlers } from '../../../../api/operations/service-status
 import type { Client } from '../../../../client/client.ts';
 import { untilRunning } from '../../../../workflows/recovery/services.ts';
 import type { untilResult } from '../../../../workflows/volume/follow.ts';
-import { forever, World } from '../orchestrate/world.ts';
+import { forever, World } from '../orchestration/planners/world.ts';
 
 test.each([
   [1_000, 0, false],

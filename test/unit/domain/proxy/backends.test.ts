@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import type { Node } from '../../../../domain/model/objects.ts';
 import { patchNode } from '../../../../domain/store/changes.ts';
 import { sitesOf } from '../../../../domain/proxy/sites.ts';
-import { forever, type World } from '../orchestrate/world.ts';
+import { forever, type World } from '../orchestration/planners/world.ts';
 import { publish, serve, withProxy } from './world.ts';
 
 const isHeld = (world: World): boolean => sitesOf(world.store)[0]?.routes[0]?.isHeld === true;

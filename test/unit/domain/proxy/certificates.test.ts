@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { limits } from '../../../../domain/limits.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 import { explainProblem } from '../../../../domain/proxy/acme-errors.ts';
 import {
   challengeBegun,
@@ -9,10 +9,10 @@ import {
   planCertificates,
 } from '../../../../domain/proxy/certificates.ts';
 import { sitesOf } from '../../../../domain/proxy/sites.ts';
-import { problems } from '../../../../domain/problems/problems.ts';
+import { problems } from '../../../../domain/monitoring/problems/problems.ts';
 import { traefikConfig } from '../../../../domain/proxy/traefik.ts';
 import { range } from '../../../support/tier.ts';
-import type { World } from '../orchestrate/world.ts';
+import type { World } from '../orchestration/planners/world.ts';
 import { publish, serve, withProxy } from './world.ts';
 
 const [hour, day] = [3_600_000, 86_400_000];

@@ -3,7 +3,7 @@ import type { Client } from '../../../../domain/model/client.ts';
 import { routesOf } from '../../../../domain/proxy/routes.ts';
 import { sitesOf } from '../../../../domain/proxy/sites.ts';
 import { domainsOf } from '../../../../domain/proxy/status.ts';
-import { replicas, specOf, type World } from '../orchestrate/world.ts';
+import { replicas, specOf, type World } from '../orchestration/planners/world.ts';
 import { http, publish, serve, withProxy } from './world.ts';
 
 const host = 'a.example';

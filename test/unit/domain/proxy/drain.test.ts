@@ -6,8 +6,8 @@ import { servingProxies, sitesChecked } from '../../../../domain/proxy/checks.ts
 import { drainTermsOf, isDraining } from '../../../../domain/proxy/drain.ts';
 import { sitesOf } from '../../../../domain/proxy/sites.ts';
 import { type Connection, isProbe, StreamSorter } from '../../../../domain/proxy/streams.ts';
-import { replicas, type World } from '../orchestrate/world.ts';
-import { service, Shop } from '../stacks/world.ts';
+import { replicas, type World } from '../orchestration/planners/world.ts';
+import { service, Shop } from '../releases/world.ts';
 import { certify, http, publish, serve, withProxy } from './world.ts';
 
 const host = 'a.example';

@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
 import type { Service, Task } from '../../../../domain/model/objects.ts';
 import { probesOf } from '../../../../domain/proxy/responses.ts';
-import { checkHttpLabels } from '../../../../domain/spec/http-labels.ts';
+import { checkHttpLabels } from '../../../../domain/spec/labels/http.ts';
 import { probeUrlIn } from '../../../../domain/spec/probe-url.ts';
-import { replicas } from '../orchestrate/world.ts';
+import { replicas } from '../orchestration/planners/world.ts';
 import { http, listen, publish, withProxy } from './world.ts';
 
 const host = 'a.example';

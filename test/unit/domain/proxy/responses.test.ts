@@ -3,14 +3,14 @@ import { probeAskFrom } from '../../../../bus/probe-bodies.ts';
 import { socketsReportFrom } from '../../../../bus/proxy-bodies.ts';
 import type { Service, Task } from '../../../../domain/model/objects.ts';
 import type { PortResponse } from '../../../../domain/model/sockets.ts';
-import { problems } from '../../../../domain/problems/problems.ts';
-import { checkHttpLabels } from '../../../../domain/spec/http-labels.ts';
+import { problems } from '../../../../domain/monitoring/problems/problems.ts';
+import { checkHttpLabels } from '../../../../domain/spec/labels/http.ts';
 import { sitesOf } from '../../../../domain/proxy/sites.ts';
 import { domainsOf } from '../../../../domain/proxy/status.ts';
 import { proxyTasks } from '../../../../domain/proxy/checks.ts';
-import { isWanted } from '../../../../domain/task-state.ts';
+import { isWanted } from '../../../../domain/common/task-state.ts';
 import { proxyServiceOf } from '../../../../domain/store/lookups.ts';
-import { replicas, type World } from '../orchestrate/world.ts';
+import { replicas, type World } from '../orchestration/planners/world.ts';
 import { certify, listen, publish, serve, withProxy } from './world.ts';
 
 type Response = Omit<PortResponse, 'port'>;

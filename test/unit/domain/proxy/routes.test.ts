@@ -1,15 +1,15 @@
 import { expect, test } from '@jest/globals';
-import { nodesSilent, nodeStops } from '../../../../domain/assign/node-status.ts';
-import { nodeAnswered, taskProbes } from '../../../../domain/assign/stopped-node.ts';
-import { limits } from '../../../../domain/limits.ts';
+import { nodesSilent, nodeStops } from '../../../../domain/orchestration/sessions/node-status.ts';
+import { nodeAnswered, taskProbes } from '../../../../domain/orchestration/sessions/stopped-node.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 import type { Node } from '../../../../domain/model/objects.ts';
 import { affectsSites, sitesOf } from '../../../../domain/proxy/sites.ts';
 import { RemovedSites, SiteLog } from '../../../../domain/proxy/site-log.ts';
 import { domainsOf } from '../../../../domain/proxy/status.ts';
-import { checkHttpLabels, httpRoutesOf } from '../../../../domain/spec/http-labels.ts';
+import { checkHttpLabels, httpRoutesOf } from '../../../../domain/spec/labels/http.ts';
 import { proxyServiceOf } from '../../../../domain/store/lookups.ts';
 import { range } from '../../../support/tier.ts';
-import { clusterOf, replicas, type World } from '../orchestrate/world.ts';
+import { clusterOf, replicas, type World } from '../orchestration/planners/world.ts';
 import { http, publish, serve, withProxy } from './world.ts';
 
 const host = 'a.example';

@@ -1,15 +1,15 @@
 import { expect, test } from '@jest/globals';
 import { checksReportFrom } from '../../../../bus/proxy-bodies.ts';
-import { limits } from '../../../../domain/limits.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import type { Site, SiteCheck } from '../../../../domain/model/proxy.ts';
 import { CheckSchedule, servingProxies, sitesChecked } from '../../../../domain/proxy/checks.ts';
 import { sitesOf } from '../../../../domain/proxy/sites.ts';
 import { domainsOf } from '../../../../domain/proxy/status.ts';
-import { problems } from '../../../../domain/problems/problems.ts';
+import { problems } from '../../../../domain/monitoring/problems/problems.ts';
 import { proxyServiceOf } from '../../../../domain/store/lookups.ts';
 import { range } from '../../../support/tier.ts';
-import { replicas, type World } from '../orchestrate/world.ts';
+import { replicas, type World } from '../orchestration/planners/world.ts';
 import { certify, http, publish, serve, withProxy } from './world.ts';
 
 const host = 'a.example';

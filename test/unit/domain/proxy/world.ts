@@ -2,7 +2,7 @@ import type { NodeDescription, Task } from '../../../../domain/model/objects.ts'
 import type { TaskSockets } from '../../../../domain/model/sockets.ts';
 import { socketsChanged, type SocketsVerdict } from '../../../../domain/proxy/socket-reports.ts';
 import { patchNode } from '../../../../domain/store/changes.ts';
-import { clusterOf, specOf, type SpecPatch, type World } from '../orchestrate/world.ts';
+import { clusterOf, specOf, type SpecPatch, type World } from '../orchestration/planners/world.ts';
 
 export function removeWireguard(world: World, id: string): void {
   const before = world.store.node(id)?.description as NodeDescription;

@@ -5,7 +5,7 @@ import {
   checkAccessLabels,
   devicesOf,
   isAccess,
-} from '../../../../domain/spec/access-labels.ts';
+} from '../../../../domain/spec/labels/access.ts';
 import { convertServiceSpec } from '../../../../domain/spec/service.ts';
 
 const specOf = (ofContainer: object, ofService = {}) =>

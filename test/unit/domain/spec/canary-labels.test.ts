@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { canaryOf } from '../../../../domain/spec/canary-labels.ts';
+import { canaryOf } from '../../../../domain/spec/labels/canary.ts';
 import { body, faultOf, serviceSpecFrom } from './helpers.ts';
 
 const count = 'natswarm.update.canary';

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { Fault } from '../../../../domain/errors.ts';
+import { Fault } from '../../../../domain/common/errors.ts';
 import type { Node } from '../../../../domain/model/objects.ts';
-import { contains, parseAddress, parseNetwork } from '../../../../domain/address.ts';
+import { contains, parseAddress, parseNetwork } from '../../../../domain/common/address.ts';
 import { labelReader, nodeMatches, parseConstraints } from '../../../../domain/spec/constraint.ts';
 
 const node: Node = {

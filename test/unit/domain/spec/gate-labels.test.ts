@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { checkGateLabels, updateCheckOf } from '../../../../domain/spec/gate-labels.ts';
+import { checkGateLabels, updateCheckOf } from '../../../../domain/spec/labels/gate.ts';
 import { body, faultOf, serviceSpecFrom } from './helpers.ts';
 
 const before = 'natswarm.update.before';

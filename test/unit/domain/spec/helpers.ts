@@ -1,5 +1,5 @@
 import { expect } from '@jest/globals';
-import { Fault, type FaultCode } from '../../../../domain/errors.ts';
+import { Fault, type FaultCode } from '../../../../domain/common/errors.ts';
 import type { ServiceSpec } from '../../../../domain/model/spec.ts';
 import {
   checkServiceSpec,

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { checkPublishLabels, publishingOf } from '../../../../domain/spec/publish-labels.ts';
+import { checkPublishLabels, publishingOf } from '../../../../domain/spec/labels/publish.ts';
 import { fault, faultOf } from './helpers.ts';
 
 const usual = { hidesClients: false, prefersLocal: false };

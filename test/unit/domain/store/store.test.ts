@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
-import { kinds } from '../../../../domain/kinds/table.ts';
+import { kinds } from '../../../../domain/store/kinds/table.ts';
 import { patchNode } from '../../../../domain/store/changes.ts';
 import { Store } from '../../../../domain/store/store.ts';
-import { replicas, World } from '../orchestrate/world.ts';
+import { replicas, World } from '../orchestration/planners/world.ts';
 
 const ids = (found: Iterable<{ readonly id: string }>): readonly string[] =>
   [...found].map(({ id }) => id).sort();

@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
-import { InvariantError } from '../../../../domain/assert.ts';
+import { InvariantError } from '../../../../domain/common/assert.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import type { Change } from '../../../../domain/store/changes.ts';
-import { replicas, World } from '../orchestrate/world.ts';
+import { replicas, World } from '../orchestration/planners/world.ts';
 
 const patch =
   (fields: Partial<Task>) =>

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { openConnections, countedAddresses } from '../../../../netplane/connections/connections.ts';
 import { Table } from '../../../../netplane/tables/tables.ts';
-import { aNetworkRow } from '../../domain/network/state.ts';
+import { aNetworkRow } from '../../domain/orchestration/network/state.ts';
 
 const text = `
 tcp      6 431997 ESTABLISHED src=192.0.2.9 dst=192.0.2.1 sport=40836 dport=8080 src=10.0.1.5 dst=192.0.2.9 sport=80 dport=40836 [ASSURED] mark=16384 use=1

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { heldDns } from '../../../../domain/network/container-dns.ts';
+import { heldDns } from '../../../../domain/orchestration/network/container-dns.ts';
 import { strayQueries } from '../../../../netplane/connections/stray-queries.ts';
 
 const gateway = '10.0.1.1';

@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { ClusterNames } from '../../../../domain/network/names.ts';
+import { ClusterNames } from '../../../../domain/orchestration/network/names.ts';
 import type { Upstreams } from '../../../../netplane/dns/ports.ts';
 import { nameSource, resolvConf } from '../../../../netplane/dns/resolv-conf.ts';
-import { aNetworkRow } from '../../domain/network/state.ts';
+import { aNetworkRow } from '../../domain/orchestration/network/state.ts';
 
 const gateway = '10.0.1.1';
 const linesFor = (config: Parameters<typeof resolvConf>[1], ofMachine = ''): readonly string[] =>

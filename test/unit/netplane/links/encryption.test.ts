@@ -5,7 +5,7 @@ import { DeviceNames } from '../../../../netplane/links/names.ts';
 import { Presence } from '../../../../netplane/presence.ts';
 import { Problems } from '../../../../netplane/problems.ts';
 import { Table } from '../../../../netplane/tables/tables.ts';
-import { aNetworkRow } from '../../domain/network/state.ts';
+import { aNetworkRow } from '../../domain/orchestration/network/state.ts';
 import { Host, keysInMemory } from '../host.ts';
 
 /** A node with one encrypted network, and the keys that its tunnel was opened with. */

@@ -3,7 +3,7 @@ import type { ServiceRow, TableRow, TaskRow } from '../../../../domain/model/net
 import { heldVerdict } from '../../../../netplane/connections/held.ts';
 import { Table } from '../../../../netplane/tables/tables.ts';
 import { type Traces, tracesOf } from '../../../../netplane/tables/traces.ts';
-import { aNetworkRow } from '../../domain/network/state.ts';
+import { aNetworkRow } from '../../domain/orchestration/network/state.ts';
 
 const self = 'n1';
 const node = (n: number): TableRow => ({

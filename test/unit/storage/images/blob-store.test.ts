@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from '@jest/globals';
-import { limits } from '../../../../domain/limits.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 import { BlobStore } from '../../../../storage/images/blob-store.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'natswarm-blobs-'));

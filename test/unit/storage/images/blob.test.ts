@@ -2,7 +2,7 @@ import { afterEach, expect, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { digestOf } from '../../../../storage/images/manifest.ts';
-import { limits } from '../../../../domain/limits.ts';
+import { limits } from '../../../../domain/common/limits.ts';
 import { Member } from './members.ts';
 
 const member = new Member('n1');

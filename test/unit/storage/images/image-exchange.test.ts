@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
 import { afterEach, expect, test } from '@jest/globals';
-import { ImageOrigins } from '../../../../domain/images/origins.ts';
+import { ImageOrigins } from '../../../../domain/orchestration/images/origins.ts';
 import { EngineImages } from '../../../../storage/images/image-exchange.ts';
 import { Member } from './members.ts';
 

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
 import { request, type RequestOptions } from 'node:https';
 import { digestOf } from '../../../../storage/images/manifest.ts';
-import type { ImageSource } from '../../../../domain/images/offer.ts';
+import type { ImageSource } from '../../../../domain/orchestration/images/offer.ts';
 import { identity, imageId, Member, newCluster, ticket } from './members.ts';
 
 const bytes = randomBytes(5_000_000);

@@ -8,7 +8,7 @@ import type { Blob } from '../../../../storage/images/blob.ts';
 import { type ImageListener, listenForImages } from '../../../../storage/images/image-listener.ts';
 import { digestOf } from '../../../../storage/images/manifest.ts';
 import { memberReader } from '../../../../storage/images/member.ts';
-import type { ImageSource } from '../../../../domain/images/offer.ts';
+import type { ImageSource } from '../../../../domain/orchestration/images/offer.ts';
 import { Authority, createCluster, generateKeys, privateKeyToPem } from '../../../../pki/mod.ts';
 import type { Role } from '../../../../pki/mod.ts';
 

@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net';
 import type { Blob } from '../../../../storage/images/blob.ts';
 import { digestOf } from '../../../../storage/images/manifest.ts';
 import { ImagePeers } from '../../../../storage/images/peers.ts';
-import type { ImageSource } from '../../../../domain/images/offer.ts';
+import type { ImageSource } from '../../../../domain/orchestration/images/offer.ts';
 import { identity, imageId, Member, ticket } from './members.ts';
 
 const members: Member[] = [];

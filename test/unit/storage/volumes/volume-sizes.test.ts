@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { measuringShare } from '../../../../domain/volumes/size-budget.ts';
+import { measuringShare } from '../../../../domain/orchestration/volume-placement/size-budget.ts';
 import { VolumeSizes, type VolumeState } from '../../../../storage/volumes/volume-sizes.ts';
 import { range } from '../../../support/tier.ts';
 

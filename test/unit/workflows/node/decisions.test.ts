@@ -14,9 +14,9 @@ import {
   planUpgrade,
   quorumObstacle,
 } from '../../../../workflows/node/members.ts';
-import { newestLevel } from '../../../../domain/format/levels.ts';
+import { newestLevel } from '../../../../domain/store/format/levels.ts';
 import type { Finding } from '../../../../domain/model/finding.ts';
-import { versionShown } from '../../../../domain/version.ts';
+import { versionShown } from '../../../../domain/common/version.ts';
 
 const version = '1.2.0+abcdef0';
 

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { versionShown } from '../../../../domain/version.ts';
+import { versionShown } from '../../../../domain/common/version.ts';
 import { factsIn, upgradeObstacle } from '../../../../workflows/node/facts.ts';
 import {
   crossesFloor,

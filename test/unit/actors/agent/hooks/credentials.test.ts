@@ -15,10 +15,10 @@ import {
 import { subjects } from '../../../../../bus/subjects.ts';
 import { certificateTools } from '../../../../../daemon/manager/certificate-tools.ts';
 import { taskCredentials } from '../../../../../daemon/task-credentials.ts';
-import { type Membership, membershipOf } from '../../../../../domain/ca/membership.ts';
-import { Fault } from '../../../../../domain/errors.ts';
+import { type Membership, membershipOf } from '../../../../../domain/managers/ca/membership.ts';
+import { Fault } from '../../../../../domain/common/errors.ts';
 import type { Cluster, Node, Task } from '../../../../../domain/model/objects.ts';
-import { clientLabel } from '../../../../../domain/spec/client-label.ts';
+import { clientLabel } from '../../../../../domain/spec/labels/client.ts';
 import { patchOf } from '../../../../../domain/store/changes.ts';
 import {
   caTools,
@@ -30,7 +30,7 @@ import { Registry } from '../../../../../supervisors/registry.ts';
 import { MemoryHub } from '../../../../support/memory-bus.ts';
 import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 import { pauseOn, settleOn } from '../../../../support/virtual-time.ts';
-import { clusterOf } from '../../../domain/orchestrate/world.ts';
+import { clusterOf } from '../../../domain/orchestration/planners/world.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'natswarm-credentials-'));
 afterAll(() => rmSync(folder, { recursive: true }));

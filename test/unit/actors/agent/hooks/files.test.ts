@@ -3,7 +3,7 @@ import { filesHook } from '../../../../../actors/agent/hooks/files.ts';
 import type { FileStore } from '../../../../../actors/agent/ports/hooks.ts';
 import { subjects } from '../../../../../bus/subjects.ts';
 import { systemClock } from '../../../../../lib/clock.ts';
-import { taskDraft } from '../../../domain/commands/helpers.ts';
+import { taskDraft } from '../../../domain/interface/commands/helpers.ts';
 
 const File = { Name: 'key', UID: '7', GID: '8', Mode: 0o400 };
 const spec = {

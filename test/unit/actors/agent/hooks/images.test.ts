@@ -5,7 +5,7 @@ import type { ImageExchange, LocatedImage } from '../../../../../actors/agent/po
 import { imageOffer } from '../../../../support/image-offer.ts';
 import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 import { settleOn } from '../../../../support/virtual-time.ts';
-import { taskDraft } from '../../../domain/commands/helpers.ts';
+import { taskDraft } from '../../../domain/interface/commands/helpers.ts';
 
 const clock = new VirtualClock();
 const source = {

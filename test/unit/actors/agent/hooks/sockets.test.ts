@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { SocketsHook } from '../../../../../actors/agent/hooks/sockets.ts';
 import type { ProxyHost } from '../../../../../actors/agent/ports/proxy.ts';
 import type { Bus } from '../../../../../bus/ports.ts';
-import { errorText } from '../../../../../domain/errors.ts';
+import { errorText } from '../../../../../domain/common/errors.ts';
 import type { Task } from '../../../../../domain/model/objects.ts';
 import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 import { settle } from '../../../../support/settle.ts';

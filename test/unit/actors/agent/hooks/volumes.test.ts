@@ -4,7 +4,7 @@ import { EngineError } from '../../../../../actors/agent/ports/executor.ts';
 import type { NodeVolumes } from '../../../../../actors/agent/ports/volumes.ts';
 import { pauseOn, settleOn } from '../../../../support/virtual-time.ts';
 import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
-import { taskDraft } from '../../../domain/commands/helpers.ts';
+import { taskDraft } from '../../../domain/interface/commands/helpers.ts';
 
 const Mounts = [{ Type: 'cluster', Source: 'disk', Target: '/data' } as const];
 const spec = { ContainerSpec: { Image: 'x', Mounts }, ForceUpdate: 0 };

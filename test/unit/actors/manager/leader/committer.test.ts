@@ -3,8 +3,8 @@ import { lostLeadership, noLeader } from '../../../../../actors/manager/faults.t
 import { Committer } from '../../../../../actors/manager/leader/committer.ts';
 import { Replica } from '../../../../../actors/manager/replica/replica.ts';
 import { decodeEntry, encodeEntry } from '../../../../../bus/log-entry.ts';
-import { noLeaderText } from '../../../../../domain/errors.ts';
-import { limits } from '../../../../../domain/limits.ts';
+import { noLeaderText } from '../../../../../domain/common/errors.ts';
+import { limits } from '../../../../../domain/common/limits.ts';
 import { runUntil } from '../../../../../simulation/drive.ts';
 import { JournalDisk } from '../../../../../simulation/journal.ts';
 import { noFaults, SimLog } from '../../../../../simulation/log.ts';

@@ -2,18 +2,18 @@ import { expect, test } from '@jest/globals';
 import { findListeners } from '../../../../../actors/manager/leader/port-check.ts';
 import { BusError } from '../../../../../bus/ports.ts';
 import { descriptionFrom } from '../../../../../bus/description.ts';
-import { limits } from '../../../../../domain/limits.ts';
+import { limits } from '../../../../../domain/common/limits.ts';
 import type { NodeDescription } from '../../../../../domain/model/objects.ts';
-import { newMeshPorts, refuseHeldPorts } from '../../../../../domain/network/host-listeners.ts';
+import { newMeshPorts, refuseHeldPorts } from '../../../../../domain/orchestration/network/host-listeners.ts';
 import { patchNode } from '../../../../../domain/store/changes.ts';
-import { portProblems } from '../../../../../domain/problems/ports.ts';
+import { portProblems } from '../../../../../domain/monitoring/problems/ports.ts';
 import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 import {
   clusterOf,
   specOf,
   type SpecPatch,
   type World,
-} from '../../../domain/orchestrate/world.ts';
+} from '../../../domain/orchestration/planners/world.ts';
 
 const publishing = (PublishedPort: number, more: object = {}): SpecPatch => ({
   EndpointSpec: {

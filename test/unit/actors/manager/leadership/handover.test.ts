@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { handOver } from '../../../../../actors/manager/leadership/handover.ts';
 import { preVote } from '../../../../../actors/manager/leadership/leadership.ts';
 import { isSupportPending } from '../../../../../actors/manager/leadership/quorum.ts';
-import type { LogSurvey } from '../../../../../domain/members/plan.ts';
+import type { LogSurvey } from '../../../../../domain/managers/membership/plan.ts';
 import { Store } from '../../../../../domain/store/store.ts';
 import { runUntil } from '../../../../../simulation/drive.ts';
 import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';

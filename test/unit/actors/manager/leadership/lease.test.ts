@@ -5,7 +5,7 @@ import { Registry } from '../../../../../supervisors/registry.ts';
 import { runUntil } from '../../../../../simulation/drive.ts';
 import { MemoryHub } from '../../../../support/memory-bus.ts';
 import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
-import { nodeDraft, World } from '../../../domain/commands/helpers.ts';
+import { nodeDraft, World } from '../../../domain/interface/commands/helpers.ts';
 
 const manager = (id: string) => ({
   op: 'put' as const,

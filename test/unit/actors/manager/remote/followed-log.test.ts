@@ -1,10 +1,10 @@
 import { expect, test } from '@jest/globals';
 import { FollowedLog } from '../../../../../actors/manager/remote/followed-log.ts';
 import { isLines, type LogItem } from '../../../../../actors/manager/remote/log-items.ts';
-import { Fault } from '../../../../../domain/errors.ts';
-import type { LogChunk } from '../../../../../domain/logs/frames.ts';
-import { lineTimeAt } from '../../../../../domain/logs/merge.ts';
-import type { LogQuery } from '../../../../../domain/logs/options.ts';
+import { Fault } from '../../../../../domain/common/errors.ts';
+import type { LogChunk } from '../../../../../domain/monitoring/logs/frames.ts';
+import { lineTimeAt } from '../../../../../domain/monitoring/logs/merge.ts';
+import type { LogQuery } from '../../../../../domain/monitoring/logs/options.ts';
 import { allLines } from '../../agent/log-engine.ts';
 
 const start = Date.UTC(2026, 10, 30);

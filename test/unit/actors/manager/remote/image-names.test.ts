@@ -6,13 +6,13 @@ import type { ImageExchange } from '../../../../../actors/agent/ports/images.ts'
 import { ImageNames } from '../../../../../actors/manager/remote/image-names.ts';
 import { imagesNotice } from '../../../../../bus/image-bodies.ts';
 import { subjects } from '../../../../../bus/subjects.ts';
-import { limits } from '../../../../../domain/limits.ts';
+import { limits } from '../../../../../domain/common/limits.ts';
 import { shortImageName } from '../../../../../domain/spec/image.ts';
 import { imageOffer } from '../../../../support/image-offer.ts';
 import { type MemoryBus, MemoryHub } from '../../../../support/memory-bus.ts';
 import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 import { pauseOn, settleOn } from '../../../../support/virtual-time.ts';
-import { nodeDraft } from '../../../domain/commands/helpers.ts';
+import { nodeDraft } from '../../../domain/interface/commands/helpers.ts';
 
 const idOf = (digit: number): string => `sha256:${String(digit).repeat(64)}`;
 

@@ -5,13 +5,13 @@ import { ImageHandler } from '../../../../../actors/agent/image-handler.ts';
 import type { ImageExchange, ImageProgress } from '../../../../../actors/agent/ports/images.ts';
 import { imagesOf, pruneImages, pushImage } from '../../../../../actors/manager/remote/images.ts';
 import { subjects } from '../../../../../bus/subjects.ts';
-import { limits } from '../../../../../domain/limits.ts';
+import { limits } from '../../../../../domain/common/limits.ts';
 import type { View } from '../../../../../domain/store/view.ts';
 import { imageOffer } from '../../../../support/image-offer.ts';
 import { MemoryHub } from '../../../../support/memory-bus.ts';
 import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 import { settleOn } from '../../../../support/virtual-time.ts';
-import { World } from '../../../domain/commands/helpers.ts';
+import { World } from '../../../domain/interface/commands/helpers.ts';
 import { body } from '../../../domain/spec/helpers.ts';
 
 const source = {

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { LeaderRouter } from '../../../../../actors/manager/remote/leader-router.ts';
 import { Replica } from '../../../../../actors/manager/replica/replica.ts';
 import { subjects } from '../../../../../bus/subjects.ts';
-import { limits } from '../../../../../domain/limits.ts';
+import { limits } from '../../../../../domain/common/limits.ts';
 import { JournalDisk } from '../../../../../simulation/journal.ts';
 import { SimProcess } from '../../../../../simulation/process.ts';
 import { Random } from '../../../../../simulation/random.ts';

@@ -6,7 +6,7 @@ import { treeHandlerLogic, treeOf } from '../../../../../actors/agent/tree-handl
 import { receive } from '../../../../../actors/mailboxes.ts';
 import { treesOf } from '../../../../../actors/manager/remote/trees.ts';
 import { subjects } from '../../../../../bus/subjects.ts';
-import { limits } from '../../../../../domain/limits.ts';
+import { limits } from '../../../../../domain/common/limits.ts';
 import { ActorChild } from '../../../../../supervisors/child.ts';
 import { Registry } from '../../../../../supervisors/registry.ts';
 import { MemoryHub } from '../../../../support/memory-bus.ts';

@@ -9,7 +9,7 @@ import { tunnelHandler } from '../../../../../actors/agent/tunnel-handler.ts';
 import { openTunnel } from '../../../../../actors/manager/remote/tunnel.ts';
 import { BusError } from '../../../../../bus/ports.ts';
 import { byteStreamOf } from '../../../../../daemon/connect-here.ts';
-import { limits } from '../../../../../domain/limits.ts';
+import { limits } from '../../../../../domain/common/limits.ts';
 import { systemClock } from '../../../../../lib/clock.ts';
 import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 import { Registry } from '../../../../../supervisors/registry.ts';

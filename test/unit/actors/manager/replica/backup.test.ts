@@ -13,9 +13,9 @@ import { pack } from '../../../../../bus/codec.ts';
 import { restoreBackup } from '../../../../../workflows/recovery/state-backup.ts';
 import { addDaemonOptions, readConfig } from '../../../../../daemon/config.ts';
 import { NodeFiles } from '../../../../../daemon/node/node-files.ts';
-import { Incompatible } from '../../../../../domain/format/format.ts';
-import { newestLevel } from '../../../../../domain/format/levels.ts';
-import { World } from '../../../domain/commands/helpers.ts';
+import { Incompatible } from '../../../../../domain/store/format/format.ts';
+import { newestLevel } from '../../../../../domain/store/format/levels.ts';
+import { World } from '../../../domain/interface/commands/helpers.ts';
 
 let dir = '';
 beforeEach(() => {

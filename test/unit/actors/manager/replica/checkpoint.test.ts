@@ -5,9 +5,9 @@ import {
   encodeCheckpoint,
 } from '../../../../../actors/manager/replica/checkpoint.ts';
 import { pack } from '../../../../../bus/codec.ts';
-import { Incompatible } from '../../../../../domain/format/format.ts';
-import { limits } from '../../../../../domain/limits.ts';
-import { replicas, World } from '../../../domain/orchestrate/world.ts';
+import { Incompatible } from '../../../../../domain/store/format/format.ts';
+import { limits } from '../../../../../domain/common/limits.ts';
+import { replicas, World } from '../../../domain/orchestration/planners/world.ts';
 
 const envBytes = limits.specBytesMax;
 

@@ -10,12 +10,12 @@ import {
   type LogRecord,
   type StateLog,
 } from '../../../../../bus/ports.ts';
-import { Incompatible } from '../../../../../domain/format/format.ts';
-import { limits } from '../../../../../domain/limits.ts';
+import { Incompatible } from '../../../../../domain/store/format/format.ts';
+import { limits } from '../../../../../domain/common/limits.ts';
 import type { NodeDescription, TaskStatus } from '../../../../../domain/model/objects.ts';
 import type { Change } from '../../../../../domain/store/changes.ts';
 import { LogWeight } from '../../../../../domain/store/log-weight.ts';
-import { nodeDraft, taskDraft } from '../../../domain/commands/helpers.ts';
+import { nodeDraft, taskDraft } from '../../../domain/interface/commands/helpers.ts';
 
 class FakeJournal implements Journal {
   records: LogRecord[] = [];

@@ -3,8 +3,8 @@
 import { expect, test } from '@jest/globals';
 import { LogFollower } from '../../../../../actors/node/manager/log-follower.ts';
 import type { LogMembership, LogOffer } from '../../../../../actors/node/manager/log-membership.ts';
-import { Fault } from '../../../../../domain/errors.ts';
-import type { RoutePeer } from '../../../../../domain/members/form.ts';
+import { Fault } from '../../../../../domain/common/errors.ts';
+import type { RoutePeer } from '../../../../../domain/managers/membership/form.ts';
 import type { Node } from '../../../../../domain/model/objects.ts';
 import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 import { pauseOn, settleOn } from '../../../../support/virtual-time.ts';

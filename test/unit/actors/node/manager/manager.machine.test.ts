@@ -7,7 +7,7 @@ import {
   type ManagerLifeEvent,
   managerMachine,
 } from '../../../../../actors/node/manager/manager.machine.ts';
-import { Incompatible } from '../../../../../domain/format/format.ts';
+import { Incompatible } from '../../../../../domain/store/format/format.ts';
 import { settle } from '../../../../support/settle.ts';
 import { unreachableStates } from '../../../../support/unreachable-states.ts';
 import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';

@@ -11,9 +11,9 @@ import {
   joinPatienceMs,
   provideMembership,
 } from '../../../../../actors/node/membership/membership.machine.ts';
-import { Fault } from '../../../../../domain/errors.ts';
-import { limits } from '../../../../../domain/limits.ts';
-import type { InitRequest, JoinRequest } from '../../../../../domain/members/requests.ts';
+import { Fault } from '../../../../../domain/common/errors.ts';
+import { limits } from '../../../../../domain/common/limits.ts';
+import type { InitRequest, JoinRequest } from '../../../../../domain/managers/membership/requests.ts';
 import { settle } from '../../../../support/settle.ts';
 import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 

@@ -3,11 +3,11 @@ import type { Committer } from '../../../../../../actors/manager/leader/committe
 import { Admission } from '../../../../../../actors/manager/leader/dispatch/admission.ts';
 import { Inbox } from '../../../../../../actors/manager/leader/dispatch/inbox.ts';
 import { Heartbeats } from '../../../../../../actors/manager/leader/dispatch/node-messages.ts';
-import { limits } from '../../../../../../domain/limits.ts';
+import { limits } from '../../../../../../domain/common/limits.ts';
 import { Registry } from '../../../../../../supervisors/registry.ts';
 import { MemoryHub } from '../../../../../support/memory-bus.ts';
 import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
-import { World } from '../../../../domain/orchestrate/world.ts';
+import { World } from '../../../../domain/orchestration/planners/world.ts';
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 

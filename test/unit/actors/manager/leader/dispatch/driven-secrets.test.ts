@@ -1,12 +1,12 @@
 import { expect, test } from '@jest/globals';
 import { DrivenSecrets } from '../../../../../../actors/manager/leader/dispatch/driven-secrets.ts';
 import type { SecretDrivers } from '../../../../../../actors/manager/ports.ts';
-import type { DrivenSecret } from '../../../../../../domain/assign/dependency.ts';
-import { limits } from '../../../../../../domain/limits.ts';
+import type { DrivenSecret } from '../../../../../../domain/orchestration/sessions/dependency.ts';
+import { limits } from '../../../../../../domain/common/limits.ts';
 import { fullTest } from '../../../../../support/full-test.ts';
 import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 import { pauseOn, settleOn } from '../../../../../support/virtual-time.ts';
-import { World } from '../../../../domain/commands/helpers.ts';
+import { World } from '../../../../domain/interface/commands/helpers.ts';
 
 const secretOf = (task: string, driver = 'vault'): DrivenSecret => ({
   driver,

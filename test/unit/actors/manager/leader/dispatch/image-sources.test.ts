@@ -6,15 +6,15 @@ import {
 } from '../../../../../../actors/manager/remote/image-search.ts';
 import { sourcesReplyFrom } from '../../../../../../bus/image-bodies.ts';
 import { subjects } from '../../../../../../bus/subjects.ts';
-import { newestLevel } from '../../../../../../domain/format/levels.ts';
-import { limits } from '../../../../../../domain/limits.ts';
+import { newestLevel } from '../../../../../../domain/store/format/levels.ts';
+import { limits } from '../../../../../../domain/common/limits.ts';
 import type { Node } from '../../../../../../domain/model/objects.ts';
 import type { Change } from '../../../../../../domain/store/changes.ts';
 import { imageOffer as offer } from '../../../../../support/image-offer.ts';
 import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 import { MemoryHub } from '../../../../../support/memory-bus.ts';
 import { settleOn } from '../../../../../support/virtual-time.ts';
-import { nodeDraft, taskDraft, World } from '../../../../domain/commands/helpers.ts';
+import { nodeDraft, taskDraft, World } from '../../../../domain/interface/commands/helpers.ts';
 
 const node = (id: string, fields: Partial<Node> = {}): Change => ({
   op: 'put',

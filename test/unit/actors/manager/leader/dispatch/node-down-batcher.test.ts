@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { NodeDownBatcher } from '../../../../../../actors/manager/leader/dispatch/node-down-batcher.ts';
-import { limits } from '../../../../../../domain/limits.ts';
+import { limits } from '../../../../../../domain/common/limits.ts';
 import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));

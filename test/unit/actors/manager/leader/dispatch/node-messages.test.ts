@@ -12,7 +12,7 @@ import { Registry } from '../../../../../../supervisors/registry.ts';
 import { MemoryHub } from '../../../../../support/memory-bus.ts';
 import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 import { settleOn } from '../../../../../support/virtual-time.ts';
-import { World } from '../../../../domain/orchestrate/world.ts';
+import { World } from '../../../../domain/orchestration/planners/world.ts';
 
 /** The nodes n1 and n2; only n1 has an actor. */
 function build() {

@@ -8,7 +8,7 @@ import {
   type SessionPorts,
 } from '../../../../../../actors/manager/leader/dispatch/node.machine.ts';
 import type { Assign, HelloReply } from '../../../../../../bus/protocol.ts';
-import { heartbeatPeriodOf } from '../../../../../../domain/assign/heartbeat.ts';
+import { heartbeatPeriodOf } from '../../../../../../domain/orchestration/sessions/heartbeat.ts';
 import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 
 /** What makes an agent say hello again: it fits into no session. */

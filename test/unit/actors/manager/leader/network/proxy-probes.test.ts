@@ -4,7 +4,7 @@ import { relayRequestFrom } from '../../../../../../bus/proxy-bodies.ts';
 import type { Task } from '../../../../../../domain/model/objects.ts';
 import { proxyAddressOf } from '../../../../../../domain/proxy/listeners.ts';
 import { proxyServiceOf } from '../../../../../../domain/store/lookups.ts';
-import { replicas } from '../../../../domain/orchestrate/world.ts';
+import { replicas } from '../../../../domain/orchestration/planners/world.ts';
 import { listen, publish, serve, withProxy } from '../../../../domain/proxy/world.ts';
 
 function leaderWith(...replies: readonly object[]) {

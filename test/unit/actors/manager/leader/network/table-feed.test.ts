@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { TableFeed } from '../../../../../../actors/manager/leader/network/table-feed.ts';
 import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
-import { NetworkWorld } from '../../../../domain/allocate/world.ts';
+import { NetworkWorld } from '../../../../domain/orchestration/allocator/world.ts';
 
 test('nodes of a network that is removed are not late with what they were told of it before', () => {
   const world = new NetworkWorld();

@@ -3,11 +3,11 @@ import type { Committer } from '../../../../../../actors/manager/leader/committe
 import { Autoscaler } from '../../../../../../actors/manager/leader/reconcile/autoscaler.ts';
 import { subjects } from '../../../../../../bus/subjects.ts';
 import type { UsageReport } from '../../../../../../bus/usage.ts';
-import { serviceReasons } from '../../../../../../domain/orchestrate/reasons.ts';
+import { serviceReasons } from '../../../../../../domain/orchestration/planners/reasons.ts';
 import { Registry } from '../../../../../../supervisors/registry.ts';
 import { MemoryHub } from '../../../../../support/memory-bus.ts';
 import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
-import { seconds, World } from '../../../../domain/orchestrate/world.ts';
+import { seconds, World } from '../../../../domain/orchestration/planners/world.ts';
 
 const Labels = { 'natswarm.scale.max': '9', 'natswarm.scale.cpu': '50%' };
 const oneCore = { Resources: { Reservations: { NanoCPUs: seconds } } };

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { evidenceOf } from '../../../../../../actors/manager/leader/reconcile/evidence.ts';
 import type { ReconcilerPorts } from '../../../../../../actors/manager/leader/reconcile/reconciler.ts';
 import { patchNode, patchOf } from '../../../../../../domain/store/changes.ts';
-import { clusterOf, type World } from '../../../../domain/orchestrate/world.ts';
+import { clusterOf, type World } from '../../../../domain/orchestration/planners/world.ts';
 
 const lowDisk = { free: 1, size: 100, inodes: 0, freeInodes: 0, since: 0, usage: {} };
 

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { hostPathsOf } from '../../../../../../actors/manager/leader/reconcile/host-paths.ts';
 import { pinnedPathsOn } from '../../../../../../domain/maintenance/dependents.ts';
-import { clusterOf } from '../../../../domain/orchestrate/world.ts';
+import { clusterOf } from '../../../../domain/orchestration/planners/world.ts';
 
 /** A running task with a bind mount, and a new leader whose requests get these responses in turn. */
 function build(...responses: unknown[]) {

@@ -3,13 +3,13 @@ import { logReplicasOf } from '../../../../../../actors/manager/leader/reconcile
 import type { ClusterReconciler } from '../../../../../../actors/manager/leader/reconcile/reconciler.ts';
 import { nodeView } from '../../../../../../api/view/node.ts';
 import { subjects } from '../../../../../../bus/subjects.ts';
-import { AlertTracker } from '../../../../../../domain/alerts/tracker.ts';
-import { limits } from '../../../../../../domain/limits.ts';
-import { placedManagers } from '../../../../../../domain/members/form.ts';
-import type { LogSurvey } from '../../../../../../domain/members/plan.ts';
+import { AlertTracker } from '../../../../../../domain/monitoring/alerts/tracker.ts';
+import { limits } from '../../../../../../domain/common/limits.ts';
+import { placedManagers } from '../../../../../../domain/managers/membership/form.ts';
+import type { LogSurvey } from '../../../../../../domain/managers/membership/plan.ts';
 import type { Alert } from '../../../../../../domain/model/alerting.ts';
 import type { ManagerPlace, ReplicaStall } from '../../../../../../domain/model/objects.ts';
-import { problems } from '../../../../../../domain/problems/problems.ts';
+import { problems } from '../../../../../../domain/monitoring/problems/problems.ts';
 import { patchNode, patchOf } from '../../../../../../domain/store/changes.ts';
 import {
   destinationLabel,
@@ -17,7 +17,7 @@ import {
   quorumObstacle,
   stepsFor,
 } from '../../../../../../workflows/node/members.ts';
-import { nodeDraft, World } from '../../../../domain/commands/helpers.ts';
+import { nodeDraft, World } from '../../../../domain/interface/commands/helpers.ts';
 
 const ids = ['a', 'b', 'c'];
 const manager: ManagerPlace = { addr: 'a:1', bus: 'a:2', route: 'a:3', reachability: 'reachable' };

@@ -8,7 +8,7 @@ import type { Context, View } from '../../../../../../domain/store/view.ts';
 import { runUntil } from '../../../../../../simulation/drive.ts';
 import { settle } from '../../../../../support/settle.ts';
 import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
-import { nodeDraft, World } from '../../../../domain/commands/helpers.ts';
+import { nodeDraft, World } from '../../../../domain/interface/commands/helpers.ts';
 
 const manager = (id: string): Draft<'node'> =>
   nodeDraft(id, {

@@ -2,11 +2,11 @@ import { expect, test } from '@jest/globals';
 import { featureLevelOf } from '../../../../../../actors/manager/leader/reconcile/feature-level.ts';
 import { nodeDisksOf } from '../../../../../../actors/manager/leader/reconcile/node-disks.ts';
 import type { ReconcilerPorts } from '../../../../../../actors/manager/leader/reconcile/reconciler.ts';
-import { floorLevel, newestLevel } from '../../../../../../domain/format/levels.ts';
-import { diskProblems } from '../../../../../../domain/problems/disks.ts';
+import { floorLevel, newestLevel } from '../../../../../../domain/store/format/levels.ts';
+import { diskProblems } from '../../../../../../domain/monitoring/problems/disks.ts';
 import { patchOf } from '../../../../../../domain/store/changes.ts';
-import { nodeDraft, World } from '../../../../domain/commands/helpers.ts';
-import { RecoveryWorld } from '../../../../domain/recovery/world.ts';
+import { nodeDraft, World } from '../../../../domain/interface/commands/helpers.ts';
+import { RecoveryWorld } from '../../../../domain/volumes/recovery/world.ts';
 
 const portsOf = (world: World): ReconcilerPorts => ({
   view: world.store,

@@ -1,12 +1,12 @@
 import { expect, test } from '@jest/globals';
 import { PluginNetworks } from '../../../../../../actors/manager/leader/reconcile/plugin-networks.ts';
 import type { NetworkDrivers } from '../../../../../../actors/manager/ports.ts';
-import { limits } from '../../../../../../domain/limits.ts';
+import { limits } from '../../../../../../domain/common/limits.ts';
 import { reasonText } from '../../../../../../domain/model/reason.ts';
 import { patchNode } from '../../../../../../domain/store/changes.ts';
 import { settle } from '../../../../../support/settle.ts';
 import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
-import { NetworkWorld } from '../../../../domain/allocate/world.ts';
+import { NetworkWorld } from '../../../../domain/orchestration/allocator/world.ts';
 
 const driver = 'wires:latest';
 

@@ -5,7 +5,7 @@ import {
   type StorageAsk,
   storageAskFrom,
 } from '../../../../../../bus/storage-bodies.ts';
-import { clusterOf, specOf } from '../../../../domain/orchestrate/world.ts';
+import { clusterOf, specOf } from '../../../../domain/orchestration/planners/world.ts';
 
 const term = { generation: 1, epoch: 1 };
 

@@ -3,8 +3,8 @@ import {
   type ImageBackupPorts,
   RecoveryImages,
 } from '../../../../../../actors/manager/leader/reconcile/recovery-images.ts';
-import { newestLevel } from '../../../../../../domain/format/levels.ts';
-import type { RecoveryAccess } from '../../../../../../domain/recovery/repository.ts';
+import { newestLevel } from '../../../../../../domain/store/format/levels.ts';
+import type { RecoveryAccess } from '../../../../../../domain/volumes/recovery/repository.ts';
 import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 
 const description = { hostname: 'one', featureLevel: newestLevel };

@@ -4,11 +4,11 @@ import type { Committer } from '../../../../../../actors/manager/leader/committe
 import { UpdateChecks } from '../../../../../../actors/manager/leader/reconcile/update-checks.ts';
 import type { BusMessage } from '../../../../../../bus/ports.ts';
 import { subjects } from '../../../../../../bus/subjects.ts';
-import { limits } from '../../../../../../domain/limits.ts';
+import { limits } from '../../../../../../domain/common/limits.ts';
 import { MemoryHub } from '../../../../../support/memory-bus.ts';
 import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 import { settleOn } from '../../../../../support/virtual-time.ts';
-import { World } from '../../../../domain/orchestrate/world.ts';
+import { World } from '../../../../domain/orchestration/planners/world.ts';
 
 const url = 'http://:80/healthz';
 

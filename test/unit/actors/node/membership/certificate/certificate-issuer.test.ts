@@ -5,8 +5,8 @@ import {
   type CertificateIssuerOptions,
 } from '../../../../../../actors/node/membership/certificate/certificate-issuer.ts';
 import { certificateTools } from '../../../../../../daemon/manager/certificate-tools.ts';
-import { commands } from '../../../../../../domain/commands/mod.ts';
-import { floorLevel, newestLevel } from '../../../../../../domain/format/levels.ts';
+import { commands } from '../../../../../../domain/interface/commands/mod.ts';
+import { floorLevel, newestLevel } from '../../../../../../domain/store/format/levels.ts';
 import type { Cluster } from '../../../../../../domain/model/objects.ts';
 import { Store } from '../../../../../../domain/store/store.ts';
 import {

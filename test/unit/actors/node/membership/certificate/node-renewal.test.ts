@@ -6,7 +6,7 @@ import {
   renewalPart,
 } from '../../../../../../actors/node/membership/certificate/node-renewal.ts';
 import { renewalAddress } from '../../../../../../actors/node/membership/certificate/renewal.machine.ts';
-import { daemonFault } from '../../../../../../domain/errors.ts';
+import { daemonFault } from '../../../../../../domain/common/errors.ts';
 import { ActorChild, type ActorSpec } from '../../../../../../supervisors/child.ts';
 import { Registry } from '../../../../../../supervisors/registry.ts';
 import { settle } from '../../../../../support/settle.ts';

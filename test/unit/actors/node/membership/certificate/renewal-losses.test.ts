@@ -14,8 +14,8 @@ import { renewalAddress } from '../../../../../../actors/node/membership/certifi
 import { certificateTools } from '../../../../../../daemon/manager/certificate-tools.ts';
 import { certificateFiles } from '../../../../../../daemon/node/certificate-files.ts';
 import { NodeFiles } from '../../../../../../daemon/node/node-files.ts';
-import { nodePin } from '../../../../../../domain/commands/keys.ts';
-import { Fault } from '../../../../../../domain/errors.ts';
+import { nodePin } from '../../../../../../domain/interface/commands/keys.ts';
+import { Fault } from '../../../../../../domain/common/errors.ts';
 import type { Cluster, Node } from '../../../../../../domain/model/objects.ts';
 import { Store } from '../../../../../../domain/store/store.ts';
 import {

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { joinPace } from '../../../../../../actors/node/membership/join/join-pace.ts';
-import { limits } from '../../../../../../domain/limits.ts';
+import { limits } from '../../../../../../domain/common/limits.ts';
 import { settle } from '../../../../../support/settle.ts';
 import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 

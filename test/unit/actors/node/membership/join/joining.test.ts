@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { firstOf, persist } from '../../../../../../actors/node/membership/join/joining.ts';
-import { daemonFault } from '../../../../../../domain/errors.ts';
+import { daemonFault } from '../../../../../../domain/common/errors.ts';
 import { runUntil } from '../../../../../../simulation/drive.ts';
 import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 

@@ -1,0 +1,75 @@
+/** Finds out which logs of a period are gone, because their tasks were deleted. */
+import type { DataOf } from '../../domain/interface/events/schemas.ts';
+import { entryIn } from '../../domain/common/maps.ts';
+import { type ApiService, type ApiTask, withoutEvidence } from '../../domain/model/docker-api.ts';
+import { jobSuffix } from '../../domain/spec/job-template.ts';
+import { coversTask, type LogTarget, slotOf } from './selection.ts';
+
+export interface TaskEvent {
+  readonly type: string;
+  readonly time: string;
+  readonly data: DataOf<'task'>;
+}
+
+/** The actions that show when a task had a container. */
+export const lifeActions = ['starting', 'complete', 'failed', 'shutdown', 'removed'] as const;
+
+/** Counts the deleted tasks that ran within a period, from the events since its start. */
+export class DeletedTasks {
+  /** The number of deleted tasks, by the name of their service or its job template. */
+  readonly counts = new Map<string, number>();
+  readonly #targets: readonly LogTarget[];
+  readonly #untilMs: number;
+  readonly #listed: ReadonlySet<string>;
+  /** Whether it ran within the period, for each task that has started or ended and is not deleted yet. */
+  readonly #ran = new Map<string, boolean>();
+
+  /**
+   * Starts a count for the period that ends at `untilMs`.
+   * @param listed The IDs of the tasks that the API lists. They include a kept failed task, although an event has reported its removal.
+   */
+  constructor(targets: readonly LogTarget[], untilMs: number, listed: ReadonlySet<string>) {
+    this.#listed = listed;
+    this.#targets = targets;
+    this.#untilMs = untilMs;
+  }
+
+  /** Processes one event whose action is in `lifeActions`. Callers pass the oldest first. */
+  add({ type, time, data }: TaskEvent): void {
+    const { id, service, stack, slot, node = '', state, previousState } = data;
+    const owner = service.name.replace(jobSuffix, '');
+    const scope = { service: service.name, stack, template: owner };
+    const task = { ...scope, id, slot: slotOf({ Slot: slot, NodeID: node }) };
+    if (this.#listed.has(id) || !this.#targets.some((target) => coversTask(target, task))) return;
+    // A shutdown request repeats the state of a task that may have ended long before.
+    const isNewEnd = state !== previousState;
+    // A task that was stopped before its start has no log.
+    const hasRun =
+      state !== 'shutdown' || previousState === 'running' || previousState === 'starting';
+    if (type === 'natswarm.task.removed') {
+      if (this.#ran.get(id) ?? state === 'running')
+        this.counts.set(owner, (this.counts.get(owner) ?? 0) + 1);
+      this.#ran.delete(id);
+    } else if (state === 'starting') entryIn(this.#ran, id, () => Date.parse(time) < this.#untilMs);
+    else if (isNewEnd && hasRun) entryIn(this.#ran, id, () => true);
+  }
+}
+
+/** A service's first tasks are created within this time, ms. */
+const firstTasksMs = 60_000;
+
+/**
+ * Guesses without events whether a service had earlier tasks in a period: the oldest task of a slot is clearly younger than the service.
+ * @param unknown the part of the period for which there are no events, ms
+ */
+export function mayHaveLostTasks(
+  service: Pick<ApiService, 'CreatedAt'>,
+  tasks: readonly ApiTask[],
+  unknown: { readonly from: number; readonly to: number },
+): boolean {
+  const from = Math.max(unknown.from, Date.parse(service.CreatedAt ?? '') + firstTasksMs);
+  return Map.groupBy(withoutEvidence(tasks), slotOf)
+    .values()
+    .map((slot) => Math.min(...slot.map(({ CreatedAt }) => Date.parse(CreatedAt))))
+    .some((oldest) => oldest > from && oldest < unknown.to);
+}

@@ -1,0 +1,202 @@
+import { Fault } from '../../common/errors.ts';
+import { limits } from '../../common/limits.ts';
+import type { Client } from '../../model/client.ts';
+import type { ServiceSpec } from '../../model/spec.ts';
+import { didYouMean } from '../../common/nearest.ts';
+import type { Definition } from '../operations/definition.ts';
+import { busOperations } from '../operations/mod.ts';
+import { invalid } from '../../spec/faults.ts';
+import { quote } from '../../spec/go-text.ts';
+import { stackOf } from '../../spec/labels/stack.ts';
+
+/**
+ * The permissions of bus clients:
+ * - `read`: view services, tasks, nodes, volumes and domains, and receive all events;
+ * - `service:NAME`, `stack:NAME`: all operations on that service, or on the services of that stack, and their events;
+ * - `services`: the same for all services, and `read`;
+ * - `logs`: read the logs of all services;
+ * - `actors`: send events to the actors that other programs run, and follow their states;
+ * - `service.scale` or another operation: this operation on all objects; `service.scale:NAME`: on that service;
+ * - `service.dispatch:NAME`: dispatch jobs from that template, wait for them, read their logs and cancel them;
+ * - `events:KIND`: receive events of this kind of object;
+ * - `admin`: everything that the bus has for clients.
+ * Clients that may change the spec of any one service are root on the nodes.
+ */
+const wide = ['read', 'services', 'admin'] as const;
+const narrow = /^(service(?:\.[a-z]+)?|stack):[a-zA-Z0-9][a-zA-Z0-9_-]{0,62}$/;
+
+export const rightsThereAre =
+  'read, logs, services, actors, admin, service:NAME, stack:NAME, events:KIND, and operations such as service.scale or service.scale:NAME';
+
+const actors = 'actors';
+const logs = 'logs';
+const dispatch = 'service.dispatch';
+
+const operationsWhere = (
+  test: (definition: Definition, name: string) => boolean,
+): readonly string[] =>
+  [...busOperations].flatMap(([name, definition]) => (test(definition, name) ? name : []));
+
+/** Each operation is also a permission, unless every client may call it. */
+const operationRights = operationsWhere(({ permission }) => permission !== 'any');
+/** The operations whose permission can be restricted to one service, as in `service.scale:NAME`. */
+const serviceRights = operationsWhere(
+  ({ permission }, name) => name.startsWith('service.') && permission !== 'admin',
+);
+export const rootRights: readonly string[] = [
+  'admin',
+  'services',
+  'service',
+  'stack',
+  ...operationsWhere(({ isRoot }) => isRoot === true),
+];
+
+const words: ReadonlySet<string> = new Set([
+  ...wide,
+  actors,
+  logs,
+  ...operationRights,
+  ...'service task node network secret config client cluster volume proxy domain registry release'
+    .split(' ')
+    .map((kind) => `events:${kind}`),
+]);
+
+/** Returns a "did you mean" hint for an unknown permission. */
+export const rightMeant = (word: string): string => didYouMean(word, [...words]);
+
+export function isRight(word: string): boolean {
+  const about = narrow.exec(word)?.[1] ?? '';
+  return words.has(word) || ['service', 'stack', ...serviceRights].includes(about);
+}
+
+/**
+ * Throws `InvalidArgument` if the list has too many permissions, or an unknown one.
+ * @param context A prefix for the error's text.
+ */
+export function checkRights(allow: readonly string[], context = ''): void {
+  if (allow.length > limits.clientRightsMax)
+    throw invalid(`${context}a client can have at most ${limits.clientRightsMax} permissions`);
+  const unknown = allow.find((word) => !isRight(word));
+  if (unknown !== undefined)
+    throw invalid(
+      `${context}unknown right ${quote(unknown)}; valid: ${rightsThereAre}${rightMeant(unknown)}`,
+    );
+}
+
+/** Returns the root-equivalent permissions in the list: those that let a client run its own programs, or make a node a manager. */
+export const rootRightsIn = (allow: readonly string[]): readonly string[] =>
+  allow.filter((word) => rootRights.includes(word.split(':')[0] ?? ''));
+
+export const mayReachActors = ({ spec: { Allow } }: Client): boolean =>
+  Allow.includes(actors) || Allow.includes('admin');
+
+/**
+ * Checks that the client may call the operation. Otherwise throws `PermissionDenied`, which names the missing permission.
+ * @param service the service that the operation concerns or creates
+ * @param template the name of the template, if the operation concerns one of its jobs
+ */
+export function requireRight(
+  { spec: { Name, Allow } }: Client,
+  operation: string,
+  definition: Definition,
+  service?: Pick<ServiceSpec, 'Name' | 'Labels'>,
+  template?: string,
+): void {
+  if (definition.permission === 'any') return;
+  const ofTemplate =
+    definition.isForDispatchers && template !== undefined
+      ? [dispatch, `${dispatch}:${template}`, `service:${template}`]
+      : [];
+  const granting = [...rightsFor(operation, definition, service), ...ofTemplate];
+  if (Allow.some((word) => granting.includes(word))) return;
+  throw new Fault(
+    'PermissionDenied',
+    `client ${Name} may not do this: it needs the permission "${granting[0]}", and has ${Allow.map((word) => `"${word}"`).join(', ') || 'none'}`,
+  );
+}
+
+/** Returns the permissions that allow the operation. Any one of them suffices. */
+function rightsFor(
+  operation: string,
+  { permission, effect, partOf = [] }: Definition,
+  service?: Pick<ServiceSpec, 'Name' | 'Labels'>,
+): readonly (string | undefined)[] {
+  const sufficient = {
+    read: ['read', 'services'],
+    service: effect === 'read' ? ['read', 'services'] : ['services'],
+    logs: [logs, 'services'],
+    admin: [],
+    socket: [],
+    any: [],
+  }[permission];
+  const stack = stackOf(service?.Labels);
+  const ofService = service && [
+    `service:${service.Name}`,
+    ...[operation, ...partOf].map((one) => `${one}:${service.Name}`),
+    stack && `stack:${stack}`,
+  ];
+  // A refusal names the first one, which should not be root-equivalent here.
+  const least = operation === dispatch && service ? [`${dispatch}:${service.Name}`] : [];
+  return [...least, ...sufficient, 'admin', operation, ...partOf, ...(ofService ?? [])];
+}
+
+/** For each permission that is not an operation, the wider permissions that include it, besides `admin`. */
+const includedIn: Readonly<Record<string, readonly string[]>> = {
+  events: ['read', 'services'],
+  read: ['services'],
+  logs: ['services'],
+  service: ['services'],
+  stack: ['services'],
+};
+
+/** Reports whether the client has this permission, or one that includes it. */
+export function holdsRight({ spec: { Allow } }: Client, word: string): boolean {
+  const [right = '', Name] = word.split(':');
+  const definition = busOperations.get(right);
+  const wider = definition
+    ? rightsFor(right, definition, Name === undefined ? undefined : { Name, Labels: {} })
+    : (includedIn[right] ?? []);
+  return Allow.some((own) => own === word || own === 'admin' || wider.includes(own));
+}
+
+/** Reports whether the client may take proxy routes from a service, which requires the permission to change that service. */
+export function mayRouteTo({ spec: { Allow } }: Client, { Name, Labels }: ServiceSpec): boolean {
+  const changing = ['service.create', 'service.update', 'service.patch'];
+  const granting = [
+    'admin',
+    'services',
+    `service:${Name}`,
+    `stack:${stackOf(Labels) ?? ''}`,
+    ...changing.flatMap((operation) => [operation, `${operation}:${Name}`]),
+  ];
+  return Allow.some((word) => granting.includes(word));
+}
+
+/** Reports whether a client that is limited to some services may learn that this one does not exist, because its permissions name it. */
+export const mayMiss = ({ spec: { Allow } }: Client, name: string): boolean =>
+  Allow.some(
+    (word) => isOfStack(word, name) || (/^service\b/.test(word) && word.endsWith(`:${name}`)),
+  );
+
+/** Reports whether `word` is a `stack:NAME` permission that covers the service, by the prefix that `docker stack deploy` gives it. */
+const isOfStack = (word: string, name: string): boolean =>
+  word.startsWith('stack:') && name.startsWith(`${word.slice('stack:'.length)}_`);
+
+/** A pattern for the events that a client receives. `*` matches every value. */
+export interface Hearing {
+  readonly kind: string;
+  readonly stack: string;
+  readonly name: string;
+}
+
+/** Returns the patterns of the events that the client's permissions let it receive. */
+export function heardBy({ spec: { Allow } }: Client): readonly Hearing[] {
+  const all: Hearing = { kind: '*', stack: '*', name: '*' };
+  if (Allow.some((word) => wide.some((one) => one === word))) return [all];
+  return Allow.flatMap((word): readonly Hearing[] => {
+    const [right, name = ''] = word.split(':');
+    if (right === 'events') return [{ ...all, kind: name }];
+    if (right === 'service') return [{ ...all, name }];
+    return right === 'stack' ? [{ ...all, stack: name }] : [];
+  });
+}

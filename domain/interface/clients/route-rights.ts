@@ -1,0 +1,92 @@
+/** Prevents a bus client that is limited to some services from taking over the proxy domains of other services. */
+import { dataText } from '../../model/dependency.ts';
+import { Fault } from '../../common/errors.ts';
+import type { Client } from '../../model/client.ts';
+import { orderFor } from '../../proxy/certificates.ts';
+import type { Claim, Route } from '../../proxy/routes.ts';
+import type { View } from '../../store/view.ts';
+import { sendersOf } from '../../orchestration/sessions/client-identity.ts';
+import { mayRouteTo } from './rights.ts';
+
+/**
+ * Throws `PermissionDenied` if the sender may not add one of a service's new routes or certificates.
+ * The service may keep those that it had: `own` are the claims of its new spec, and `old` those of its previous one.
+ * @param sender The sender of the command. Only bus clients (`client NAME`) are limited.
+ */
+export function checkRouteRights(
+  view: View,
+  sender: string | undefined,
+  { own, old }: Readonly<Record<'own' | 'old', readonly Claim[]>>,
+  all: ReadonlyMap<string, readonly Route[]>,
+): void {
+  // the tasks of a service mostly have the same permissions
+  const senders = new Map(sendersOf(view, sender)?.map((one) => [one.spec.Allow.join(), one]));
+  for (const client of senders.values()) {
+    for (const claim of own) {
+      const had = old.find(({ key }) => key === claim.key);
+      checkClaim(client, claim, had, all.get(claim.host) ?? []);
+    }
+    for (const id of new Set(own.map(({ secretId }) => secretId)))
+      if (id && !old.some(({ secretId }) => secretId === id)) checkOverlap(view, client, id, all);
+  }
+}
+
+/**
+ * Throws if the claim takes a path or a domain's certificate from a service that the client may not change.
+ * A path belongs to the route that currently gets its requests, and a domain to the route with the shortest path.
+ */
+function checkClaim(
+  client: Client,
+  { host, path, secretId }: Claim,
+  had: Claim | undefined,
+  routes: readonly Route[],
+): void {
+  const byLength = routes
+    .filter(({ takenBy }) => takenBy === undefined)
+    .toSorted((a, b) => a.path.length - b.path.length);
+  const covering = byLength.findLast((one) => `${path}/`.startsWith(`${one.path}/`));
+  const concerned = [
+    ...(had ? [] : covering ? [covering] : byLength),
+    ...(secretId === undefined || secretId === had?.secretId ? [] : byLength.slice(0, 1)),
+  ];
+  if (concerned.every(({ service }) => mayRouteTo(client, service.spec))) return;
+  throw denied(client, had ? `change the certificate of ${host}` : `claim ${host}${path}`);
+}
+
+/**
+ * Throws if the certificate also names the domain of a service that the client may not change, because Traefik may serve a certificate
+ * for every hostname in it. Wildcards are harmless, because they yield to a domain's own certificate.
+ */
+function checkOverlap(
+  view: View,
+  client: Client,
+  secretId: string,
+  all: ReadonlyMap<string, readonly Route[]>,
+): void {
+  const pem = dataText(view.get('secret', secretId)?.spec.Data ?? '');
+  const body = /-----BEGIN CERTIFICATE-----([^-]+)/g;
+  // in DER, each name follows its length
+  const der = Array.from(pem.matchAll(body), ([, text = '']) => decoded(text))
+    .join()
+    .toLowerCase();
+  for (const [host, routes] of all) {
+    const isNamed = der.includes(String.fromCharCode(host.length).toLowerCase() + host);
+    if (!isNamed || orderFor(view, host, routes)?.source === secretId) continue;
+    if (!routes.every(({ service }) => mayRouteTo(client, service.spec)))
+      throw denied(client, `use a certificate that also names ${host}`);
+  }
+}
+
+function decoded(base64: string): string {
+  try {
+    return atob(base64);
+  } catch {
+    return '';
+  }
+}
+
+const denied = ({ spec }: Client, action: string): Fault =>
+  new Fault(
+    'PermissionDenied',
+    `client ${spec.Name} may not ${action}: another service has that domain`,
+  );

@@ -1,0 +1,128 @@
+import { backupPlanOf } from '../../spec/labels/backup.ts';
+import { type Home, homesOf } from '../../store/homes.ts';
+import { hostOfNode, isNodeUp } from '../../store/lookups.ts';
+import type { View } from '../../store/view.ts';
+import {
+  type Claimant,
+  claimsOf,
+  localClaimsOf,
+  presentUsers,
+  slotNameOf,
+  slotsMounting,
+  tasksUsing,
+} from '../../orchestration/volume-placement/claims.ts';
+import { copyOn, hostOfCopy } from '../../orchestration/volume-placement/copies.ts';
+import { isDirectory, volumeWord } from '../../orchestration/volume-placement/directories.ts';
+import {
+  type PinnedPath,
+  pinnedPathsOf,
+  waysToUnpin,
+  wayToMovePath,
+} from '../../orchestration/volume-placement/host-paths.ts';
+import { fitObstacle } from '../../volumes/transfers/fit.ts';
+import { refuse } from './home-checks.ts';
+
+/** Checks whether a local volume's users (the replicas that mount it) could run on the node that is to receive its data. */
+
+/** Returns the volumes on a node that are tied to this one through shared users, including itself, and those users. */
+export function groupOf(
+  view: View,
+  name: string,
+  nodeId: string,
+): { readonly homes: readonly Home[]; readonly users: readonly Claimant[] } {
+  const names = new Set([name]);
+  const homes: Home[] = [];
+  const users = new Map<string, Claimant>();
+  for (const one of names) {
+    const home = view.get('home', one);
+    const copy = copyOn(home, nodeId);
+    if (home === undefined || copy?.state !== 'live') continue;
+    homes.push(home);
+    for (const user of [...tasksUsing(view, one, nodeId), ...presentUsers(view, one, copy)]) {
+      users.set(slotNameOf(user), user);
+      for (const claim of claimsOf(view, user)) names.add(claim.name);
+    }
+  }
+  return { homes, users: [...users.values()] };
+}
+
+/** Refuses a target on which the users, taken together, could not start. */
+export function requireFit(...question: Parameters<typeof fitObstacle>): void {
+  const obstacle = fitObstacle(...question);
+  if (obstacle !== undefined) throw refuse(obstacle);
+}
+
+/** Refuses a move whose users would stay behind with their bind mounts. */
+export function requireNoHostPath(view: View, users: readonly Claimant[], to: string): void {
+  for (const user of users) {
+    const pin = pinnedPathsOf(view, user).find(({ nodeId }) => nodeId !== to);
+    if (pin)
+      throw refuse(
+        `${pathNeed(view, pin)}, and a move takes only volumes along. First scale it to 0, ${wayToMovePath(pin, hostOfNode(view, to))}. If it does not need them, ${waysToUnpin(pin)}`,
+      );
+  }
+}
+
+const pathNeed = (view: View, pin: PinnedPath): string =>
+  `${pin.serviceName} also writes to ${pin.path} on node ${hostOfCopy(view, pin)}`;
+
+/**
+ * Applies the checks of a move to a restore or an import that puts the volume on another node. Returns warnings about the users' other
+ * volumes that have yet to follow.
+ */
+export function requireRehoming(
+  view: View,
+  home: Home,
+  to: string,
+  now: number,
+): readonly string[] {
+  const [old] = homesOf(home);
+  if (old?.nodeId === to) return [];
+  const recorded = old ? presentUsers(view, home.id, old) : [];
+  const mounting = slotsMounting(view, home.id).filter((slot) =>
+    claimsOf(view, slot).some(({ name }) => name === home.id),
+  );
+  const users = recorded.length > 0 ? recorded : mounting;
+  // a task that already runs there has its capacity
+  const present = new Set(tasksUsing(view, home.id, to).map(slotNameOf));
+  const arriving = users.filter(
+    (user) => !present.has(slotNameOf(user)) && !backupPlanOf(user.spec),
+  );
+  // A lost node's volumes and directories are restored one by one, and a directory takes its replica's node pin along.
+  const hasDirectory = (user: Claimant): boolean =>
+    claimsOf(view, user).some(({ name }) => isDirectory(name));
+  requireFit(view, arriving, to, now, arriving.some(hasDirectory));
+  const warnings = users.flatMap((user) => [
+    ...volumesApart(view, user, home.id, to),
+    ...pathsApart(view, user, to),
+  ]);
+  return [...new Set(warnings)];
+}
+
+const pathsApart = (view: View, user: Claimant, to: string): readonly string[] =>
+  pinnedPathsOf(view, user)
+    .filter(({ nodeId }) => nodeId !== to)
+    .map(
+      (pin) =>
+        `${pathNeed(view, pin)}: it waits until you ${wayToMovePath(pin, hostOfNode(view, to))}, or ${waysToUnpin(pin)}`,
+    );
+
+/** Returns warnings about the user's other volumes that are not on the target. Throws if the user could run where such a volume is. */
+function volumesApart(view: View, user: Claimant, name: string, to: string): readonly string[] {
+  return localClaimsOf(view, user).flatMap((claim) => {
+    const homes = homesOf(view.get('home', claim.name));
+    const [other] = homes;
+    const isThere = homes.some(({ nodeId }) => nodeId === to);
+    if (claim.name === name || !claim.isPinned || other === undefined || isThere) return [];
+    // The slot leaves an empty anonymous volume as soon as its node has confirmed that.
+    if (other.blank && isNodeUp(view, other.nodeId)) return [];
+    const needs = `${user.serviceName} also needs volume ${volumeWord(claim.name)}, which is on node ${hostOfCopy(view, other)}`;
+    const canRunThere =
+      other.state === 'live' &&
+      isNodeUp(view, other.nodeId) &&
+      view.node(other.nodeId)?.spec.Availability === 'active';
+    if (canRunThere && !isDirectory(claim.name))
+      throw refuse(`${needs}: choose that node, and then move both with "natswarm volume move"`);
+    return `${needs}: it waits until you restore or move that to node ${hostOfNode(view, to)} too`;
+  });
+}

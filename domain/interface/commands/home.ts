@@ -1,0 +1,186 @@
+import { isDown } from '../../model/node-state.ts';
+import { type Task, taskName } from '../../model/objects.ts';
+import type { VolumeCopy, VolumeTransfer } from '../../model/volume-home.ts';
+import { volumeOperations } from '../operations/volume.ts';
+import { shellWord } from '../../common/shell.ts';
+import { quote } from '../../spec/go-text.ts';
+import { type Home, homesOf } from '../../store/homes.ts';
+import { hostOfNode } from '../../store/lookups.ts';
+import type { View } from '../../store/view.ts';
+import { fateOf, pathReports } from '../../volumes/discovery/directory-checks.ts';
+import { homeAbsence } from '../../volumes/transfers/erasure.ts';
+import { pinsFollowing } from '../../volumes/transfers/pins.ts';
+import { evictions, isOrphanedVolume, slotsMounting, tasksUsing } from '../../orchestration/volume-placement/claims.ts';
+import { hostOfCopy, isAdoptable, newCopy, putHome, volumeOfCopy } from '../../orchestration/volume-placement/copies.ts';
+import { pathOfDirectory } from '../../orchestration/volume-placement/directories.ts';
+import { adopted, contendersOf, givenUp, pruned, staging, vanished } from '../../orchestration/volume-placement/lifecycle.ts';
+import { waysToReplace } from '../../orchestration/volume-placement/outage.ts';
+import { listed } from '../../common/words.ts';
+import { field } from './command.ts';
+import {
+  onVolume,
+  refuse,
+  requireHome,
+  requireOneHome,
+  requireStorageNode,
+} from './home-checks.ts';
+import { requireUnpruned } from './home-transfer.ts';
+import { pathAdoption } from './host-path.ts';
+
+/**
+ * The commands that choose among the copies of a local volume. The home is the copy that tasks use. A spare is a second Docker volume on
+ * a node, with incoming data or replaced files. In a command's body, `copy` is the name of a copy's Docker volume.
+ */
+
+const chosenCopy = { node: field.text, copy: field.text } as const;
+const chosenHome = { node: field.text, reports: pathReports } as const;
+
+const usersOf = (view: View, { id }: Home, copies: readonly VolumeCopy[]): readonly Task[] =>
+  copies.flatMap(({ nodeId }) => tasksUsing(view, id, nodeId));
+
+/** Returns the named copy, or else the node's own volume, or else its only spare. Returns undefined for a volume without a record. */
+export function copyToAdopt(
+  view: View,
+  home: Home,
+  nodeId: string,
+  name: string,
+): VolumeCopy | undefined {
+  const where = `node ${hostOfNode(view, nodeId)}`;
+  const all = home.copies.filter((copy) => copy.nodeId === nodeId);
+  const own = all.find(({ volume }) => volume === undefined);
+  const spares = all.filter((copy) => copy.volume && isAdoptable(copy));
+  if (name !== '' && name !== home.id) {
+    const spare = all.find(({ volume }) => volume === name);
+    if (spare) return spare;
+    throw refuse(`${where} has no copy ${quote(name.slice(0, 300))}: see "natswarm volume ls"`);
+  }
+  if (name !== '' || (own && own.state !== 'missing')) return own;
+  if (spares.length === 0) return own ?? all[0];
+  if (spares.length === 1) return spares[0];
+  throw refuse(
+    `${where} has the copies ${listed(spares.map(({ volume = '' }) => volume))}: choose one with --copy`,
+  );
+}
+
+function adoptionWarnings(
+  view: View,
+  home: Home,
+  nodeId: string,
+  copy?: VolumeCopy,
+): readonly string[] {
+  if (copy?.mark)
+    return [
+      `this copy is outdated: a move has taken its data to node ${copy.mark.hostname}, and it lacks what was written there`,
+    ];
+  if (copy?.state === 'staged')
+    return [
+      'this copy is from an interrupted transfer: it may lack recent changes, and its files may be inconsistent with each other. Check the data',
+    ];
+  return home.copies
+    .filter((one) => one.nodeId === nodeId && one.state === 'staged')
+    .map(
+      (one) =>
+        `node ${hostOfCopy(view, one)} also has newer, possibly inconsistent data from an interrupted move. To use that, add --copy ${shellWord(volumeOfCopy(home, one))}`,
+    );
+}
+
+/**
+ * Makes a copy on the given node the only home. The caller checks that the copy exists.
+ * A spare is exchanged with the node's volume in a transfer, whose ID is the result. An untracked host path stays untracked.
+ */
+export const homeAdopt = onVolume('home.adopt', chosenCopy, (view, home, body, ctx) => {
+  const to = body.node;
+  requireStorageNode(view, to);
+  const path = pathOfDirectory(home.id);
+  const isUntracked = path !== undefined && slotsMounting(view, home.id).length === 0;
+  const ofPath = isUntracked ? pathAdoption(view, path, to) : undefined;
+  if (ofPath && homesOf(home).length === 0) return { changes: ofPath, result: { warnings: [] } };
+  const copy = copyToAdopt(view, home, to, body.copy);
+  if (copy?.state === 'partial' || copy?.erasingAt !== undefined)
+    throw refuse(`the copy on node ${hostOfNode(view, to)} is incomplete`);
+  const warnings = adoptionWarnings(view, home, to, copy);
+  if (copy?.volume !== undefined) {
+    requireUnpruned(view, home, to);
+    const id = ctx.newId();
+    const source = { kind: 'adopt' } as const;
+    const transfer: VolumeTransfer = {
+      id,
+      to,
+      source,
+      spare: copy.volume,
+      mayOverwrite: true,
+      step: 'stop',
+    };
+    return { changes: [putHome({ ...staging(home, copy), transfer })], result: { id, warnings } };
+  }
+  const target = newCopy(view, to, 'live');
+  const others = usersOf(view, home, contendersOf(home, target)).filter(
+    ({ nodeId }) => nodeId !== to,
+  );
+  return {
+    changes: [
+      putHome(adopted(home, target, ctx.now)),
+      ...(ofPath ?? []),
+      ...evictions(others),
+      ...pinsFollowing(view, home.id, to, ctx.now),
+    ],
+    result: { warnings },
+  };
+});
+
+/** Lets the volume's users start on an empty volume. Deletes nothing. */
+export const homeGiveUp = onVolume('home.release', chosenHome, (view, { id }, body) => {
+  const home = requireHome(view, id);
+  const homes = homesOf(home).length > 0 ? [requireOneHome(view, id, body.node)] : [];
+  const users = usersOf(view, home, homes);
+  const running = users.find(
+    ({ nodeId, status }) => status.state === 'running' && !isDown(view.node(nodeId)),
+  );
+  // unlike a volume, a directory can be deleted while a task runs on it
+  const deleted = homes.find((copy) => fateOf(body.reports, home, copy) === 'missing');
+  if (running && !deleted) throw refuse(`${taskName(running)} is running on volume ${id}`);
+  const next = givenUp(deleted ? vanished(home, deleted) : home, homes);
+  return { changes: [putHome(next), ...evictions(users)], result: {} };
+});
+
+/** Requests the erasure of leftover copies, and of the anonymous volume of a removed service. */
+export const homePrune = onVolume(
+  'home.prune',
+  { ...chosenCopy, expect: field.text },
+  (view, { id }, body) => {
+    const home = requireHome(view, id);
+    // A prune of all moved copies names no volume, so it relies on the newer copy even if the service was removed.
+    const needsNewerCopy = body.expect === 'moved';
+    const isGivenUp = !needsNewerCopy && (isOrphanedVolume(view, home) || home.isReleased === true);
+    const absence = isGivenUp ? undefined : homeAbsence(view, home);
+    if (absence !== undefined)
+      throw refuse(
+        `${absence}, so a leftover copy may be the only one. First ${waysToReplace(view, id)}`,
+      );
+    const { node, copy: name, expect: expected } = body;
+    const chosen = home.copies.filter(
+      (copy) => ['', copy.nodeId].includes(node) && ['', volumeOfCopy(home, copy)].includes(name),
+    );
+    if (name !== '' && chosen.length === 0)
+      throw refuse(
+        `volume ${id} has no copy ${quote(name.slice(0, 300))}: see "natswarm volume ls"`,
+      );
+    const changed = chosen.find(({ state }) => expected !== '' && state !== expected);
+    if (changed)
+      throw refuse(
+        `the copy is ${changed.state} now, not ${quote(expected.slice(0, 20))}: see "natswarm doctor"`,
+      );
+    const next = chosen.reduce<Home>((all, copy) => pruned(all, copy, isGivenUp), home);
+    return { changes: [putHome(next)], result: {} };
+  },
+);
+
+/** Records the project files with which a deploy has filled the volume. A volume that starts empty has no copy yet. */
+export const homeSeed = onVolume(
+  'home.seed',
+  { files: volumeOperations['volume.seed'].request.files },
+  (_view, home, { files }) => ({
+    changes: [putHome({ ...home, seed: files })],
+    result: { id: home.id },
+  }),
+);

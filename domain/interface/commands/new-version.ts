@@ -1,0 +1,180 @@
+import { checkSecret, targetsUsing } from '../../monitoring/alert-targets/target.ts';
+import { dataText, type Dependency, type DependencyKind } from '../../model/dependency.ts';
+import { isJob } from '../../model/mode.ts';
+import type { Service } from '../../model/objects.ts';
+import type { ContainerSpec, ServiceSpec } from '../../model/spec.ts';
+import { withSpec } from '../../orchestration/planners/next-version.ts';
+import { isGated } from '../../orchestration/planners/gates.ts';
+import { fileWarning, passwordWarning, recoveryUsing } from '../../volumes/recovery/repository.ts';
+import { backupPlanOf } from '../../spec/labels/backup.ts';
+import { compact } from '../../common/compact.ts';
+import { checkData, dependencySpecFrom, referencesOf } from '../../spec/dependency.ts';
+import { invalid } from '../../spec/faults.ts';
+import { isJobTemplate } from '../../spec/job-template.ts';
+import { scheduleOf } from '../../spec/labels/schedule.ts';
+import { contentChangeOf, rotatedValuesAfter } from '../../releases/secret-values.ts';
+import { type Change, patchOf } from '../../store/changes.ts';
+import { retainedContents } from '../../store/lookups.ts';
+import type { View } from '../../store/view.ts';
+import { isTerminal } from '../../common/task-state.ts';
+import { type Command, command, field } from './command.ts';
+import { versionsOf } from './dependency.ts';
+import { objectNotFound } from './faults.ts';
+
+/**
+ * Builds the command that adds a new version of a secret or config under its name. Only the spec's name and data are used.
+ * Services that use it are updated by their own update policy, so `docker service rollback` restores the previous version.
+ * Jobs are not updated if that would run them. Unused versions are deleted.
+ *
+ * - `noRoll` leaves the services as they are.
+ * - `keep` retains the replaced version even if it is unused.
+ * - `restore` is the ID of a retained version that gets the name back.
+ * - `deploy` marks a step of a deploy or its rollback. Without it, this is a rotation, which withdraws the replaced secret, so that
+ *   no deploy or release restores it.
+ */
+export const renewOf = (kind: DependencyKind): Command =>
+  command(
+    `${kind}.renew`,
+    {
+      spec: field.raw,
+      restore: field.text,
+      noRoll: field.flag,
+      keep: field.flag,
+      deploy: field.flag,
+    },
+    (view, ctx, body) => {
+      const { Name, Data } = dependencySpecFrom(kind, body.spec, '');
+      const restore = body.restore;
+      if (restore === '') checkData(kind, { Data });
+      const [known] = view.where(kind, 'name', Name.toLowerCase());
+      if (known === undefined) throw objectNotFound(kind, Name);
+      const { Driver } = known.spec;
+      if (Driver !== undefined)
+        throw invalid(
+          `the content of ${kind} ${Name} comes from the driver ${Driver.Name}: change it there, then update the services with --force`,
+        );
+      const versions = versionsOf(view, kind, known);
+      const restored = versions.find((version) => version.id === restore);
+      if (restore !== '' && !restored) throw objectNotFound(kind, restore);
+      if (body.deploy && !restored && contentChangeOf(ctx.sha256, known, Data) === 'kept')
+        return { changes: [], result: { id: known.id, services: [], kept: true } };
+      const id = restore || (known.spec.Data === Data ? known.id : ctx.newId());
+      const withdraws = kind === 'secret' && !body.deploy && id !== known.id;
+      const rotatedValues = withdraws
+        ? rotatedValuesAfter(ctx.sha256, known, restored?.spec.Data ?? Data)
+        : known.rotatedValues;
+      const users = body.noRoll
+        ? []
+        : [...view.list('service')].filter(
+            (service) =>
+              (!isJob(service) ||
+                isJobTemplate(service.spec) ||
+                scheduleOf(service.spec) !== undefined) &&
+              usesOther(service.spec, kind, known.spec.Name, id),
+          );
+      const made: Change = restore
+        ? patchOf(kind, id, { replacedBy: undefined, isWithdrawn: undefined, rotatedValues })
+        : {
+            op: 'put',
+            kind,
+            object: compact({ id, spec: { ...known.spec, Data }, rotatedValues }),
+          };
+      const updates = users.map((service) =>
+        withSpec(service, using(service.spec, kind, known.spec.Name, id), ctx.now),
+      );
+      const warnings = kind === 'secret' && restore === '' ? secretWarnings(view, known, Data) : {};
+      const old = versions.filter((version) => version.id !== id);
+      const held = withdraws ? [] : heldByReleases(view, old);
+      const kept = body.keep ? [...held, known] : held;
+      const used = idsInUse(view, new Set(users));
+      const retired = old.flatMap((version): readonly Change[] =>
+        used.has(version.id) || kept.includes(version)
+          ? retire(kind, version, id, withdraws)
+          : [{ op: 'delete', kind, id: version.id }],
+      );
+      return {
+        changes: [...(id === known.id ? [] : [made]), ...updates, ...retired],
+        result: { id, services: users.map(({ spec }) => spec.Name), ...warnings },
+      };
+    },
+  );
+
+/**
+ * Marks an older version that is still needed as replaced, and after a rotation as withdrawn.
+ * It is withdrawn even if there are no releases yet, because the first release records what services use.
+ */
+function retire(
+  kind: DependencyKind,
+  version: Dependency,
+  newest: string,
+  withdraws: boolean,
+): readonly Change[] {
+  const fields = {
+    ...(version.replacedBy === undefined && { replacedBy: newest, rotatedValues: undefined }),
+    ...(withdraws && !version.isWithdrawn && { isWithdrawn: true as const }),
+  };
+  return Object.keys(fields).length > 0 ? [patchOf(kind, version.id, fields)] : [];
+}
+
+function heldByReleases(view: View, versions: readonly Dependency[]): readonly Dependency[] {
+  const ids = new Set(retainedContents(view).flatMap(({ files }) => files.map(({ id }) => id)));
+  return versions.filter(({ id, isWithdrawn }) => ids.has(id) && !isWithdrawn);
+}
+
+/** Returns warnings about new content of a secret that backups or alert targets use. Throws if the content would break them. */
+function secretWarnings(
+  view: View,
+  { id, spec }: Dependency,
+  data: string,
+): { warnings?: readonly string[] } {
+  const recovery = recoveryUsing(view, spec.Name);
+  const isOfJob = [...view.list('service')].some(
+    ({ spec: { TaskTemplate } }) =>
+      backupPlanOf(TaskTemplate) && TaskTemplate.ContainerSpec.Secrets?.[0]?.SecretID === id,
+  );
+  const warnings = [
+    ...new Set(targetsUsing(view, spec.Name).flatMap((one) => checkSecret(dataText(data), one))),
+    recovery && fileWarning(recovery, dataText(data)),
+    (recovery ?? isOfJob) && passwordWarning(dataText(spec.Data), dataText(data)),
+  ].filter((text) => typeof text === 'string');
+  return warnings.length > 0 ? { warnings } : {};
+}
+
+/** Returns the IDs of the versions that a task has, or that a service uses or can roll back to. */
+function idsInUse(view: View, updated: ReadonlySet<Service>): ReadonlySet<string> {
+  const containers = new Set<ContainerSpec>();
+  for (const service of view.list('service')) {
+    containers.add(service.spec.TaskTemplate.ContainerSpec);
+    // the present spec of a service that is updated becomes its previous one
+    const previous = updated.has(service) && !isGated(service) ? undefined : service.previousSpec;
+    if (previous !== undefined) containers.add(previous.TaskTemplate.ContainerSpec);
+  }
+  for (const { spec, status } of view.list('task'))
+    if (!isTerminal(status.state)) containers.add(spec.ContainerSpec);
+  return new Set([...containers].flatMap((one) => referencesOf(one).map(({ id }) => id)));
+}
+
+const usesOther = (
+  { TaskTemplate }: ServiceSpec,
+  kind: DependencyKind,
+  name: string,
+  id: string,
+): boolean =>
+  referencesOf(TaskTemplate.ContainerSpec).some(
+    (one) => one.kind === kind && one.name === name && one.id !== id,
+  );
+
+function using(spec: ServiceSpec, kind: DependencyKind, name: string, id: string): ServiceSpec {
+  const { TaskTemplate } = spec;
+  const { Secrets = [], Configs = [] } = TaskTemplate.ContainerSpec;
+  const references =
+    kind === 'secret'
+      ? {
+          Secrets: Secrets.map((one) => (one.SecretName === name ? { ...one, SecretID: id } : one)),
+        }
+      : {
+          Configs: Configs.map((one) => (one.ConfigName === name ? { ...one, ConfigID: id } : one)),
+        };
+  const ContainerSpec = { ...TaskTemplate.ContainerSpec, ...references };
+  return { ...spec, TaskTemplate: { ...TaskTemplate, ContainerSpec } };
+}

@@ -1,0 +1,329 @@
+import * as v from 'valibot';
+import { daemonFault } from '../../common/errors.ts';
+import { quorumSuggestions } from '../../maintenance/member-advice.ts';
+import type { Release } from '../../model/release.ts';
+import { releaseOperations } from '../operations/release.ts';
+import { unmatchedText } from '../../orchestration/planners/global.ts';
+import { keptTaskWarning } from '../../orchestration/planners/hold.ts';
+import { shellWord } from '../../common/shell.ts';
+import { compact } from '../../common/compact.ts';
+import { invalid } from '../../spec/faults.ts';
+import { stackLabel, stackOf } from '../../spec/labels/stack.ts';
+import { contentOf, isSameContent, servicesOf, withUnusedFiles } from '../../releases/content.ts';
+import { unchangedIn } from '../../releases/excuses.ts';
+import {
+  attendanceMs,
+  authorOf,
+  currentOf,
+  fetchingOf,
+  historyOf,
+  holderOf,
+  isGood,
+  listedOf,
+  queueOf,
+  ranWell,
+  releasesOf,
+  unfinishedOf,
+} from '../../releases/history.ts';
+import { uncheckedTemplates } from '../../releases/likely-nodes.ts';
+import { isFaulty, isStrandedRepeat } from '../../releases/review.ts';
+import { brokenServices } from '../../releases/standing.ts';
+import { patchOf } from '../../store/changes.ts';
+import type { Context, View } from '../../store/view.ts';
+import { checkDirectoriesOf, pathReports } from '../../volumes/discovery/directory-checks.ts';
+import { coveredVolumeWarnings } from '../../volumes/discovery/switched-volumes.ts';
+import { type Command, command, type Decision, field } from './command.ts';
+import { foreignVolumeWarnings, refuseForeignVolumes } from './foreign-volumes.ts';
+import { begin, type Submitter, shortText } from './releases/begin.ts';
+import { checkSecrets } from './releases/check-secrets.ts';
+import { Deploy, nameIn } from './releases/deploy.ts';
+import { Draft } from './releases/draft.ts';
+import { defaultTargetOf, recordDrift, recordFirst } from './releases/record.ts';
+import { Restore } from './releases/restore.ts';
+
+/**
+ * Returns the deploys that wait ahead of this one in the stack's queue.
+ * Throws if a rollback or a replacement has overtaken this deploy, because the deploy would undo it.
+ */
+function waitersBefore(view: View, stack: string, key: string | undefined, now: number) {
+  const queue = queueOf(view, stack, now);
+  const own = queue.find((one) => one.key === shortText(key));
+  if (own?.overtakenBy !== undefined)
+    throw daemonFault(
+      'FailedPrecondition',
+      `release ${own.overtakenBy} has overtaken this deploy, so nothing was deployed; run it again if you still want it`,
+    );
+  return queue.slice(0, own && queue.indexOf(own)).filter(({ overtakenBy }) => !overtakenBy);
+}
+
+function requireTurn(view: View, { id: stack, key }: Submitter, now: number): void {
+  const [holder, [first]] = [holderOf(view, stack, now), waitersBefore(view, stack, key, now)];
+  const busy = (why: string) =>
+    daemonFault('AlreadyExists', `stack ${stack} is busy: ${why}`, 'stack-busy');
+  if (holder) throw busy(`release ${holder.number}, by ${authorOf(holder)}, has not ended`);
+  if (first) throw busy('other deploys are waiting');
+}
+
+/** Returns the response to a request that was sent again because its outcome was unknown, or undefined if the request is new. */
+function repeated(view: View, { id: stack, key, fetched }: Submitter): Decision | undefined {
+  // The release may have been applied or replaced since its images were fetched.
+  if (fetched)
+    return fetchingOf(view, stack)?.id === fetched ? undefined : { changes: [], result: {} };
+  const known = releasesOf(view, stack).find((one) => key && one.key === shortText(key));
+  return known && { changes: [], result: { id: known.id, number: known.number, steps: [] } };
+}
+
+/**
+ * Returns the content and the release number to which a failed release rolls back.
+ * If the release replaces an unfinished one, that is what ran before the unfinished one, and not its half-applied state.
+ */
+function wayBackOf(view: View, replaced: Release | undefined, current: Release | undefined) {
+  if (replaced?.work?.before)
+    return { stable: replaced.work.before, returnsTo: replaced.returnsTo };
+  const good = replaced && historyOf(view, replaced.stack).findLast(ranWell);
+  return { stable: good?.content, returnsTo: (good ?? current)?.number };
+}
+
+/** The services of a submission, to each of which the API has added its images. */
+const preparedServices = v.array(v.looseObject({ spec: v.looseObject({}) }), 'a list of services');
+
+/** Deploys a stack as one release: it validates all objects, writes them in one transaction, and records how to roll back. */
+export const releaseSubmit: Command = command(
+  'release.submit',
+  {
+    ...releaseOperations['release.submit'].request,
+    services: preparedServices,
+    reports: pathReports,
+    via: field.text,
+    fetched: field.text,
+  },
+  (view, ctx, body) => {
+    const { id: stack, rollbackOnFailure } = body;
+    if (stackOf({ [stackLabel]: stack }) === undefined)
+      throw invalid('the name of a stack has 1 to 63 letters, digits, dashes or underscores');
+    if (body.services.length === 0) throw invalid('a release needs at least one service');
+    const known = repeated(view, body);
+    if (known) return known;
+    if (!body.replace && !body.fetched) requireTurn(view, body, ctx.now);
+    const draft = new Draft(view, ctx);
+    const found = contentOf(view, stack);
+    if (historyOf(view, stack).length === 0 && found.services.length > 0)
+      recordFirst(draft, stack, found);
+    const recorded = recordDrift(draft, stack);
+    const [current, unfinished] = [currentOf(draft.view, stack), unfinishedOf(view, stack)];
+    const broken =
+      rollbackOnFailure && current && !unfinished
+        ? brokenServices(view, stack, ctx.now).map(({ name }) => name)
+        : [];
+    const { steps, created, pruned } = new Deploy(draft, body, unfinished?.work?.pruned ?? []);
+    const names = new Set(body.services.map(({ spec }) => nameIn(spec)));
+    const deployed = servicesOf(draft.view, stack).filter(({ spec }) => names.has(spec.Name));
+    for (const service of deployed) refuseForeignVolumes(view, service);
+    const kept = deployed.flatMap((service) => keptTaskWarning(draft.view, service) ?? []);
+    const suggested = quorumSuggestions(draft.view, deployed);
+    // clients print a deploy's warnings as they are, as the docker CLI does
+    for (const line of [
+      ...checkDirectoriesOf(draft.view, deployed, body.reports),
+      ...deployed.flatMap((service) => coveredVolumeWarnings(view, service)),
+      ...kept,
+      ...suggested,
+    ])
+      draft.warnings.push(`Warning: ${line}`);
+    for (const service of deployed) {
+      const why = unmatchedText(draft.view, service);
+      if (why) draft.warnings.push(`Warning: ${service.spec.Name} runs on no node. ${why}`);
+    }
+    const content = contentOf(draft.view, stack, pruned);
+    for (const name of uncheckedTemplates(view, content, ctx.now))
+      draft.warnings.push(
+        `Warning: no available node could run the jobs of ${name}, so its image was not checked.`,
+      );
+    const isRepeat =
+      !body.fetched &&
+      current &&
+      isGood(current) &&
+      recorded.length === 0 &&
+      [found, content].every((one) => isSameContent(one, current.content));
+    const { stable, returnsTo } = wayBackOf(view, unfinished, current);
+    const before = rollbackOnFailure && (stable ?? withUnusedFiles(view, stack, found));
+    const work = {
+      isDetached: body.detach === true && !before,
+      pruned,
+      created,
+      unchanged: unchangedIn(view, stack, [content, stable ?? found], ctx.now),
+      ...(before && { before, broken }),
+    };
+    const own = {
+      content,
+      work,
+      ...compact({ commit: shortText(body.commit), returnsTo }),
+      ...(isRepeat && { isRepeat }),
+    };
+    return begin(view, body, { command: 'release.submit', draft, own, steps });
+  },
+);
+
+/** Decides a release as a dry run: it ignores the queue, and commits nothing. */
+export const releaseCheck: Command = command(
+  'release.check',
+  {
+    ...releaseOperations['release.check'].request,
+    services: preparedServices,
+    reports: pathReports,
+  },
+  (view, ctx, body) => {
+    const secrets = checkSecrets(view, ctx, body);
+    const {
+      changes,
+      rehearsed = changes,
+      result,
+    } = releaseSubmit.decide(view, ctx, { ...body, secrets: secrets.specs, replace: true });
+    const { steps, warnings } = result as Readonly<Record<string, unknown>>;
+    return { changes: [], rehearsed, result: { steps, warnings, secrets: secrets.changes } };
+  },
+);
+
+/** Limits of the deploy queue. A place in it lasts for `ms` after each request, and is renewed when a third of that has passed. */
+const waiting = { ms: 15_000, most: 100 } as const;
+
+/** Takes or renews a place in the stack's deploy queue, and returns how many deploys are ahead. */
+export const releaseWait: Command = command(
+  'release.wait',
+  releaseOperations['release.wait'].request,
+  (view, { now }, { id: stack, key: given }) => {
+    const [key = '', newest] = [shortText(given), releasesOf(view, stack).at(-1)];
+    const known = queueOf(view, stack, now);
+    const own = known.find((one) => one.key === key);
+    if (!own && known.length >= waiting.most)
+      throw daemonFault('FailedPrecondition', `${waiting.most} deploys of ${stack} are waiting`);
+    const ahead = waitersBefore(view, stack, key, now).length;
+    const place = { key, until: now + waiting.ms };
+    const queue = own ? known.with(known.indexOf(own), place) : [...known, place];
+    const isFresh = own && own.until - now > (waiting.ms * 2) / 3;
+    const holder = holderOf(view, stack, now);
+    return {
+      changes: newest && !isFresh ? [patchOf('release', newest.id, { queue })] : [],
+      result: { ahead, ...(holder && { release: holder.number, author: authorOf(holder) }) },
+    };
+  },
+);
+
+/** Records that the submitter still waits for the release, so that other deploys of the stack keep waiting for it. */
+export const releaseAttend: Command = command(
+  'release.attend',
+  releaseOperations['release.attend'].request,
+  (view, { now }, { id }) => {
+    const { work, request, attendedAt = 0 } = view.get('release', id) ?? {};
+    const isDue = (work ?? request) !== undefined && now - attendedAt >= attendanceMs.noted / 2;
+    return { changes: isDue ? [patchOf('release', id, { attendedAt: now })] : [], result: {} };
+  },
+);
+
+export function numbered(view: View, stack: string, number: number): Release {
+  const history = listedOf(view, stack);
+  const found = history.find((one) => one.number === number);
+  if (found) return found;
+  const kept = history.map((one) => one.number).join(', ') || 'none';
+  throw daemonFault('NotFound', `stack ${stack} has no release ${number}; its releases: ${kept}`);
+}
+
+/**
+ * Returns a rollback that changes nothing, with warnings that explain why.
+ * Scripts run `deploy || rollback`. If that deploy has changed nothing, the rollback must not undo the good release before it.
+ */
+function emptyRollback(draft: Draft, current: Release, last: Release) {
+  const { stack } = current;
+  const subject = last.isRepeat ? 'the last deploy' : `release ${last.number}`;
+  draft.warnings.push(
+    `${subject} has changed nothing, so ${stack} stays as it is; to go further back, give a number`,
+  );
+  for (const { name, text } of brokenServices(draft.view, stack, draft.ctx.now))
+    draft.warnings.push(`${name} has not converged: ${text}`);
+  const content = contentOf(draft.view, stack, unfinishedOf(draft.view, stack)?.work?.pruned);
+  return { target: current, draft, steps: [], content, isEmpty: true };
+}
+
+/** Decides a rollback. Throws if a part of it is impossible. */
+export function rollbackOf(
+  view: View,
+  ctx: Context,
+  stack: string,
+  to: number | undefined,
+  fetched?: string,
+) {
+  const [draft, current] = [new Draft(view, ctx), currentOf(view, stack)];
+  const last = releasesOf(view, stack).at(-1);
+  const isBlameless =
+    last &&
+    last.restores === undefined &&
+    (last.isUnapplied || isStrandedRepeat(view, last, ctx.now));
+  const mayStay = to === undefined && isBlameless && servicesOf(view, stack).length > 0;
+  if (mayStay && current && !isFaulty(view, current, ctx.now))
+    return emptyRollback(draft, current, last);
+  // the recorded drift may push the oldest release out of the history
+  const known = historyOf(view, stack).find(({ number }) => number === to);
+  const recorded = recordDrift(draft, stack);
+  const target =
+    to === undefined
+      ? current && defaultTargetOf(draft, current, recorded)
+      : (known ?? numbered(draft.view, stack, to));
+  if (target === undefined)
+    throw daemonFault(
+      'FailedPrecondition',
+      `stack ${stack} has no earlier good release; see "natswarm release ls ${shellWord(stack)}"`,
+    );
+  if (target.isUnapplied)
+    throw daemonFault(
+      'FailedPrecondition',
+      `release ${to} was never applied; deploy it again instead`,
+    );
+  const { steps, refusals } = new Restore(draft, stack, target.content, current?.content, fetched);
+  if (refusals.length > 0)
+    throw daemonFault(
+      'FailedPrecondition',
+      `release ${target.number} cannot be restored, so nothing was changed: ${refusals.map(({ message }) => message).join('; ')}`,
+    );
+  for (const service of servicesOf(draft.view, stack))
+    draft.warnings.push(...foreignVolumeWarnings(view, service));
+  if (!isGood(target)) draft.warnings.push(`release ${target.number} has never succeeded`);
+  if (to === undefined && steps.length === 0)
+    draft.warnings.push(
+      `the stack runs release ${target.number} already; to go further back, give a number`,
+    );
+  if (to === undefined && steps.length > 0 && current?.failure?.isExcused)
+    draft.warnings.push(
+      `release ${current.number} has failed only for services that it did not change; this rollback undoes the changes that it kept`,
+    );
+  for (const { number, loop } of historyOf(draft.view, stack))
+    if (loop && (number === target.number || (to === undefined && number > target.number)))
+      draft.warnings.push(`in release ${number}, ${loop.service} has entered a restart loop`);
+  return { target, draft, steps, content: contentOf(draft.view, stack), isEmpty: false };
+}
+
+export const releaseRollback: Command = command(
+  'release.rollback',
+  { ...releaseOperations['release.rollback'].request, via: field.text, fetched: field.text },
+  (view, ctx, body) => {
+    const known = repeated(view, body);
+    if (known) return known;
+    const { target, draft, steps, content, isEmpty } = rollbackOf(
+      view,
+      ctx,
+      body.id,
+      body.to,
+      body.fetched,
+    );
+    const pruned = (isEmpty && unfinishedOf(view, body.id)?.work?.pruned) || [];
+    const unchanged = unchangedIn(view, body.id, [content], ctx.now);
+    const work = { isDetached: body.detach === true, pruned, created: [], unchanged };
+    const isRepeat = (isEmpty && isGood(target)) || undefined;
+    const own = {
+      content,
+      work,
+      restores: target.number,
+      ...compact({ commit: target.commit, isRepeat }),
+    };
+    const given = isEmpty ? { ...body, ignoreImages: true } : body;
+    return begin(view, given, { command: 'release.rollback', draft, own, steps });
+  },
+);

@@ -1,0 +1,168 @@
+/** Begins a release (one deploy or rollback of a stack) that has been decided, either at once or after its images are fetched. */
+import { limits } from '../../../common/limits.ts';
+import type { Release, ReleaseRequest, ServiceNodes } from '../../../model/release.ts';
+import { printableLine } from '../../../common/printable.ts';
+import { compact } from '../../../common/compact.ts';
+import { fetchingOf, queueOf, trimmed, unfinishedOf } from '../../../releases/history.ts';
+import { baselineOf } from '../../../releases/interim.ts';
+import { servicesToFetch, templatesToFetch } from '../../../releases/likely-nodes.ts';
+import { ownRegistriesOf } from '../../../releases/own-registries.ts';
+import { failUnapplied } from '../../../releases/plan-fetch.ts';
+import { ended, failureOf } from '../../../releases/plan-release.ts';
+import type { Standing } from '../../../releases/standing.ts';
+import { type Change, patchOf } from '../../../store/changes.ts';
+import type { View } from '../../../store/view.ts';
+import type { Decision } from '../command.ts';
+import { nameIn } from './deploy.ts';
+import { Draft } from './draft.ts';
+import { addRelease, type OwnFields } from './record.ts';
+
+export interface Submitter {
+  readonly id: string;
+  readonly author?: string | undefined;
+  readonly key?: string | undefined;
+  readonly via?: string | undefined;
+  readonly replace?: boolean | undefined;
+  readonly timeoutMs?: number | undefined;
+  readonly ignoreImages?: boolean | undefined;
+  /** The API adds `imageError` to a service whose registry has refused its tag, or has lost it. */
+  readonly services?: readonly { readonly spec: object; readonly imageError?: unknown }[];
+  /** The release that has fetched its images for this request. Only the leader sets it. */
+  readonly fetched: string;
+}
+
+export interface Decided {
+  readonly command: ReleaseRequest['command'];
+  /** The draft with the changes to the stack's objects. */
+  readonly draft: Draft;
+  readonly own: OwnFields;
+  readonly steps: readonly string[];
+}
+
+const defaultTimeoutMs = 600_000;
+
+export const shortText = (text: string | undefined): string | undefined =>
+  text ? printableLine(text.slice(0, limits.senderLengthMax)) : undefined;
+
+/**
+ * Reports whether the changes fit into one transaction with a safe margin. Otherwise the release does not wait for images: a record
+ * that may be too large must be refused at once, while its client can still deploy the services one by one.
+ */
+const surelyFits = (changes: readonly Change[]): boolean =>
+  changes.length < limits.transactionChangesMax / 2 &&
+  JSON.stringify(changes).length < limits.transactionBytesMax / 2;
+
+const imageErrorsOf = ({ services = [] }: Submitter): readonly Standing[] =>
+  services.flatMap(({ spec, imageError: text }) =>
+    typeof text === 'string' ? { name: nameIn(spec), state: 'failed', text } : [],
+  );
+
+const unappliedFields = ({ commit, restores, content }: OwnFields): OwnFields => ({
+  ...compact({ commit, restores }),
+  content: { ...content, files: [] },
+  isUnapplied: true,
+});
+
+/** Returns the images to fetch first, and on which nodes. A rollback has services to repair, so it skips the images of job templates. */
+const imagesToFetch = (
+  view: View,
+  stack: string,
+  { content, restores }: OwnFields,
+  now: number,
+): readonly ServiceNodes[] => [
+  ...servicesToFetch(view, stack, content, now),
+  ...(restores === undefined ? templatesToFetch(view, content, now) : []),
+];
+
+/**
+ * Returns the decision that adds the release. It applies the stack's changes at once, unless an image is unavailable, or nodes must
+ * fetch images first. In the last case, it stores the request, which is decided again after the fetch.
+ */
+export function begin(
+  view: View,
+  given: Submitter,
+  { command, draft, own, steps }: Decided,
+): Decision {
+  const { ctx } = draft;
+  const { timeoutMs = defaultTimeoutMs } = given;
+  const deadline = ctx.now + timeoutMs;
+  const warnings = [...new Set(draft.warnings)];
+  const resultOf = ({ id, number }: Release): object => ({ id, number, steps, warnings });
+  const recorded = draft.changes.filter(({ kind, op }) => kind === 'release' && op !== 'delete');
+  const unfinished = unfinishedOf(view, given.id);
+  if (unfinished) draft.apply(ended(unfinished, 'replaced', ctx.now));
+
+  const needsImages = !own.isRepeat && !given.ignoreImages;
+  const ownRegistries = needsImages ? ownRegistriesOf(view, draft.view, own.content) : [];
+  const work = own.work && { work: { ...own.work, timeoutMs } };
+  const fields = { ...own, ...work, deadline, ...(ownRegistries.length > 0 && { ownRegistries }) };
+
+  const fetched = view.get('release', given.fetched);
+  if (fetched) {
+    const applied = { isUnapplied: undefined, fetch: undefined, request: undefined };
+    draft.apply(patchOf('release', fetched.id, { ...fields, ...applied }));
+    draft.apply(...trimmed(draft.view, given.id));
+    return { changes: draft.changes, result: resultOf(fetched) };
+  }
+
+  const errors = imageErrorsOf(given);
+  if (errors.length > 0) {
+    // The failure is recorded, so that the rollback of `deploy || rollback` changes nothing.
+    const refused = new Draft(view, ctx);
+    refused.apply(...recorded);
+    const failed = add(refused, given, unappliedFields(own));
+    refused.apply(...failUnapplied(failed, failureOf('could not get the image', errors), ctx.now));
+    return { changes: refused.changes, result: resultOf(failed) };
+  }
+
+  const release = add(draft, given, fields);
+  const likelyNodes = (needsImages ? imagesToFetch(view, given.id, own, ctx.now) : []).filter(
+    ({ serviceId }) => !ownRegistries.some((one) => one.serviceId === serviceId),
+  );
+  if (likelyNodes.length === 0 || !surelyFits(draft.changes))
+    return { changes: draft.changes, result: resultOf(release) };
+
+  // Images are fetched first, so the draft was only a dry run. The history and the request are stored, to decide it again later.
+  const waiting = new Draft(view, ctx);
+  waiting.apply(...recorded);
+  const isFirst = !own.content.services.some(({ id }) => view.service(id));
+  const unapplied = add(waiting, given, {
+    ...unappliedFields(own),
+    likelyNodes,
+    fetch: { until: deadline, progress: [], ...(isFirst && { isFirst }) },
+    request: {
+      command,
+      json: JSON.stringify({ ...given, to: own.restores, by: ctx.sender }),
+      baseline: baselineOf(view, draft.view, given.id),
+    },
+  });
+  return { changes: waiting.changes, rehearsed: draft.changes, result: resultOf(unapplied) };
+}
+
+/** Adds a release in place of one that is still fetching, and passes the queue on to it. */
+function add(draft: Draft, given: Submitter, own: OwnFields): Release {
+  const { now, sender } = draft.ctx;
+  const fetching = fetchingOf(draft.view, given.id);
+  if (fetching) draft.apply(ended(fetching, 'replaced', now));
+  const waiters = queueOf(draft.view, given.id, now).filter(
+    ({ key }) => key !== shortText(given.key),
+  );
+  const release = addRelease(draft, given.id, {
+    ...compact({
+      author: shortText(given.author),
+      key: shortText(given.key),
+      sender: shortText(given.via || sender),
+    }),
+    ...own,
+  });
+  const overtakes = given.replace || own.restores !== undefined;
+  const queue = waiters.map((one) => (overtakes ? { overtakenBy: release.number, ...one } : one));
+  if (queue.length > 0) draft.apply(patchOf('release', release.id, { queue }));
+  return release;
+}
+
+/** Returns the body with which a release's request is sent again after the fetch. */
+export const resumedBody = (releaseId: string, { json }: ReleaseRequest): object => ({
+  ...(JSON.parse(json) as object),
+  fetched: releaseId,
+});

@@ -1,0 +1,228 @@
+import { createOf, updateOf } from '../dependency.ts';
+import { networkCreate } from '../network.ts';
+import { renewOf } from '../new-version.ts';
+import { PortConflict } from '../port-conflicts.ts';
+import { serviceCreate, serviceRemove, serviceUpdateWith } from '../service.ts';
+import { listIn } from '../../../store/kinds/kind.ts';
+import type { DependencyKind } from '../../../model/dependency.ts';
+import { isJob, jobRunOf } from '../../../model/mode.ts';
+import type { Service } from '../../../model/objects.ts';
+import { portKey } from '../../../model/ports.ts';
+import type { ReleaseWork } from '../../../model/release.ts';
+import { withSpec } from '../../../orchestration/planners/next-version.ts';
+import { isPaused } from '../../../orchestration/planners/update-state.ts';
+import { claimsOf } from '../../../proxy/routes.ts';
+import { plainFields, sameData } from '../../../common/same-data.ts';
+import { dependencySpecFrom } from '../../../spec/dependency.ts';
+import { invalid } from '../../../spec/faults.ts';
+import { httpLabels } from '../../../spec/labels/http.ts';
+import { jobBefore } from '../../../spec/labels/gate.ts';
+import { stackLabel, stackOf } from '../../../spec/labels/stack.ts';
+import type { View } from '../../../store/view.ts';
+import { newestOf, servicesOf } from '../../../releases/content.ts';
+import { Interim } from '../../../releases/interim.ts';
+import { contentChangeOf, keptSecretWarning } from '../../../releases/secret-values.ts';
+import { type Draft, inAnyOrder, type Step } from './draft.ts';
+import { suspended } from '../../../releases/suspended.ts';
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** A stack as a client submits it. The specs are in the format of Docker's API. */
+export interface Submission {
+  readonly id: string;
+  readonly apiVersion?: string | undefined;
+  readonly services: readonly { readonly spec: object }[];
+  readonly networks?: readonly object[] | undefined;
+  readonly secrets?: readonly object[] | undefined;
+  readonly configs?: readonly object[] | undefined;
+  readonly prune?: boolean | undefined;
+  readonly rollbackOnFailure?: boolean | undefined;
+  /** The release that has fetched its images for this submission. */
+  readonly fetched?: string;
+}
+
+const fieldsOf = (value: unknown): Fields => plainFields(value) ?? {};
+
+export function nameIn(spec: unknown): string {
+  const { Name } = fieldsOf(spec);
+  if (typeof Name === 'string' && Name !== '') return Name;
+  throw invalid('each object of a release needs a Name');
+}
+
+export function labelsIn(spec: object): Record<string, string> {
+  const texts = Object.entries(fieldsOf(fieldsOf(spec)['Labels'])).filter(
+    ([, value]) => typeof value === 'string',
+  );
+  return Object.fromEntries(texts) as Record<string, string>;
+}
+
+/** Throws if two services of the release claim the same proxy route. `claimRoutes` allows that within a stack, so a route can move. */
+function checkRoutes(view: View, names: readonly string[]): void {
+  const owners = new Map<string, string>();
+  for (const name of names)
+    for (const { key } of claimsOf(view, (view.serviceByName(name) as Service).spec)) {
+      const owner = owners.get(key);
+      if (owner) throw invalid(`route ${key} of ${name} is already in use by service ${owner}`);
+      owners.set(key, name);
+    }
+}
+
+/**
+ * Runs `write`, and adds advice to a conflict on port 80 or 443, which several sites can share only behind the proxy.
+ * Only releases get this advice: Docker's own API routes keep Docker's message.
+ */
+function withRouteAdvice(write: () => void): void {
+  try {
+    write();
+  } catch (error) {
+    if (!(error instanceof PortConflict && ['tcp/80', 'tcp/443'].includes(portKey(error.port))))
+      throw error;
+    throw invalid(
+      `${error.message}. To serve it through the HTTPS proxy, remove the port and set the label ${httpLabels.host}=DOMAIN`,
+    );
+  }
+}
+
+/** Writes a submitted stack into a draft. Throws the first refusal. */
+export class Deploy {
+  /** The progress lines, worded as by `docker stack deploy`. */
+  readonly steps: string[] = [];
+  readonly created: ReleaseWork['created'][number][] = [];
+  readonly pruned: string[] = [];
+  readonly #draft: Draft;
+  readonly #stack: string;
+  readonly #apiVersion: string;
+  readonly #interim: Interim;
+
+  /**
+   * Performs the whole deploy on the draft.
+   * @param stopped The IDs of the services that a replaced release was pruning.
+   */
+  constructor(draft: Draft, given: Submission, stopped: readonly string[]) {
+    const { id, apiVersion = '', networks = [], secrets = [], configs = [], services } = given;
+    [this.#draft, this.#stack, this.#apiVersion] = [draft, id, apiVersion];
+    this.#interim = new Interim(draft.view, given.fetched);
+    const names = new Set(services.map(({ spec }) => nameIn(spec)));
+    if (names.size < services.length) throw invalid('two services have the same name');
+    const run = (all: readonly Step[]): void => {
+      const [refusal] = inAnyOrder(all);
+      if (refusal) throw refusal;
+    };
+    run([
+      ...networks.map((spec) => ({ name: nameIn(spec), run: () => this.#network(spec) })),
+      ...secrets.map((spec) => ({ name: nameIn(spec), run: () => this.#file('secret', spec) })),
+      ...configs.map((spec) => ({ name: nameIn(spec), run: () => this.#file('config', spec) })),
+    ]);
+    for (const service of servicesOf(draft.view, id))
+      if (!names.has(service.spec.Name) && (given.prune || stopped.includes(service.id)))
+        this.#prune(service, given.rollbackOnFailure === true);
+    const jobs = services.map(({ spec }) => `${id}_${jobBefore(labelsIn(spec))}`);
+    const steps = services
+      .filter(({ spec }) => !this.#interim.keepsService(nameIn(spec)))
+      .map((one) => ({
+        name: nameIn(one.spec),
+        run: () => withRouteAdvice(() => this.#service(one)),
+      }))
+      .sort((a, b) => Number(jobs.includes(b.name)) - Number(jobs.includes(a.name)));
+    run(steps);
+    checkRoutes(
+      draft.view,
+      steps.map(({ name }) => name),
+    );
+  }
+
+  #body(given: object): { readonly spec: Fields; readonly apiVersion: string } {
+    const Labels = { ...fieldsOf(fieldsOf(given)['Labels']), [stackLabel]: this.#stack };
+    return { spec: { ...given, Labels }, apiVersion: this.#apiVersion };
+  }
+
+  #network(spec: object): void {
+    const [known] = this.#draft.view.where('network', 'name', nameIn(spec));
+    if (stackOf(known?.spec.Labels) === this.#stack) return;
+    this.created.push({ kind: 'network', id: this.#draft.run(networkCreate, this.#body(spec)) });
+    this.steps.push(`Creating network ${nameIn(spec)}`);
+  }
+
+  #file(kind: DependencyKind, given: object): void {
+    const [draft, body] = [this.#draft, this.#body(given)];
+    const spec = dependencySpecFrom(kind, body.spec, body.apiVersion);
+    const { Name, Data } = spec;
+    const known = newestOf(draft.view, kind, Name);
+    if (known === undefined) {
+      this.created.push({ kind, id: draft.run(createOf(kind), body) });
+      this.steps.push(`Creating ${kind} ${Name}`);
+      return;
+    }
+    const kept = this.#interim.keptFiles.find((one) => one.kind === kind && one.name === Name);
+    if (kept && kept.id !== known.id) return;
+    const change = contentChangeOf(draft.ctx.sha256, known, Data);
+    if (change === 'kept') draft.warnings.push(keptSecretWarning(Name));
+    if (change === 'changed' && stackOf(known.spec.Labels) === this.#stack)
+      draft.run(renewOf(kind), { spec: { Name, Data }, noRoll: true, keep: true, deploy: true });
+    const { id, meta } = newestOf(draft.view, kind, Name) ?? known;
+    const update = change === 'kept' ? { spec: { ...spec, Data: '' } } : body;
+    draft.run(updateOf(kind), { ...update, id, version: meta.version });
+  }
+
+  /**
+   * Removes a service that the stack's file omits.
+   * @param mayReturn Whether a rollback may bring the service back. In that case it is only stopped for the time being, and keeps its ID.
+   */
+  #prune(service: Service, mayReturn: boolean): void {
+    const draft = this.#draft;
+    if (this.#interim.keepsService(service.spec.Name)) return;
+    this.steps.push(`Removing service ${service.spec.Name}`);
+    if (mayReturn) this.pruned.push(service.id);
+    else draft.run(serviceRemove, { id: service.id });
+    // an update would run a job
+    if (mayReturn && !isJob(service))
+      draft.apply(withSpec(service, suspended(service.spec), draft.ctx.now));
+  }
+
+  #service(given: Submission['services'][number]): void {
+    const [draft, name] = [this.#draft, nameIn(given.spec)];
+    const known = draft.view.serviceByName(name);
+    const present = stackOf(known?.spec.Labels) === this.#stack ? known : undefined;
+    const TaskTemplate = this.#templateOf(given.spec, present);
+    const body = { ...given, ...this.#body({ ...given.spec, TaskTemplate }) };
+    const update = serviceUpdateWith((spec) => this.#interim.merged(spec));
+    if (present)
+      draft.run(update, {
+        ...body,
+        id: present.id,
+        version: present.meta.version,
+        byRelease: true,
+      });
+    else draft.run(serviceCreate, { ...body, byRelease: true });
+    // the same spec still runs a job again, and resumes a paused update
+    const essence = (one?: Service): unknown =>
+      one && [one.spec, isJob(one) ? jobRunOf(one) : isPaused(one)];
+    const isSame = sameData(essence(present), essence(draft.view.serviceByName(name)));
+    const step = `${isSame ? 'Unchanged' : 'Updating'} service ${name} (id: ${present?.id})`;
+    this.steps.push(present ? step : `Creating service ${name}`);
+  }
+
+  /** Returns the task template with secrets and configs resolved by name, because new versions have no IDs before the release. */
+  #templateOf(spec: object, present: Service | undefined): Fields {
+    const template = fieldsOf(fieldsOf(spec)['TaskTemplate']);
+    const container = plainFields(template['ContainerSpec']);
+    const resolved = (kind: DependencyKind, noun: string): Fields => ({
+      [`${noun}s`]: listIn<Fields>(container?.[`${noun}s`]).map((one) => {
+        const found = newestOf(this.#draft.view, kind, String(one[`${noun}Name`]));
+        return { ...one, [`${noun}ID`]: found?.id ?? 'unknown' };
+      }),
+    });
+    const forced = [template['ForceUpdate'], present?.spec.TaskTemplate.ForceUpdate];
+    return {
+      ...template,
+      ForceUpdate: Math.max(...forced.map((count) => Number(count) || 0)),
+      ...(container && {
+        ContainerSpec: {
+          ...container,
+          ...resolved('secret', 'Secret'),
+          ...resolved('config', 'Config'),
+        },
+      }),
+    };
+  }
+}

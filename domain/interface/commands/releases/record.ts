@@ -1,0 +1,123 @@
+import type { Release, StackContent } from '../../../model/release.ts';
+import { compact } from '../../../common/compact.ts';
+import { patchOf, type Draft as Unstored } from '../../../store/changes.ts';
+import type { View } from '../../../store/view.ts';
+import { contentOf, driftedIn, hasDrifted } from '../../../releases/content.ts';
+import type { Draft } from './draft.ts';
+import {
+  currentOf,
+  fetchingOf,
+  historyOf,
+  isGood,
+  listedOf,
+  ranWell,
+  trimmed,
+  unfinishedOf,
+} from '../../../releases/history.ts';
+import { failureOf } from '../../../releases/plan-release.ts';
+import { driftsKept, hasRecovered, markOf, reviewMs } from '../../../releases/review.ts';
+import { brokenServices, ranForMs } from '../../../releases/standing.ts';
+
+/**
+ * Adds releases to a stack's history. That includes releases that record drift: changes to the stack's services that were made outside
+ * a deploy, for example with `docker service update`.
+ */
+
+export type OwnFields = Pick<Release, 'content'> & Partial<Unstored<'release'>>;
+
+export function addRelease(draft: Draft, stack: string, own: OwnFields): Release {
+  const { number: last = 0, id: newest, removedAt } = historyOf(draft.view, stack).at(-1) ?? {};
+  const number = own.isRepeat ? last : (listedOf(draft.view, stack).at(-1)?.number ?? 0) + 1;
+  if (newest && removedAt) draft.apply(patchOf('release', newest, { removedAt: undefined }));
+  const id = draft.ctx.newId();
+  const first = { id, stack, number, outcome: 'running' } as const;
+  draft.apply({ op: 'put', kind: 'release', object: compact({ ...first, ...own }) });
+  draft.apply(...trimmed(draft.view, stack));
+  return draft.view.get('release', id) as Release;
+}
+
+/** Begins the stack's history with a release that records what currently runs. */
+export function recordFirst(draft: Draft, stack: string, content: StackContent): void {
+  const release = addRelease(draft, stack, { content, outcome: 'recorded' });
+  const open = brokenServices(draft.view, stack, draft.ctx.now);
+  const failure = failureOf('did not run before the first release', open);
+  if (open.length > 0) draft.apply(patchOf('release', release.id, { outcome: 'failed', failure }));
+}
+
+/** How long the state that a failed release has left must run before it counts as a version of its own, ms. */
+const leftoverMs = 3_600_000;
+
+/**
+ * Reports whether `content` is only the remains of a failed release: a service that failed is still as it failed, or has its earlier
+ * version back while other services have the new one. A service that the release did not change does not count.
+ */
+function isLeftover(view: View, release: Release, content: StackContent): boolean {
+  const { failure, stack } = release;
+  const earlier = historyOf(view, stack).findLast(isGood)?.content;
+  const good = earlier ?? release.content;
+  const between = (from: StackContent, to: StackContent, name: string) =>
+    driftedIn(from, to).find((one) => one.name === name);
+  return (failure?.services ?? []).some(({ name }) => {
+    const byRelease = between(good, release.content, name);
+    if (earlier && !byRelease) return false;
+    const fromGood = between(good, content, name);
+    const hasOldImage = byRelease?.hasOtherImage && !fromGood?.hasOtherImage;
+    return !between(release.content, content, name) || !fromGood || hasOldImage;
+  });
+}
+
+/** Reports whether the service whose restart loop is recorded in the release still has the same image, and has not recovered yet. */
+const mayStillLoop = (view: View, { loop, content }: Release, present: StackContent, now: number) =>
+  loop !== undefined &&
+  !driftedIn(content, present).some((one) => one.name === loop.service && one.hasOtherImage) &&
+  !hasRecovered(view, loop.service, now);
+
+/** Turns the drift that ran well into releases, before another release replaces it. */
+export function recordDrift(draft: Draft, stack: string): readonly Release[] {
+  const { view, ctx } = draft;
+  const [current, present] = [currentOf(view, stack), contentOf(view, stack)];
+  if (!current || unfinishedOf(view, stack) || fetchingOf(view, stack)) return [];
+  const { drifts = [] } = current;
+  if (current.drifts) draft.apply(patchOf('release', current.id, { drifts: undefined }));
+  const isSame = !hasDrifted(current.content, present);
+  const loop = isSame ? markOf(view, current, ctx.now, true) : current.loop;
+  if (loop !== current.loop) draft.apply(patchOf('release', current.id, { loop }));
+  const isWell =
+    (ranForMs(view, stack, ctx.now) ?? -1) >= reviewMs.release &&
+    !mayStillLoop(view, current, present, ctx.now);
+  if (isWell && isSame && isGood(current) && !loop) return [];
+  const well = isWell ? [...drifts.filter((one) => hasDrifted(one, present)), present] : drifts;
+  const mayBeMix = !isGood(current) && ctx.now - (current.endedAt ?? 0) < leftoverMs;
+  return well.slice(-driftsKept).flatMap((content) => {
+    if (mayBeMix && isLeftover(view, current, content)) return [];
+    // a service that has rolled itself back has a version that the history has already
+    const last = historyOf(view, stack).findLast(isGood);
+    if (last && !hasDrifted(last.content, content)) return [];
+    return addRelease(draft, stack, { content, outcome: 'recorded' });
+  });
+}
+
+/**
+ * Returns the default target of a rollback: the last release that ran well before the present version.
+ * @param current The current release as it was before the drift was `recorded`.
+ */
+export function defaultTargetOf(
+  { view, ctx }: Draft,
+  current: Release,
+  recorded: readonly Release[],
+): Release | undefined {
+  const { stack } = current;
+  const present = contentOf(view, stack);
+  const latest = recorded.findLast(({ content }) => hasDrifted(content, present)) ?? current;
+  const broken = brokenServices(view, stack, ctx.now).map(({ name }) => name);
+  // a setting that somebody has adjusted, and that works, does not make another version
+  const isReplaced =
+    present.services.length === 0 ||
+    driftedIn(latest.content, present).some(
+      ({ name, hasOtherImage }) => hasOtherImage || broken.includes(name),
+    );
+  const earlier = historyOf(view, stack).filter(
+    ({ number }) => number < latest.number || (isReplaced && number === latest.number),
+  );
+  return earlier.findLast(ranWell) ?? earlier.findLast(isGood);
+}

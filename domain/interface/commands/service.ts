@@ -1,0 +1,399 @@
+import { checkClientLabel, clientWarnings } from '../clients/service-clients.ts';
+import { daemonFault, Fault } from '../../common/errors.ts';
+import { storedAuth, withAuth, withNewerAuth } from '../../orchestration/images/credentials.ts';
+import { limits } from '../../common/limits.ts';
+import { memberWarnings } from '../../maintenance/member-advice.ts';
+import { isGlobal, isJob, jobRunOf } from '../../model/mode.ts';
+import type { Service } from '../../model/objects.ts';
+import type { ServiceSpec } from '../../model/spec.ts';
+import {
+  isGated,
+  rollbackSpecOf,
+  scaledDuringRollout,
+  scaledDuringUpdate,
+  updatedTo,
+} from '../../orchestration/planners/gates.ts';
+import {
+  isSameApartFromCount,
+  runFields,
+  type ServiceFields,
+  withChangeTime,
+  withFields,
+} from '../../orchestration/planners/next-version.ts';
+import { isActive, isPaused } from '../../orchestration/planners/update-state.ts';
+import { dockerSocketWarnings } from '../../monitoring/problems/docker-socket.ts';
+import type { FieldsOf } from '../../common/read-fields.ts';
+import { checkVolumeSettings } from '../../volumes/recovery/volume-labels.ts';
+import { sameData } from '../../common/same-data.ts';
+import { checkBackupLabels } from '../../spec/labels/backup.ts';
+import { checkComposeLabels } from '../../spec/labels/compose.ts';
+import { checkEngineLabels } from '../../spec/labels/engine.ts';
+import { envSecretsOf } from '../../spec/env-secrets.ts';
+import { checkGateLabels } from '../../spec/labels/gate.ts';
+import { isJobTemplate } from '../../spec/job-template.ts';
+import { checkServiceLabelNames } from '../../spec/labels/known.ts';
+import { newServiceName } from '../../spec/name.ts';
+import { checkOutageLabel } from '../../spec/labels/outage.ts';
+import { portBindingsIn } from '../../spec/labels/publish.ts';
+import { checkQuorumLabel } from '../../spec/labels/quorum.ts';
+import { checkScaleLabels, scaleRuleOf, takesSentLoad } from '../../spec/labels/scale.ts';
+import { checkSchedule } from '../../spec/labels/schedule.ts';
+import { checkServiceSpec, convertServiceSpec } from '../../spec/service.ts';
+import { checkTmpfsLabel } from '../../spec/labels/tmpfs.ts';
+import { checkVolumeLabels } from '../../spec/labels/volume.ts';
+import { checkUpdateWindows } from '../../spec/labels/window.ts';
+import type { Change, Draft } from '../../store/changes.ts';
+import type { View } from '../../store/view.ts';
+import { serviceRemovalWarnings } from '../../volumes/discovery/consequences.ts';
+import { freshStartWarnings } from '../../volumes/discovery/scaled-away.ts';
+import { leftVolumeWarnings } from '../../volumes/discovery/switched-volumes.ts';
+import { startFirstWarnings } from '../../volumes/discovery/warnings.ts';
+import { checkDirectories } from '../../orchestration/volume-placement/directories.ts';
+import {
+  type Command,
+  type CommandContext,
+  command,
+  field,
+  specFields,
+  textFields,
+} from './command.ts';
+import { requireDataInReach, requireOneDatabase } from './data-in-reach.ts';
+import { checkDependencies } from './dependency.ts';
+import { checkSpecVersion, existing, objectNotFound } from './faults.ts';
+import { foreignVolumeWarnings, refuseForeignVolumes } from './foreign-volumes.ts';
+import { checkDispatchedUpdate, checkJob } from './job-checks.ts';
+import { withLocalImages } from './local-images.ts';
+import { oneOffSpec } from './one-off-job.ts';
+import { claimRoutes } from './route-claims.ts';
+import { checkConnections, networkIdOf } from './service-networks.ts';
+import { routeWarnings, withProxyNetwork } from './service-routes.ts';
+
+/** Throws for an invalid value of one of natswarm's labels. The parsers among these functions throw, too. */
+function checkLabelValues(view: View, spec: ServiceSpec, before?: ServiceSpec): void {
+  checkOutageLabel(spec.Labels);
+  checkQuorumLabel(spec);
+  checkGateLabels(spec);
+  checkVolumeLabels(spec.Labels);
+  checkComposeLabels(spec);
+  checkBackupLabels(spec);
+  portBindingsIn(spec.Labels);
+  checkDirectories(spec.Labels, spec.TaskTemplate.ContainerSpec.Mounts, before?.Labels);
+  checkEngineLabels(spec);
+  checkTmpfsLabel(spec.TaskTemplate.ContainerSpec.Labels);
+  envSecretsOf(spec.TaskTemplate.ContainerSpec, spec.Labels);
+  checkScaleLabels(spec);
+  checkClientLabel(view, spec);
+}
+
+function warningsOf(
+  view: View,
+  service: Draft<'service'>,
+  ofChange: readonly string[] = [],
+): readonly string[] | null {
+  const { spec } = service;
+  const warnings = [
+    ...ofChange,
+    ...startFirstWarnings(view, service),
+    ...freshStartWarnings(view, service),
+    ...memberWarnings(spec),
+    ...routeWarnings(view, spec),
+    ...clientWarnings(view, spec),
+    ...dockerSocketWarnings(view, spec),
+  ];
+  return warnings.length > 0 ? warnings : null;
+}
+
+/** Returns an autoscaled service's current replica count, which an update without a count keeps. Returns undefined for other services. */
+const scaledReplicas = (service: Service | undefined): number | undefined =>
+  service && scaleRuleOf(service.spec) && service.spec.Mode.Replicated?.Replicas;
+
+export const serviceCreate: Command = command(
+  'service.create',
+  {
+    registryAuth: field.text,
+    jobDigest: field.text,
+    images: field.raw,
+    byRelease: field.flag,
+    ...specFields,
+  },
+  (view, ctx, body) => {
+    const isTaken = (name: string): boolean => view.serviceByName(name) !== undefined;
+    const { jobDigest } = body;
+    const bare = convertServiceSpec(jobDigest ? oneOffSpec(view, body.spec) : body.spec, {
+      apiVersion: body.apiVersion,
+      newName: () => newServiceName(ctx.random, isTaken),
+      networkId: (word) => networkIdOf(view, word),
+    });
+    const id = ctx.newId();
+    const whole = withAuth(withProxyNetwork(view, id, bare), body.registryAuth);
+    const spec = withLocalImages(whole, undefined, body.images);
+    checkServiceSpec(spec);
+    checkServiceLabelNames(spec);
+    checkJob(view, spec, jobDigest !== '');
+    checkConnections(view, spec, undefined);
+    const claims = claimRoutes(view, ctx, spec);
+    checkDependencies(view, spec);
+    checkLabelValues(view, spec);
+    checkSchedule(spec, ctx.now, ctx.nextRun);
+    checkUpdateWindows(spec, ctx.now, ctx.nextRun);
+    checkVolumeSettings(view, ctx, spec);
+    if (isTaken(spec.Name))
+      throw new Fault(
+        'AlreadyExists',
+        `name conflicts with an existing object: service ${spec.Name} already exists`,
+      );
+    const ofJob = { ...runFields(spec, undefined, ctx.now), ...(jobDigest && { jobDigest }) };
+    const object = { id, spec, specVersion: 1, ...claims, ...ofJob };
+    if (!body.byRelease) refuseForeignVolumes(view, object);
+    requireOneDatabase(view, object);
+    const change: Change = { op: 'put', kind: 'service', object };
+    return { changes: [change], result: { id, warnings: warningsOf(view, object) } };
+  },
+);
+
+const updateFields = {
+  id: field.id,
+  images: field.raw,
+  version: field.whole,
+  isScale: field.flag,
+  byScaleCommand: field.flag,
+  byRelease: field.flag,
+  ...specFields,
+  ...textFields('rollback', 'registryAuth', 'registryAuthFrom'),
+} as const;
+type Body = FieldsOf<typeof updateFields>;
+
+/**
+ * Returns the registry credential for an update: the one in the request, or else the newest stored one for the image's registry.
+ * `registryAuthFrom` is validated, but does not choose the spec from which it is taken.
+ */
+function authFor(service: Service, spec: ServiceSpec, body: Body): string | undefined {
+  const given = body.registryAuth;
+  if (given !== '') return given;
+  const from = body.registryAuthFrom;
+  if (!['', 'spec', 'previous-spec'].includes(from))
+    throw daemonFault('Unknown', 'unsupported registryAuthFrom value');
+  if (from === 'previous-spec' && service.previousSpec === undefined)
+    throw daemonFault('Unknown', 'service does not have a previous spec');
+  return storedAuth(spec.TaskTemplate, [service.spec, service.previousSpec]);
+}
+
+function isRollback(body: Body): boolean {
+  const option = body.rollback;
+  if (option !== '' && option !== 'none' && option !== 'previous')
+    throw daemonFault('Unknown', `unrecognized rollback option ${option}`);
+  return option === 'previous';
+}
+
+/** Reports whether an update only scales the service. An unchanged spec resumes a paused update instead, unless a scale command sent it. */
+function isScale(service: Service, spec: ServiceSpec, body: Body): boolean {
+  if (body.isScale) return true;
+  // A release takes a running update over. Otherwise, it would not notice if that update rolled its version back.
+  if (body.byRelease && !isPaused(service)) return false;
+  const setsCount = body.byScaleCommand || !sameData(spec.Mode, service.spec.Mode);
+  return setsCount && isSameApartFromCount(spec, service.spec);
+}
+
+/** Refuses changes of mode and name. */
+function checkFixed(service: Service, spec: ServiceSpec): void {
+  if (Object.keys(spec.Mode).join() !== Object.keys(service.spec.Mode).join())
+    throw new Fault('Unimplemented', 'service mode change is not allowed');
+  if (spec.Name !== service.spec.Name)
+    throw new Fault('Unimplemented', 'renaming services is not supported');
+}
+
+const requestedRollback = (startedAt: number) =>
+  ({ state: 'rollback_started', message: 'manually requested rollback', startedAt }) as const;
+
+/** Returns the fields that swap the service's spec with its previous one. Of the `sent` spec, only a new registry credential is used. */
+function rolledBack(
+  view: View,
+  service: Service,
+  sent: ServiceSpec,
+  ctx: CommandContext,
+): ServiceFields {
+  const spec = rollbackSpecOf(service);
+  if (spec === undefined)
+    throw new Fault('FailedPrecondition', `service ${service.id} does not have a previous spec`);
+  checkConnections(view, spec, service);
+  const claims = claimRoutes(view, ctx, spec, service);
+  checkDependencies(view, spec);
+  checkClientLabel(view, spec);
+  return {
+    ...claims,
+    spec: withNewerAuth(spec, sent),
+    // a second rollback must not roll out a spec that has not passed its gates
+    previousSpec: isGated(service) ? undefined : withNewerAuth(service.spec, sent),
+    // a job runs again at once, not step by step
+    ...(!isJob(service) && { updateStatus: requestedRollback(ctx.now) }),
+  };
+}
+
+/** Rolls a service back to an earlier spec. A job does not run again. */
+export function restoredTo(
+  view: View,
+  ctx: CommandContext,
+  service: Service,
+  previousSpec: ServiceSpec,
+): Change {
+  // undoing a scale must not resume a paused update either
+  const undoesScale = isPaused(service) && isSameApartFromCount(previousSpec, service.spec);
+  const scaled = undoesScale ? scaledDuringUpdate(view, service, previousSpec, ctx.now) : undefined;
+  if (scaled)
+    return {
+      op: 'patch',
+      kind: 'service',
+      id: service.id,
+      fields: withChangeTime(service, scaled, ctx.now),
+    };
+  const fields = rolledBack(view, { ...service, previousSpec }, service.spec, ctx);
+  const restoredVersion = service.specVersion + 1;
+  const change = withFields(service, { ...fields, restoredVersion }, ctx.now);
+  const run = { runVersion: jobRunOf(service), executedAt: service.executedAt };
+  return isJob(service) && !isJobTemplate(previousSpec)
+    ? { ...change, fields: { ...change.fields, ...run } }
+    : change;
+}
+
+/** Brings a removed service back under its ID, to which its anonymous volumes belong. A job does not run. */
+export function recreated(view: View, ctx: CommandContext, id: string, spec: ServiceSpec): Change {
+  checkConnections(view, spec, undefined);
+  checkDependencies(view, spec);
+  checkClientLabel(view, spec);
+  // newer than the version of any task that is still stopping
+  const specVersion = Math.max(
+    view.index,
+    ...[...view.tasksOfService(id)].map((task) => task.specVersion + 1),
+  );
+  const own = {
+    ...claimRoutes(view, ctx, spec),
+    ...(isJob({ spec })
+      ? { runVersion: 0 }
+      : { previousSpec: spec, updateStatus: requestedRollback(ctx.now) }),
+  };
+  return { op: 'put', kind: 'service', object: { id, spec, specVersion, ...own } };
+}
+
+/**
+ * Builds the `service.update` command. As in Swarm, it writes the service even when nothing changes, so its version increases.
+ * A rollback validates the sent spec and then ignores it.
+ * @param adjust changes the canonical spec before it is checked
+ */
+export const serviceUpdateWith = (adjust: (spec: ServiceSpec) => ServiceSpec): Command =>
+  command('service.update', updateFields, (view, ctx, body) => {
+    const bare = convertServiceSpec(body.spec, {
+      apiVersion: body.apiVersion,
+      // An update without a name is refused as a renaming, as in Swarm.
+      newName: () => 'unnamed',
+      networkId: (word) => networkIdOf(view, word),
+      replicas: () => scaledReplicas(view.service(body.id)) ?? 1,
+    });
+    const id = body.id;
+    const service = existing('service', id, view.service(id));
+    const whole = withAuth(withProxyNetwork(view, id, bare), authFor(service, bare, body));
+    const spec = adjust(withLocalImages(whole, service.spec, body.images));
+    const rollback = isRollback(body);
+    checkServiceSpec(spec, service.spec);
+    checkServiceLabelNames(spec, service.spec, service.previousSpec);
+    checkJob(view, spec, service.jobDigest !== undefined);
+    checkDispatchedUpdate(service, spec);
+    checkConnections(view, spec, service);
+    const claims = claimRoutes(view, ctx, spec, service);
+    checkDependencies(view, spec);
+    checkLabelValues(view, spec, service.spec);
+    checkSchedule(spec, ctx.now, ctx.nextRun);
+    checkUpdateWindows(spec, ctx.now, ctx.nextRun);
+    checkVolumeSettings(view, ctx, spec, service.spec);
+    checkFixed(service, spec);
+    if (!rollback && !body.byRelease) refuseForeignVolumes(view, { ...service, spec });
+    const next = rollback
+      ? rolledBack(view, service, spec, ctx)
+      : { ...updatedTo(service, spec), ...claims };
+    checkSpecVersion(service, body.version);
+    const ofScale = isScale(service, spec, body)
+      ? scaledDuringUpdate(view, service, spec, ctx.now)
+      : undefined;
+    const scaled = rollback ? undefined : (ofScale ?? scaledDuringRollout(service, spec));
+    const change: Change = scaled
+      ? { op: 'patch', kind: 'service', id, fields: withChangeTime(service, scaled, ctx.now) }
+      : withFields(service, next, ctx.now);
+    const updated = { ...service, spec: next.spec ?? spec };
+    requireDataInReach(view, updated);
+    if (!rollback) requireOneDatabase(view, { ...service, spec });
+    const warnings = warningsOf(view, { ...service, spec }, [
+      // A release has its own warnings, because `natswarm deploy` compares the named volumes of the whole stack.
+      ...(body.byRelease ? [] : leftVolumeWarnings(view, updated)),
+      ...(rollback ? foreignVolumeWarnings(view, updated) : []),
+    ]);
+    return { changes: [change], result: { warnings } };
+  });
+
+export const serviceUpdate: Command = serviceUpdateWith((spec) => spec);
+
+/** Replaces these tasks by the service's update rules, so that they are scheduled again. */
+export const serviceMove: Command = command(
+  'service.move',
+  { id: field.id, tasks: field.texts },
+  (view, ctx, body) => {
+    const id = body.id;
+    const moving = body.tasks;
+    const service = existing('service', id, view.service(id));
+    if (isJob(service) || isGlobal(service))
+      throw new Fault('InvalidArgument', 'only tasks of replicated services can move');
+    if (isActive(service) || isPaused(service) || isGated(service))
+      throw new Fault('FailedPrecondition', `service ${service.spec.Name} is being updated`);
+    if (moving.length > limits.movesMax)
+      throw new Fault('InvalidArgument', `more than ${limits.movesMax} tasks at a time`);
+    const isOther = moving.find((task) => view.task(task)?.serviceId !== id);
+    if (isOther !== undefined) throw objectNotFound('task', isOther);
+    const fields = { moving, updateStatus: undefined, scaled: service.scaled };
+    return { changes: [withFields(service, fields, ctx.now)], result: {} };
+  },
+);
+
+/** Ends a move. The tasks that have not left yet stay, and no paused update remains. */
+export const serviceStay: Command = command(
+  'service.stay',
+  { id: field.id },
+  (view, _ctx, { id }) => {
+    const fields = { moving: undefined, updateStatus: undefined, updateProgress: undefined };
+    return {
+      changes: view.service(id)?.moving ? [{ op: 'patch', kind: 'service', id, fields }] : [],
+      result: {},
+    };
+  },
+);
+
+/** Removes a service. Its reconciler stops its tasks afterwards. */
+export const serviceRemove: Command = command(
+  'service.remove',
+  { id: field.id },
+  (view, _ctx, body) => {
+    const id = body.id;
+    const service = existing('service', id, view.service(id));
+    const result = serviceRemovalWarnings(view, service);
+    return { changes: [{ op: 'delete', kind: 'service', id }], result };
+  },
+);
+
+export interface SentLoad {
+  readonly id: string;
+  readonly load: number;
+}
+
+/** Accepts a custom autoscaling metric and returns it as `SentLoad`. It changes no state, because the leader keeps metrics in memory. */
+export const serviceLoad: Command = command(
+  'service.load',
+  { id: field.id, load: field.figure },
+  (view, _ctx, body) => {
+    const result: SentLoad = { id: body.id, load: body.load };
+    const { spec } = view.service(result.id) ?? {};
+    if (spec === undefined) throw objectNotFound('service', result.id);
+    if (!takesSentLoad(spec.Labels))
+      throw daemonFault(
+        'FailedPrecondition',
+        `service ${spec.Name} does not autoscale on a pushed metric: set the labels natswarm.scale.target and natswarm.scale.max, without natswarm.scale.url`,
+      );
+    return { changes: [], result };
+  },
+);

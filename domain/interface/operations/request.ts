@@ -1,0 +1,117 @@
+import * as v from 'valibot';
+import { daemonFault } from '../../common/errors.ts';
+import { nearest } from '../../common/nearest.ts';
+import { type FieldSchemas, readFields } from '../../common/read-fields.ts';
+import { plainFields } from '../../common/same-data.ts';
+import { quote } from '../../spec/go-text.ts';
+import { type Definition, takes, text } from './definition.ts';
+
+export type Transport = 'bus' | 'http';
+export type Given = Readonly<Record<string, unknown>>;
+
+const warningsMax = 8;
+const nameLengthMax = 64;
+const idempotencyKey = takes(
+  text,
+  'a request with the same key and the same other fields is carried out once a day',
+);
+
+/** Reports whether the operation changes the swarm, and not only the calling client's own data. */
+export const changesSwarm = ({ effect, permission }: Definition): boolean =>
+  effect !== 'read' && permission !== 'any';
+
+/** Returns the operation's request fields. On the bus, a change also takes `idempotencyKey`, which is a header over HTTP. */
+export const fieldsOn = (transport: Transport, definition: Definition): FieldSchemas =>
+  transport === 'bus' && changesSwarm(definition)
+    ? { ...definition.request, idempotencyKey }
+    : definition.request;
+
+export const nameOn = (transport: Transport, { http }: Definition, field: string): string =>
+  transport === 'http' && http?.isCapitalized && field !== 'id' ? capitalized(field) : field;
+
+export const capitalized = (name: string): string => name.charAt(0).toUpperCase() + name.slice(1);
+
+export const unwrapped = (schema: v.GenericSchema): v.GenericSchema =>
+  'wrapped' in schema ? (schema.wrapped as v.GenericSchema) : schema;
+
+/**
+ * Validates a request, and returns its fields and warnings about unknown ones. Throws `InvalidArgument`.
+ * @param inQuery the query parameters of a route whose fields are in the body
+ */
+export function readRequest(
+  name: string,
+  definition: Definition,
+  transport: Transport,
+  given: Given,
+  inQuery: readonly string[] = [],
+): { readonly request: Given; readonly warnings: readonly string[] } {
+  const schemas = fieldsOn(transport, definition);
+  const sentAs = (field: string): string => nameOn(transport, definition, field);
+  const values: Record<string, unknown> = {};
+  for (const [field, schema] of Object.entries(schemas)) {
+    const value = given[sentAs(field)];
+    // Go clients send null for an unset field. A destructive operation refuses that, because an omitted field could widen a deletion.
+    const mayBeNull = definition.effect !== 'destroy' || unwrapped(schema).type === 'boolean';
+    if (value !== null || !mayBeNull) values[field] = value;
+  }
+  const warnings = unknownFields(name, definition, transport, given, inQuery);
+  const missing = (field: string, expected: string): Error => {
+    const meaning = v.getDescription(unwrapped(schemas[field] ?? text) as typeof text);
+    return daemonFault(
+      'InvalidArgument',
+      `${name} needs "${sentAs(field)}": ${meaning} (${expected})`,
+    );
+  };
+  const request = readFields(schemas, values, missing);
+  const { needsOneOf = [] } = definition;
+  const [first] = needsOneOf;
+  if (first !== undefined && !needsOneOf.some((field) => field in request))
+    throw missing(first, 'string');
+  return { request, warnings };
+}
+
+/** Returns warnings about the request's unknown fields. Throws instead if the operation is strict, or a typo could destroy other data. */
+function unknownFields(
+  name: string,
+  definition: Definition,
+  transport: Transport,
+  given: Given,
+  inQuery: readonly string[],
+): readonly string[] {
+  const { request, ignoresUnknown, effect, needsOneOf = [], http } = definition;
+  const fields = Object.keys(request).map((field) => nameOn(transport, definition, field));
+  const warnings: string[] = [];
+  const isLenient = ignoresUnknown === 'everywhere' || ignoresUnknown === transport;
+  const isSet = (field: string): boolean => given[field] !== undefined;
+  const absent = fields.filter(
+    (field) => !isSet(field) && !(needsOneOf.includes(field) && needsOneOf.some(isSet)),
+  );
+  // the SDK sends a key with every request
+  const known = transport === 'bus' ? [...fields, 'idempotencyKey'] : fields;
+  const inWhole = Object.keys(plainFields(given[http?.body ?? '']) ?? {});
+  const others = [
+    ...Object.keys(given).flatMap((key) => (known.includes(key) ? [] : { key, place: '' })),
+    ...inQuery.map((key) => ({ key, place: ' in the query' })),
+    ...inWhole.flatMap((key) =>
+      nearest(key, absent, 0) ? { key, place: ` in the ${http?.body}` } : [],
+    ),
+  ];
+  for (const { key, place } of others.slice(0, effect === 'destroy' ? undefined : warningsMax)) {
+    const unknown = key.slice(0, nameLengthMax);
+    const meant = fieldMeant(unknown, absent);
+    const hint = meant && `; did you mean "${meant}"${place && ', outside it'}?`;
+    // without the misspelt field, the operation could hit other data than the client means
+    if (!isLenient || (meant !== undefined && effect === 'destroy'))
+      throw daemonFault(
+        'InvalidArgument',
+        `${name} has no field ${quote(unknown)}${place}${hint ?? `; its fields are: ${fields.join(', ') || 'none'}`}`,
+      );
+    warnings.push(`the unknown field ${quote(unknown)}${place} was ignored${hint ?? ''}`);
+  }
+  return warnings.slice(0, warningsMax);
+}
+
+/** Finds the field that an unknown name probably means: with another case, one typo or a suffix, such as `Node` or `snapshotId`. */
+const fieldMeant = (name: string, fields: readonly string[]): string | undefined =>
+  nearest(name, fields, 1) ??
+  fields.find((one) => one.length > 3 && name.toLowerCase().startsWith(one.toLowerCase()));

@@ -1,0 +1,150 @@
+/** Decides how a cluster update starts or cancels a root CA rotation, with swarmkit's rules and error texts (swarm-compat §4.9). */
+import { Fault } from '../../common/errors.ts';
+import { limits } from '../../common/limits.ts';
+import type { Cluster, FormerRoot, RootRotation } from '../../model/objects.ts';
+import type { CaRequest } from '../../spec/cluster.ts';
+import { compact } from '../../common/compact.ts';
+import { invalid } from '../../spec/faults.ts';
+import type { CaTools, RootMaterial } from './ports.ts';
+import { externalUrls } from './signing.ts';
+
+const yearMs = 365 * 24 * 3_600_000;
+
+export type CaState = Pick<Cluster, 'rootCa' | 'rootRotation' | 'formerRoots'>;
+
+export interface CaContext {
+  readonly now: number;
+  readonly ca: CaTools;
+}
+
+/** The inputs of one decision: the cluster, the request, and the present and desired root certificates in canonical form. */
+interface Case {
+  readonly cluster: Cluster;
+  readonly request: CaRequest;
+  readonly ctx: CaContext;
+  readonly present: string;
+  readonly desired: string;
+}
+
+/**
+ * Returns the root fields after `request`. A certificate other than the present root begins a rotation, which replaces a running
+ * one; the present root's certificate cancels it. Without a certificate and without force, nothing changes. Throws Swarm's errors.
+ */
+export function caAfter(cluster: Cluster, request: CaRequest, ctx: CaContext): CaState {
+  const desired = ctx.ca.normalize(request.signingCert);
+  if (request.signingKey !== '' && desired === '')
+    throw invalid('if a signing CA key is provided, the signing CA cert must also be provided');
+  // Swarm ignores an unreadable certificate; here the caller gets an error.
+  if (desired === '' && request.signingCert.trim() !== '')
+    throw invalid('could not parse the desired CA certificate');
+  const present = ctx.ca.normalize(cluster.rootCa.certPem);
+  const it: Case = { cluster, request, ctx, present, desired };
+  if (cluster.rootCa.keyPem === '') {
+    if (desired === present && request.signingKey !== '') return keyBroughtBack(it);
+    requireExternalCa(it, present, 'current');
+  }
+  return desired === '' ? afterNoCertificate(it) : afterCertificate(it);
+}
+
+const stateOf = ({ rootCa, rootRotation, formerRoots }: Cluster): CaState =>
+  compact({ rootCa, rootRotation, formerRoots });
+
+const urlsFor = ({ request, present, ctx }: Case, rootPem: string): readonly string[] =>
+  externalUrls(request.externalCas, rootPem, present, ctx.ca.normalize);
+
+function requireExternalCa(it: Case, rootPem: string, which: string): void {
+  const urls = urlsFor(it, rootPem);
+  if (urls.length === 0 || !it.ctx.ca.externalAnswers(rootPem, urls))
+    throw invalid(
+      `there must be at least one valid, reachable external CA corresponding to the ${which} CA certificate`,
+    );
+}
+
+/** Adds the key of a root that only external CAs had. Certificates stay valid. */
+function keyBroughtBack(it: Case): CaState {
+  const read = it.ctx.ca.readRoot(it.desired, it.request.signingKey);
+  if (!read.ok) throw new Fault('Unknown', read.text);
+  return settled(it, read.keyPem);
+}
+
+function afterNoCertificate(it: Case): CaState {
+  const { cluster, request, ctx } = it;
+  if (request.forceRotate !== (cluster.spec.CAConfig.ForceRotate ?? 0))
+    return begun(it, ctx.ca.newRoot());
+  const { rootRotation } = cluster;
+  if (rootRotation !== undefined && rootRotation.keyPem === '')
+    requireExternalCa(it, ctx.ca.normalize(rootRotation.certPem), 'next');
+  return stateOf(cluster);
+}
+
+function afterCertificate(it: Case): CaState {
+  const { cluster, request, ctx, desired, present } = it;
+  const read = ctx.ca.readRoot(desired, request.signingKey);
+  if (!read.ok) throw invalid(read.text);
+  if (read.certificates !== 1)
+    throw invalid('the desired CA certificate cannot contain multiple certificates');
+  if (read.notAfter < ctx.now + yearMs) throw invalid('CA certificate expires too soon');
+  if (read.keyPem === '') requireExternalCa(it, desired, 'desired');
+  if (desired === present) return settled(it, read.keyPem);
+  // Chains with two certificates of one key do not verify. Swarm compares the keys' texts; other texts may be the same key.
+  if (read.issuer.publicKey === ctx.ca.issuerOf(present).publicKey)
+    throw invalid('Cannot update to a cert with an identical key');
+  const { rootRotation } = cluster;
+  if (rootRotation !== undefined && ctx.ca.normalize(rootRotation.certPem) === desired)
+    return { ...stateOf(cluster), rootRotation: { ...rootRotation, keyPem: read.keyPem } };
+  return begun(it, { certPem: desired, keyPem: read.keyPem });
+}
+
+/** Keeps the present root with this key, and cancels a running rotation. */
+function settled({ cluster, ctx }: Case, keyPem: string): CaState {
+  const formerRoots = formerRootsOf(cluster, ctx, cluster.rootCa.certPem);
+  return compact({ rootCa: { ...cluster.rootCa, keyPem }, formerRoots });
+}
+
+function begun(it: Case, root: RootMaterial): CaState {
+  const { cluster, ctx } = it;
+  const rootRotation: RootRotation = {
+    ...root,
+    crossSignedPem: crossSigned(it, root),
+    startedAt: ctx.now,
+  };
+  const formerRoots = formerRootsOf(cluster, ctx, root.certPem);
+  return compact({ rootCa: cluster.rootCa, rootRotation, formerRoots });
+}
+
+/** Cross-signs the new root with the present root, which all nodes trust, and never with that of a running rotation. */
+function crossSigned(it: Case, root: RootMaterial): string {
+  const { cluster, ctx, present } = it;
+  const { rootCa } = cluster;
+  let pem: string | undefined;
+  if (rootCa.keyPem !== '') pem = ctx.ca.crossSign(rootCa, root.certPem);
+  else if (root.keyPem === '')
+    throw invalid('rotating from one external CA to a different external CA is not supported');
+  else pem = ctx.ca.externalCrossSign(present, urlsFor(it, present), root);
+  if (pem === undefined)
+    throw new Fault('Internal', 'unable to generate a cross-signed certificate for root rotation');
+  return pem;
+}
+
+/** Returns the roots of cancelled rotations. It adds the root of the running rotation, and leaves out the root that is `wanted` again. */
+function formerRootsOf(
+  cluster: Cluster,
+  { now }: CaContext,
+  wanted: string,
+): readonly FormerRoot[] | undefined {
+  const { rootRotation, formerRoots = [] } = cluster;
+  const ended = rootRotation === undefined ? [] : [rootRotation.certPem];
+  const kept = formerRoots.filter(({ certPem }) => certPem !== wanted && !ended.includes(certPem));
+  const all = [
+    ...kept,
+    ...ended
+      .filter((certPem) => certPem !== wanted)
+      .map((certPem) => ({ certPem, retiredAt: now })),
+  ];
+  if (all.length > limits.formerRootsMax)
+    throw new Fault(
+      'FailedPrecondition',
+      `${formerRoots.length} root rotations were cancelled, and nodes may still have their certificates; wait until every node has renewed its certificate`,
+    );
+  return all.length === 0 ? undefined : all;
+}

@@ -1,0 +1,200 @@
+import { majorityOf } from '../../common/majority.ts';
+import type { LogForm } from '../../model/objects.ts';
+import type { Reason } from '../../model/reason.ts';
+import type { View } from '../../store/view.ts';
+import {
+  formOf,
+  isGoing,
+  isVoter,
+  leavesLead,
+  type PlacedManager,
+  placedManagers,
+} from './form.ts';
+
+/** Plans which managers' nats-servers hold a replica of the state log, as managers are promoted, demoted or lose their disks. */
+
+/** One nats-server in the JetStream cluster that stores the state log. */
+export interface LogServer {
+  /** Its ID in JetStream. A manager that has lost its disk returns with another one. */
+  readonly peer: string;
+  /** The ID of its node, or '' if the server has been silent since the present leader of the servers was elected. */
+  readonly nodeId: string;
+  readonly online: boolean;
+  /** Its copy of the log; `behind` while it is incomplete. */
+  readonly copy: 'none' | 'behind' | 'current';
+  /** Its replica has every record. JetStream calls a new one current only after the next record, or two heartbeats. */
+  readonly hasAllRecords?: boolean;
+  /** The last record in its replica; 0 if the replica is out of service, and absent if that is unknown. */
+  readonly lastRecord?: number | undefined;
+}
+export interface LogSurvey {
+  /** The configured number of copies. */
+  readonly replicas: number;
+  readonly servers: readonly LogServer[];
+  /** The node whose server leads the log; '' without a leader. */
+  readonly leader: string;
+  /** Describes what is not settled; absent when all servers are up, current and agree. */
+  readonly unsettled?: string;
+  /** Describes what is not settled among the online servers. While it is set, nothing may be changed. */
+  readonly unsettledUp?: string;
+}
+
+/** JetStream supports at most five copies. Further managers read the log and forward commands. */
+export const replicasMax = 5;
+
+/** The leader's next step to bring the log to the right servers. */
+export type MemberStep =
+  | { readonly step: 'none' }
+  | { readonly step: 'wait'; readonly why: Reason }
+  /** Close this generation, and begin the next one here. */
+  | { readonly step: 'close'; readonly form: LogForm['form'] }
+  /** Mark a manager as leaving, after which its server may be removed. */
+  | { readonly step: 'mark-leaving'; readonly nodeId: string }
+  /** End the manager's log membership: it becomes a worker, or gets a new membership. */
+  | { readonly step: 'release'; readonly nodeId: string }
+  /** Remove a server from the group, because it will not return or its manager leaves. */
+  | { readonly step: 'forget'; readonly server: string }
+  | { readonly step: 'replicas'; readonly count: number }
+  /** Let another server lead the log, so that one host does not have both leaders, or because the present one leaves. */
+  | { readonly step: 'lead-elsewhere' }
+  /** Let another manager lead, because this one becomes a worker. */
+  | { readonly step: 'yield' };
+
+const none: MemberStep = { step: 'none' };
+const wait = (why: Reason): MemberStep => ({ step: 'wait', why });
+const waitSettled = (detail: string): MemberStep => wait({ kind: 'log-unsettled', detail });
+
+/**
+ * Plans the next step from the state and the group alone, so that any leader can continue. Changes are made one at a time, and only
+ * while the group is settled (docs/internals/state-log.md).
+ * @param self the leader's node
+ * @param survey the log's servers; not used for a standalone log
+ */
+export function planMembers(view: View, self: string, survey: LogSurvey | undefined): MemberStep {
+  const { form, closed } = formOf(view);
+  if (closed) return none;
+  const placed = placedManagers(view);
+  const going = placed.filter(isGoing);
+  const staying = placed.filter((node) => !isGoing(node));
+  if (leavesLead(view, self)) return { step: 'yield' };
+  const isToGo = going.some(({ id }) => id === self);
+  if (isToGo && staying.length === 0) return none;
+  // no manager leaves before the one that takes over can vote
+  const leaving = isToGo ? [] : going;
+  return form === 'alone'
+    ? planAlone(self, staying, leaving)
+    : planSeveral(view, self, staying, leaving, survey);
+}
+
+/** Plans the next step for a standalone log. */
+function planAlone(
+  self: string,
+  staying: readonly PlacedManager[],
+  [going]: readonly PlacedManager[],
+): MemberStep {
+  if (going !== undefined) return { step: 'release', nodeId: going.id };
+  return staying.some(({ id }) => id !== self) ? { step: 'close', form: 'several' } : none;
+}
+
+/** Plans the next step for a clustered log: first it removes unknown servers and leaving managers, then it adjusts the replicas. */
+function planSeveral(
+  view: View,
+  self: string,
+  staying: readonly PlacedManager[],
+  going: readonly PlacedManager[],
+  survey: LogSurvey | undefined,
+): MemberStep {
+  if (survey === undefined) return wait({ kind: 'log-servers-silent' });
+  const unknown = survey.servers.find((server) => isUnknownServer(view, server, survey.servers));
+  if (unknown !== undefined) return { step: 'forget', server: unknown.peer };
+  const left = survey.servers.find(({ nodeId }) => nodeId !== '' && isGone(view, nodeId));
+  if (left !== undefined) return wait({ kind: 'log-server-stopping', node: left.nodeId });
+  const letGo = inOrder(going, survey).map((node): MemberStep => {
+    const others = [...staying, ...going.filter((other) => other !== node)].filter(isVoter);
+    return others.length === 1 ? { step: 'close', form: 'alone' } : planDeparture(node, survey);
+  });
+  const [first, ...more] = letGo;
+  if (first !== undefined && first.step !== 'wait') return first;
+  // a step that waits may only be waiting for the removal of another server
+  const next = more.find(({ step: each }) => each === 'mark-leaving' || each === 'forget') ?? first;
+  if (next !== undefined) return next;
+  const step = planReplicas(survey);
+  if (step.step !== 'none' || survey.leader !== self) return step;
+  const others = survey.servers.some(({ nodeId, online }) => nodeId !== self && online);
+  return others && survey.unsettledUp === undefined ? { step: 'lead-elsewhere' } : none;
+}
+
+/** Adapts the number of copies. Servers that are offline keep theirs until they return or are demoted. */
+function planReplicas({ servers, replicas, unsettledUp }: LogSurvey): MemberStep {
+  const keepers = servers.filter(({ online, copy }) => online || copy !== 'none').length;
+  const count = Math.min(replicasMax, keepers);
+  if (count === replicas) return none;
+  if (unsettledUp !== undefined) return waitSettled(unsettledUp);
+  // the number only falls after servers have left
+  return { step: 'replicas', count: Math.min(replicas + 1, count) };
+}
+
+/**
+ * Plans the end of a manager's membership. The other servers must have a majority and complete copies without it. Its server leaves the
+ * group first, so the group never depends on a server of a worker.
+ */
+function planDeparture(node: PlacedManager, survey: LogSurvey): MemberStep {
+  const own = survey.servers.find(({ nodeId }) => nodeId === node.id);
+  if (own === undefined) return { step: 'release', nodeId: node.id };
+  const members = survey.servers.length;
+  const rest = survey.servers.filter((server) => server !== own);
+  const up = rest.filter(({ online }) => online).length;
+  // a stalled server may not vote, and the group would never settle with it
+  const isWorking = own.online && node.manager.stall === undefined;
+  // the present group must agree on the removal, and the remaining one must work
+  const needed = Math.max(majorityOf(members) - (isWorking ? 1 : 0), majorityOf(members - 1));
+  const copies = rest.filter(({ copy }) => copy !== 'none').length;
+  const current = rest.filter(({ online, copy }) => online && copy === 'current').length;
+  if (up < needed || current < majorityOf(copies))
+    return wait({ kind: 'log-servers-short', up, of: members, node: node.id });
+  // a manager that is promoted again must know that this membership has ended, whichever leader removes the server
+  const forget: MemberStep =
+    node.manager.leaving === true
+      ? { step: 'forget', server: own.peer }
+      : { step: 'mark-leaving', nodeId: node.id };
+  if (!isWorking) return forget;
+  if (survey.unsettledUp !== undefined) return waitSettled(survey.unsettledUp);
+  const step = planReplicas(survey);
+  if (step.step !== 'none') return step;
+  return survey.leader === node.id ? { step: 'lead-elsewhere' } : forget;
+}
+
+/** Continues begun removals first: managers whose server has left, then those marked as leaving. */
+function inOrder(going: readonly PlacedManager[], survey: LogSurvey): readonly PlacedManager[] {
+  const rank = (node: PlacedManager): number =>
+    hasLeft(node, survey) ? 0 : node.manager.leaving === true ? 1 : 2;
+  return [...going].sort((a, b) => rank(a) - rank(b));
+}
+
+/** Reports whether the manager's server has left the group. The manager still counts as a member until the `release` step. */
+const hasLeft = ({ id }: PlacedManager, { servers }: LogSurvey): boolean =>
+  servers.every(({ nodeId }) => nodeId !== '' && nodeId !== id);
+
+/** Explains why the node's server does not have the log yet; returns '' if it has. */
+export function lacksCopy(survey: LogSurvey, nodeId: string): string {
+  const own = survey.servers.find((server) => server.nodeId === nodeId && server.online);
+  if (own === undefined) return 'its nats-server has not joined the JetStream cluster yet';
+  if (own.copy === 'current' || own.hasAllRecords === true) return '';
+  const copies = survey.servers.filter(({ copy }) => copy !== 'none').length;
+  if (own.copy === 'none' && copies >= replicasMax) return '';
+  return own.copy === 'behind'
+    ? 'its state log replica is catching up'
+    : `it is waiting for a state log replica${survey.unsettledUp === undefined ? '' : `: ${survey.unsettledUp}`}`;
+}
+
+const isGone = (view: View, nodeId: string): boolean => view.node(nodeId)?.manager === undefined;
+
+/** Reports whether an offline server belongs to no manager, or its manager has returned with another server. */
+function isUnknownServer(view: View, server: LogServer, all: readonly LogServer[]): boolean {
+  if (server.online) return false;
+  // its owner is unknown, but it has none if every manager has a known server
+  if (server.nodeId === '')
+    return placedManagers(view).every(({ id }) => all.some(({ nodeId }) => nodeId === id));
+  if (isGone(view, server.nodeId)) return true;
+  return all.some(({ nodeId, online }) => nodeId === server.nodeId && online);
+}

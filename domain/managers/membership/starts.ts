@@ -1,0 +1,64 @@
+import type { Start } from '../../model/objects.ts';
+
+/**
+ * Detects that a manager's disk was rolled back, for example to a VM snapshot. Each start of its nats-server gets a number and an ID,
+ * which the disk stores and the other managers remember. A disk that lacks what they have seen is an older copy.
+ */
+
+export type { Start };
+
+/** What other managers have seen of a manager's disk: its last start, and in `kept` the last record in its journal. */
+export interface DiskMark extends Start {
+  readonly kept: number;
+  /** The log's generation to which `kept` belongs. Absent if only the start is known, and in data of older versions. */
+  readonly generation?: number;
+}
+
+/** The start history and the journal position, as a manager's own disk has them. */
+export interface OwnDisk {
+  readonly generation: number;
+  /** Recent starts, oldest first; the last one is the present one. */
+  readonly starts: readonly Start[];
+  /** The last record in its journal; absent if that cannot be read. */
+  readonly kept?: number;
+}
+
+/** The number of starts that a disk stores. */
+export const startsKept = 64;
+
+export const isStart = ({ number, id }: { number?: unknown; id?: unknown }): boolean =>
+  Number.isSafeInteger(number) && (number as number) > 0 && /^[0-9a-f]{1,64}$/.test(String(id));
+
+/** Returns the evidence that the disk was rolled back, because others have seen a newer state of it, or undefined if there is none. */
+export function whyOlder(own: OwnDisk, seen: DiskMark | undefined): string | undefined {
+  const last = own.starts.at(-1);
+  if (seen === undefined || last === undefined) return undefined;
+  if (seen.number > last.number)
+    return older(
+      `they saw server start ${seen.number}, but the disk ends at start ${last.number - 1}`,
+    );
+  const known = own.starts.find(({ number }) => number === seen.number);
+  if (known !== undefined && known.id !== seen.id)
+    return older(`they saw server start ${seen.number} with a different ID`);
+  if (own.kept !== undefined && own.kept < seen.kept && !hasGoneOver(own, seen))
+    return older(`they saw record ${seen.kept}, but the journal ends at ${own.kept}`);
+  return undefined;
+}
+
+/**
+ * Reports whether the disk is in a later generation of the log than others have seen.
+ * Its journal may then be shorter without being older, because a manager that joins a generation starts with an empty one.
+ */
+const hasGoneOver = ({ generation }: OwnDisk, seen: DiskMark): boolean =>
+  seen.generation !== undefined && generation > seen.generation;
+
+const older = (seen: string): string =>
+  `other managers have seen a newer state of this disk (${seen})`;
+
+/** Merges a new report about a disk with the known one. A newer start replaces it. */
+export function laterMark(seen: DiskMark | undefined, told: DiskMark): DiskMark {
+  if (seen === undefined || told.number > seen.number) return told;
+  if (told.number < seen.number || told.id !== seen.id) return seen;
+  const [before = 0, now = 0] = [seen.generation, told.generation];
+  return now > before || (now === before && told.kept > seen.kept) ? told : seen;
+}

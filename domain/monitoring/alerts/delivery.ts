@@ -1,0 +1,188 @@
+import { limits } from '../../common/limits.ts';
+import type { Alert, AlertState, AlertTarget, DeferredMessage } from '../../model/alerting.ts';
+import { textDigest } from '../../orchestration/network/table-digest.ts';
+import { compact } from '../../common/compact.ts';
+import { isTemporary, type Refusal, refusalText } from '../alert-targets/recipients.ts';
+
+/*
+ * Decides what a target is sent next, and records the result. The rules:
+ *
+ * 1. A message is the difference between the open alerts and those that the target has received (`told`). So nothing queues up
+ *    during an outage of the target, and it is notified of a resolution only if it was notified of the alert.
+ * 2. An alert counts as received only after the target has accepted it. A change of leader may repeat a message, but loses none.
+ * 3. A failing target is retried with a growing back-off, and a limited number of times for the same message.
+ * 4. A mail that some recipients have deferred is repeated for those alone.
+ */
+
+export interface Message {
+  /** The message's ID, which is the same in each attempt. */
+  readonly id: string;
+  readonly status: 'firing' | 'resolved' | 'test' | 'heartbeat';
+  readonly alerts: readonly Alert[];
+  /** In the retry of a deferred mail: the only recipients that get it. */
+  readonly recipients?: readonly number[];
+}
+
+export interface Delivery {
+  /** Why the delivery failed. The text never contains the target's URL. */
+  readonly error?: string;
+  /** The delay before a retry that the target has requested. */
+  readonly retryAfterMs?: number;
+  /** The recipients for whom the mail server refused the mail. Without `error`, all others have received it. */
+  readonly refused?: readonly Refusal[];
+}
+
+/** The pauses between the attempts to send one message, ms. After the last attempt, the target waits for the next message or test. */
+const retryMs = [5_000, 15_000, 60_000, 300_000, 900_000, 1_800_000, 3_600_000] as const;
+export const attemptsMax = retryMs.length + 1;
+export const heartbeatMs = 60_000;
+/** Few enough that each alert is shown whole, or nearly so, within the smallest size limit of all receivers. */
+const alertsPerMessage = 5;
+/** The most deferred messages per target, which is enough for all open alerts. The oldest one is dropped first. */
+export const deferredMax = limits.alertsOpenMax / alertsPerMessage;
+
+const beside = (some: readonly Alert[], others: readonly Alert[]): readonly Alert[] =>
+  some.filter(({ id }) => !others.some((other) => other.id === id));
+
+/** Reports whether the alert describes an event rather than a state. No resolution is sent for an event. */
+const isEvent = ({ kind }: Alert): boolean => kind === 'release-failed';
+
+/** Returns a message with alerts that have fired or resolved since the target's last message, or undefined if there are none. */
+function newsFor({ told }: AlertTarget, open: readonly Alert[]): Message | undefined {
+  const resolved = beside(told, open).filter((alert) => !isEvent(alert));
+  const firing = beside(open, told);
+  // Firing alerts go first, so that an outage that passes to another alert never looks resolved, unless `told` is at its limit.
+  const isFiring =
+    firing.length > 0 && (resolved.length === 0 || told.length < limits.alertsOpenMax);
+  const status = isFiring ? 'firing' : 'resolved';
+  const alerts = (isFiring ? firing : resolved).slice(0, alertsPerMessage);
+  const id = `${status}-${textDigest(alerts.map((alert) => alert.id).join()).toString(36)}`;
+  return alerts.length > 0 ? { id, status, alerts } : undefined;
+}
+
+/** Returns the key by which attempts are counted. It changes with the open alerts, so each change gives a failing target new attempts. */
+const occasionOf = (message: Message, open: readonly Alert[]): string =>
+  `${message.id} ${open.at(-1)?.id}`;
+
+/** Returns the deferred mails, without the alerts whose resolution was sent meanwhile, because they would arrive after it. */
+const deferredOf = ({ deferred = [], told }: AlertTarget): readonly DeferredMessage[] =>
+  deferred.flatMap((one) => {
+    const ended = beside(one.alerts, told).filter((alert) => !isEvent(alert));
+    const alerts = one.status === 'firing' ? beside(one.alerts, ended) : one.alerts;
+    return alerts.length > 0 ? { ...one, alerts } : [];
+  });
+
+/**
+ * Returns the message to send to the target next, or undefined if none is due.
+ * @param isBeatDue Whether it is time for a heartbeat.
+ */
+export function messageFor(
+  target: AlertTarget,
+  open: readonly Alert[],
+  now: number,
+  isBeatDue: boolean,
+): Message | undefined {
+  const { type, test, failure } = target;
+  // A test skips the back-off, because a user waits for it and may just have fixed the target.
+  if (test?.isDone === false) return { id: `test-${test.id}`, status: 'test', alerts: [] };
+  if (type === 'heartbeat')
+    return isBeatDue ? { id: 'heartbeat', status: 'heartbeat', alerts: [] } : undefined;
+  const news = newsFor(target, open);
+  // New messages go before deferred ones, so that one recipient's full mailbox does not delay the others.
+  if (news === undefined) return deferredOf(target).find(({ retryAt }) => now >= retryAt);
+  if (failure === undefined) return news;
+  const isExhausted =
+    failure.messageId === occasionOf(news, open) && failure.attempts >= attemptsMax;
+  return isExhausted || now < failure.retryAt ? undefined : news;
+}
+
+/** Records which recipients still lack a mail, after an attempt that others have accepted, or after a retry. */
+function withRecipients(
+  target: AlertTarget,
+  { id, status, alerts, recipients: asked }: Message,
+  { error, refused = [] }: Delivery,
+  now: number,
+): AlertTarget {
+  const temporary = refused.filter(isTemporary);
+  const permanent = refused.filter((one) => !isTemporary(one));
+  const hasFailedForAll = error !== undefined && refused.length === 0;
+  const recipients = hasFailedForAll ? (asked ?? []) : temporary.map((one) => one.id);
+  const cause = hasFailedForAll ? error : refusalText(temporary);
+  const before = deferredOf(target);
+  const attempts = (before.find((one) => one.id === id)?.attempts ?? 0) + 1;
+  const deferred = before.filter((one) => one.id !== id);
+  // a retry says nothing about the recipients that it has left out
+  let undelivered = asked ? target.undelivered : undefined;
+  if (permanent.length > 0) undelivered = refusalText(permanent);
+  // a test is not repeated: its user has seen the result
+  if (recipients.length > 0 && (status === 'firing' || status === 'resolved')) {
+    const retryAt = now + (retryMs[attempts - 1] ?? 0);
+    if (attempts < attemptsMax)
+      deferred.push({ id, status, alerts, recipients, error: cause, attempts, retryAt });
+    else undelivered = cause;
+  }
+  return compact({
+    ...target,
+    deferred: deferred.length > 0 ? deferred.slice(-deferredMax) : undefined,
+    undelivered,
+  });
+}
+
+/** Returns the target with the result of one delivery attempt recorded. */
+function delivered(
+  target: AlertTarget,
+  open: readonly Alert[],
+  message: Message,
+  result: Delivery,
+  now: number,
+): AlertTarget {
+  // The result of retrying a deferred mail concerns only its recipients, not the target as a whole.
+  if (message.recipients) return withRecipients(target, message, result, now);
+  const { status, alerts } = message;
+  const { told, failure } = target;
+  const error = result.error?.slice(0, limits.statusTextLengthMax);
+  const isTest = message.id === `test-${target.test?.id}`;
+  const test = isTest
+    ? target.test && compact({ ...target.test, isDone: true, error })
+    : target.test;
+  if (error === undefined) {
+    const ended = [...alerts, ...beside(told, open).filter(isEvent)];
+    const known = [...beside(told, ended), ...(status === 'firing' ? alerts : [])];
+    // only the first of a series of heartbeats is written to the state
+    const sentAt = status === 'heartbeat' && !failure ? (target.sentAt ?? now) : now;
+    const accepted = compact({ ...target, test, told: known, sentAt, failure: undefined });
+    return withRecipients(accepted, message, result, now);
+  }
+  // the same failure would add a record to the state every minute
+  if (status === 'heartbeat' && failure?.error === error) return target;
+  const messageId = occasionOf(message, open);
+  const attempts = failure?.messageId === messageId ? failure.attempts + 1 : 1;
+  // the target may ask for a longer pause, but cannot silence the swarm for more than an hour
+  const pauseMs = Math.max(
+    retryMs[attempts - 1] ?? 0,
+    Math.min(result.retryAfterMs ?? 0, 3_600_000),
+  );
+  const since = failure?.since ?? now;
+  return compact({
+    ...target,
+    test,
+    failure: { error, since, messageId, attempts, retryAt: now + pauseMs },
+  });
+}
+
+export interface Sent {
+  readonly name: string;
+  readonly message: Message;
+  readonly result: Delivery;
+}
+
+/** Records delivery results in the current targets, which users may have changed since the messages were sent. */
+export const withResults = (
+  { targets, open }: AlertState,
+  results: readonly Sent[],
+  now: number,
+): readonly AlertTarget[] =>
+  targets.map((target) => {
+    const sent = results.find(({ name }) => name === target.name);
+    return sent ? delivered(target, open, sent.message, sent.result, now) : target;
+  });

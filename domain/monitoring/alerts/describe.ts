@@ -1,0 +1,55 @@
+import type { Alert } from '../../model/alerting.ts';
+import { textDigest } from '../../orchestration/network/table-digest.ts';
+import { printableLine } from '../../common/printable.ts';
+import type { Problem } from '../problems/problem.ts';
+import { backupPlanOf, copiesFiles } from '../../spec/labels/backup.ts';
+import type { View } from '../../store/view.ts';
+import { listed, withoutTokens } from '../../common/words.ts';
+
+const lengthMax = { title: 200, text: 700, effects: 400 } as const;
+
+const titleOf = ({ name, what }: Problem): string => `${name} ${what}`;
+
+/** Replaces the errors of failed database dumps in the text, because they quote the output of the dump command. */
+function withoutOutput(view: View, text: string): string {
+  const errors = [...view.list('task')].flatMap(({ spec, status }) => {
+    const plan = backupPlanOf(spec);
+    return plan && !copiesFiles(plan.method) && status.state === 'failed' ? (status.err ?? []) : [];
+  });
+  return errors
+    .sort((a, b) => b.length - a.length)
+    .reduce((rest, error) => rest.replaceAll(error, 'its dump has failed'), text);
+}
+
+/** Returns the effects (problems caused by another) whose titles fit into their cause's alert. The others need alerts of their own. */
+export function nameable(effects: readonly Problem[]): readonly Problem[] {
+  let length = 0;
+  return effects.filter(
+    (one) => one.ids.length <= 1 && (length += titleOf(one).length + 2) < lengthMax.effects,
+  );
+}
+
+/** Builds the alert for a problem. Its text also lists `effects`, the problems that result from it. */
+export function alertOf(
+  view: View,
+  problem: Problem & { readonly since: number },
+  effects: readonly Problem[],
+  now: number,
+): Alert {
+  const { kind, severity, since, why, alertText = why, subjects, next } = problem;
+  const titles = listed(effects.map(titleOf), effects.length);
+  const also = effects.length > 0 ? ` As a result, ${titles}.` : '';
+  return {
+    id: textDigest(`${subjects.join()} ${now}`).toString(36),
+    kind,
+    severity: effects.some((one) => one.severity === 'critical') ? 'critical' : severity,
+    title: printableLine(titleOf(problem).slice(0, lengthMax.title)),
+    text: printableLine(
+      withoutTokens(withoutOutput(view, alertText)).slice(0, lengthMax.text) + also,
+    ),
+    next: printableLine(next),
+    since,
+    subjects,
+    effects: effects.flatMap((one) => one.subjects),
+  };
+}

@@ -1,0 +1,173 @@
+import { isId } from '../../common/ids.ts';
+import { isRebooting } from '../../spec/labels/reboot.ts';
+import type { Alert } from '../../model/alerting.ts';
+import { isJob, jobRunOf } from '../../model/mode.ts';
+import type { Service } from '../../model/objects.ts';
+import { currentIn, exitsIn, healthIn, presentSlots } from '../../orchestration/replicas/exits.ts';
+import { failureWindowMs } from '../../orchestration/replicas/health.ts';
+import type { Slot } from '../../orchestration/replicas/slot.ts';
+import { replicasOf } from '../../orchestration/planners/sleep.ts';
+import { isActive } from '../../orchestration/planners/update-state.ts';
+import { endsOfPath, isPathUndecided } from '../problems/networks.ts';
+import { lostNodesOf } from '../problems/shortage.ts';
+import { isDone, isWorking, slotsInUse } from '../problems/slots.ts';
+import type { Problem } from '../problems/problem.ts';
+import { domainsOf } from '../../proxy/status.ts';
+import { awaitedBy } from '../../orchestration/scheduler/start-order.ts';
+import { homesOf } from '../../store/homes.ts';
+import { isNodeUp } from '../../store/lookups.ts';
+import type { View } from '../../store/view.ts';
+import { isFailure, isTerminal, isWanted } from '../../common/task-state.ts';
+import { shortenedInTests } from '../../common/test-waits.ts';
+import { activeBackupOf } from '../../volumes/backups/backup.ts';
+import { volumeWord } from '../../orchestration/volume-placement/directories.ts';
+import { mountsOf } from '../../orchestration/volume-placement/mounts.ts';
+
+/**
+ * Checks a problem against the cluster state: whether routine work explains it, and whether it is really over.
+ * A subject is what a problem concerns, written as `noun/id`, for example `node/<id>`.
+ */
+
+/**
+ * Grace periods for routine work, ms. `interrupted` expires early enough for an alert within five minutes.
+ * `unstarted` applies to what has never run, and so is not down.
+ */
+export const plannedMs = { interrupted: 270_000, unstarted: 900_000 } as const;
+
+/** How long a task has to run before its service counts as recovered, ms. */
+const probationMs = shortenedInTests(60_000);
+
+function parts(subject: string): readonly [noun: string, id: string] {
+  const at = subject.indexOf('/');
+  return [subject.slice(0, at), subject.slice(at + 1)];
+}
+
+/** Reports whether every slot that does not work yet is only waiting for its first image, health check or dependency. */
+const isFirstStart = (view: View, service: Service, now: number): boolean =>
+  slotsInUse(view, service).every((slot) => {
+    const task = currentIn(slot);
+    if (task === undefined || isWorking(view, slot, now)) return true;
+    const isNew = !task.replaces && !task.byUpdate && task.runningAt === undefined;
+    const isOnItsWay = isNodeUp(view, task.nodeId) || awaitedBy(task, view) !== undefined;
+    return isNew && isOnItsWay && isWanted(task.desired);
+  });
+
+/** Reports whether the service was just deployed or scaled, or waits for the backup or the move of a volume. */
+function isBusy(view: View, service: Service, since: number): boolean {
+  const tasks = [...view.tasksOfService(service.id)];
+  // The service's restart policy has given up.
+  if (tasks.length > 0 && !tasks.some(({ desired }) => isWanted(desired))) return false;
+  if (isActive(service) || since - service.meta.updatedAt < 60_000) return true;
+  return mountsOf(service).some(
+    ({ Source = '' }) => view.get('home', Source)?.transfer ?? activeBackupOf(view, Source),
+  );
+}
+
+/** Returns how long routine work may cause the problem without an alert, in ms, or undefined if there is no such work. */
+export function graceOf(view: View, problem: Problem, now: number): number | undefined {
+  const { kind, ids, missing, subjects, causes = [], since = 0 } = problem;
+  const nodes = [...subjects, ...causes].map(parts).filter(([noun]) => noun === 'node');
+  // a reboot pauses a node until its running jobs have ended
+  if (
+    (kind === 'jobs-blocked' || kind === 'run-missed') &&
+    [...view.list('node')].some(isRebooting)
+  )
+    return plannedMs.unstarted;
+  const isOfReboot =
+    kind === 'no-leader' || kind === 'domain-failing'
+      ? [...view.list('node')].some(isRebooting)
+      : nodes.some(([, id]) => isRebooting(view.node(id)));
+  if (isOfReboot) return plannedMs.interrupted;
+  // The backup is only waiting for its turn.
+  if (kind === 'backup-failed' && ids.length > 0 && missing === 0) return plannedMs.unstarted;
+  if (kind !== 'service-short') return undefined;
+  const services = ids.flatMap((id) => view.service(id) ?? []);
+  if (!services.every((one) => isBusy(view, one, since))) return undefined;
+  return services.every((one) => isFirstStart(view, one, now) && slotsInUse(view, one).length > 0)
+    ? plannedMs.unstarted
+    : plannedMs.interrupted;
+}
+
+/** Reports whether a run of the job is in progress. The next run hides the last one's failure, but does not resolve it. */
+function isAtWork(view: View, job: Service): boolean {
+  if (!isJob(job) || jobRunOf(job) === 0) return false;
+  const run = presentSlots(view, job).flatMap(({ tasks }) => tasks);
+  return (
+    run.length === 0 ||
+    run.some(({ desired, status }) => isWanted(desired) && !isTerminal(status.state))
+  );
+}
+
+/** Reports whether the slot has yet to prove that it keeps running. An update also hides a problem, until the new tasks fail too. */
+function isOnProbation(view: View, slot: Slot, wasLooping: boolean, now: number): boolean {
+  if (isDone(view, slot, now)) return false;
+  const { state, forMs } = healthIn(view, slot, now);
+  if (state !== 'up' || forMs < probationMs) return true;
+  const last = exitsIn(slot).at(-1);
+  return (
+    wasLooping && last !== undefined && isFailure(last.state) && now - last.at < failureWindowMs
+  );
+}
+
+/**
+ * Reports whether it is too early to call the subject recovered, although it has no problem at the moment.
+ * @param kind The kind of the subject's last problem.
+ */
+export function isUndecided(view: View, subject: string, kind: string, now: number): boolean {
+  const [noun, id] = parts(subject);
+  // a drain silences a node, but does not bring it back
+  if (noun === 'node' || noun === 'network-failing')
+    return view.node(id) !== undefined && !isNodeUp(view, id);
+  if (noun === 'data-path-blocked') return isPathUndecided(view, id);
+  const service = view.service(id);
+  if (service === undefined) return false;
+  if (noun === 'update') return isActive(service);
+  if (noun === 'job-failed' || noun === 'backup-failed') return isAtWork(view, service);
+  if (noun !== 'service' && noun !== 'down') return false;
+  const isLoop = kind === 'tasks-failing';
+  const slots = slotsInUse(view, service);
+  return (
+    lostNodesOf(view, service, slots).length > 0 ||
+    slots.some((slot) => isOnProbation(view, slot, isLoop, now))
+  );
+}
+
+function endingOfService(
+  view: View,
+  service: Service | undefined,
+  now: number,
+): string | undefined {
+  if (service === undefined) return 'The service was removed.';
+  if (isJob(service)) return undefined;
+  if (service.spec.Mode.Replicated && replicasOf(service) === 0)
+    return 'The service was scaled to zero.';
+  return slotsInUse(view, service).some((slot) => isWorking(view, slot, now))
+    ? undefined
+    : 'The service has no running task, and needs none now.';
+}
+
+function endingOfSubject(view: View, subject: string, now: number): string | undefined {
+  const [noun, id] = parts(subject);
+  if (noun === 'node' || noun === 'network-failing')
+    return view.node(id) ? undefined : 'The node was removed.';
+  if (noun === 'data-path-blocked')
+    return endsOfPath(id).every((end) => view.node(end)) ? undefined : 'The node was removed.';
+  if (['service', 'down', 'update', 'jobs-blocked', 'job-failed', 'run-missed'].includes(noun))
+    return endingOfService(view, view.service(id), now);
+  if (noun === 'domain-failing')
+    return domainsOf(view, now).some(({ ID }) => ID === id) ? undefined : 'Its route was removed.';
+  if (noun === 'volume-left-behind')
+    return 'Its copy was adopted or pruned, or its node was removed. A removed node keeps it on its disk.';
+  if (noun === 'backup-failed' && isId(id)) return endingOfService(view, view.service(id), now);
+  if (noun === 'disk-low' && isId(id) && !view.node(id)) return 'The node was removed.';
+  if (noun !== 'volume-unavailable' && noun !== 'volume-notice') return undefined;
+  const home = [...view.list('home')].find((one) => `volume ${volumeWord(one.id)}` === id);
+  const isBack = (home ? homesOf(home) : []).some(
+    ({ state, nodeId }) => state === 'live' && isNodeUp(view, nodeId),
+  );
+  return isBack ? undefined : 'The volume has not returned, but no service waits for it now.';
+}
+
+/** Returns why an alert was closed without a recovery, such as a removed service, or undefined if everything in it works again. */
+export const endingOf = (view: View, { subjects }: Alert, now: number): string | undefined =>
+  subjects.map((one) => endingOfSubject(view, one, now)).find(Boolean);

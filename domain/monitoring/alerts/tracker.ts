@@ -1,0 +1,187 @@
+import { limits } from '../../common/limits.ts';
+import type { Alert, PendingSubject } from '../../model/alerting.ts';
+import type { Problem } from '../problems/problem.ts';
+import type { View } from '../../store/view.ts';
+import { shortenedInTests } from '../../common/test-waits.ts';
+import { alertOf, nameable } from './describe.ts';
+import { graceOf, isUndecided, plannedMs } from './relations.ts';
+
+/**
+ * Delays, in ms. A problem raises an alert when it has existed for `lasted`, and this manager has observed it for `seen`.
+ * It is over when it has been absent for `gone`. The problems that it caused (its effects) then have until `lasted` to recover.
+ */
+export const waitMs = {
+  lasted: shortenedInTests(60_000),
+  seen: shortenedInTests(30_000),
+  gone: shortenedInTests(20_000),
+} as const;
+/** How much of the limit of open alerts is reserved for critical ones. */
+const reserved = 10;
+
+/** When this manager has observed a problem of one subject. A subject is what a problem concerns, such as `service/<id>`. */
+interface Sighting {
+  readonly firstAt: number;
+  /** When its first problem began. One outage may pass through several problems and alerts. */
+  readonly since: number;
+  /** The last time at which it had a problem, or had not shown that it works. */
+  readonly lastAt: number;
+  readonly kind: string;
+}
+type Dated = Problem & { readonly since: number };
+
+/** Migrates a stored alert. Version 0.1 gave a stopped update the subject of its service, which hid every later outage. */
+const upgraded = (alert: Alert): Alert =>
+  alert.kind === 'update-stopped'
+    ? { ...alert, subjects: alert.subjects.map((one) => one.replace(/^service\//, 'update/')) }
+    : alert;
+
+const namedIn = (alerts: readonly Alert[]): ReadonlySet<string> =>
+  new Set(alerts.flatMap(({ subjects, effects }) => [...subjects, ...effects]));
+
+/** Returns the subjects that need no new alert. The alert for a flapping node covers its brief outages, but not one that lasts. */
+function coveredBy(
+  open: readonly Alert[],
+  problems: readonly Problem[],
+  now: number,
+): ReadonlySet<string> {
+  const lasting = new Set(
+    problems.flatMap(({ kind, since = now, subjects }) =>
+      kind !== 'node-resting' && now - since >= waitMs.lasted ? subjects : [],
+    ),
+  );
+  return new Set(
+    open.flatMap(({ kind, subjects, effects }) => [
+      ...subjects.filter((one) => kind !== 'node-resting' || !lasting.has(one)),
+      ...effects,
+    ]),
+  );
+}
+
+/**
+ * Turns problems into alerts. An alert covers only what its message has named, and only until that works again, so it hides nothing.
+ * The tracker remembers only when it has seen each subject, so a new one continues with the stored alerts and pending subjects.
+ */
+export class AlertTracker {
+  readonly #sightings = new Map<string, Sighting>();
+  #lookedAt = 0;
+
+  /** Takes over an earlier leader's pending subjects, before the first check. An entry older than the longest delay is stale. */
+  resume(pending: readonly PendingSubject[], now: number): void {
+    if (this.#lookedAt > 0) return;
+    for (const { subject, kind, since } of pending)
+      if (now - since < plannedMs.unstarted)
+        this.#sightings.set(subject, { firstAt: now, since, lastAt: now, kind });
+  }
+
+  /** Returns the oldest subjects that still wait for an alert. Recent ones are left out, to save writes. */
+  pending(open: readonly Alert[], now: number): readonly PendingSubject[] {
+    const named = namedIn(open);
+    return [...this.#sightings]
+      .map(([subject, { kind, since }]) => ({ subject, kind, since }))
+      .filter(({ subject }) => !named.has(subject) && !this.#isOver(subject, now, waitMs.gone))
+      .filter(({ since }) => now - since >= waitMs.lasted)
+      .sort((a, b) => a.since - b.since)
+      .slice(0, limits.alertsOpenMax);
+  }
+
+  /** Returns the new list of open alerts: the `stored` ones that are unresolved, and those that are due for the `found` problems. */
+  next(
+    view: View,
+    found: readonly Problem[],
+    stored: readonly Alert[],
+    now: number,
+    isSilenced: boolean,
+  ): readonly Alert[] {
+    const problems = found.filter(({ severity }) => severity !== 'notice');
+    const before = stored.map(upgraded);
+    this.#observe(view, problems, before, now);
+    const open = before.flatMap((alert) => this.#remainder(alert, now));
+    // a silence holds back new alerts; open ones still resolve
+    if (isSilenced) return open;
+    const covered = coveredBy(open, problems, now);
+    const fresh = problems
+      .map((one) => ({ ...one, subjects: one.subjects.filter((subject) => !covered.has(subject)) }))
+      .filter(({ subjects }) => subjects.length > 0)
+      .map((one) => ({ ...one, since: Math.min(one.since ?? now, this.#earliest(one, 'since')) }));
+    for (const alert of this.#due(view, fresh, now)) {
+      const room = limits.alertsOpenMax - (alert.severity === 'critical' ? 0 : reserved);
+      if (open.length < room) open.push(alert);
+    }
+    return open;
+  }
+
+  #observe(view: View, problems: readonly Problem[], open: readonly Alert[], now: number): void {
+    const sightings = this.#sightings;
+    // a new leader assumes that the stored alerts still hold, so an election resolves none
+    for (const { subjects, effects, kind, since } of open)
+      for (const subject of [...subjects, ...effects])
+        if (!sightings.has(subject))
+          sightings.set(subject, { firstAt: now, since, lastAt: now, kind });
+    // a problem that is not visible is not yet over: a restart loop runs between its crashes
+    for (const [subject, one] of sightings)
+      if (!this.#isOver(subject, now, waitMs.gone) && isUndecided(view, subject, one.kind, now))
+        sightings.set(subject, { ...one, lastAt: now });
+    for (const { subjects, kind, since = now } of problems)
+      for (const subject of subjects) {
+        const known = this.#isOver(subject, now, waitMs.gone) ? undefined : sightings.get(subject);
+        sightings.set(subject, { firstAt: now, since, ...known, lastAt: now, kind });
+      }
+    // the sightings of open alerts stay, because they time the recovery of their effects
+    const stored = namedIn(open);
+    for (const subject of sightings.keys())
+      if (!stored.has(subject) && this.#isOver(subject, now, waitMs.gone))
+        sightings.delete(subject);
+    this.#lookedAt = now;
+  }
+
+  /** Reports whether the subject has had no problem for `ms`. A check must have found none: a long gap between checks proves nothing. */
+  #isOver(subject: string, now: number, ms: number): boolean {
+    const { lastAt = Number.NEGATIVE_INFINITY } = this.#sightings.get(subject) ?? {};
+    return lastAt < this.#lookedAt && now - lastAt >= ms;
+  }
+
+  /** Returns the alert without its recovered subjects and effects, or an empty list if it is resolved. */
+  #remainder(alert: Alert, now: number): Alert[] {
+    const lasting = (some: readonly string[], ms: number): readonly string[] =>
+      some.filter((one) => !this.#isOver(one, now, ms));
+    const [subjects, effects] = [
+      lasting(alert.subjects, waitMs.gone),
+      lasting(alert.effects, waitMs.gone),
+    ];
+    if (subjects.length > 0) return [{ ...alert, subjects, effects }];
+    // an effect that outlasts this wait gets its own alert in the same step
+    const isRecovering = effects.length > 0 && lasting(alert.subjects, waitMs.lasted).length > 0;
+    return isRecovering ? [{ ...alert, effects }] : [];
+  }
+
+  /** Returns the alerts that are due. A problem that results from another new one is listed in that one's alert. */
+  #due(view: View, fresh: readonly Dated[], now: number): readonly Alert[] {
+    const effectsOf = (cause: Problem): readonly Problem[] =>
+      nameable(fresh.filter(({ causes }) => causes?.some((one) => cause.subjects.includes(one))));
+    const due = fresh.filter((one) => this.#isDue(view, one, now));
+    const explained = new Set(fresh.flatMap(effectsOf));
+    const roots = due.filter((one) => !explained.has(one));
+    const named = new Set(roots.flatMap(effectsOf));
+    // an effect waits for the alert of its cause, unless that cause is itself only an effect
+    const awaitsCause = (one: Problem): boolean =>
+      fresh.some((cause) => !named.has(cause) && effectsOf(cause).includes(one));
+    // routine work may excuse the cause for longer than an outage may go unreported
+    const hasWaitedEnough = ({ since }: Dated): boolean => now - since >= plannedMs.interrupted;
+    const unnamed = due.filter((one) => explained.has(one) && !named.has(one));
+    const alone = unnamed.filter((one) => hasWaitedEnough(one) || !awaitsCause(one));
+    return [
+      ...roots.map((one) => alertOf(view, one, effectsOf(one), now)),
+      ...alone.map((one) => alertOf(view, one, [], now)),
+    ];
+  }
+
+  #earliest({ subjects }: Problem, time: 'firstAt' | 'since'): number {
+    return Math.min(...subjects.map((one) => this.#sightings.get(one)?.[time] ?? 0));
+  }
+
+  #isDue(view: View, problem: Dated, now: number): boolean {
+    // after an election, the stored state looks worse than it is until the nodes have reported
+    const isSeen = now - this.#earliest(problem, 'firstAt') >= waitMs.seen;
+    return isSeen && now - problem.since >= (graceOf(view, problem, now) ?? waitMs.lasted);
+  }
+}

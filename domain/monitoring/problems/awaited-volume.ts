@@ -1,0 +1,58 @@
+import type { Task } from '../../model/objects.ts';
+import { backupPlanOf } from '../../spec/labels/backup.ts';
+import { type Home, homesOf } from '../../store/homes.ts';
+import type { View } from '../../store/view.ts';
+import { claimsOf } from '../../orchestration/volume-placement/claims.ts';
+import { hostOfCopy } from '../../orchestration/volume-placement/copies.ts';
+import { volumeWord } from '../../orchestration/volume-placement/directories.ts';
+import { pinnedPathsOf } from '../../orchestration/volume-placement/host-paths.ts';
+import { conditionOf, onNode } from '../../orchestration/volume-placement/notices.ts';
+import { volumeSubject } from './problem.ts';
+
+export interface AwaitedVolume {
+  /** The words that follow "waiting for" in a message. */
+  readonly text: string;
+  /** The subject of the volume's own problem, if the volume is unavailable. */
+  readonly subject?: string;
+  readonly nodeId?: string;
+}
+
+/** Reports whether the volume or its node has returned since the task got its error, which then still advises to replace the data. */
+const isBackFor = (view: View, home: Home, { meta }: Task): boolean =>
+  homesOf(home).some(
+    ({ nodeId, confirmedAt = 0 }) =>
+      Math.max(confirmedAt, view.node(nodeId)?.backAt ?? 0) > meta.updatedAt,
+  );
+
+/** Returns the volume or host path that keeps a task from running, if there is one. */
+export function awaitedVolume(view: View, task: Task): AwaitedVolume | undefined {
+  const { volume } = backupPlanOf(task.spec) ?? {};
+  const homes = (volume ? [volume] : claimsOf(view, task).map(({ name }) => name)).flatMap(
+    (name) => view.get('home', name) ?? [],
+  );
+  for (const home of homes)
+    for (const copy of homesOf(home)) {
+      const [word, host] = [volumeWord(home.id), hostOfCopy(view, copy)];
+      const condition = conditionOf(view.node(copy.nodeId));
+      if (copy.mark && condition === undefined)
+        return {
+          text: `volume ${word}, which is outdated on node ${host}`,
+          subject: volumeSubject(word),
+        };
+      if (copy.state !== 'missing' && condition === undefined) continue;
+      const where = condition
+        ? ` ${onNode(host, condition)}`
+        : `, which is missing on node ${host}`;
+      return { text: `volume ${word}${where}`, subject: volumeSubject(word), nodeId: copy.nodeId };
+    }
+  for (const pin of pinnedPathsOf(view, task)) {
+    const condition = conditionOf(view.node(pin.nodeId));
+    if (condition === undefined) continue;
+    return { text: `${pin.path} ${onNode(hostOfCopy(view, pin), condition)}`, nodeId: pin.nodeId };
+  }
+  // The task's own error is not quoted in these cases: it explains why no node fits, but may also advise to delete a copy.
+  const unclear = homes.find(
+    (home) => home.copies.length !== 1 || homesOf(home).length !== 1 || isBackFor(view, home, task),
+  );
+  return unclear && { text: `a node that can use volume ${volumeWord(unclear.id)}` };
+}

@@ -1,0 +1,69 @@
+import { isGlobal, jobEndOf } from '../../model/mode.ts';
+import { type Service, taskName } from '../../model/objects.ts';
+import { exitsIn, hasAttempts, presentSlots } from '../../orchestration/replicas/exits.ts';
+import { failuresMin, seriesStartOf } from '../../orchestration/replicas/health.ts';
+import { completionOf, isIdle, type Slot } from '../../orchestration/replicas/slot.ts';
+import { shellWord } from '../../common/shell.ts';
+import { scheduleOf } from '../../spec/labels/schedule.ts';
+import type { View } from '../../store/view.ts';
+import { exitCount, failureText, lastExitText, lastFailure } from '../../orchestration/planners/failure.ts';
+import { counted } from '../../common/words.ts';
+import { patienceMs, type Found } from './problem.ts';
+
+/** A job's first failure is reported after this time, even if the attempts since are too slow for a restart loop, ms. */
+const retriedMs = 180_000;
+
+/** Finds a job that keeps failing. The default restart policy retries it forever, so it would never count as failed. */
+export function retriedJobProblems(view: View, job: Service, now: number): readonly Found[] {
+  const sinceIn = (slot: Slot): number => job.failingSince ?? seriesStartOf(exitsIn(slot)) ?? now;
+  const failing = presentSlots(view, job).filter((slot) => {
+    // a schedule may replace each run before its attempts are used up
+    if (hasAttempts(slot) && sinceIn(slot) >= (job.executedAt ?? 0)) return false;
+    const exits = exitsIn(slot);
+    const isLong = exits.length >= failuresMin || now - sinceIn(slot) >= retriedMs;
+    return exits.length > 0 && isLong && !isIdle(slot) && completionOf(slot) === undefined;
+  });
+  const [first] = failing;
+  if (first === undefined) return [];
+  const { Name: name } = job.spec;
+  const why = `${lastExitText(first)}. This run has failed ${counted(exitCount(first), 'time')}, and is still being retried. Read docker service logs ${shellWord(name)}.`;
+  const since = sinceIn(first);
+  const missing = failing.length;
+  return [{ kind: 'job-failed', name, what: 'keeps failing', since, why, ids: [job.id], missing }];
+}
+
+/** Finds slots of the present run that failed for good, and a scheduled run that has not begun. */
+export function jobProblems(view: View, service: Service, now: number): readonly Found[] {
+  const slots = presentSlots(view, service);
+  const failed = slots.filter((slot) => isIdle(slot) && completionOf(slot) === undefined);
+  const given = failed.flatMap(({ tasks }) => tasks).sort((a, b) => a.status.at - b.status.at);
+  const failure = lastFailure(given);
+  const last = failure ?? (isGlobal(service) ? undefined : given.at(-1));
+  const about = { name: service.spec.Name, ids: [service.id] };
+  const problems: Found[] = [];
+  const end = jobEndOf(service);
+  const stopped = end ? `was stopped: ${end.cause}` : 'has lost its node';
+  if (last !== undefined)
+    problems.push({
+      ...about,
+      kind: 'job-failed',
+      what: `has ${counted(failed.length, 'failed task')}`,
+      since: last.meta.updatedAt,
+      why: `${failure ? failureText(last) : `${taskName(last)} ${last.isCancelled ? 'was cancelled' : stopped}`}. Run it again with docker service update --force ${shellWord(service.spec.Name)}.`,
+      missing: failed.length,
+    });
+  const dueAt = scheduleOf(service.spec) && service.nextRunAt;
+  if (dueAt !== undefined && now - dueAt >= patienceMs) {
+    const isAtWork = slots.some((slot) => !isIdle(slot));
+    problems.push({
+      ...about,
+      kind: 'run-missed',
+      what: 'missed a run',
+      since: dueAt,
+      why: isAtWork
+        ? 'The previous run has not finished. The label natswarm.schedule.overlap sets the overlap policy.'
+        : 'The run will start as soon as the swarm has a leader.',
+    });
+  }
+  return problems;
+}

@@ -1,0 +1,89 @@
+import { isRecoveryOn, type Recovery, recoveryOf } from '../../model/recovery.ts';
+import type { VolumeHome } from '../../model/volume-home.ts';
+import { accessOf, repositoryProblem, storageDigest } from '../../volumes/recovery/repository.ts';
+import { outputMark } from '../../volumes/recovery/verify-plan.ts';
+import { shellWord } from '../../common/shell.ts';
+import { homesOf } from '../../store/homes.ts';
+import type { View } from '../../store/view.ts';
+import { backupJobOf } from '../../volumes/backups/backup.ts';
+import { slotsMounting, volumePolicyOf } from '../../orchestration/volume-placement/claims.ts';
+import { hostOfCopy } from '../../orchestration/volume-placement/copies.ts';
+import { volumeWord } from '../../orchestration/volume-placement/directories.ts';
+import { listed } from '../../common/words.ts';
+import type { Found } from './problem.ts';
+
+/** How long a backup of the state may take before it is overdue, ms. The upload of new images may take long. */
+const overdueMs = 3_600_000;
+
+export const isStateOverdue = ({ nextRunAt }: Recovery, now: number): boolean =>
+  nextRunAt !== undefined && now - nextRunAt > overdueMs;
+
+const failed = (name: string, what: string, why: string, since?: number): Found => ({
+  kind: 'backup-failed',
+  name,
+  what,
+  why,
+  ...(since !== undefined && { since }),
+});
+
+/** Finds failed verifications, failed backups of the state and images, volumes that lost their backup, and an outdated recovery file. */
+export function recoveryProblems(view: View, now: number): readonly Found[] {
+  const problems = [...view.list('home')].flatMap(({ id, verification }) => {
+    const { at, error } = verification?.last ?? {};
+    if (error === undefined || backupJobOf(view, id) === undefined) return [];
+    const why = `Cause: ${error.split(outputMark)[0]}. Test it again with natswarm volume verify ${shellWord(volumeWord(id))}.`;
+    return failed(`The backup of volume ${volumeWord(id)}`, 'has failed its test', why, at);
+  });
+  const recovery = recoveryOf(view);
+  if (recovery === undefined || !isRecoveryOn(view)) return problems;
+  const { state, images, nextRunAt } = recovery;
+  const add = (name: string, what: string, cause: string | undefined, since?: number): void => {
+    if (cause !== undefined)
+      problems.push(
+        failed(name, what, `Cause: ${cause}. Try again with natswarm recovery backup.`, since),
+      );
+  };
+  const late = isStateOverdue(recovery, now) ? 'its run has not ended' : undefined;
+  add('The backup of the swarm’s state', 'has failed', state?.error);
+  add('The backup of the swarm’s state', 'is overdue', state?.error ? undefined : late, nextRunAt);
+  add('The backup of images', 'has failed', state?.error ? undefined : images?.error);
+  add('The backup of images', 'has failed its test', images?.test?.error, images?.test?.at);
+  return [...problems, ...lostCoverage(view), ...outdatedFile(view, recovery)];
+}
+
+/** Finds volumes that lost their backup job because they became split or untracked. No failing backup would reveal that. */
+const lostCoverage = (view: View): readonly Found[] =>
+  [...view.list('home')]
+    .filter(
+      ({ id, lastBackupAt, isExcluded }) => lastBackupAt && !isExcluded && !backupJobOf(view, id),
+    )
+    .flatMap((home) => {
+      const why = whyUncovered(view, home);
+      return why
+        ? failed(
+            `Volume ${volumeWord(home.id)}`,
+            'is no longer backed up',
+            `${why}, or exclude it from backups with its label.`,
+          )
+        : [];
+    });
+
+function whyUncovered(view: View, home: VolumeHome): string | undefined {
+  const hosts = homesOf(home).map((copy) => hostOfCopy(view, copy));
+  if (hosts.length > 1)
+    return `It is split: ${listed(hosts)} each have their own data. Give each of its users a volume of its own`;
+  const users = slotsMounting(view, home.id).flatMap(
+    ({ serviceId }) => view.service(serviceId) ?? [],
+  );
+  return users.length > 0 && users.every((service) => volumePolicyOf(view, service) === 'any')
+    ? 'Its services no longer track it. Set natswarm.volumes=pinned on a replicated service'
+    : undefined;
+}
+
+function outdatedFile(view: View, recovery: Recovery): readonly Found[] {
+  if (recovery.exported === undefined || repositoryProblem(view, recovery) !== undefined) return [];
+  if (recovery.exported === storageDigest(accessOf(view, recovery).settings)) return [];
+  const why =
+    'The storage location or credentials have changed, so a restore with it may fail. Run natswarm recovery enable --output FILE, and keep the file outside of the swarm.';
+  return [failed('The recovery file', 'is outdated', why)];
+}

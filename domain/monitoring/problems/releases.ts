@@ -1,0 +1,107 @@
+import type { Service } from '../../model/objects.ts';
+import type { Release } from '../../model/release.ts';
+import { shellWord } from '../../common/shell.ts';
+import { stackOf } from '../../spec/labels/stack.ts';
+import { historyOf, isGood, releasesOf } from '../../releases/history.ts';
+import { gateOf } from '../../releases/standing.ts';
+import type { View } from '../../store/view.ts';
+import { listed } from '../../common/words.ts';
+import { failureText, lastFailure } from '../../orchestration/planners/failure.ts';
+import type { Found } from './problem.ts';
+
+/** How long a failed release is reported, ms. It is an alert for `news`, and then a notice until the next release, or at most `shown`. */
+const timeMs = { news: 10 * 60_000, shown: 86_400_000 } as const;
+
+export const releaseProblems = (view: View, now: number): readonly Found[] =>
+  [...new Set(Array.from(view.list('release'), ({ stack }) => stack))].flatMap((stack) => {
+    const [newest, last] = [historyOf(view, stack).at(-1), releasesOf(view, stack).at(-1)];
+    if (newest === undefined) return [];
+    const unapplied = last?.isUnapplied && !newest.removedAt ? [last] : [];
+    return [newest, ...unapplied].flatMap((release) => problemOf(view, release, now));
+  });
+
+function problemOf(view: View, release: Release, now: number): readonly Found[] {
+  const { id, stack, number, outcome, failure, undone, endedAt = now, removedAt, meta } = release;
+  const hasFailed = outcome === 'failed' || outcome === 'rolled-back';
+  if (!hasFailed || !failure || removedAt || now - endedAt >= timeMs.shown) return [];
+  const services = (release.isUnapplied ? [] : failure.services).flatMap(
+    ({ name }) => view.serviceByName(name) ?? [],
+  );
+  // The release has only outlasted its timeout. It becomes good when its gated updates have passed.
+  if (!undone && services.length > 0 && services.every((one) => gateOf(view, one, now))) return [];
+  const failed = lastFailure(
+    services
+      .flatMap((one) => [...view.tasksOfService(one.id)])
+      .filter((task) => task.meta.createdAt >= meta.createdAt),
+  );
+  const names = listed(failure.services.map(({ name }) => name));
+  const cause = `${names} ${failure.what}: ${failed ? failureText(failed) : failure.services[0]?.text}.`;
+  const [what, { text: advice, ...action }] = verdictOn(view, release);
+  return [
+    {
+      ...action,
+      kind: 'release-failed',
+      stack,
+      ...(now - endedAt >= timeMs.news && { severity: 'notice' }),
+      subjects: [`release-failed/${id}`],
+      name: `Release ${number} of ${stack}`,
+      what,
+      since: endedAt,
+      why: `${cause} ${advice}`,
+      ...(failure.services[0]?.awaitsVolume &&
+        !failed && {
+          alertText: `${names} ${failure.what}: a task was waiting for a node with its volume. ${advice}`,
+        }),
+      next: `natswarm release ls ${shellWord(stack)}`,
+      causes: undone ? [] : services.flatMap((one) => [`update/${one.id}`, `service/${one.id}`]),
+    },
+  ];
+}
+
+/** What to do about a problem, as a text and as the fields of its action. */
+export interface Advice extends Pick<Found, 'stack' | 'remedy'> {
+  readonly text: string;
+}
+
+function verdictOn(view: View, release: Release): readonly [what: string, advice: Advice] {
+  if (release.outcome === 'rolled-back') {
+    const text = 'The stack has its previous services again. Fix the cause, and deploy again.';
+    return ['was rolled back', { text }];
+  }
+  if (release.undone) return ['was only partly rolled back', { text: 'Deploy a fix.' }];
+  return ['has failed', fixAdvice(view, release)];
+}
+
+/** Returns the advice for a failed release. It names no release to return to, which depends on the drift at the time of the rollback. */
+function fixAdvice(view: View, release: Release): Advice {
+  const { stack, number, content, failure, isUnapplied } = release;
+  if (isGood(release))
+    return {
+      text: `The changes of release ${number} were kept, because it has failed only for unchanged services that already lacked replicas. Repair those services.`,
+    };
+  if (isUnapplied) return { text: 'Nothing was changed. Fix the cause, and try again.' };
+  if (!historyOf(view, stack).some(isGood)) return { text: 'Deploy a fix.' };
+  const isMix = content.services.length > (failure?.services.length ?? 0);
+  const others = isMix ? `The other services of ${stack} keep release ${number}. ` : '';
+  const text = `${others}Deploy a fix, or return to the last good release with natswarm release rollback ${shellWord(stack)}.`;
+  return { text, stack, remedy: 'release-rollback' };
+}
+
+/** Returns the advice for a service whose update is part of a failed or unfinished release. Its own rollback would leave a mix of two versions. */
+export function stackAdviceFor(view: View, { spec, changedAt = 0 }: Service): Advice | undefined {
+  const release = historyOf(view, stackOf(spec.Labels) ?? '').at(-1);
+  if (release === undefined || release.undone) return undefined;
+  const { failure, meta, endedAt = Number.POSITIVE_INFINITY } = release;
+  // A stopped update is about to fail its release, but the leader may record that only seconds later.
+  if (failure === undefined && release.endedAt !== undefined) return undefined;
+  const isCause = failure?.services.some(({ name }) => name === spec.Name) === true;
+  // A release ends with its first failure, so it does not name the updates that fail later.
+  const isChangedByIt = !failure?.isExcused && changedAt >= meta.createdAt && changedAt <= endedAt;
+  return isCause || isChangedByIt ? fixAdvice(view, release) : undefined;
+}
+
+/** Reports whether a rollback of the service's stack has dealt with a problem that began at this time. Nothing else would resolve it. */
+export function isUndone(view: View, { spec }: Service, beganAt = 0): boolean {
+  const { undone, restores, endedAt } = historyOf(view, stackOf(spec.Labels) ?? '').at(-1) ?? {};
+  return (undone ?? restores) !== undefined && beganAt <= (endedAt ?? beganAt);
+}

@@ -1,0 +1,168 @@
+import type { Service } from '../../model/objects.ts';
+import { healthIn, loopIn } from '../../orchestration/replicas/exits.ts';
+import { seriesStartOf } from '../../orchestration/replicas/health.ts';
+import { unmatchedText } from '../../orchestration/planners/global.ts';
+import { newestOf, type Slot } from '../../orchestration/replicas/slot.ts';
+import { isPaused, isRollback } from '../../orchestration/planners/update-state.ts';
+import { shellWord } from '../../common/shell.ts';
+import { httpRoutesOf } from '../../spec/labels/http.ts';
+import { observeService } from '../../releases/observed-service.ts';
+import { finalExitsOf } from '../../releases/progress.ts';
+import type { View } from '../../store/view.ts';
+import { exitCount, failureText, lastExitText, lastFailure } from '../../orchestration/planners/failure.ts';
+import type { PlaceSearch } from './place-search.ts';
+import { downSubject, type Found } from './problem.ts';
+import { type Advice, isUndone, stackAdviceFor } from './releases.ts';
+import { type Shortage, shortageOf } from './shortage.ts';
+import { isLacking, isWorking, runsIn, slotsInUse } from './slots.ts';
+
+const about = ({ id, spec }: Service) => ({ name: spec.Name, ids: [id] });
+const outage = ({ id }: Service) =>
+  ({ severity: 'critical', subjects: [`service/${id}`, downSubject(id)] }) as const;
+
+/**
+ * Finds the problems of one service. Its shortage of replicas is returned separately, to be grouped with others of the same cause.
+ * A slot counts for a restart loop, or else for a shortage. A stopped update is a separate problem, so it hides neither.
+ */
+export function serviceProblems(
+  view: View,
+  service: Service,
+  places: PlaceSearch,
+  now: number,
+): { readonly problems: readonly Found[]; readonly shortage: Shortage | undefined } {
+  const slots = slotsInUse(view, service);
+  const failing = slots.filter((slot) => healthIn(view, slot, now).state === 'restart-loop');
+  const rest = slots.filter((slot) => !failing.includes(slot));
+  const why = unmatchedText(view, service);
+  const notice = { kind: 'service-short', severity: 'notice', what: 'runs on no node' } as const;
+  const shortage = shortageOf(view, service, slots, rest, places, now);
+  return {
+    problems: [
+      ...(why ? [{ ...about(service), ...notice, why }] : []),
+      ...stoppedUpdate(view, service, slots, failing, now),
+      ...(failing.length > 0 ? [restartLoop(view, service, slots, failing, now)] : []),
+      ...exited(view, service, slots, now).filter((one) => !shortage || one.severity !== 'notice'),
+    ],
+    shortage,
+  };
+}
+
+/** Finds an update that was paused, or rolled back because it failed. */
+function stoppedUpdate(
+  view: View,
+  service: Service,
+  slots: readonly Slot[],
+  failing: readonly Slot[],
+  now: number,
+): readonly Found[] {
+  const { updateStatus, previousSpec, specVersion, meta } = service;
+  // Only an automatic rollback leaves no previous spec, apart from a requested one that ended an update before its gates.
+  const isTakenBack = isRollback(service) && !isPaused(service) && previousSpec === undefined;
+  if (!isPaused(service) && !isTakenBack) return [];
+  if (isTakenBack && isUndone(view, service, updateStatus?.startedAt)) return [];
+  const tasks = slots
+    .flatMap((slot) => slot.tasks)
+    .sort((a, b) => a.meta.updatedAt - b.meta.updatedAt);
+  // the restored version may fail too, but has not caused the rollback
+  const own = tasks.filter((task) => (task.specVersion === specVersion) !== isTakenBack);
+  // A slot in a restart loop soon drops the task that stopped the update from its history.
+  const failed = lastFailure(own.filter(({ byUpdate }) => byUpdate === true)) ?? lastFailure(own);
+  // a failed check or job leaves no failed task of the service
+  const cause = failed ? failureText(failed) : `Its status is "${updateStatus?.message}"`;
+  const updated = slots.filter(
+    (slot) =>
+      !failing.includes(slot) &&
+      slot.tasks.some((task) => task.specVersion === specVersion && runsIn(view, task, now)),
+  );
+  const missing = slots.filter((slot) => isLacking(view, service, slot, now)).length;
+  const found = {
+    ...about(service),
+    kind: 'update-stopped',
+    since: updateStatus?.completedAt ?? meta.updatedAt,
+    missing,
+  } as const;
+  const { text: advice, ...action } = updateAdvice(view, service, isTakenBack);
+  if (isTakenBack) {
+    const state = missing + failing.length > 0 ? 'does not run either' : 'is running';
+    const why = `${cause}. The previous version ${state}. ${advice}`;
+    return [{ ...found, ...action, what: 'was rolled back', why }];
+  }
+  const what = `${isRollback(service) ? 'rollback' : 'update'} stopped at ${updated.length} of ${slots.length}`;
+  return [{ ...found, ...action, what, why: `${cause}. ${advice}` }];
+}
+
+function updateAdvice(view: View, service: Service, isTakenBack: boolean): Advice {
+  const { Name } = service.spec;
+  const ofStack = stackAdviceFor(view, service);
+  if (isTakenBack) return ofStack ?? { text: 'Fix the new version and update again.' };
+  // After a move or a rollback, `docker service rollback` would bring back a version that nobody wants.
+  if (service.moving || isRollback(service))
+    return { text: `Fix the cause, and run docker service update --force ${shellWord(Name)}.` };
+  const text = `Update again, or use docker service rollback ${shellWord(Name)}.`;
+  return ofStack ?? { text, remedy: 'service-rollback' };
+}
+
+function restartLoop(
+  view: View,
+  service: Service,
+  slots: readonly Slot[],
+  failing: readonly Slot[],
+  now: number,
+): Found {
+  const lastAt = (slot: Slot): number => loopIn(view, slot, now).at(-1)?.at ?? 0;
+  const last = failing.reduce((a, b) => (lastAt(b) > lastAt(a) ? b : a));
+  const count = failing.reduce((sum, slot) => sum + exitCount(slot), 0);
+  const { state } = loopIn(view, last, now).at(-1) ?? {};
+  const noun = state === 'complete' ? 'exits' : 'failures';
+  // a task that was rejected has no container
+  const logs =
+    state === 'rejected' ? '' : ` Read docker service logs ${shellWord(service.spec.Name)}.`;
+  const isDown = slots.every((slot) => failing.includes(slot) || !isWorking(view, slot, now));
+  return {
+    ...about(service),
+    ...(isDown && outage(service)),
+    kind: 'tasks-failing',
+    what: `is in a restart loop (${failing.length}/${slots.length} tasks failing)`,
+    since: Math.min(...failing.map((slot) => seriesStartOf(loopIn(view, slot, now)) ?? now)),
+    why: `${lastExitText(last)}. ${count} ${noun} since the last update.${logs}`,
+    missing: failing.filter((slot) => !isWorking(view, slot, now)).length,
+  };
+}
+
+/** A task that ends after this time was probably not a one-off step of a deploy, ms. */
+const longRunMs = 10 * 60_000;
+
+/** Finds tasks that have exited and will not restart. That is an outage if they were serving. */
+function exited(
+  view: View,
+  service: Service,
+  slots: readonly Slot[],
+  now: number,
+): readonly Found[] {
+  if (slots.every((slot) => isWorking(view, slot, now))) return [];
+  const exits = finalExitsOf(observeService(view, service, now));
+  if (exits === undefined) return [];
+  const { what, remedy } = exits;
+  const { Labels, EndpointSpec } = service.spec;
+  const isReached = httpRoutesOf(Labels) !== undefined || (EndpointSpec?.Ports?.length ?? 0) > 0;
+  // a task that has failed for good is a shortage
+  const server = slots
+    .flatMap((slot) => newestOf(slot) ?? [])
+    .find(
+      ({ status, meta, runningAt = meta.updatedAt }) =>
+        status.state === 'complete' && (isReached || meta.updatedAt - runningAt >= longRunMs),
+    );
+  const isDown = !slots.some((slot) => isWorking(view, slot, now));
+  return [
+    {
+      ...about(service),
+      kind: 'service-exited',
+      what,
+      why: remedy,
+      ...(server
+        ? { ...(isDown && outage(service)), since: server.meta.updatedAt }
+        : { severity: 'notice' }),
+      ...(server && { alertText: `${failureText(server)}. ${remedy}` }),
+    },
+  ];
+}

@@ -1,0 +1,187 @@
+import { absenceOf, isDown } from '../../model/node-state.ts';
+import { isRebooting } from '../../spec/labels/reboot.ts';
+import { isGlobal } from '../../model/mode.ts';
+import type { Node, Service } from '../../model/objects.ts';
+import { isUnhealthy } from '../../model/task-status.ts';
+import { currentIn, lackingSince } from '../../orchestration/replicas/exits.ts';
+import { isIdle, type Slot } from '../../orchestration/replicas/slot.ts';
+import { nodeMatches, parseConstraints } from '../../spec/constraint.ts';
+import { neededBy } from '../../orchestration/scheduler/start-order.ts';
+import { hostOfNode, isNodeUp } from '../../store/lookups.ts';
+import type { View } from '../../store/view.ts';
+import { isTerminal } from '../../common/task-state.ts';
+import { awaitedVolume } from './awaited-volume.ts';
+import { failureText, lastExitText, lastFailure } from '../../orchestration/planners/failure.ts';
+import type { PlaceSearch } from './place-search.ts';
+import { isLacking, isWorking } from './slots.ts';
+import { counted, listed } from '../../common/words.ts';
+import { downSubject, type Found, namesMax, patienceMs } from './problem.ts';
+
+/** A service that has had too few tasks for a while. */
+export interface Shortage {
+  readonly service: Service;
+  readonly running: number;
+  readonly wanted: number;
+  readonly missing: number;
+  readonly since: number;
+  /** The most frequent cause, and how many tasks it concerns. */
+  readonly cause: Cause;
+  readonly concerned: number;
+  /** The subjects of the nodes and volumes that its idle slots had. */
+  readonly causes: readonly string[];
+}
+
+/** The words that follow a number of tasks in a message, in the singular and the plural: "is waiting for…", "are waiting for…". */
+interface Cause {
+  readonly one: string;
+  readonly many: string;
+  /** The variant for alerts. It omits the advice in a task's error, which may be to give data up. */
+  readonly safe?: Cause;
+}
+const waitsFor = (what: string): Cause => isHow(`waiting for ${what}`);
+const isHow = (how: string): Cause => ({ one: `is ${how}`, many: `are ${how}` });
+
+/**
+ * Returns the service's shortage of running replicas, or undefined if it has none or has not had it for long.
+ * @param candidates Those of `slots` whose failures no other problem shows.
+ */
+export function shortageOf(
+  view: View,
+  service: Service,
+  slots: readonly Slot[],
+  candidates: readonly Slot[],
+  places: PlaceSearch,
+  now: number,
+): Shortage | undefined {
+  const lacking = candidates.filter((slot) => isLacking(view, service, slot, now));
+  const replicas = service.spec.Mode.Replicated?.Replicas ?? 1;
+  const lostNodes = lostNodesOf(view, service, slots);
+  const wanted = isGlobal(service) ? slots.length + lostNodes.length : replicas;
+  const absent = Math.max(0, wanted - slots.length);
+  const absentSince = lostNodes[0]?.outages?.at(-1)?.at ?? service.meta.updatedAt;
+  const since = Math.min(
+    ...lacking.map((slot) => shortSince(view, slot)),
+    absent > 0 ? absentSince : Number.POSITIVE_INFINITY,
+  );
+  if (now - since < patienceMs) return undefined;
+  const running = slots.filter((slot) => isWorking(view, slot, now)).length;
+  // Higher slots may run as stand-ins for those that wait.
+  if (running >= wanted) return undefined;
+  const [cause, concerned] = mostFrequent([
+    ...lacking.map((slot) => causeOf(view, slot, places)),
+    ...Array<Cause>(absent).fill(
+      lostNodes.length > 0
+        ? waitsFor('a node that is down')
+        : isHow('not created yet (requires a leader)'),
+    ),
+  ]);
+  const missing = lacking.length + absent;
+  const causes = [
+    ...lostNodes.map(({ id }) => `node/${id}`),
+    ...lacking.flatMap((slot) => causesOf(view, slot)),
+  ];
+  return { service, running, wanted, missing, since, cause, concerned, causes };
+}
+
+/**
+ * Returns since when the slot has had no running task.
+ * A task on a lost node reports no end, and a later change to it, such as by an update, must not postpone the shortage.
+ */
+function shortSince(view: View, slot: Slot): number {
+  const last = slot.tasks.findLast(({ runningAt }) => runningAt !== undefined);
+  const node = last?.status.state === 'running' ? view.node(last.nodeId) : undefined;
+  const { since = Number.POSITIVE_INFINITY, until = 0 } = (node && absenceOf(node)) ?? {};
+  return Math.min(lackingSince(slot), Math.max(since, until));
+}
+
+/**
+ * Returns the down nodes on which a global service without any slot should run.
+ * It wants no task on a node that is down, so it would otherwise count as complete without any.
+ */
+export function lostNodesOf(view: View, service: Service, slots: readonly Slot[]): readonly Node[] {
+  if (!isGlobal(service) || slots.length > 0) return [];
+  const constraints = parseConstraints(service.spec.TaskTemplate.Placement?.Constraints ?? []);
+  return [...view.list('node')].filter(
+    (node) =>
+      isDown(node) &&
+      (node.spec.Availability !== 'drain' || isRebooting(node)) &&
+      nodeMatches(constraints, node),
+  );
+}
+
+function causesOf(view: View, slot: Slot): readonly string[] {
+  const task = currentIn(slot);
+  const volume = task && awaitedVolume(view, task);
+  const nodeIds = [
+    ...slot.tasks.slice(-2).map(({ nodeId }) => nodeId),
+    volume?.nodeId,
+    task?.awaitedNodeId,
+  ];
+  return [
+    ...nodeIds.flatMap((id) => (id ? `node/${id}` : [])),
+    ...(volume?.subject ? [volume.subject] : []),
+    ...(task ? [...neededBy(task, view)].map((id) => `service/${id}`) : []),
+  ];
+}
+
+function causeOf(view: View, slot: Slot, places: PlaceSearch): Cause {
+  const task = currentIn(slot);
+  if (task === undefined || isIdle(slot)) {
+    const failed = lastFailure(slot.tasks);
+    const last = failed === undefined ? '' : `: ${failureText(failed)}`;
+    return isHow(`not restarted because of the restart policy${last}`);
+  }
+  const { state, err } = task.status;
+  const volume = awaitedVolume(view, task);
+  const safe = volume && { safe: waitsFor(volume.text) };
+  if (task.nodeId === '' && task.awaitedNodeId && isRebooting(view.node(task.awaitedNodeId)))
+    return waitsFor(`the reboot of node ${hostOfNode(view, task.awaitedNodeId)}`);
+  if (state === 'pending' && err !== undefined)
+    return { ...waitsFor(places.missingFor(task)), ...safe };
+  if (state === 'new' && err !== undefined) return waitsFor(`an address: ${err}`);
+  if (task.nodeId !== '' && !isNodeUp(view, task.nodeId))
+    return { ...isHow(`on node ${hostOfNode(view, task.nodeId)}, which is down`), ...safe };
+  if (isUnhealthy(task)) return { one: 'fails its health check', many: 'fail their health checks' };
+  const last = lastExitText(slot);
+  if (task.desired === 'ready' || isTerminal(state))
+    return waitsFor(`the restart delay${last ? `: ${last}` : ''}`);
+  const detail = err ?? (state === 'starting' ? 'not healthy yet' : undefined);
+  return isHow(`still ${state}${detail ? ` (${detail})` : ''}`);
+}
+
+function mostFrequent(causes: readonly Cause[]): readonly [Cause, number] {
+  const groups = [...Map.groupBy(causes, ({ many }) => many).values()];
+  const [most = []] = groups.sort((a, b) => b.length - a.length);
+  return [most[0] ?? isHow('missing'), most.length];
+}
+
+/** Returns one problem for each cause of a shortage, however many services it concerns. */
+export function shortageProblems(shortages: readonly Shortage[]): readonly Found[] {
+  return [...Map.groupBy(shortages, ({ cause }) => cause.many).values()].map(problemOf);
+}
+
+function problemOf(group: readonly Shortage[]): Found {
+  const sum = (of: 'missing' | 'concerned' | 'running' | 'wanted'): number =>
+    group.reduce((total, shortage) => total + shortage[of], 0);
+  const names = group.map(({ service }) => service.spec.Name).sort();
+  const isOne = group.length === 1;
+  const concerned = sum('concerned');
+  const textOf = (cause: Cause | undefined): string =>
+    `${isOne ? '' : `${listed(names, namesMax)}. `}${counted(concerned, 'task')} ${cause?.[concerned === 1 ? 'one' : 'many']}.`;
+  const { cause } = group[0] ?? {};
+  const down = group.flatMap(({ service, running }) => (running === 0 ? service.id : []));
+  return {
+    kind: 'service-short',
+    name: isOne ? listed(names) : counted(group.length, 'service'),
+    what: `${isOne ? 'has' : 'have'} ${sum('running')}/${sum('wanted')} replicas running`,
+    since: Math.min(...group.map(({ since }) => since)),
+    why: textOf(cause),
+    ...(cause?.safe && { alertText: textOf(cause.safe) }),
+    ...(down.length > 0 && { severity: 'critical' }),
+    ...(!isOne && { next: 'docker service ls' }),
+    subjects: [...group.map(({ service }) => `service/${service.id}`), ...down.map(downSubject)],
+    causes: group.flatMap(({ causes }) => causes),
+    ids: group.map(({ service }) => service.id),
+    missing: sum('missing'),
+  };
+}

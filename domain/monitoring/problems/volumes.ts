@@ -1,0 +1,135 @@
+import { isDown, isOutdated } from '../../model/node-state.ts';
+import type { Node, Service } from '../../model/objects.ts';
+import { isWaiting } from '../../model/task-phase.ts';
+import type { VolumeCopy, VolumeHome } from '../../model/volume-home.ts';
+import { failureText } from '../../orchestration/planners/failure.ts';
+import { shellWord } from '../../common/shell.ts';
+import { homesOf } from '../../store/homes.ts';
+import { tasksOfRun } from '../../store/lookups.ts';
+import type { View } from '../../store/view.ts';
+import { isFailure } from '../../common/task-state.ts';
+import { presentUsers } from '../../orchestration/volume-placement/claims.ts';
+import { areOnNetwork, foundCopies, hostOfCopy } from '../../orchestration/volume-placement/copies.ts';
+import { volumeWord } from '../../orchestration/volume-placement/directories.ts';
+import { continuationsOf, isGone } from '../../orchestration/volume-placement/lost-homes.ts';
+import { isOutdatedCopy, outdatedProblem } from '../../orchestration/volume-placement/marks.ts';
+import { protectionOf } from '../../orchestration/volume-placement/notices.ts';
+import { homeProblem } from '../../orchestration/volume-placement/outage.ts';
+import { awaitedVolume } from './awaited-volume.ts';
+import { jobProblems } from './jobs.ts';
+import { type Found, patienceMs, volumeSubject } from './problem.ts';
+
+const removedNote =
+  'Its disk may still have the data: before you replace it, run docker swarm leave --force on that server, and join it again.';
+
+const isAway = (node: Node | undefined): boolean => isDown(node) && !isOutdated(node);
+
+/**
+ * Finds local volumes that are unavailable or outdated, or have left data behind on another node.
+ * A volume's `home` record lists its copies on the nodes, and its homes are the copies that tasks use.
+ */
+export const volumeProblems = (view: View): readonly Found[] =>
+  [...view.list('home')].flatMap((home) => {
+    const { id } = home;
+    const word = volumeWord(id);
+    const about = { name: `volume ${word}`, volume: id };
+    const live = homesOf(home);
+    const lost = live.find(
+      (copy) =>
+        (copy.state === 'missing' || isAway(view.node(copy.nodeId))) &&
+        presentUsers(view, id, copy).length > 0,
+    );
+    // a home without an ID has not been measured yet
+    const differs = (copy: VolumeCopy): boolean =>
+      !areOnNetwork([copy, ...live.filter(({ dataId }) => dataId !== undefined)]);
+    const left =
+      home.copies.filter(({ leftBy }) => leftBy).find(differs) ??
+      (live.length > 0 && !lost ? foundCopies(home).find(differs) : undefined);
+    const found: Found[] = [];
+    if (lost)
+      found.push({
+        ...about,
+        kind: 'volume-unavailable',
+        what: lost.state === 'missing' ? 'is missing' : 'is unavailable',
+        why: `The ${homeProblem(view, id, lost)}. ${view.node(lost.nodeId) ? '' : removedNote}`.trim(),
+        alertText: lossText(view, home, lost),
+        subjects: [volumeSubject(word)],
+        causes: [`node/${lost.nodeId}`],
+      });
+    const outdated = live.find(isOutdatedCopy);
+    if (outdated && !lost)
+      found.push({
+        ...about,
+        kind: 'volume-unavailable',
+        what: `is outdated on ${hostOfCopy(view, outdated)}`,
+        why: `The ${outdatedProblem(view, id, outdated)}.`,
+        alertText: `It was moved to node ${outdated.mark.hostname}, which has newer data than the swarm's state knows of. Run natswarm doctor.`,
+        subjects: [volumeSubject(word)],
+      });
+    if (left) {
+      const host = hostOfCopy(view, left);
+      found.push({
+        ...about,
+        kind: 'volume-left-behind',
+        what: `has data left behind on ${host}`,
+        why: `${left.leftBy ?? 'Its service'} uses another copy. Return to this one with "natswarm volume adopt ${shellWord(word)} --node ${shellWord(host)}", or discard it with "natswarm volume prune ${shellWord(word)}". Compare both first: either step gives one of them up.`,
+        alertText: `${left.leftBy ?? 'Its service'} uses another copy, and no longer sees this data. Compare both before you change anything.`,
+      });
+    }
+    return found;
+  });
+
+function lossText(view: View, home: VolumeHome, copy: VolumeCopy): string {
+  const [host, protection] = [hostOfCopy(view, copy), protectionOf(view, home, copy.nodeId)];
+  const [other] = isGone(view, copy) ? continuationsOf(home, copy) : [];
+  if (other)
+    return `It is gone from ${host}, but node ${hostOfCopy(view, other)} has a copy of its data. Run natswarm doctor.`;
+  if (view.node(copy.nodeId) === undefined)
+    return `It is on the disk of ${host}, which was removed from the swarm (${protection}). On that server, run docker swarm leave --force, which keeps its volumes, and join it again. natswarm doctor then shows how to use the volume again.`;
+  return copy.state === 'missing'
+    ? `Node ${host} no longer has it (${protection}). Check whether its disk is mounted.`
+    : `It is on node ${host}, which is down (${protection}). Bring that node back.`;
+}
+
+/** Returns at most one problem of a backup job: it has failed, has missed its time, or finds no node. */
+export function backupProblems(view: View, job: Service, now: number): readonly Found[] {
+  const waiting = [...view.tasksOfService(job.id)].filter(
+    (task) => isWaiting(task) && now - task.meta.createdAt >= patienceMs,
+  );
+  const overdue = waiting.map((task): Found => {
+    const { text, subject, nodeId } = awaitedVolume(view, task) ?? {};
+    return {
+      kind: 'backup-failed',
+      name: job.spec.Name,
+      ids: [job.id],
+      what: 'is overdue',
+      since: task.meta.createdAt,
+      why: `It cannot start: ${task.status.err ?? 'its volume is in use'}.`,
+      ...(text && { alertText: `It is waiting for ${text}.` }),
+      ...(subject && { causes: [subject, `node/${nodeId}`] }),
+    };
+  });
+  return [...overdue, ...jobProblems(view, job, now), ...lastAttempt(view, job)]
+    .slice(0, 1)
+    .map((problem) => ({ ...problem, kind: 'backup-failed' }));
+}
+
+/** Reports a backup whose retry has failed too, without waiting for its last attempt. */
+function lastAttempt(view: View, job: Service): readonly Found[] {
+  const run = tasksOfRun(view, job);
+  const [first, second] = run
+    .filter(({ status }) => isFailure(status.state))
+    .sort((a, b) => a.status.at - b.status.at);
+  if (!first || !second || run.some(({ status }) => status.state === 'complete')) return [];
+  return [
+    {
+      kind: 'backup-failed',
+      name: job.spec.Name,
+      what: 'has failed twice',
+      since: first.status.at,
+      why: `${failureText(second)}. One more attempt follows.`,
+      ids: [job.id],
+      missing: 1,
+    },
+  ];
+}

@@ -1,0 +1,332 @@
+import { assert } from '../../common/assert.ts';
+import { errorText } from '../../common/errors.ts';
+import { limits } from '../../common/limits.ts';
+import { addTo, entryIn } from '../../common/maps.ts';
+import {
+  type AddressRange,
+  addressRanges,
+  type NetworkAddress,
+  type DualAddress,
+  type ServiceEndpoint,
+} from '../../model/network.ts';
+import { isJob } from '../../model/mode.ts';
+import type { Service, Task, TaskStatus } from '../../model/objects.ts';
+import { isMeshPort, isOpen, portKey } from '../../model/ports.ts';
+import { type Reason, ReasonCounts, reasonText } from '../../model/reason.ts';
+import type { PortConfig } from '../../model/spec.ts';
+import { ipv6Of } from '../network/dual-stack.ts';
+import { ipv4Number, ipv4Text, isIn, sizeOf } from '../../common/ipv4.ts';
+import { sameData } from '../../common/same-data.ts';
+import { publishedPorts } from '../../spec/ports.ts';
+import { type Change, patchNode } from '../../store/changes.ts';
+import type { View } from '../../store/view.ts';
+import { isTerminal, isWanted } from '../../common/task-state.ts';
+import { awaitedServiceIds } from './awaited-jobs.ts';
+import type { UniqueNumbers } from './number-pool.ts';
+import {
+  networksOfService,
+  networksOfTask,
+  pluginNetworksOf,
+  type SpecialNetworks,
+} from './wants.ts';
+
+/** What is in use according to the log. */
+export interface AllocationTables extends SpecialNetworks {
+  /** Addresses of each overlay network, by its ID. */
+  readonly addresses: ReadonlyMap<string, UniqueNumbers>;
+  /** The number of addresses that tasks of jobs hold, by network ID. */
+  readonly heldByJobs: ReadonlyMap<string, number>;
+  readonly meshIndexes: UniqueNumbers;
+  lastPort: number;
+  /** Ports on which host processes listen, such as `tcp/30000`. */
+  readonly heldPorts: ReadonlySet<string>;
+}
+/** The kinds of objects, in allocation order. Services precede tasks, which are reached through their virtual IPs. Job tasks can wait. */
+export const allocated = ['node', 'service', 'task', 'job task'] as const;
+export type Allocated = (typeof allocated)[number];
+
+/** Of the addresses that a network's services do not use, jobs get this share. The rest is for restarts, updates and scaling. */
+const jobsShare = 0.75;
+
+/** The range from which published ports are allocated, as in Swarm. */
+const chosenPorts = { first: 30_000, last: 32_767 } as const;
+export const isChosenPort = ({ PublishedPort = 0 }: PortConfig): boolean =>
+  isIn(chosenPorts, PublishedPort);
+
+const nextPort = (last: number): number =>
+  isIn(chosenPorts, last + 1) ? last + 1 : chosenPorts.first;
+
+/** Returns the ports that are tried after `last`, as many as one query to the hosts may contain. */
+export function portsAfter(last: number): readonly number[] {
+  let port = last;
+  return Array.from({ length: limits.descriptionListMax }, () => (port = nextPort(port)));
+}
+
+/** The reason why an allocation failed, or `soon` if a pending change is about to resolve it. */
+type Lack = Reason | typeof soon;
+const soon = 'soon';
+const isLack = (found: PortConfig | Lack): found is Lack => found === soon || 'kind' in found;
+
+const rangesText = (ranges: readonly AddressRange[]): string =>
+  ranges.map(({ subnet, range = subnet }) => range).join(' and ');
+
+/** Returns the ingress network's address pool, or undefined if there is no ingress network. */
+export const ingressPool = ({
+  ingress = '',
+  addresses,
+}: AllocationTables): UniqueNumbers | undefined => addresses.get(ingress);
+
+/** One allocation pass. Its allocations take effect at once within the pass, and elsewhere once they are committed to the log. */
+export class AllocationPass {
+  readonly changes: Change[] = [];
+  readonly #view: View;
+  readonly #tables: AllocationTables;
+  readonly #now: number;
+  readonly #changesMax: number;
+  readonly #drawn = new Map<UniqueNumbers, Set<number>>();
+  readonly #heldByJobs: Map<string, number>;
+  /** By network: whether a service other than a job uses it. */
+  readonly #hasServices = new Map<string, boolean>();
+  #awaitedIds: ReadonlySet<string> | undefined;
+  /** By job: whether it has a task with addresses. */
+  readonly #hasTask = new Map<string, boolean>();
+  readonly #ports = new Set<string>();
+  /** Services that lack some of their allocations. */
+  readonly #lacking = new Map<string, Lack>();
+  readonly #reasons = new ReasonCounts();
+
+  constructor(view: View, tables: AllocationTables, now: number, changesMax: number) {
+    this.#view = view;
+    this.#tables = tables;
+    this.#heldByJobs = new Map(tables.heldByJobs);
+    this.#now = now;
+    this.#changesMax = changesMax;
+  }
+
+  get isFull(): boolean {
+    return this.changes.length >= this.#changesMax;
+  }
+
+  get reasons(): readonly Reason[] {
+    return this.#reasons.list();
+  }
+
+  /** Allocates for one object, with at most one change. A failure does not affect other objects. */
+  allocate(kind: Allocated, id: string): void {
+    try {
+      if (kind === 'node') this.#placeNode(id);
+      else if (kind === 'service') this.#allocateService(id);
+      else this.#allocateTask(id);
+    } catch (error) {
+      this.#note({ kind: 'object-unreadable', object: `${kind} ${id}`, error: errorText(error) });
+    }
+  }
+
+  #placeNode(id: string): void {
+    const node = this.#view.node(id);
+    if (node === undefined) return;
+    const { meshIndexes } = this.#tables;
+    const pool = ingressPool(this.#tables);
+    const index = node.mesh?.index ?? this.#draw(meshIndexes);
+    const address = pool && index !== undefined ? this.#draw(pool) : undefined;
+    if (pool && address === undefined) this.#note({ kind: 'ingress-full' });
+    const mesh =
+      index === undefined
+        ? undefined
+        : { index, ...(address !== undefined && { address: ipv4Text(address) }) };
+    if (!sameData(mesh, node.mesh)) this.changes.push(patchNode(id, { mesh }));
+  }
+
+  #allocateService(id: string): void {
+    const service = this.#view.service(id);
+    if (service === undefined) return;
+    const lacks: Lack[] = [];
+    const endpoint = this.#endpointFor(service, lacks);
+    for (const lack of lacks) this.#note(lack);
+    if (lacks.length > 0) this.#lacking.set(id, lacks.find((lack) => lack !== soon) ?? soon);
+    if (!sameData(endpoint, service.endpoint))
+      this.changes.push({ op: 'patch', kind: 'service', id, fields: { endpoint } });
+  }
+
+  /** Returns the service's endpoint with as much allocated as possible. The reasons for what is missing are added to `blockers`. */
+  #endpointFor(service: Service, lacks: Lack[]): ServiceEndpoint | undefined {
+    const had = service.endpoint?.virtualIps ?? [];
+    const networks = networksOfService(service, this.#tables);
+    const virtualIps = networks.flatMap((id) => {
+      const kept = had.find(({ networkId }) => networkId === id);
+      const lack = kept === undefined ? this.#lackOf(id) : undefined;
+      if (lack === undefined) return kept ?? this.#addressOn(id);
+      lacks.push(lack);
+      return [];
+    });
+    if (virtualIps.length === 0) return undefined;
+    const ports = publishedPorts(service).flatMap((port) => {
+      const published = isMeshPort(port) ? this.#publish(port, service.id) : port;
+      if (!isLack(published)) return published;
+      lacks.push(published);
+      return [];
+    });
+    return { virtualIps, ports };
+  }
+
+  #publish(port: PortConfig, serviceId: string): PortConfig | Lack {
+    if (isOpen(port)) return this.#choosePort(port);
+    const lack = this.#lackOfPort(portKey(port), serviceId);
+    if (lack !== undefined) return lack;
+    this.#ports.add(portKey(port));
+    return port;
+  }
+
+  #choosePort(port: PortConfig): PortConfig | Lack {
+    for (let tries = sizeOf(chosenPorts); tries > 0; tries--) {
+      const PublishedPort = nextPort(this.#tables.lastPort);
+      this.#tables.lastPort = PublishedPort;
+      const chosen = { ...port, PublishedPort };
+      const key = portKey(chosen);
+      const [owner] = this.#view.where('service', 'port', key);
+      if (owner !== undefined || this.#ports.has(key) || this.#tables.heldPorts.has(key)) continue;
+      this.#ports.add(key);
+      return chosen;
+    }
+    return { kind: 'ports-taken', protocol: port.Protocol, ...chosenPorts };
+  }
+
+  /**
+   * Returns why the service cannot publish the port, or undefined if it can. Commands reject ports of other services, but a rollback can
+   * need a port that another service has taken since.
+   */
+  #lackOfPort(key: string, serviceId: string): Lack | undefined {
+    if (this.#ports.has(key)) return soon;
+    const isIt = (port: PortConfig): boolean => isMeshPort(port) && portKey(port) === key;
+    for (const other of this.#view.where('service', 'port', key))
+      if (other.id !== serviceId && other.endpoint?.ports.some(isIt) === true)
+        return publishedPorts(other).some(isIt)
+          ? { kind: 'port-taken', port: key, service: other.spec.Name }
+          : soon;
+    return undefined;
+  }
+
+  #allocateTask(id: string): void {
+    const task = this.#view.task(id);
+    if (task?.status.state !== 'new' || !isWanted(task.desired)) return;
+    const networks = networksOfTask(task, this.#tables);
+    const ofPlugins = pluginNetworksOf(task, this.#tables);
+    const wanted = new Map(task.spec.Networks?.map(({ Target, Address }) => [Target, Address]));
+    const all = [...networks, ...ofPlugins];
+    const asJob = task.run === undefined ? [] : all;
+    const [lack] = [
+      this.#lacking.get(task.serviceId),
+      ...all.map((id) => this.#lackOf(id, wanted.get(id))),
+      ...asJob.map((id) => (wanted.get(id) ? undefined : this.#lackForJobs(id, task))),
+    ].filter((each) => each !== undefined);
+    if (lack !== undefined) return this.#explain(task, lack);
+    for (const id of asJob) addTo(this.#heldByJobs, id, 1);
+    if (asJob.length > 0) this.#hasTask.set(task.serviceId, true);
+    const addresses = networks.map((id) => this.#addressOn(id, wanted.get(id)));
+    const pluginAddresses = ofPlugins.map((id) =>
+      this.#withIpv6(this.#addressOn(id, wanted.get(id))),
+    );
+    const status: TaskStatus = {
+      state: 'pending',
+      at: this.#now,
+      message: 'pending task scheduling',
+    };
+    const fields = { addresses, status, ...(ofPlugins.length > 0 && { pluginAddresses }) };
+    this.changes.push({ op: 'patch', kind: 'task', id, fields });
+  }
+
+  /** Records why the task cannot be allocated in its status, unless the status already has that reason. */
+  #explain({ id, status }: Task, lack: Lack): void {
+    this.#note(lack);
+    if (lack === soon) return;
+    const err = reasonText(lack);
+    if (status.err === err) return;
+    const fields = { status: { ...status, at: this.#now, err } };
+    this.changes.push({ op: 'patch', kind: 'task', id, fields });
+  }
+
+  /** Returns why the network cannot provide an address (or the `wanted` one), or undefined if it can. */
+  #lackOf(networkId: string, wanted?: string): Lack | undefined {
+    const network = this.#view.get('network', networkId);
+    const ranges = network === undefined ? [] : addressRanges(network);
+    if (network === undefined || ranges.length === 0)
+      return networkId === ''
+        ? { kind: 'ingress-missing' }
+        : { kind: 'network-missing', network: networkId };
+    const { spec, plugin } = network;
+    if (plugin !== undefined && plugin.options === undefined)
+      return { kind: 'network-not-made', network: spec.Name, error: plugin.error };
+    const pool = this.#tables.addresses.get(networkId);
+    if (pool === undefined) return soon;
+    if (wanted !== undefined && !pool.isFree(ipv4Number(wanted) ?? NaN, this.#drawnFrom(pool)))
+      return { kind: 'address-taken', address: wanted, network: spec.Name };
+    return pool.freeCount(this.#drawnFrom(pool)) === 0
+      ? { kind: 'network-full', network: spec.Name, range: rangesText(ranges) }
+      : undefined;
+  }
+
+  /**
+   * Returns why a job's task gets no address, or undefined if it may have one. A network's last addresses are reserved for its services.
+   * One job may always run, so that a queue advances.
+   */
+  #lackForJobs(networkId: string, { serviceId }: Task): Lack | undefined {
+    const pool = this.#tables.addresses.get(networkId);
+    const held = this.#heldByJobs.get(networkId) ?? 0;
+    if (pool === undefined || held === 0) return undefined;
+    if (held + 1 <= jobsShare * (held + pool.freeCount(this.#drawnFrom(pool)))) return undefined;
+    const hasServices = entryIn(this.#hasServices, networkId, () =>
+      [...this.#view.where('service', 'network', networkId)].some((one) => !isJob(one)),
+    );
+    const network = this.#view.get('network', networkId)?.spec.Name ?? networkId;
+    return hasServices && !this.#mayExceedShare(serviceId)
+      ? { kind: 'addresses-reserved', network }
+      : undefined;
+  }
+
+  /**
+   * Reports whether a job may exceed the jobs' share of addresses. A job that a release or a service waits for may always have one task.
+   * Otherwise, a long queue would fail a deploy.
+   */
+  #mayExceedShare(jobId: string): boolean {
+    if (this.#view.service(jobId)?.dispatch !== undefined) return false;
+    if (!(this.#awaitedIds ??= awaitedServiceIds(this.#view)).has(jobId)) return false;
+    const isAllocated = ({ desired, status: { state } }: Task): boolean =>
+      isWanted(desired) && state !== 'new' && !isTerminal(state);
+    return !entryIn(this.#hasTask, jobId, () =>
+      [...this.#view.tasksOfService(jobId)].some(isAllocated),
+    );
+  }
+
+  /** Allocates an address on a network that has a free one. */
+  #addressOn(networkId: string, wanted?: string): NetworkAddress {
+    const pool = this.#tables.addresses.get(networkId);
+    if (pool !== undefined && wanted !== undefined) {
+      this.#drawnFrom(pool).add(ipv4Number(wanted) ?? NaN);
+      return { networkId, address: wanted };
+    }
+    const address = pool && this.#draw(pool);
+    assert(address !== undefined, `no address on network ${networkId}`);
+    return { networkId, address: ipv4Text(address) };
+  }
+
+  #withIpv6(place: NetworkAddress): DualAddress {
+    const ranges = this.#view.get('network', place.networkId)?.plugin?.ranges ?? [];
+    const ipv6 = ipv6Of(ranges, place.address);
+    return ipv6 === undefined ? place : { ...place, ipv6 };
+  }
+
+  #draw(pool: UniqueNumbers): number | undefined {
+    const drawn = this.#drawnFrom(pool);
+    const number = pool.find(drawn);
+    if (number !== undefined) drawn.add(number);
+    return number;
+  }
+
+  #drawnFrom(pool: UniqueNumbers): Set<number> {
+    return entryIn(this.#drawn, pool, () => new Set());
+  }
+
+  #note(lack: Lack): void {
+    if (lack !== soon) this.#reasons.add(lack);
+  }
+}

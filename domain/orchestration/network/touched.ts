@@ -1,0 +1,152 @@
+import { isUnreachable, takesClients } from '../../model/node-state.ts';
+import { entryIn } from '../../common/maps.ts';
+import type { Node, Service, Task } from '../../model/objects.ts';
+import { isHere } from '../../model/task-phase.ts';
+import { isMemberSpec } from '../../spec/labels/quorum.ts';
+import type { Applied } from '../../store/changes.ts';
+import type { View } from '../../store/view.ts';
+import { isWanted } from '../../common/task-state.ts';
+import { nodesTableId, rowKey, type TableRow } from '../../model/network-rows.ts';
+import { switchesEncryption } from './encryption.ts';
+import { ingressOf, isServingHere, mayServe, tablesOfNode, tableOf } from './table.ts';
+
+type Touch = (networkId: string, kind: TableRow['kind'], id: string) => void;
+
+/**
+ * Returns the keys of the network table rows (see `table.ts`) that committed changes may have affected, by network. It costs O(changes),
+ * and O(nodes) if a task has started or stopped serving.
+ */
+export function touchedRows(
+  view: View,
+  applied: readonly Applied[],
+): ReadonlyMap<string, ReadonlySet<string>> {
+  const touched = new Map<string, Set<string>>();
+  const touch: Touch = (networkId, kind, id) =>
+    entryIn(touched, networkId, () => new Set()).add(rowKey({ kind, id }));
+  for (const change of applied) touchBy(change, view, touch);
+  // whether a task on a node that is down gets clients depends on the other replicas
+  const services = new Set(applied.flatMap((change) => servicesShiftedBy(view, change)));
+  for (const node of services.size > 0 ? view.list('node') : [])
+    for (const task of takesClients(node) ? [] : view.tasksOfNode(node.id))
+      if (services.has(task.serviceId) && isServingHere(task))
+        for (const { networkId } of task.addresses ?? []) touch(networkId, 'task', task.id);
+  return touched;
+}
+
+/** Returns the services that gain or lose a serving task by this change. */
+function servicesShiftedBy(view: View, { kind, id, before, after }: Applied): readonly string[] {
+  if (kind === 'task' && isServingHere(before) !== isServingHere(after))
+    return [(after ?? before)?.serviceId ?? ''];
+  if (kind !== 'node' || takesClients(before) === takesClients(after)) return [];
+  return Array.from(view.tasksOfNode(id), ({ serviceId }) => serviceId);
+}
+
+function touchBy(change: Applied, view: View, touch: Touch): void {
+  const { kind, id, before, after } = change;
+  switch (kind) {
+    case 'actor':
+    case 'client':
+    case 'config':
+    case 'request':
+    case 'secret':
+    case 'domain':
+    case 'proxy':
+    case 'alerting':
+    case 'evidence':
+    case 'hostPaths':
+    case 'release':
+    case 'recovery':
+    case 'registry':
+    case 'home':
+    case 'lease':
+    case 'volume':
+      return;
+    case 'cluster':
+      return switchesEncryption(change) ? touchAll(view, touch) : undefined;
+    case 'network':
+      if ((after ?? before)?.spec.Ingress) touchPeers(view, touch);
+      return touch(id, 'network', id);
+    case 'service':
+      return touchService(before, after, view, touch);
+    case 'task':
+      return touchTask(before, after, touch);
+    case 'node':
+      return touchNode(before, after, view, touch);
+  }
+}
+
+function touchPeers(view: View, touch: Touch): void {
+  for (const { id } of view.list('node')) touch(nodesTableId, 'node', id);
+}
+
+function touchAll(view: View, touch: Touch): void {
+  touchPeers(view, touch);
+  for (const network of view.list('network'))
+    for (const { kind, id } of tableOf(view, network.id)) touch(network.id, kind, id);
+}
+
+function touchService(
+  before: Service | undefined,
+  after: Service | undefined,
+  view: View,
+  touch: Touch,
+): void {
+  if (before?.spec === after?.spec && before?.endpoint === after?.endpoint) return;
+  const ingress = ingressOf(view);
+  for (const service of [before, after]) {
+    if (service === undefined) continue;
+    for (const { Target } of service.spec.TaskTemplate.Networks ?? [])
+      touch(Target, 'service', service.id);
+    if (ingress !== undefined) touch(ingress.id, 'service', service.id);
+  }
+  if (isMemberSpec(before?.spec) === isMemberSpec(after?.spec)) return;
+  for (const { id, addresses = [] } of view.tasksOfService((after ?? before)?.id ?? ''))
+    for (const { networkId } of addresses) touch(networkId, 'task', id);
+}
+
+/** Marks the rows that a task's change affects. A task's addresses and node do not change once assigned. */
+function touchTask(before: Task | undefined, after: Task | undefined, touch: Touch): void {
+  const isMoving = isHere(before) !== isHere(after);
+  const isOther =
+    isHere(before) &&
+    isHere(after) &&
+    (mayServe(before) !== mayServe(after) ||
+      isWanted(before.desired) !== isWanted(after.desired) ||
+      before.status.container?.id !== after.status.container?.id);
+  const task = after ?? before;
+  if (task === undefined || !(isMoving || isOther)) return;
+  for (const { networkId } of task.addresses ?? []) {
+    touch(networkId, 'task', task.id);
+    if (isMoving) touch(networkId, 'node', task.nodeId);
+  }
+}
+
+function touchNode(
+  before: Node | undefined,
+  after: Node | undefined,
+  view: View,
+  touch: Touch,
+): void {
+  const id = after?.id ?? before?.id ?? '';
+  if (isOtherNode(before, after))
+    for (const networkId of tablesOfNode(view, id)) touch(networkId, 'node', id);
+  const affectsTasks =
+    takesClients(before) !== takesClients(after) ||
+    // any change of an unreachable node may end the grace period of a task
+    [before, after].some(isUnreachable) ||
+    // hostnames of tasks can be templates of the description
+    before?.description !== after?.description;
+  if (!affectsTasks) return;
+  for (const task of view.tasksOfNode(id))
+    if (isHere(task))
+      for (const { networkId } of task.addresses ?? []) touch(networkId, 'task', task.id);
+}
+
+/** Reports whether a field of the node's row has changed. */
+const isOtherNode = (before: Node | undefined, after: Node | undefined): boolean =>
+  before === undefined ||
+  after === undefined ||
+  before.mesh !== after.mesh ||
+  before.status.addr !== after.status.addr ||
+  before.description?.dataAddr !== after.description?.dataAddr ||
+  before.description?.wireguardKey !== after.description?.wireguardKey;

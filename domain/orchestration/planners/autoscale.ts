@@ -1,0 +1,201 @@
+import type { Service } from '../../model/objects.ts';
+import type { Measure, ScaleRule, ScaleTarget } from '../../spec/labels/scale.ts';
+import { scaleRuleOf } from '../../spec/labels/scale.ts';
+import type { Change } from '../../store/changes.ts';
+import type { View } from '../../store/view.ts';
+import { singleDatabasePathOf } from '../volume-placement/single-database.ts';
+import { replicasOf, scaledTo } from './sleep.ts';
+import { isActive, isPaused } from './update-state.ts';
+
+/** What a task uses: processors, and bytes of memory. */
+export interface TaskUsage extends Readonly<Partial<Record<Measure, number>>> {
+  /** The service's custom metric; absent if it is unknown. */
+  readonly load?: number | undefined;
+  readonly loadError?: string | undefined;
+}
+
+/** The connections of a service through all nodes. */
+export interface Connections {
+  readonly open: number;
+  /** A node that should count connections, but does not report. */
+  readonly silent?: string | undefined;
+}
+
+/** The number of tasks that a service needed at one time. A range, because some tasks may not have reported. */
+export interface Demand {
+  /** ms. */
+  readonly at: number;
+  readonly least: number;
+  readonly most: number;
+  /** The target that needs the most tasks, and the mean share of the reservation that was in use. */
+  readonly target: ScaleTarget;
+  readonly used: number;
+}
+
+/** The interval between two samples of the load, ms. */
+export const scaleEveryMs = 10_000;
+/** The custom metric counts as unavailable after this many samples without it. */
+export const loadErrorsMin = 3;
+/** A service grows when it needed more tasks for this long, ms, and shrinks when it needed fewer for that long. */
+const growAfterMs = 30_000;
+const shrinkAfterMs = 300_000;
+/** Use above a target by less than this factor does not make a service grow. */
+const tolerance = 1.1;
+/** One step doubles the number of tasks, or adds this many. */
+const stepMin = 4;
+/** A metric value that a bus client has pushed is valid for this long, ms. */
+const sentValidMs = 60_000;
+
+/** Converts the last value that a bus client has pushed into a usage, as if each task had reported it. */
+export const sentUsage = (
+  sent: { readonly load: number; readonly at: number } | undefined,
+  now: number,
+): TaskUsage =>
+  sent !== undefined && sent.at > now - sentValidMs
+    ? { load: sent.load, loadError: undefined }
+    : {
+        load: undefined,
+        loadError: 'no client has pushed a value in the last minute (service.load)',
+      };
+
+/**
+ * Returns how many tasks one sample calls for, by the rule's most demanding target. Returns undefined if no metric is known.
+ * @param usages one entry for each running task; undefined for those that have not reported
+ * @param connections undefined for services that do not scale by them
+ */
+export function demandOf(
+  { targets }: ScaleRule,
+  usages: readonly (TaskUsage | undefined)[],
+  at: number,
+  connections?: Connections,
+): Demand | undefined {
+  const demands = targets.flatMap((target) => demandBy(target, usages, at, connections) ?? []);
+  const [first, ...others] = demands;
+  if (first === undefined) return undefined;
+  // A target whose metric is unknown may need any number of tasks.
+  const isWhole = demands.length === targets.length;
+  const most = isWhole ? Math.max(...demands.map((demand) => demand.most)) : Infinity;
+  return { ...others.reduce((a, b) => (b.least > a.least ? b : a), first), most };
+}
+
+function demandBy(
+  target: ScaleTarget,
+  usages: readonly (TaskUsage | undefined)[],
+  at: number,
+  connections: Connections | undefined,
+): Demand | undefined {
+  const { measure, reserved, share, isOfService = false } = target;
+  if (measure === 'connections')
+    return connections && demandByConnections(target, connections, usages.length, at);
+  const known = usages.flatMap((usage) => usage?.[measure] ?? []);
+  if (known.length === 0) return undefined;
+  const sum = known.reduce((total, value) => total + value, 0) / reserved;
+  // For a metric of the whole service, every node has queried the same value, so the values are averaged.
+  const total = isOfService ? sum / known.length : sum;
+  const tasks = total / share;
+  return {
+    at,
+    least: Math.ceil(tasks / tolerance),
+    // tasks that have not reported may be at their target
+    most: Math.ceil(isOfService ? tasks : tasks + usages.length - known.length),
+    target,
+    used: total / (isOfService ? usages.length : known.length),
+  };
+}
+
+function demandByConnections(
+  target: ScaleTarget,
+  { open, silent }: Connections,
+  running: number,
+  at: number,
+): Demand | undefined {
+  const tasks = open / target.reserved;
+  const most = silent === undefined ? Math.ceil(tasks) : Infinity;
+  const demand = { at, least: Math.ceil(tasks / tolerance), most, target, used: tasks / running };
+  return running === 0 ? undefined : demand;
+}
+
+/** Adds a demand, and drops those that no decision needs any longer. */
+export const withDemand = (demands: readonly Demand[], next: Demand): readonly Demand[] => [
+  ...demands.filter(({ at }) => at >= next.at - shrinkAfterMs - scaleEveryMs),
+  next,
+];
+
+/** Returns the demands of the last `ms`. Returns none if they do not reach back that far, or were unknown for half of the time. */
+function lasting(demands: readonly Demand[], ms: number, now: number): readonly Demand[] {
+  const first = demands[0];
+  if (first === undefined || first.at > now - ms) return [];
+  const recent = demands.filter(({ at }) => at > now - ms);
+  return recent.length * scaleEveryMs * 2 > ms ? recent : [];
+}
+
+/** Returns the number of tasks that a service with `current` tasks should have. */
+export function replicasFor(
+  current: number,
+  { min, max }: ScaleRule,
+  demands: readonly Demand[],
+  now: number,
+): number {
+  // At least one task remains. Only sleep.ts scales a service to zero, when it has no connections.
+  const within = (count: number): number => Math.min(max, Math.max(min, count, 1));
+  const recent = lasting(demands, growAfterMs, now);
+  const growth = Math.min(...recent.map(({ least }) => least));
+  if (recent.length > 0 && growth > current)
+    return within(Math.min(growth, Math.max(current * 2, current + stepMin)));
+  const older = lasting(demands, shrinkAfterMs, now);
+  const rest = Math.max(...older.map(({ most }) => most));
+  return within(older.length > 0 ? Math.min(current, rest) : current);
+}
+
+/**
+ * Sets the number of a service's tasks. Services that are being updated, and those that a user has scaled to 0, stay as they are. One
+ * with tasks that do not run does not grow, and neither does a single database.
+ */
+export function planScale(
+  view: View,
+  id: string,
+  demands: readonly Demand[],
+  now: number,
+): readonly Change[] {
+  const service = view.service(id);
+  if (service === undefined || isActive(service) || isPaused(service)) return [];
+  const rule = scaleRuleOf(service.spec);
+  if (rule === undefined) return [];
+  const current = replicasOf(service);
+  const wanted = replicasFor(current, rule, demands, now);
+  if (current === 0 || wanted === current) return [];
+  if (wanted > current && current >= rule.min && !isComplete(view, service)) return [];
+  if (wanted > current && singleDatabasePathOf(view, service)) return [];
+  const last = demands.at(-1);
+  const cause = last && {
+    measure: last.target.measure,
+    share: last.target.share,
+    used: last.used,
+  };
+  return [scaledTo(service, wanted, now, cause)];
+}
+
+/**
+ * Records why the service's custom metric is unavailable, and clears that once the metric is back.
+ * @param errors the errors of the samples since the metric was last known; undefined before the first sample
+ */
+export function planLoadError(
+  view: View,
+  id: string,
+  errors: readonly string[] | undefined,
+): readonly Change[] {
+  const service = view.service(id);
+  if (service === undefined || errors === undefined) return [];
+  const loadError = errors.length < loadErrorsMin ? undefined : errors.at(-1);
+  const isSettled = errors.length === 0 || loadError !== undefined;
+  return !isSettled || (service.loadError === undefined) === (loadError === undefined)
+    ? []
+    : [{ op: 'patch', kind: 'service', id, fields: { loadError } }];
+}
+
+function isComplete(view: View, service: Service): boolean {
+  let running = 0;
+  for (const { desired, status } of view.tasksOfService(service.id))
+    if (desired === 'running' && status.state === 'running') running += 1;
+  return running >= replicasOf(service);
+}

@@ -1,0 +1,167 @@
+import { takesClients } from '../../model/node-state.ts';
+import type { Service, Task, UpdateProgress } from '../../model/objects.ts';
+import { isUnhealthy } from '../../model/task-status.ts';
+import type { Template } from '../../model/template.ts';
+import { type Slot, wantedOf } from '../replicas/slot.ts';
+import { canaryOf } from '../../spec/labels/canary.ts';
+import { updateCheckOf } from '../../spec/labels/gate.ts';
+import { isMemberSpec } from '../../spec/labels/quorum.ts';
+import { isWanted } from '../../common/task-state.ts';
+import { isGated, stableTemplateOf, stableVersionOf } from './gates.ts';
+import { isUnprepared } from './job-before.ts';
+import type { ServicePlanBuilder } from './service-plan-builder.ts';
+import { withoutTokens } from '../../common/words.ts';
+import { stopUpdate } from './update-failure.ts';
+import { isActive, isPaused, rolloutOf, updateVersionOf } from './update-state.ts';
+import { hasFailedForGood, nodeWaitOf, ranAt } from './update-steps.ts';
+
+// Canaries are the first tasks of an update. The other slots keep the previous spec until the update has passed its gates: the
+// pre-update job, the canaries' wait and the URL check (`gates.ts`).
+
+/** Returns how many slots may run the new spec before the gates have passed. */
+function canaryCountOf({ spec, updateProgress }: Service): number {
+  const canary = canaryOf(spec.Labels);
+  if ((canary ?? updateCheckOf(spec.Labels)) === undefined) return 0;
+  // In a replicated database, a second canary would wait for the gates of its other services, and their canaries for this one's.
+  if (isMemberSpec(spec)) return 1;
+  return Math.max(1, canary?.countOf(updateProgress?.total ?? 0) ?? 0);
+}
+
+const isNew = (builder: ServicePlanBuilder, task: Task): boolean =>
+  task.specVersion > stableVersionOf(builder.service) && !builder.isDirty(task);
+
+export const canaryIn = (builder: ServicePlanBuilder, slot: Slot): Task | undefined =>
+  slot.tasks.find((task) => isWanted(task.desired) && isNew(builder, task));
+
+/** Returns the slots that count as canaries. A canary that is still stopping, or has failed, keeps its place. */
+const canarySlots = (builder: ServicePlanBuilder): readonly Slot[] =>
+  [...builder.slots.values()].filter(
+    (slot) =>
+      hasFailedForGood(builder, slot) ||
+      slot.tasks.some(
+        (task) => isNew(builder, task) && (isWanted(task.desired) || builder.mayStillRun(task)),
+      ),
+  );
+
+/** Returns the previous version's template if a gate keeps the slot's next task from the present spec, or undefined otherwise. */
+export function heldTemplate(builder: ServicePlanBuilder, slot: Slot): Template | undefined {
+  const { service } = builder;
+  if (!isGated(service)) return undefined;
+  const canaries = canarySlots(builder);
+  const count = canaryCountOf(service);
+  // While this slot's node was down, another slot may have become the canary in its place.
+  const keepsPlace = canaryIn(builder, slot) !== undefined || canaries.length <= Math.max(1, count);
+  const hasPlace = canaries.includes(slot)
+    ? keepsPlace
+    : !isPaused(service) && canaries.length < count;
+  return hasPlace && !isUnprepared(builder) ? undefined : stableTemplateOf(service);
+}
+
+/** Puts all canaries under the update's monitor, also those that a restart, scaling or an earlier update created. */
+export function monitorCanaries(builder: ServicePlanBuilder): void {
+  const { service } = builder;
+  if (!isGated(service) || !isActive(service)) return;
+  for (const slot of builder.slots.values()) {
+    const task = canaryIn(builder, slot);
+    if (task !== undefined && updateVersionOf(task) !== service.specVersion)
+      builder.patch(slot, task, { byUpdate: true, takenOverBy: service.specVersion });
+  }
+}
+
+/** Returns those of the `outdated` slots that may be updated now, and records when the gates have passed. */
+export function canariesFirst(
+  builder: ServicePlanBuilder,
+  outdated: readonly Slot[],
+): readonly Slot[] {
+  const { service } = builder;
+  const { updateProgress: progress } = service;
+  if (progress === undefined || !isGated(service)) return outdated;
+  if (!isActive(service)) return [];
+  const count = canaryCountOf(service);
+  if (count > 0) {
+    const canaries = canarySlots(builder);
+    if (canaries.length < count && outdated.length > 0)
+      return outdated.slice(0, count - canaries.length);
+    if (canaries.length === 0 && progress.stableVersion !== undefined) {
+      awaitCanary(builder, progress);
+      return [];
+    }
+    const waiting = Math.max(1, outdated.length);
+    if (
+      canaries.length > 0 &&
+      !(haveRun(builder, canaries, waiting) && isChecked(builder, waiting))
+    )
+      return [];
+  }
+  builder.patchService({ updateProgress: { ...progress, hasPassed: true } });
+  return outdated;
+}
+
+/**
+ * Holds an update that has no canary to test. If the service has no tasks, the update is reset, and begins again when it has some. If
+ * its tasks wait for their node, the update stays active, because after a reset it would begin again in every plan.
+ */
+function awaitCanary(builder: ServicePlanBuilder, progress: UpdateProgress): void {
+  const { check: _, ...rest } = progress;
+  const tasks = [...builder.slots.values()].flatMap(wantedOf);
+  const [wait] = tasks.flatMap(
+    (task) => (builder.isDirty(task) && nodeWaitOf(builder, task)) || [],
+  );
+  if (wait) builder.note(wait);
+  else builder.patchService({ updateStatus: undefined, updateProgress: { ...rest, total: 0 } });
+}
+
+/** Reports whether every canary has run without interruption for the configured wait. If not, it notes the reason in the plan. */
+function haveRun(builder: ServicePlanBuilder, canaries: readonly Slot[], waiting: number): boolean {
+  const { service, now } = builder;
+  const canary = canaryOf(service.spec.Labels);
+  const waitMs = canary === undefined ? 0 : (canary.waitMs ?? rolloutOf(service).monitorMs);
+  let until = 0;
+  for (const slot of canaries) {
+    const task = canaryIn(builder, slot);
+    const isTested = task && builder.mayStillRun(task) && takesClients(builder.nodeOf(task));
+    const since = isTested && !isUnhealthy(task) ? (task.recoveredAt ?? ranAt(task)) : undefined;
+    until = Math.max(until, (since ?? Number.POSITIVE_INFINITY) + waitMs);
+  }
+  if (until <= now) return true;
+  builder.wake(until);
+  const end = Number.isFinite(until) && { until: until + builder.wallNow - now };
+  builder.note({ kind: 'update-canary', canaries: canaries.length, ...end }, waiting);
+  return false;
+}
+
+export const awaitsCheck = (service: Service): boolean =>
+  isGated(service) &&
+  service.updateProgress?.check?.passedAt === undefined &&
+  updateCheckOf(service.spec.Labels) !== undefined;
+
+/**
+ * Reports whether the update's URL check has passed or is not needed, and starts it if it is due. The leader sends the requests and
+ * records the result (`update-check.ts`).
+ */
+function isChecked(builder: ServicePlanBuilder, waiting: number): boolean {
+  const { service, now } = builder;
+  const { updateProgress: progress } = service;
+  const check = updateCheckOf(service.spec.Labels);
+  if (check === undefined || progress === undefined || !awaitsCheck(service)) return true;
+  const { since, error } = progress.check ?? { since: now };
+  if (progress.check === undefined)
+    builder.patchService({ updateProgress: { ...progress, check: { since } } });
+  builder.wake(since + check.timeoutMs);
+  builder.note({ kind: 'update-check', url: withoutTokens(check.url), error }, waiting);
+  return false;
+}
+
+/** Stops an update whose check has not passed in time. */
+export function stopUnchecked(builder: ServicePlanBuilder): void {
+  const { service, now } = builder;
+  const check = updateCheckOf(service.spec.Labels);
+  const { since, error = 'no response' } = service.updateProgress?.check ?? {};
+  if (check === undefined || since === undefined || now < since + check.timeoutMs) return;
+  if (isActive(service) && awaitsCheck(service))
+    stopUpdate(
+      builder,
+      rolloutOf(service),
+      `failure of the check ${withoutTokens(check.url)}: ${error}`,
+    );
+}

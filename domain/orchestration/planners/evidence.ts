@@ -1,0 +1,118 @@
+/**
+ * Keeps one failed task of each service beyond the task history, so that its container and log can still be read:
+ *
+ * - of a scheduled job, the last one that failed;
+ * - of any other service, the first failure of the latest restart loop.
+ *
+ * A task is kept only at the moment when its service's plan deletes it, and that plan is otherwise unchanged.
+ */
+import { limits } from '../../common/limits.ts';
+import { isJob } from '../../model/mode.ts';
+import { type Service, type Task, taskName } from '../../model/objects.ts';
+import { endedItself } from '../../model/task-phase.ts';
+import { exitsAfter } from '../replicas/exits.ts';
+import { endsSeries, failureWindowMs } from '../replicas/health.ts';
+import { slotsOf } from '../replicas/slot.ts';
+import { sameData } from '../../common/same-data.ts';
+import { scheduleOf } from '../../spec/labels/schedule.ts';
+import type { Change } from '../../store/changes.ts';
+import type { Context, View } from '../../store/view.ts';
+import { isFailure } from '../../common/task-state.ts';
+import { retainedDonor } from '../volume-placement/takeover.ts';
+import { historyLimit } from './history.ts';
+import type { Plan } from './plan.ts';
+
+/** Adds a change to a service's plan if it deletes a task that should be kept. That change comes first, so any prefix is safe. */
+export function withEvidence(view: View, service: Service, plan: Plan, { now }: Context): Plan {
+  const deleted = new Set(
+    plan.changes.flatMap((one) => (one.op === 'delete' && one.kind === 'task' ? one.id : [])),
+  );
+  if (deleted.size === 0) return plan;
+  const old = view.get('evidence', service.id)?.task;
+  let best = old;
+  for (const task of candidatesOf(view, service, deleted))
+    if (mayBeKept(view, task, now) && (best === undefined || supersedes(service, task, best)))
+      best = task;
+  if (best === undefined || best === old) return plan;
+  const object = { id: service.id, task: { ...best, desired: 'shutdown' as const } };
+  const changes: Change[] = [{ op: 'put', kind: 'evidence', object }, ...plan.changes];
+  return changes.length <= limits.planChangesMax
+    ? { ...plan, changes }
+    : { ...plan, changes: changes.slice(0, -1), wakeAt: now };
+}
+
+/** Deletes the kept tasks that may no longer stay. Their nodes then remove the containers. */
+export function planEvidence(view: View, { now }: Context): Plan {
+  const changes: Change[] = [];
+  let wakeAt = Number.POSITIVE_INFINITY;
+  for (const { id, task } of view.list('evidence')) {
+    if (changes.length >= limits.planChangesMax) return { changes, wakeAt: now };
+    if (mayBeKept(view, task, now)) wakeAt = Math.min(wakeAt, expiryOf(task));
+    else changes.push({ op: 'delete', kind: 'evidence', id });
+  }
+  return { changes, ...(Number.isFinite(wakeAt) && { wakeAt }) };
+}
+
+/** Returns when the leader recorded the task's end, ms. The time in the status is not used, because it is from the node's clock. */
+const endedAt = ({ meta }: Task): number => meta.updatedAt;
+
+const expiryOf = (task: Task): number => endedAt(task) + limits.evidenceKeptMs;
+
+function mayBeKept(view: View, task: Task, now: number): boolean {
+  const service = view.service(task.serviceId);
+  const node = view.node(task.nodeId);
+  if (service === undefined || node === undefined) return false;
+  const isRecent = now < expiryOf(task);
+  const hasHistory = historyLimit(view) > 1;
+  const hasDiskSpace = node.lowDisk === undefined;
+  // A new task on its node would take over the outdated anonymous volumes of its container.
+  const isDonor = retainedDonor(view, service, [task]) !== undefined;
+  return isRecent && hasHistory && hasDiskSpace && !isDonor;
+}
+
+const hasFailed = (task: Task): boolean => endedItself(task) && isFailure(task.status.state);
+
+/** Returns those of the deleted tasks that their service would keep, the earliest failure first. */
+function candidatesOf(view: View, service: Service, deleted: ReadonlySet<string>): readonly Task[] {
+  const tasks = [...view.tasksOfService(service.id)];
+  const failed = tasks.filter(hasFailed).sort((a, b) => endedAt(a) - endedAt(b));
+  const isDeleted = ({ id }: Task): boolean => deleted.has(id);
+  if (scheduleOf(service.spec) !== undefined) return failed.slice(-1).filter(isDeleted);
+  const firsts = failed.filter((task) => isDeleted(task) && isFirstFailure(task));
+  // A job's single failure counts too, because a rerun deletes it after a successful retry.
+  if (firsts.length === 0 || isJob(service)) return firsts;
+  const repeated = new Set(
+    [...slotsOf(service, tasks.filter(endedItself)).values()].flatMap(({ tasks: ended }) =>
+      ended.filter((_, i) => seriesOf(ended[i + 1]).length > 1),
+    ),
+  );
+  return firsts.filter((task) => repeated.has(task));
+}
+
+/** Returns the last exits of a task's slot since it last recovered, ending with the task's own. */
+function seriesOf(task: Task | undefined): NonNullable<Task['exits']> {
+  const exits = task === undefined ? [] : exitsAfter(task);
+  const start = exits.findLastIndex(({ ranMs }, i) => endsSeries(ranMs, exits.slice(0, i)));
+  return exits.slice(Math.max(0, start));
+}
+
+/** Reports whether the task is the first failure of its series. A crash counts even after rejected tasks, because those have no log. */
+function isFirstFailure(task: Task): boolean {
+  const earlier = seriesOf(task).slice(0, -1);
+  return !earlier.some(({ state }) => state === 'failed' || state === task.status.state);
+}
+
+/**
+ * Reports whether `task` should replace the kept one. The later failure wins, except among replicas that begin to fail together: the
+ * first of them is the likely cause.
+ */
+function supersedes(service: Service, task: Task, kept: Task): boolean {
+  const laterByMs = endedAt(task) - endedAt(kept);
+  const isSameIncident =
+    scheduleOf(service.spec) === undefined &&
+    task.run === kept.run &&
+    taskName(task) !== taskName(kept) &&
+    Math.abs(laterByMs) < failureWindowMs &&
+    sameData(task.spec, kept.spec);
+  return isSameIncident ? laterByMs < 0 : laterByMs > 0;
+}

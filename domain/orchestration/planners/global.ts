@@ -1,0 +1,119 @@
+import { isDown, isLostWith } from '../../model/node-state.ts';
+import type { Node, Service, Task } from '../../model/objects.ts';
+import {
+  type Constraint,
+  nodeMatches,
+  parseConstraints,
+  prunedConstraint,
+} from '../../spec/constraint.ts';
+import { canEncrypt } from '../network/encryption.ts';
+import { recordErrorOf } from '../../model/record-error.ts';
+import { proxyServiceOf } from '../../store/lookups.ts';
+import type { View } from '../../store/view.ts';
+import { heldTemplate } from './canaries.ts';
+import { holdOf } from './hold.ts';
+import { wantedAs } from './new-task.ts';
+import { markStranded } from './restart.ts';
+import type { ServicePlanBuilder } from './service-plan-builder.ts';
+import { newestOf, type Slot, wantedOf } from '../replicas/slot.ts';
+
+/**
+ * Runs one task on every node that is up, not drained and meets the constraints (swarm-compat §4.2). Returns the slots
+ * that may be repaired and updated. Slots of nodes that are paused, down or unreadable stay as they are.
+ */
+export function reconcileGlobal(builder: ServicePlanBuilder): readonly Slot[] {
+  const { view, service } = builder;
+  const constraints = parseConstraints(service.spec.TaskTemplate.Placement?.Constraints ?? []);
+  const slots: Slot[] = [];
+  const isSpare = spareProxyNodes(builder, constraints);
+  for (const node of view.list('node')) {
+    if (isDrained(node)) withdraw(builder, node);
+    else if (recordErrorOf(node) !== undefined) leave(builder, node);
+    else if (!nodeMatches(constraints, node) || isSpare(node)) withdraw(builder, node);
+    else if (isDown(node) || isPaused(node)) leaveOne(builder, node);
+    else {
+      const slot = builder.slot(node.id);
+      if (newestOf(slot) !== undefined) slots.push(slot);
+      else if (builder.isFull) builder.wake(builder.now);
+      else {
+        builder.create(slot, { desired: wantedAs(service) }, heldTemplate(builder, slot));
+        slots.push(slot);
+      }
+    }
+  }
+  for (const slot of builder.slots.values())
+    if (view.node(String(slot.key)) === undefined)
+      for (const task of slot.tasks) builder.delete(slot, task);
+  return slots;
+}
+
+/** Returns a warning if no node matches a global service's constraints. That may be a typo, but users also disable services this way. */
+export function unmatchedText(view: View, { spec }: Service): string | undefined {
+  const given = spec.TaskTemplate.Placement?.Constraints ?? [];
+  if (!spec.Mode.Global || given.length === 0 || given.includes(prunedConstraint)) return undefined;
+  const constraints = parseConstraints(given);
+  for (const node of view.list('node'))
+    if (recordErrorOf(node) !== undefined || nodeMatches(constraints, node)) return undefined;
+  return `No node matches ${given.join(' and ')}. Unless that is intended, correct the placement constraints.`;
+}
+
+/** Reports whether a global service belongs on any node, even one that is down. */
+export function hasEligibleNode(view: View, { spec }: Service): boolean {
+  if (!spec.Mode.Global) return false;
+  const constraints = parseConstraints(spec.TaskTemplate.Placement?.Constraints ?? []);
+  return [...view.list('node')]
+    .filter((node) => recordErrorOf(node) === undefined && node.spec.Availability === 'active')
+    .some((node) => nodeMatches(constraints, node));
+}
+
+const isDrained = ({ spec }: Node): boolean => spec.Availability === 'drain';
+const isPaused = ({ spec }: Node): boolean => spec.Availability === 'pause';
+
+/**
+ * Returns a predicate for the nodes on which the HTTPS proxy should not run. A proxy on a node without WireGuard cannot reach the
+ * sites on encrypted networks, so the routing mesh should send visitors to the other proxies. Such a proxy runs only while no other
+ * node can have one, and until that one runs.
+ */
+function spareProxyNodes(
+  { view, service, slots }: ServicePlanBuilder,
+  constraints: readonly Constraint[],
+): (node: Node) => boolean {
+  if (service.id !== proxyServiceOf(view)?.id) return () => false;
+  const tasksOn = ({ id }: Node): readonly Task[] => {
+    const slot = slots.get(id);
+    return slot ? wantedOf(slot) : [];
+  };
+  const better = [...view.list('node')].filter(
+    (node) =>
+      canEncrypt(view, node) && !isDrained(node) && !isDown(node) && nodeMatches(constraints, node),
+  );
+  const isServed = better.flatMap(tasksOn).some(({ status }) => status.state === 'running');
+  const isComing = better.some((node) => !isPaused(node));
+  return (node) =>
+    !canEncrypt(view, node) && (isServed || (isComing && tasksOn(node).length === 0));
+}
+
+/** Keeps what runs on a node whose attributes are unknown. */
+function leave(builder: ServicePlanBuilder, node: Node): void {
+  builder.note({ kind: 'slot-unreadable', node: node.id });
+  leaveOne(builder, node);
+}
+
+/** Stops the tasks that are lost, and finishes a start-first step that had begun, so that only one task remains. */
+function leaveOne(builder: ServicePlanBuilder, node: Node): void {
+  const slot = builder.slots.get(node.id);
+  if (slot === undefined) return;
+  for (const task of wantedOf(slot))
+    if (isLostWith(node, task) && holdOf(builder.view, task, builder.now) === undefined)
+      builder.shutdown(slot, task);
+    else markStranded(builder, slot, task);
+  const wanted = wantedOf(slot);
+  if (wanted.at(-1)?.status.state !== 'running') return;
+  for (const task of wanted.slice(0, -1)) builder.shutdown(slot, task);
+}
+
+function withdraw(builder: ServicePlanBuilder, node: Node): void {
+  const slot = builder.slots.get(node.id);
+  if (slot === undefined) return;
+  for (const task of slot.tasks) builder.shutdown(slot, task);
+}

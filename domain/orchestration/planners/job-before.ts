@@ -1,0 +1,86 @@
+import { isJob, jobRunOf } from '../../model/mode.ts';
+import type { Service } from '../../model/objects.ts';
+import { jobStateOf } from '../scheduler/job-state.ts';
+import { jobBefore } from '../../spec/labels/gate.ts';
+import { scheduleOf } from '../../spec/labels/schedule.ts';
+import { serviceMeant } from '../../store/lookups.ts';
+import { isGated } from './gates.ts';
+import type { ServicePlanBuilder } from './service-plan-builder.ts';
+import { stopUpdate } from './update-failure.ts';
+import { isActive, rolloutOf } from './update-state.ts';
+
+// Runs a service's pre-update job, such as a database migration, and holds the update until the job has succeeded.
+
+/** How long an update waits before it runs the job, ms. `docker stack deploy` may change the job a moment after the service. */
+const settleMs = 2_000;
+/** How often a running job is polled, ms. Its changes wake only its own plan, not that of the waiting service. */
+const lookEveryMs = 1_000;
+
+/** Returns the name of the job that must run before the update, and the job if it exists. Returns undefined if none must run. */
+function jobOf({ view, service }: ServicePlanBuilder) {
+  const { Labels } = service.spec;
+  const name = jobBefore(Labels);
+  if (name === undefined || !isGated(service)) return undefined;
+  const found = serviceMeant(view, Labels, name);
+  return { name, job: found !== undefined && isJob(found) ? found : undefined };
+}
+
+/** Reports whether the update may proceed because its pre-update job has succeeded, or it has none. Starts the job when it is due. */
+export function isPrepared(builder: ServicePlanBuilder, count: number): boolean {
+  const { service, now } = builder;
+  const { updateProgress: progress, updateStatus } = service;
+  const before = jobOf(builder);
+  if (before === undefined || progress === undefined || progress.job?.isDone === true) return true;
+  const { name, job } = before;
+  const beginsAt = (updateStatus?.startedAt ?? 0) + settleMs;
+  if (job === undefined) builder.note({ kind: 'update-job-missing', job: name }, count);
+  else if (isBegun(builder, job) && jobStateOf(builder.view, job).state === 'complete') {
+    const done = { id: job.id, run: jobRunOf(job), isDone: true };
+    builder.patchService({ updateProgress: { ...progress, job: done } });
+    return true;
+  } else {
+    if (progress.job === undefined && now >= beginsAt) begin(builder, job);
+    builder.note({ kind: 'update-job', job: job.spec.Name }, count);
+  }
+  builder.wake(now < beginsAt ? beginsAt : now + lookEveryMs);
+  return false;
+}
+
+/** Reports whether the update has a pre-update job that has not succeeded yet, or has failed. */
+export const isUnprepared = (builder: ServicePlanBuilder): boolean =>
+  builder.service.updateProgress?.job?.isDone !== true && jobOf(builder) !== undefined;
+
+/** Reports whether the job's present run is the one that the update began, or a later one. */
+function isBegun({ service }: ServicePlanBuilder, job: Service): boolean {
+  const { job: begun } = service.updateProgress ?? {};
+  return begun !== undefined && (begun.id !== job.id || jobRunOf(job) >= begun.run);
+}
+
+/** Runs the job again. A run that is already in progress may belong to the same deploy, so the update waits for that one instead. */
+function begin(builder: ServicePlanBuilder, job: Service): void {
+  const { service, now } = builder;
+  const { updateProgress: progress } = service;
+  if (progress === undefined) return;
+  const isAtWork = jobRunOf(job) > 0 && jobStateOf(builder.view, job).state === 'working';
+  const run = isAtWork ? jobRunOf(job) : job.specVersion + 1;
+  if (!isAtWork)
+    builder.patchOther(job.id, {
+      specVersion: run,
+      executedAt: now,
+      ...((scheduleOf(job.spec) ?? job.runVersion) !== undefined && { runVersion: run }),
+    });
+  builder.patchService({
+    updateProgress: { ...progress, job: { id: job.id, run, isDone: false } },
+  });
+}
+
+/** Stops an update whose job has failed, before it has replaced a task. */
+export function stopUnprepared(builder: ServicePlanBuilder): void {
+  const { service, view } = builder;
+  if (!isActive(service) || service.updateProgress?.job?.isDone !== false) return;
+  const job = jobOf(builder)?.job;
+  if (job === undefined || !isBegun(builder, job)) return;
+  const { state, error } = jobStateOf(view, job);
+  if (state === 'failed')
+    stopUpdate(builder, rolloutOf(service), `failure of job ${job.spec.Name}: ${error}`);
+}

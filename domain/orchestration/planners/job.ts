@@ -1,0 +1,198 @@
+import { limits } from '../../common/limits.ts';
+import { jobEndOf, jobRunOf } from '../../model/mode.ts';
+import { isDown } from '../../model/node-state.ts';
+import type { Task } from '../../model/objects.ts';
+import type { ReplicatedJob } from '../../model/spec.ts';
+import { isJobTemplate } from '../../spec/job-template.ts';
+import { scheduleOf } from '../../spec/labels/schedule.ts';
+import { isWanted, taskStateRank } from '../../common/task-state.ts';
+import { exitsIn } from '../replicas/exits.ts';
+import { reconcileGlobal } from './global.ts';
+import { historyLimit } from './history.ts';
+import { concludeJob } from './job-end.ts';
+import { changeImage } from './job-image.ts';
+import { nextInQueue } from './job-queue.ts';
+import { takesTurns } from './member-backups.ts';
+import { repairSlot } from './restart.ts';
+import type { ServicePlanBuilder } from './service-plan-builder.ts';
+import { completionOf, isIdle, type Slot } from '../replicas/slot.ts';
+
+/**
+ * Runs tasks until each slot of the job has a complete one (swarm-compat §4.2). Every change of the service starts a new run, after
+ * the tasks of the previous run have stopped, because both runs together could exceed `MaxConcurrent`. A job with a schedule runs
+ * at its times only, and a change of its service applies to tasks that have not begun.
+ */
+export function reconcileJob(builder: ServicePlanBuilder): void {
+  if (isJobTemplate(builder.service.spec)) {
+    // A template never runs, but it may have been an ordinary job before.
+    stopFormerRuns(builder);
+    return;
+  }
+  if (followSchedule(builder) || jobRunOf(builder.service) === 0 || !leaveQueue(builder)) return;
+  if (!stopFormerRuns(builder) && builder.slots.size === 0)
+    builder.note({ kind: 'earlier-run-stopping' });
+  else if (jobEndOf(builder.service) === undefined) advanceRun(builder);
+  concludeJob(builder);
+  freePlace(builder);
+}
+
+/** Starts a dispatched job and its deadline when it is its turn. Returns false while it has to wait. */
+function leaveQueue(builder: ServicePlanBuilder): boolean {
+  const { service, view, now } = builder;
+  const { dispatch } = service;
+  if (dispatch?.stage !== 'queued' || jobEndOf(service) !== undefined) return true;
+  const isNext = nextInQueue(view, dispatch.template).includes(service.id);
+  if (isNext) builder.patchService({ dispatch: { ...dispatch, stage: 'active' }, executedAt: now });
+  else builder.note({ kind: 'job-queued' });
+  return isNext;
+}
+
+/** Marks a dispatched job as finished, so that the next one may start, once its containers have stopped, are overdue or are unreachable. */
+function freePlace(builder: ServicePlanBuilder): void {
+  const { dispatch, spec } = builder.service;
+  const end = jobEndOf(builder.service);
+  if (dispatch === undefined || dispatch.stage === 'finished' || end === undefined) return;
+  const isStopping = (task: Task): boolean =>
+    task.nodeId !== '' && builder.mayStillRun(task) && !isDown(builder.nodeOf(task));
+  const waitsUntil = end.at + stopMsOf(spec.TaskTemplate);
+  if (
+    builder.now < waitsUntil &&
+    [...builder.slots.values()].some(({ tasks }) => tasks.some(isStopping))
+  )
+    builder.wake(waitsUntil);
+  else builder.patchService({ dispatch: { ...dispatch, stage: 'finished' } });
+}
+
+function advanceRun(builder: ServicePlanBuilder): void {
+  for (const slot of builder.slots.values()) changeImage(builder, slot);
+  const { ReplicatedJob: replicated } = builder.service.spec.Mode;
+  const slots =
+    replicated === undefined ? reconcileGlobal(builder) : slotsAtWork(builder, replicated);
+  for (const slot of slots)
+    if (completionOf(slot) === undefined) {
+      replaceUnbegun(builder, slot);
+      repairSlot(builder, slot);
+    }
+  for (const slot of builder.slots.values()) endRepeated(builder, slot);
+}
+
+/** Begins a scheduled run that is due. Returns whether it did; the next plan continues with it. */
+function followSchedule(builder: ServicePlanBuilder): boolean {
+  const { service, now } = builder;
+  const schedule = scheduleOf(service.spec);
+  if (schedule === undefined) return false;
+  const { nextRunAt = Number.POSITIVE_INFINITY, specVersion } = service;
+  if (nextRunAt > builder.wallNow) {
+    builder.wakeByWall(nextRunAt);
+    return false;
+  }
+  if (schedule.overlap !== 'replace' && isAtWork(builder)) {
+    if (schedule.overlap === 'skip') builder.patchService({ nextRunAt: undefined });
+    return false;
+  }
+  const next = specVersion + 1;
+  // The first failure carries over to the next run. Otherwise a job that never succeeds would never count as failing for long.
+  const [failure] = [...builder.slots.values()]
+    .filter((slot) => completionOf(slot) === undefined && !isIdle(slot))
+    .flatMap(exitsIn);
+  const fields = {
+    failingSince: failure && (service.failingSince ?? failure.at),
+    specVersion: next,
+    runVersion: next,
+    executedAt: builder.wallNow,
+    nextRunAt: undefined,
+  };
+  builder.patchService(fields);
+  builder.wake(now);
+  return true;
+}
+
+/** Reports whether the job's present run still has tasks to start or to finish. */
+function isAtWork({ service, slots }: ServicePlanBuilder): boolean {
+  if (jobRunOf(service) === 0 || jobEndOf(service) !== undefined) return false;
+  const { TotalCompletions = 0 } = service.spec.Mode.ReplicatedJob ?? {};
+  return (
+    slots.size < TotalCompletions ||
+    [...slots.values()].some((slot) => completionOf(slot) === undefined && !isIdle(slot))
+  );
+}
+
+/** Replaces outdated tasks that still wait for a node or for their restart delay. */
+function replaceUnbegun(builder: ServicePlanBuilder, slot: Slot): void {
+  for (const task of slot.tasks) {
+    const hasBegun =
+      task.desired !== 'ready' && taskStateRank[task.status.state] >= taskStateRank.assigned;
+    if (!isWanted(task.desired) || hasBegun || builder.isCurrent(task)) continue;
+    builder.create(slot, { replaces: task.id });
+    builder.shutdown(slot, task);
+  }
+}
+
+/**
+ * Stops earlier runs, and keeps the last task of each slot of as many runs as the history limit allows. Returns false while some of
+ * their tasks may still run.
+ */
+function stopFormerRuns(builder: ServicePlanBuilder): boolean {
+  const runs = [
+    ...new Set(
+      [...builder.formerRuns.values()].flatMap(({ tasks }) => tasks.map(({ run = 0 }) => run)),
+    ),
+  ];
+  const kept = new Set(
+    runs.toSorted((a, b) => b - a).slice(0, Math.max(0, historyLimit(builder.view) - 1)),
+  );
+  let waitsUntil = 0;
+  for (const slot of builder.formerRuns.values()) {
+    const { tasks } = slot;
+    for (const task of tasks)
+      if (kept.has(task.run ?? 0) && endOfRun(tasks, task.run) === task)
+        builder.shutdown(slot, task);
+      else builder.remove(slot, task);
+    for (const task of slot.tasks)
+      if (builder.mayStillRun(task))
+        waitsUntil = Math.max(waitsUntil, task.meta.updatedAt + stopMsOf(task.spec));
+  }
+  if (waitsUntil <= builder.now) return true;
+  builder.wake(waitsUntil);
+  return false;
+}
+
+/** Returns the task that shows how a run ended in a slot: the complete one, or else the last. */
+const endOfRun = (tasks: readonly Task[], run: number | undefined): Task | undefined =>
+  tasks.find((task) => task.run === run && task.status.state === 'complete') ??
+  tasks.findLast((task) => task.run === run);
+
+/** Returns how long to wait for a task that should stop, ms. */
+const stopMsOf = (spec: Task['spec']): number =>
+  (spec.ContainerSpec.StopGracePeriod ?? 0) / 1e6 + limits.taskStopWaitMs;
+
+/** Fills as many slots as may run at the same time, the lowest numbers first. Returns the active ones. */
+function slotsAtWork(
+  builder: ServicePlanBuilder,
+  { MaxConcurrent, TotalCompletions }: ReplicatedJob,
+): readonly Slot[] {
+  const { slots, now } = builder;
+  const open = [...slots.values()].filter((slot) => completionOf(slot) === undefined);
+  const atWork = open.filter((slot) => !isIdle(slot));
+  if (atWork.length < open.length)
+    builder.note({ kind: 'restart-policy' }, open.length - atWork.length);
+  for (let key = 0; key < TotalCompletions && atWork.length < MaxConcurrent; key++) {
+    if (slots.has(key)) continue;
+    if (builder.isFull) {
+      builder.wake(now);
+      break;
+    }
+    const slot = builder.slot(key);
+    builder.create(slot, { desired: takesTurns(builder) ? 'ready' : 'complete' });
+    atWork.push(slot);
+  }
+  return atWork;
+}
+
+/** Stops replacements of a task that was lost with its node and then reported as complete. */
+function endRepeated(builder: ServicePlanBuilder, slot: Slot): void {
+  const done = completionOf(slot);
+  if (done === undefined) return;
+  for (const task of slot.tasks)
+    if (task !== done && isWanted(task.desired)) builder.shutdown(slot, task);
+}

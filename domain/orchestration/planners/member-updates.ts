@@ -1,0 +1,122 @@
+// Makes the members (replicas) of a replicated database take turns in an update, by the rule in `replicas/quorum.ts`.
+import { limits } from '../../common/limits.ts';
+import type { Service, Task } from '../../model/objects.ts';
+import { currentIn, exitsIn } from '../replicas/exits.ts';
+import {
+  absenceText,
+  doubtText,
+  isHeldByBackup,
+  isUp,
+  nextLookAt,
+  type QuorumMember,
+} from '../replicas/quorum.ts';
+import type { Slot } from '../replicas/slot.ts';
+import { hasAffinity } from '../scheduler/affinity.ts';
+import { isRebooting } from '../../spec/labels/reboot.ts';
+import { hostOfNode, isNodeUp } from '../../store/lookups.ts';
+import { isGated, stableVersionOf } from './gates.ts';
+import { failsWithNewest, isForcedRestart, membersOfPlan, needsRepair } from './member-versions.ts';
+import type { ServicePlanBuilder } from './service-plan-builder.ts';
+import { isActive, rolloutOf } from './update-state.ts';
+
+/** A member that an update waits for. */
+interface Awaited extends QuorumMember {
+  /** The wait is part of a healthy rollout, and ends by itself. */
+  readonly isRoutine: boolean;
+}
+
+/**
+ * Returns those of the `waiting` slots that may be updated now: all that do not run, or else one whose peers are all up. An unhealthy
+ * member does not wait for other unhealthy ones, because the update may be their repair. If it is only restarted, it does not wait for
+ * dead ones either, because its node would restart it within minutes anyway.
+ * Plans are committed one after the other, so no lock is needed: a member ceases to be up with the change that replaces it.
+ * @param slots all slots of the service
+ */
+export function membersInTurn(
+  builder: ServicePlanBuilder,
+  slots: readonly Slot[],
+  waiting: readonly Slot[],
+): readonly Slot[] {
+  if (waiting.length === 0) return [];
+  const members = membersOfPlan(builder, slots);
+  const isFailing = members.some((member) => failsWithNewest(builder, member));
+  const running = new Set(members.flatMap(({ slot, isRunning }) => (isRunning ? slot : [])));
+  const stopped = waiting.filter(
+    (slot) => !running.has(slot) && (!isFailing || needsRepair(builder, slot)),
+  );
+  if (stopped.length > 0) return stopped;
+  const missing = members.flatMap((member) => awaited(builder, member) ?? []);
+  const areAllUnhealthy = !isFailing && missing.every((member) => isUnhealthy(builder, member));
+  const areAllUnhealthyOrDead = missing.every((one) => isUnhealthy(builder, one) || isDead(one));
+  const mayGoFirst = (member: Awaited): boolean =>
+    isUnhealthy(builder, member) &&
+    (areAllUnhealthy || (areAllUnhealthyOrDead && isForcedRestart(builder, member.slot)));
+  const next =
+    waiting.find((slot) => missing.every((member) => member.slot === slot)) ??
+    waiting.find((slot) => missing.some((member) => member.slot === slot && mayGoFirst(member)));
+  if (next !== undefined) return [next];
+  builder.wake(nextLookAt(missing, builder.now));
+  for (const { reportDueAt } of missing) if (reportDueAt > builder.now) builder.wake(reportDueAt);
+  const isRoutine = missing.every((member) => member.isRoutine);
+  builder.note({ kind: 'update-member', missing: absenceText(missing), isRoutine }, waiting.length);
+  return [];
+}
+
+/** Reports whether the member is known to run, and only its health check keeps it from being up. */
+const isUnhealthy = ({ view, now }: ServicePlanBuilder, member: QuorumMember): boolean =>
+  member.health.state === 'unhealthy' &&
+  member.isRunning &&
+  now >= member.reportDueAt &&
+  !isHeldByBackup(view, member);
+
+/** Reports whether the member has failed or is down with its node, so that waiting in a rollout will not bring it back. */
+const isDead = ({ health, isRoutine }: Awaited): boolean =>
+  !isRoutine && ['down', 'ended', 'restart-loop', 'unknown'].includes(health.state);
+
+/** Returns the member with the reason why an update waits for it, or undefined if the update does not. */
+function awaited(builder: ServicePlanBuilder, member: QuorumMember): Awaited | undefined {
+  const { view, service: own } = builder;
+  const { slot, nodeId } = member;
+  if (!isUp(member)) return { ...member, isRoutine: isComingUp(builder, member) };
+  const task = currentIn(slot) as Task;
+  // A member with data is about to stop with its node. The reboot waits for moves, so they must not wait for it.
+  if (isRebooting(view.node(nodeId)) && hasAffinity(view, task) && own.moving === undefined) {
+    const absence = `awaits the reboot of node ${hostOfNode(view, nodeId)}`;
+    return { ...member, absence, isRoutine: false };
+  }
+  const absence = probationOf(builder, member, task);
+  return absence === undefined ? undefined : { ...member, absence, isRoutine: true };
+}
+
+/** Reports whether the member should be up soon: its backup holds it, or it is in a start that has neither failed nor taken minutes. */
+function isComingUp({ view, now }: ServicePlanBuilder, member: QuorumMember): boolean {
+  const { slot, health, nodeId } = member;
+  const isNodeInUse = isNodeUp(view, nodeId) && view.node(nodeId)?.spec.Availability !== 'drain';
+  if (nodeId !== '' && !isNodeInUse) return false;
+  if (health.state === 'up') return isHeldByBackup(view, member);
+  const startedAt = currentIn(slot)?.meta.createdAt ?? now;
+  const hasFailed = exitsIn(slot).length > 0;
+  return health.state === 'down' && !hasFailed && now - startedAt < limits.memberWaitMs;
+}
+
+/** Explains why a member that is up cannot be relied on yet. */
+function probationOf(
+  builder: ServicePlanBuilder,
+  member: QuorumMember,
+  { byUpdate = false, specVersion, restarts = 0 }: Task,
+): string | undefined {
+  const { view, service: own, now } = builder;
+  const { service, health, reportDueAt } = member;
+  if (now < reportDueAt) return doubtText(view, member);
+  const { monitorMs } = rolloutOf(service);
+  if ((byUpdate || restarts > 0) && health.forMs < monitorMs) {
+    builder.wake(now + monitorMs - health.forMs);
+    return `is monitored for ${monitorMs / 1_000} s`;
+  }
+  // a service's own gates are in its plan
+  const isCanary = service.id !== own.id && isTesting(service, specVersion);
+  return isCanary ? 'has yet to pass its gates' : undefined;
+}
+
+const isTesting = (service: Service, taskVersion: number): boolean =>
+  isActive(service) && isGated(service) && taskVersion > stableVersionOf(service);

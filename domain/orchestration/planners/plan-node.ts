@@ -1,0 +1,151 @@
+import { absentFields, nodeGivenUp, nodeRested } from '../sessions/node-status.ts';
+import { refusalEnd } from '../sessions/outdated-node.ts';
+import { limits } from '../../common/limits.ts';
+import { isGlobal } from '../../model/mode.ts';
+import { absenceOf, isLostWith } from '../../model/node-state.ts';
+import type { Node, Service, Task } from '../../model/objects.ts';
+import { recordErrorOf } from '../../model/record-error.ts';
+import type { Placement } from '../../model/spec.ts';
+import { Capacity } from '../scheduler/capacity.ts';
+import { holdsPlace } from '../scheduler/claims.ts';
+import { nodeMatches, parseConstraints } from '../../spec/constraint.ts';
+import { needsOf } from '../../spec/needs.ts';
+import { type Change, patchNode, patchOf } from '../../store/changes.ts';
+import type { Context, View } from '../../store/view.ts';
+import { isTerminal, isWanted } from '../../common/task-state.ts';
+import { specDifference } from './dirty.ts';
+import { holdOf, protectsData } from './hold.ts';
+import type { Plan } from './plan.ts';
+import { isActive, isPaused } from './update-state.ts';
+
+/** How often a node that may be returning is checked again, ms. */
+const returnCheckMs = 250;
+
+/**
+ * Plans what a change of a node means for its tasks. Tasks of a deleted node, and of a node that is down for a day, are
+ * orphaned. Tasks that the node no longer may or can run are rejected. Expired grace periods and cooldowns end. Service plans
+ * handle nodes that are down or drained. Called when the node changed, after a change of leader, and at `wakeAt`.
+ * @param mayBeBack whether the leader receives the node's messages again, or has not waited long enough to know
+ */
+export function planNode(view: View, nodeId: string, ctx: Context, mayBeBack = false): Plan {
+  const node = view.node(nodeId);
+  if (node === undefined)
+    return orphan(view, nodeId, ctx, 'Task belonged to a node that has been deleted');
+  if (node.heldUntil !== undefined) return planGrace(view, node, ctx.now, mayBeBack);
+  if (ctx.now >= refusalEnd(node))
+    return { changes: [patchNode(nodeId, { refusedAt: undefined })], wakeAt: ctx.now };
+  const until = node.restUntil ?? Number.POSITIVE_INFINITY;
+  if (ctx.now >= until) return { changes: [nodeRested(node)], wakeAt: ctx.now };
+  const plan = planStanding(view, node, ctx);
+  const wakeAt = Math.min(until, refusalEnd(node), plan.wakeAt ?? until);
+  return Number.isFinite(wakeAt) ? { ...plan, wakeAt } : plan;
+}
+
+/** Records which tasks are lost, and when the next one will be. With the last one, the node is given up. */
+function planGrace(view: View, node: Node, now: number, mayBeBack: boolean): Plan {
+  const absence = absenceOf(node);
+  const givenUp = { changes: [nodeGivenUp(node)], wakeAt: now };
+  // draining a node with a stopped daemon moves its tasks at once, because nothing there can stop them
+  const isCleared = node.stoppedAt !== undefined && node.spec.Availability === 'drain';
+  if (absence === undefined || isCleared) return givenUp;
+  const ends = [...view.tasksOfNode(node.id)]
+    .filter((task) => !isTerminal(task.status.state) && !isLostWith(node, task))
+    .map((task) => ({ id: task.id, until: holdOf(view, task, now)?.until ?? now }));
+  const due = ends.filter(({ until }) => until <= now);
+  if (mayBeBack && due.length > 0) return { changes: [], wakeAt: now + returnCheckMs };
+  const later = ends.flatMap(({ until }) => (until > now ? until : []));
+  const next = later.length > 0 ? Math.min(...later) : absence.until;
+  if (next <= now) return givenUp;
+  if (due.length === 0 && next === node.heldUntil) return { changes: [], wakeAt: next };
+  const lost = [...(absence.lost ?? []), ...due.map(({ id }) => id)];
+  return { changes: [patchNode(node.id, absentFields({ ...absence, lost }, next))], wakeAt: next };
+}
+
+/** Plans for a node without a running grace period: orphans the tasks of one that is down for long, and checks those of an active one. */
+function planStanding(view: View, node: Node, ctx: Context): Plan {
+  const nodeId = node.id;
+  if (node.status.state === 'down') {
+    // A change of the node's spec restarts the day, which does no harm.
+    const wakeAt = node.meta.updatedAt + limits.orphanedAfterMs;
+    if (ctx.now < wakeAt) return hasLive(view, nodeId) ? { changes: [], wakeAt } : { changes: [] };
+    return orphan(view, nodeId, ctx, 'Node was down for too long');
+  }
+  return node.spec.Availability === 'active' ? enforce(view, node, ctx) : { changes: [] };
+}
+
+const hasLive = (view: View, nodeId: string): boolean =>
+  [...view.tasksOfNode(nodeId)].some(holdsPlace);
+
+function orphan(view: View, nodeId: string, ctx: Context, message: string): Plan {
+  const status = { state: 'orphaned', at: ctx.now, message } as const;
+  return bounded(
+    ctx,
+    [...view.tasksOfNode(nodeId)]
+      .filter((task) => holdsPlace(task) && !protectsData(holdOf(view, task, ctx.now)))
+      .map(({ id }) => ({ op: 'patch', kind: 'task', id, fields: { status } })),
+  );
+}
+
+/**
+ * Rejects tasks that the node's labels, role or resources no longer allow. Ports and replicas per node are ignored.
+ * Unreadable records, of the node or of a task, never end a task.
+ */
+function enforce(view: View, node: Node, ctx: Context): Plan {
+  const error = recordErrorOf(node);
+  if (error !== undefined) return { changes: [], reasons: [{ kind: 'node-unreadable', error }] };
+  const capacity = new Capacity();
+  capacity.resize(node);
+  const changes: Change[] = [];
+  const unreadable: string[] = [];
+  for (const task of view.tasksOfNode(node.id)) {
+    if (!holdsPlace(task) || !isWanted(task.desired)) continue;
+    const isAllowed = mayStay(view, node, task, capacity);
+    if (isAllowed === undefined) unreadable.push(task.id);
+    else if (!isAllowed)
+      changes.push(
+        rejection(task, 'constraint', 'assigned node no longer meets constraints', ctx.now),
+      );
+  }
+  const [example] = unreadable;
+  if (example === undefined) return bounded(ctx, changes);
+  const reason = { kind: 'tasks-unreadable', example, count: unreadable.length } as const;
+  return { ...bounded(ctx, changes), reasons: [reason] };
+}
+
+export function rejection({ id, status }: Task, enforcer: string, err: string, at: number): Change {
+  const message = `task rejected by ${enforcer} enforcer`;
+  return patchOf('task', id, { status: { ...status, state: 'rejected', at, message, err } });
+}
+
+/** Takes the task's share of the capacity if it may stay. Returns undefined if the task cannot be read. */
+function mayStay(view: View, node: Node, task: Task, capacity: Capacity): boolean | undefined {
+  try {
+    const needs = needsOf(task);
+    const constraints = parseConstraints(placementFor(view, task)?.Constraints ?? []);
+    if (!nodeMatches(constraints, node) || !capacity.fits(needs)) return false;
+    capacity.take(needs);
+    return true;
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Returns the placement that applies to a task. That is its own, or its service's if only the placement has changed since, because
+ * such tasks are not updated while their node fits. During an update, the update replaces those that do not fit. Tasks of global
+ * services have none here: the service plan stops them, which does not count as a failure.
+ */
+function placementFor(view: View, task: Task): Placement | undefined {
+  const service: Service | undefined = view.service(task.serviceId);
+  if (service === undefined) return task.spec.Placement;
+  if (isGlobal(service)) return undefined;
+  if (isActive(service) || isPaused(service) || service.specVersion === task.specVersion)
+    return task.spec.Placement;
+  const { placement, rest } = specDifference(service, task);
+  return placement && !rest ? service.spec.TaskTemplate.Placement : task.spec.Placement;
+}
+
+const bounded = (ctx: Context, changes: readonly Change[]): Plan =>
+  changes.length <= limits.planChangesMax
+    ? { changes }
+    : { changes: changes.slice(0, limits.planChangesMax), wakeAt: ctx.now };

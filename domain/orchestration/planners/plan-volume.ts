@@ -1,0 +1,82 @@
+import { csiPluginOf } from '../../model/csi.ts';
+import type { Task } from '../../model/objects.ts';
+import type { ClusterVolume, PublishState, VolumePublication } from '../../model/volume.ts';
+import { type Change, patchOf } from '../../store/changes.ts';
+import type { View } from '../../store/view.ts';
+import { isWanted } from '../../common/task-state.ts';
+import { rejection } from './plan-node.ts';
+
+/**
+ * Plans on which nodes a volume must be: where tasks use it, and no longer where none does. A volume of scope `single` leaves its
+ * node completely before it comes to another one. Tasks of a drained volume are rejected, as in Swarm. A plan on its own result
+ * changes nothing.
+ */
+export function planVolume(view: View, id: string, now: number): readonly Change[] {
+  const volume = view.get('volume', id);
+  if (volume === undefined) return [];
+  const users = [...view.where('task', 'volume', id)];
+  const rejected = volume.spec.Availability === 'drain' ? users.filter(isRunning) : [];
+  const staying = users.filter((task) => !rejected.includes(task)).map(({ nodeId }) => nodeId);
+  const publications = publicationsFor(volume, new Set(staying), view);
+  const isSame =
+    publications.length === volume.publications.length &&
+    publications.every((one, i) => one === volume.publications[i]);
+  return [
+    ...rejected.map((task) =>
+      rejection(task, 'volume', 'attached to volume which is being drained', now),
+    ),
+    ...(isSame ? [] : [patchOf('volume', id, { publications })]),
+  ];
+}
+
+const isRunning = (task: Task): boolean => isWanted(task.desired);
+
+function publicationsFor(
+  { spec, publications }: ClusterVolume,
+  used: ReadonlySet<string>,
+  view: View,
+): readonly VolumePublication[] {
+  const pluginNodeOf = (nodeId: string): string | undefined =>
+    csiPluginOf(view.node(nodeId)?.description?.csi, spec.Driver.Name)?.NodeID;
+  const present = publications.map((one) =>
+    next(one, { isUsed: used.has(one.nodeId), pluginNode: pluginNodeOf(one.nodeId), view }),
+  );
+  const missing = [...used].filter((nodeId) => !present.some((one) => one.nodeId === nodeId));
+  const places = spec.AccessMode.Scope === 'multi' ? missing.length : 1 - present.length;
+  const added = missing.slice(0, Math.max(0, places)).map((nodeId): VolumePublication => {
+    const pluginNode = pluginNodeOf(nodeId);
+    return { nodeId, state: 'pending-publish', ...(pluginNode !== undefined && { pluginNode }) };
+  });
+  return [...present, ...added];
+}
+
+interface Place {
+  readonly isUsed: boolean;
+  readonly pluginNode: string | undefined;
+  readonly view: View;
+}
+
+/**
+ * Returns the next state of a volume's publication on one node. Once unpublishing has begun, it runs to the end: tasks that come back
+ * wait until the volume is published again.
+ */
+function next(known: VolumePublication, { isUsed, pluginNode, view }: Place): VolumePublication {
+  const { nodeId, state } = known;
+  // The node's plugin may not have been running when the publication was created, so its node ID is recorded later.
+  const isLearnt = known.pluginNode === undefined && pluginNode !== undefined;
+  const publication = isLearnt ? { ...known, pluginNode } : known;
+  if (state === 'pending-controller-unpublish') return publication;
+  if (view.node(nodeId) === undefined) return moved(publication, 'pending-controller-unpublish');
+  if (state === 'pending-node-unpublish') return publication;
+  if (state === 'published')
+    return isUsed ? publication : moved(publication, 'pending-node-unpublish');
+  // the controller may have begun to attach it, to the node that the plugin knew by that ID
+  const isOther = pluginNode !== undefined && pluginNode !== publication.pluginNode;
+  return !isUsed || isOther ? moved(publication, 'pending-controller-unpublish') : publication;
+}
+
+/** Returns the publication in a new state, without the error of the previous step. */
+export function moved(publication: VolumePublication, state: PublishState): VolumePublication {
+  const { error: _, ...rest } = publication;
+  return { ...rest, state };
+}

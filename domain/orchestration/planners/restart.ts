@@ -1,0 +1,283 @@
+import { limits } from '../../common/limits.ts';
+import { isLostWith } from '../../model/node-state.ts';
+import type { Task } from '../../model/objects.ts';
+import { reasonText } from '../../model/reason.ts';
+import { endedItself, isStopping } from '../../model/task-phase.ts';
+import { type Template, templateOf } from '../../model/template.ts';
+import { exitsPassedOn } from '../replicas/exits.ts';
+import { restartDelayMs } from '../replicas/health.ts';
+import { newestOf, type Slot, wantedOf } from '../replicas/slot.ts';
+import { hasFailedForGood } from '../../spec/labels/backup.ts';
+import { compact } from '../../common/compact.ts';
+import { hasFinished } from '../../spec/labels/compose.ts';
+import { drainLimitOf } from '../../spec/labels/drain.ts';
+import { isTerminal, isWanted } from '../../common/task-state.ts';
+import { localClaimsOf } from '../volume-placement/claims.ts';
+import { heldTemplate } from './canaries.ts';
+import { staysForNow } from './drain.ts';
+import { holdOf, strands } from './hold.ts';
+import { hasBackupTurn } from './member-backups.ts';
+import { restartsUnchanged } from './member-versions.ts';
+import { wantedAs } from './new-task.ts';
+import type { ServicePlanBuilder } from './service-plan-builder.ts';
+import { writerWaitIn, writerWaitOf } from './sole-writer.ts';
+import { isActive, isPaused, updateVersionOf } from './update-state.ts';
+
+const nsPerMs = 1e6;
+
+/** Why a wanted task needs a replacement: it ended, or it lost its node or its place there. */
+type Break = 'dead' | 'lost';
+
+function breakOf(builder: ServicePlanBuilder, task: Task): Break | undefined {
+  if (isTerminal(task.status.state)) return task.status.state === 'orphaned' ? 'lost' : 'dead';
+  if (isEvicted(builder, task)) return 'lost';
+  if (!losesNode(builder, task) || strands(holdOf(builder.view, task, builder.now, builder.places)))
+    return undefined;
+  return task.owner !== undefined || staysForNow(builder, task) ? undefined : 'lost';
+}
+
+/** Reports whether the task was displaced, for example by a preemption, or is a sidecar whose owner stops. */
+function isEvicted({ view }: ServicePlanBuilder, { displaced, owner }: Task): boolean {
+  if (displaced === true || owner === undefined) return displaced === true;
+  const task = view.task(owner.id);
+  return task === undefined || !isWanted(task.desired) || isTerminal(task.status.state);
+}
+
+/** Marks a task that stays on a node that is down as stranded, with the reason as its error. Clears the mark once the node is back. */
+export function markStranded(builder: ServicePlanBuilder, slot: Slot, task: Task): void {
+  if (isTerminal(task.status.state)) return;
+  const hold = holdOf(builder.view, task, builder.now, builder.places);
+  const { err, until = 0 } = hold ?? {};
+  const isStranded = strands(hold);
+  if (isStranded) builder.wake(until);
+  if (isStranded ? task.isStranded && err === task.status.err : !task.isStranded) return;
+  const status = compact({ ...task.status, err });
+  builder.patch(slot, task, { isStranded, status, ...(isStranded && { strandedAt: builder.now }) });
+}
+
+function losesNode(builder: ServicePlanBuilder, task: Task): boolean {
+  if (task.nodeId === '') return false;
+  const node = builder.nodeOf(task);
+  return isLostWith(node, task) || node?.spec.Availability === 'drain';
+}
+
+/** Reports whether the slot has exactly one wanted task, which needs no restart, move or update. Nearly all slots are steady. */
+export function isSteady(builder: ServicePlanBuilder, slot: Slot): boolean {
+  const [task, other] = slot.tasks.length === 1 ? slot.tasks : wantedOf(slot);
+  if (task?.desired !== 'running' || other !== undefined) return false;
+  if (isTerminal(task.status.state) || isEvicted(builder, task) || task.isStranded) return false;
+  return !losesNode(builder, task) && !builder.isDirty(task);
+}
+
+/**
+ * Ensures that a slot has one wanted task that can run, as far as the restart policy allows. During a start-first update it
+ * has two, because the old task stays until the new one runs; only the new one is restarted then.
+ */
+export function repairSlot(builder: ServicePlanBuilder, slot: Slot): void {
+  for (const task of wantedOf(slot)) markStranded(builder, slot, task);
+  const wanted = wantedOf(slot);
+  const current = retainBest(
+    builder,
+    slot,
+    wanted.filter((t) => !builder.isDirty(t)),
+  );
+  const old = retainBest(
+    builder,
+    slot,
+    wanted.filter((t) => builder.isDirty(t)),
+  );
+  const oldWorks = old !== undefined && breakOf(builder, old) === undefined;
+  if (current === undefined) {
+    if (old === undefined) revive(builder, slot);
+    else if (oldWorks) retry(builder, slot, old);
+    else replace(builder, slot, old);
+    return;
+  }
+  if (old !== undefined && !oldWorks) builder.shutdown(slot, old);
+  if (breakOf(builder, current) === undefined) return;
+  if (oldWorks && isPaused(builder.service)) builder.shutdown(slot, current);
+  else replace(builder, slot, current);
+}
+
+/** Keeps the best of several tasks, which a plan cut short by a crash can leave behind. */
+function retainBest(
+  builder: ServicePlanBuilder,
+  slot: Slot,
+  tasks: readonly Task[],
+): Task | undefined {
+  const worth = (t: Task): number =>
+    (breakOf(builder, t) === undefined ? 2 : 0) + (t.status.state === 'running' ? 1 : 0);
+  let best: Task | undefined;
+  for (const task of tasks) if (best === undefined || worth(task) >= worth(best)) best = task;
+  for (const task of tasks) if (task !== best) builder.shutdown(slot, task);
+  return best;
+}
+
+function replace(builder: ServicePlanBuilder, slot: Slot, task: Task): void {
+  const waits = task.desired === 'ready' ? (task.startAfter ?? 0) : 0;
+  if (endedItself(task) && waits > builder.now && !isOvertaken(builder, slot, task)) {
+    // A task that failed during preparation waits out its own delay; otherwise a missing image would cause a busy loop.
+    builder.wake(waits);
+    builder.note({ kind: 'restart-delay' });
+    return;
+  }
+  if (mayRestart(builder, task, slot)) respawn(builder, slot, task);
+  else builder.note({ kind: 'restart-policy' });
+  builder.shutdown(slot, task);
+}
+
+/** Restarts a slot without a wanted task, if its last task may be restarted and the replacement was never written. */
+function revive(builder: ServicePlanBuilder, slot: Slot): void {
+  const last = newestOf(slot);
+  if (last === undefined) return;
+  const rerun =
+    builder.service.updateStatus?.state === 'rollback_started' &&
+    last.specVersion !== builder.service.specVersion;
+  // The rolling update restarts outdated tasks that ended for good, in its own order.
+  if (mayRestart(builder, last, slot) || (rerun && !builder.isDirty(last)))
+    respawn(builder, slot, last);
+  else builder.note({ kind: 'restart-policy' });
+}
+
+/** Restarts the new task of a start-first update while the old one still runs. */
+function retry(builder: ServicePlanBuilder, slot: Slot, old: Task): void {
+  const last = newestOf(slot);
+  if (last === undefined || last === old || isPaused(builder.service)) return;
+  if (
+    last.specVersion === builder.service.specVersion &&
+    endedItself(last) &&
+    mayRestart(builder, last, slot)
+  )
+    respawn(builder, slot, last);
+}
+
+/** Reports whether the task's restart policy allows a successor in its slot (swarm-compat §4.3). */
+function mayRestart(builder: ServicePlanBuilder, task: Task, slot: Slot): boolean {
+  const { Condition = 'any', MaxAttempts = 0, Window = 0 } = task.spec.RestartPolicy ?? {};
+  if (task.isCancelled || hasFailedForGood(task)) return false;
+  // a one-off job runs at most once, even if it is preempted
+  if (Condition === 'none' && builder.service.jobDigest !== undefined) return false;
+  if ((task.displaced || task.owner) && !endedItself(task)) return true;
+  if (Condition === 'none') return false;
+  if (hasFinished(task)) return false;
+  // a task that may have finished its work on a volume during an outage must not do it twice
+  if (Condition === 'on-failure' && task.status.state === 'complete')
+    return !endedItself(task) && localClaimsOf(builder.view, task).length === 0;
+  if (MaxAttempts === 0 || !endedItself(task)) return true;
+  if (Window === 0) return (task.restarts ?? 0) < MaxAttempts;
+  const since = task.meta.updatedAt - Window / nsPerMs;
+  const isAlike = (other: Task): boolean =>
+    other.specVersion === task.specVersion || (builder.isCurrent(other) && builder.isCurrent(task));
+  const ends = slot.tasks.filter((t) => isAlike(t) && endedItself(t) && t.meta.updatedAt > since);
+  return ends.length <= MaxAttempts;
+}
+
+/** Creates the successor of `last` in its slot. */
+function respawn(builder: ServicePlanBuilder, slot: Slot, last: Task): void {
+  const { service, now } = builder;
+  const held = oldTemplateAfter(builder, slot, last);
+  const sameVersion = held !== undefined || builder.isCurrent(last);
+  const updated = isOvertaken(builder, slot, last);
+  const unfinished =
+    held === undefined &&
+    updateVersionOf(last) === service.specVersion &&
+    !endedItself(last) &&
+    last.runningAt === undefined;
+  const startAfter = endedItself(last) ? startAfterEnd(last, now) : last.startAfter;
+  const restarts = sameVersion ? (last.restarts ?? 0) + (endedItself(last) ? 1 : 0) : 0;
+  // scaling and labels make a new version too, but do not end a restart loop
+  const exits =
+    held !== undefined || !builder.isDirty(last)
+      ? exitsPassedOn(builder.view, last, now)
+      : undefined;
+  const extras = {
+    replaces: last.id,
+    ...(startAfter !== undefined && startAfter > now && !updated && { startAfter }),
+    ...((updated || unfinished) && { byUpdate: true }),
+    ...(restarts > 0 && { restarts }),
+    ...(exits && { exits }),
+  };
+  builder.create(slot, extras, held);
+}
+
+/** Returns the template for the successor of `last` if that must not get the present spec, or undefined otherwise. */
+const oldTemplateAfter = (
+  builder: ServicePlanBuilder,
+  slot: Slot,
+  last: Task,
+): Template | undefined =>
+  builder.isDirty(last) && restartsUnchanged(builder, slot)
+    ? templateOf(last)
+    : heldTemplate(builder, slot);
+
+/**
+ * Reports whether a running update would replace the task anyway. Its successor is then a step of that update, and starts without a
+ * restart delay.
+ */
+const isOvertaken = (builder: ServicePlanBuilder, slot: Slot, task: Task): boolean =>
+  isActive(builder.service) &&
+  builder.isDirty(task) &&
+  oldTemplateAfter(builder, slot, task) === undefined;
+
+/**
+ * Returns when the successor of a task that ended may start: after the restart delay, and no sooner than a minimum interval after the
+ * start of the last task. That interval limits services that exit as soon as they start.
+ */
+const startAfterEnd = (last: Task, now: number): number =>
+  Math.max(
+    now + restartDelayMs(last.spec),
+    Math.max(last.meta.createdAt, last.startAfter ?? 0) + limits.restartIntervalMsMin,
+  );
+
+/** Starts replacements whose delay is over and whose predecessor has stopped. */
+export function promote(builder: ServicePlanBuilder, slot: Slot): void {
+  for (const task of slot.tasks.filter(isStopping)) markOldWriter(builder, slot, task);
+  // During a start-first update, a waiting task starts only if the newer one, which already runs, fails.
+  const told = slot.tasks.findLastIndex(
+    (t) => isWanted(t.desired) && t.desired !== 'ready' && !isTerminal(t.status.state),
+  );
+  for (const task of slot.tasks.slice(told + 1)) {
+    if (task.desired !== 'ready' || isTerminal(task.status.state)) continue;
+    const writerWait = writerWaitIn(builder.view, slot);
+    if ((task.startAfter ?? 0) > builder.now) {
+      builder.wake(task.startAfter ?? 0);
+      builder.note({ kind: 'restart-delay' });
+    } else if (writerWait !== undefined) builder.note(writerWait);
+    else if (mustWait(builder, slot, task)) {
+      builder.wake(endOfWait(builder, task));
+      builder.note({ kind: 'old-task-stopping' });
+    } else if (hasBackupTurn(builder, task))
+      builder.patch(slot, task, { desired: wantedAs(builder.service) });
+  }
+}
+
+/** Sets the error of a stopping task to the reason why its successor waits for it (`sole-writer.ts`), and clears it after the wait. */
+function markOldWriter(builder: ServicePlanBuilder, slot: Slot, task: Task): void {
+  const wait = writerWaitOf(builder.view, task);
+  const err = wait && reasonText(wait);
+  if (err === task.status.err || (err === undefined && !task.isStranded)) return;
+  const status = compact({ ...task.status, err });
+  builder.patch(slot, task, { isStranded: err !== undefined, status });
+}
+
+/**
+ * Returns when a successor stops waiting for the old task, ms. That includes the drain time, because a task with HTTP routes gets its
+ * stop signal only after its drain.
+ */
+const endOfWait = ({ service }: ServicePlanBuilder, { meta }: Task): number =>
+  meta.createdAt + drainLimitOf(service.spec.Labels) + limits.taskStopWaitMs;
+
+/**
+ * Reports whether an earlier task of the slot may still run, and the wait for it is not over. Its last report
+ * does not matter, because the task may have started since.
+ */
+function mustWait(builder: ServicePlanBuilder, slot: Slot, task: Task): boolean {
+  if (task.replaces === undefined) return false;
+  if (builder.now >= endOfWait(builder, task)) return false;
+  return slot.tasks.some(
+    (other) =>
+      other !== task &&
+      (other.id === task.replaces || other.desired === 'shutdown') &&
+      builder.mayStillRun(other),
+  );
+}

@@ -1,0 +1,104 @@
+/*
+ * A service with local data scales down to its lowest slots. If one of those is not healthy, that would remove the replicas that work.
+ * So a higher slot stays as a stand-in. The rules:
+ *
+ * 1. Each lower slot that is not healthy has one stand-in, until it is. The healthiest of the higher slots stay.
+ * 2. A stand-in is restarted and updated like any other replica.
+ * 3. A higher slot that has never run stands in for nothing.
+ * 4. An outdated slot leaves if only its own resources keep the update's new task from starting.
+ * 5. A writer that is held on a node without its daemon needs none, because it still runs.
+ *
+ * Nothing marks a stand-in, so any leader derives the same ones from the tasks.
+ */
+import type { Task } from '../../model/objects.ts';
+import { isWaiting } from '../../model/task-phase.ts';
+import { healthIn } from '../replicas/exits.ts';
+import { isWell } from '../replicas/health.ts';
+import { isIdle, runs, type Slot, wantedOf } from '../replicas/slot.ts';
+import { filtersOf } from '../scheduler/filter.ts';
+import { loadedNodes } from '../scheduler/load.ts';
+import { isPinned, keptAgainst } from '../scheduler/reservation.ts';
+import type { View } from '../../store/view.ts';
+import { hasInterchangeableReplicas } from '../volume-placement/interchangeable.ts';
+import type { ServicePlanBuilder } from './service-plan-builder.ts';
+import { hasRespondingWriter } from './sole-writer.ts';
+
+/** Interval at which a lower slot that is starting is checked, because its progress does not wake the plan, ms. */
+const healthCheckMs = 1_000;
+
+/** How long a replica must have been healthy to count, ms. Without a health check, one that crashes at once is `running` first. */
+const settleMs = 10_000;
+
+/** Returns those of the `higher` slots that stay although the service is scaled down to the `lower` ones. */
+export function standInsFor(
+  builder: ServicePlanBuilder,
+  lower: readonly Slot[],
+  higher: readonly Slot[],
+): readonly Slot[] {
+  const { view, service, now } = builder;
+  const lacking = lower.filter(
+    (slot) => !isHealthy(builder, slot) && !hasRespondingWriter(view, slot),
+  );
+  if (lacking.length === 0 || !hasInterchangeableReplicas(view, service)) return [];
+  const waiting = lacking.flatMap(wantedOf).filter(isWaiting);
+  const worth = (slot: Slot): number => Number(isHealthy(builder, slot)) + Number(runs(view, slot));
+  const standIns = higher
+    .filter((slot) => !isIdle(slot) && hasRun(slot))
+    .filter((slot) => !blocksUpdate(builder, slot, waiting, higher))
+    .sort((a, b) => worth(b) - worth(a))
+    .slice(0, lacking.length);
+  if (standIns.length === 0) return [];
+  builder.note({ kind: 'stand-in' }, standIns.length);
+  if (lacking.flatMap(wantedOf).some((task) => !isBlocked(task))) builder.wake(now + healthCheckMs);
+  return standIns;
+}
+
+function isHealthy(builder: ServicePlanBuilder, slot: Slot): boolean {
+  const health = healthIn(builder.view, slot, builder.now);
+  return (
+    isWell(health) &&
+    health.forMs >= settleMs &&
+    wantedOf(slot).every((task) => isReliable(builder, task))
+  );
+}
+
+/**
+ * Reports whether a task's `running` state can be trusted. A task still has that state when a preemption or a drain is about to stop
+ * it, and until a node that has just returned reports its exit.
+ */
+function isReliable(builder: ServicePlanBuilder, task: Task): boolean {
+  const { spec, backAt = Number.NEGATIVE_INFINITY } = builder.nodeOf(task) ?? {};
+  return builder.now >= backAt + settleMs && !task.displaced && spec?.Availability !== 'drain';
+}
+
+/** Reports whether the slot has ever run. The task history may be too short to show the task that ran, so a replacement counts too. */
+const hasRun = ({ tasks }: Slot): boolean =>
+  tasks.some(({ runningAt, replaces }) => runningAt !== undefined || replaces !== undefined);
+
+const isBlocked = (task: Task): boolean =>
+  task.isStranded === true || (isWaiting(task) && task.status.err !== undefined);
+
+/** Reports whether an outdated slot's resources keep a waiting task from starting on its node (rule 4 above). */
+function blocksUpdate(
+  builder: ServicePlanBuilder,
+  slot: Slot,
+  waiting: readonly Task[],
+  higher: readonly Slot[],
+): boolean {
+  const { view } = builder;
+  const outdated = wantedOf(slot).find((task) => builder.isDirty(task));
+  if (outdated === undefined) return false;
+  const { nodeId } = outdated;
+  const all = [...view.tasksOfNode(nodeId)];
+  const others = all.filter(
+    ({ id }) => !higher.some(({ tasks }) => tasks.some((t) => t.id === id)),
+  );
+  return waiting
+    .filter((task) => !isPinned(view, task) || keptAgainst(view, task, nodeId) !== undefined)
+    .some((task) => !fitsBeside(view, task, nodeId, all) && fitsBeside(view, task, nodeId, others));
+}
+
+function fitsBeside(view: View, task: Task, nodeId: string, present: readonly Task[]): boolean {
+  const host = loadedNodes(view, present).host(nodeId);
+  return host !== undefined && filtersOf(task, view).every(({ accepts }) => accepts(host));
+}

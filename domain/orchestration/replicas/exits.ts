@@ -1,0 +1,106 @@
+import { isJob, jobRunOf } from '../../model/mode.ts';
+import { downSince } from '../../model/node-state.ts';
+import type { Service, Task, TaskExit } from '../../model/objects.ts';
+import { endedItself } from '../../model/task-phase.ts';
+import { isUnhealthy } from '../../model/task-status.ts';
+import { compact } from '../../common/compact.ts';
+import type { View } from '../../store/view.ts';
+import { type Health, healthOf, outlives, restartDelayMs, withExit } from './health.ts';
+import { isIdle, newestOf, type Slot, slotsOf, wantedOf } from './slot.ts';
+
+// Derives a replica's health from the recent exits in its slot. Each task passes these exits on to its successor, because the task
+// history may be too short to show them.
+
+const exitOf = ({ status, runningAt, meta }: Task): TaskExit =>
+  compact({
+    state: status.state,
+    at: meta.updatedAt,
+    ranMs: meta.updatedAt - (runningAt ?? meta.updatedAt),
+    exitCode: status.container?.exitCode,
+    reason: status.reason,
+  });
+
+/** Returns the last exits of the task's slot, ending with its own if it has ended by itself. */
+export function exitsAfter(task: Task): readonly TaskExit[] {
+  const { exits = [], spec, run } = task;
+  if (!endedItself(task)) return exits;
+  return withExit(exits, exitOf(task), { delayMs: restartDelayMs(spec), isJob: run !== undefined });
+}
+
+/** Returns the exits that a task's successor inherits. A reboot or a lost node does not revive a restart loop that the task outlived. */
+export function exitsPassedOn(view: View, task: Task, now: number): Task['exits'] {
+  const { exits, runningAt, status, meta, nodeId } = task;
+  if (endedItself(task)) return exitsAfter(task);
+  if (exits === undefined || runningAt === undefined) return exits;
+  const ranUntil =
+    status.state === 'running' ? (downSince(view.node(nodeId)) ?? now) : meta.updatedAt;
+  return outlives(ranUntil - runningAt, exits) ? [] : exits;
+}
+
+/** Returns the task that represents the slot. While the old task serves, a failed successor that was given up does not. */
+export const currentIn = (slot: Slot): Task | undefined => wantedOf(slot).at(-1) ?? newestOf(slot);
+
+/** Returns the last exits of the slot's present spec, the oldest first. */
+export function exitsIn(slot: Slot): readonly TaskExit[] {
+  const current = currentIn(slot);
+  if (current === undefined) return [];
+  if (current.exits) return exitsAfter(current);
+  // Leaders of earlier versions did not record exits, so the task history has to do.
+  return slot.tasks
+    .filter((task) => task.specVersion === current.specVersion && endedItself(task))
+    .map(exitOf);
+}
+
+/** Returns when the slot's last task stopped running or, if none ever ran, when its first task was created. */
+export function lackingSince({ tasks }: Slot): number {
+  const ends = tasks.flatMap(({ runningAt, meta }) =>
+    runningAt === undefined ? [] : meta.updatedAt,
+  );
+  return ends.length > 0 ? Math.max(...ends) : (tasks[0]?.meta.createdAt ?? 0);
+}
+
+/** Reports whether a job's slot is still within its `MaxAttempts`. With a `Window`, a job can be retried beyond that, even for ever. */
+export function hasAttempts(slot: Slot): boolean {
+  const { run, restarts = 0, spec } = currentIn(slot) ?? {};
+  return run !== undefined && restarts <= (spec?.RestartPolicy?.MaxAttempts || -1);
+}
+
+/** Returns the health of the replica in a slot. */
+export function healthIn(view: Pick<View, 'node'>, slot: Slot, now: number): Health {
+  const {
+    status,
+    meta,
+    runningAt = meta?.updatedAt ?? now,
+    recoveredAt = -Infinity,
+    spec,
+    nodeId = '',
+  } = currentIn(slot) ?? {};
+  const node = view.node(nodeId);
+  const exits = exitsIn(slot);
+  const isRunning = status?.state === 'running';
+  const since = isRunning ? runningAt : lackingSince(slot);
+  const policy = { delayMs: restartDelayMs(spec), hasAttempts: hasAttempts(slot) };
+  const health = healthOf(
+    { isWanted: !isIdle(slot), isRunning, since, exits, downSince: downSince(node), ...policy },
+    now,
+  );
+  if (status && isUnhealthy({ status }) && ['up', 'recovering'].includes(health.state))
+    return { ...health, state: 'unhealthy', forMs: now - lackingSince(slot) };
+  if (health.state !== 'up') return health;
+  // A node is ready again before it reports what has exited meanwhile, so its outage is no uptime for a replica that has crashed before.
+  const backAt = exits.at(-1)?.state === 'failed' ? node?.backAt : undefined;
+  const upSince = Math.max(backAt ?? -Infinity, recoveredAt);
+  return { ...health, forMs: Math.min(health.forMs, now - upSince) };
+}
+
+export const loopIn = (view: View, slot: Slot, now: number): readonly TaskExit[] =>
+  healthIn(view, slot, now).loop;
+
+/** Returns the slots of a service. For a job, only the tasks of its last run count. */
+export function presentSlots(view: View, service: Service): readonly Slot[] {
+  const isPresent = ({ run }: Task): boolean => !isJob(service) || run === jobRunOf(service);
+  return [...slotsOf(service, [...view.tasksOfService(service.id)].filter(isPresent)).values()];
+}
+
+export const replicasIn = (view: View, service: Service, now: number): readonly Health[] =>
+  presentSlots(view, service).map((slot) => healthIn(view, slot, now));

@@ -1,0 +1,131 @@
+// The one rule for a replica's health. Callers add only how long a state must last. All times are the leader's, never a node's.
+
+import type { Spec } from '../../model/docker-api.ts';
+import type { TaskExit } from '../../model/objects.ts';
+
+/** A replica that ends this often within `failureWindowMs` is in a restart loop. */
+export const failuresMin = 3;
+export const failureWindowMs = 10 * 60_000;
+/** A crash after a longer run than this does not predict another one, ms. */
+export const earlyCrashMs = 60_000;
+/** With at least this restart delay, clean exits count as regular, scheduled runs, ms. */
+const scheduleDelayMs = 60_000;
+/** A run shorter than this ends no restart loop, and even its clean exit counts towards one, ms. */
+const shortRunMs = 10_000;
+
+export const restartDelayMs = (spec?: Pick<Spec['TaskTemplate'], 'RestartPolicy'>): number =>
+  (spec?.RestartPolicy?.Delay ?? 5e9) / 1e6;
+
+interface Replica {
+  readonly isWanted: boolean;
+  readonly isRunning: boolean;
+  /** When it began or ceased to run. */
+  readonly since: number;
+  /** The last exits of its present spec, the oldest first. */
+  readonly exits: readonly TaskExit[];
+  readonly delayMs: number;
+  /** It belongs to a job that has declared more attempts than it has used. */
+  readonly hasAttempts: boolean;
+  /** Since when its node is down. */
+  readonly downSince?: number | undefined;
+}
+
+export interface Health {
+  /**
+   * `resting` is between regular runs. `recovering` runs, but has yet to outlive a crash. `ended` will not restart.
+   * `unhealthy` is a member of a replicated database that keeps running while its health check fails.
+   * `unknown` is on a node that is down; the other fields stay as they were when the node went down.
+   */
+  readonly state:
+    | 'up'
+    | 'resting'
+    | 'recovering'
+    | 'unhealthy'
+    | 'restart-loop'
+    | 'down'
+    | 'ended'
+    | 'unknown';
+  /** How long it has been in this state, ms. Regular runs and the pauses between them count together. */
+  readonly forMs: number;
+  /** The exits of its restart loop, also if the restart policy has given up. */
+  readonly loop: readonly TaskExit[];
+}
+
+/** Reports whether a run of this length shows that the cause of the exits before it is gone. */
+export function outlives(runMs: number, exits: readonly TaskExit[]): boolean {
+  const { state, ranMs = 0 } = exits.at(-1) ?? {};
+  // a rejected task lacked something, such as its image, that a running one has
+  return state === 'rejected' || runMs >= Math.max(shortRunMs, 2 * ranMs);
+}
+
+/** Reports whether a crash after a run of this length is unrelated to the exits before it. */
+export const endsSeries = (runMs: number, exits: readonly TaskExit[]): boolean =>
+  runMs >= failureWindowMs || (runMs >= earlyCrashMs && outlives(runMs, exits));
+
+const isFaultWith = (delayMs: number, { state, ranMs }: TaskExit): boolean =>
+  state !== 'complete' || (ranMs < shortRunMs && delayMs < scheduleDelayMs);
+
+/** Appends an exit and drops the oldest ones. An exit that continues a restart loop, or a job's attempts, records when they began. */
+export function withExit(
+  before: readonly TaskExit[],
+  exit: TaskExit,
+  { delayMs, isJob }: { readonly delayMs: number; readonly isJob: boolean },
+): readonly TaskExit[] {
+  const kept = before.slice(1 - failuresMin);
+  const faults = [...kept, exit].filter(
+    (one) => isFaultWith(delayMs, one) && exit.at - one.at < failureWindowMs,
+  );
+  const seriesSince = isJob || faults.length === failuresMin ? seriesStartOf(kept) : undefined;
+  return [...kept, seriesSince === undefined ? exit : { ...exit, seriesSince }];
+}
+
+/** Returns when the series began that ends with these exits, ms; undefined without any. */
+export const seriesStartOf = (exits: readonly TaskExit[]): number | undefined =>
+  exits.at(-1)?.seriesSince ?? exits[0]?.at;
+
+/** Returns a replica's health. Its clock stops when its node goes down, because nobody would report an exit. */
+export function healthOf(replica: Replica, now: number): Health {
+  const health = reportedHealthOf(replica, now);
+  const needsNode = health.state !== 'ended' && health.state !== 'resting';
+  if (replica.downSince === undefined || !needsNode) return health;
+  return { ...reportedHealthOf(replica, replica.downSince), state: 'unknown' };
+}
+
+function reportedHealthOf(replica: Replica, now: number): Health {
+  const { isWanted, isRunning, since, delayMs, hasAttempts } = replica;
+  const exits = replica.exits.slice(-failuresMin);
+  const isSchedule = delayMs >= scheduleDelayMs;
+  const isFault = (exit: TaskExit): boolean => isFaultWith(delayMs, exit);
+  const isRecent = ({ at }: TaskExit): boolean => now - at < failureWindowMs;
+  const faults = exits.filter(isRecent).filter(isFault);
+  const { state: end, ranMs = 0, at: endedAt = 0 } = exits.at(-1) ?? {};
+  const forMs = Math.max(0, now - since);
+  const isMended = isRunning && outlives(forMs, exits);
+  const loop = faults.length < failuresMin || isMended || hasAttempts ? [] : faults;
+  if (!isWanted) return { state: 'ended', forMs, loop };
+  if (loop[0]) return { state: 'restart-loop', forMs: now - loop[0].at, loop };
+  const runs = exits.slice(exits.findLastIndex(isFault) + 1);
+  // a single clean exit may be that of a server whose node was shut down
+  const isRegular = isSchedule || runs.filter(isRecent).length > 1;
+  if (runs[0] && isRegular && (isRunning ? since : now) - endedAt < delayMs + shortRunMs)
+    return { state: isRunning ? 'up' : 'resting', forMs: now - runs[0].at + runs[0].ranMs, loop };
+  if (!isRunning) return { state: 'down', forMs, loop };
+  const mayCrash =
+    faults.length > 0 && end === 'failed' && ranMs < earlyCrashMs && forMs < 2 * ranMs;
+  return { state: mayCrash ? 'recovering' : 'up', forMs, loop };
+}
+
+export const isWell = ({ state }: Health): boolean => state === 'up' || state === 'resting';
+export const isUnknown = ({ state }: Health): boolean => state === 'unknown';
+export const isCrashing = ({ state }: Health): boolean =>
+  state === 'recovering' || state === 'restart-loop';
+
+/** Reports whether all remaining replicas are on nodes that are down. Otherwise, those on live nodes decide the service's health. */
+export const areAllUnknown = (replicas: readonly Health[]): boolean =>
+  replicas.some(isUnknown) && replicas.every((one) => isUnknown(one) || one.state === 'ended');
+
+/** Returns how long all running replicas have been healthy, ms. It is 0 if any replica is crashing, or if all are unknown. */
+export const wellForMs = (replicas: readonly Health[]): number =>
+  replicas.some(isCrashing) || areAllUnknown(replicas)
+    ? 0
+    : replicas.filter(isWell).reduce((least, { forMs }) => Math.min(least, forMs), Infinity);

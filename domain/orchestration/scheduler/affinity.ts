@@ -1,0 +1,291 @@
+import { limits } from '../../common/limits.ts';
+import { containerName, type Node, type Task } from '../../model/objects.ts';
+import { isHere } from '../../model/task-phase.ts';
+import type { VolumeCopy } from '../../model/volume-home.ts';
+import { shellWord } from '../../common/shell.ts';
+import { backupPlanOf } from '../../spec/labels/backup.ts';
+import { ownerNameOf } from '../../spec/labels/compose.ts';
+import { volumeSourcesIn } from '../../spec/labels/engine.ts';
+import { isRebooting } from '../../spec/labels/reboot.ts';
+import { mayKeepAnonymous, volumePeersIn } from '../../spec/labels/volume.ts';
+import type { Home } from '../../store/homes.ts';
+import { hostOfNode, isNodeUp } from '../../store/lookups.ts';
+import type { View } from '../../store/view.ts';
+import { isWanted } from '../../common/task-state.ts';
+import { dataPathsOf } from '../volume-placement/bound-data.ts';
+import {
+  claimsOf,
+  localClaimsOf,
+  sidecarsOf,
+  type VolumeClaim,
+  withSidecars,
+} from '../volume-placement/claims.ts';
+import { copiesIn, foundCopies } from '../volume-placement/copies.ts';
+import type { HomeDrafts } from '../volume-placement/drafts.ts';
+import { type Expectations, expectationsOf } from '../volume-placement/expectations.ts';
+import {
+  constraintsAllow,
+  homesFor,
+  lockOn,
+  mayMountOn,
+  needsSurvey,
+  peersOf,
+  volumesAround,
+  type Wait,
+} from '../volume-placement/homes.ts';
+import { type PinnedPath, pathProblem, pinnedPathsOf } from '../volume-placement/host-paths.ts';
+import { conditionOf } from '../volume-placement/notices.ts';
+import { awaitedUntil, claimProblem } from '../volume-placement/outage.ts';
+import { donorsOf, isDonor } from '../volume-placement/takeover.ts';
+import { explainRefusal } from './explain.ts';
+import { type Filter, onNode } from './filter.ts';
+import type { NodeSet } from './node-set.ts';
+import { volumesFrom } from './volumes-from.ts';
+
+// Places tasks that must or should run on a particular node: beside their local volumes or bind mounts, or beside the owner of a
+// sidecar. A volume's "home" is the node with its data. A "donor" is an earlier task whose anonymous volumes a new one takes over.
+
+/** How long a new service waits for its volume peers to exist, ms. A deploy creates its services one by one. */
+const peersWaitMs = 30_000;
+
+/** Where one task may run. */
+export interface Affinity {
+  /** The sets of filters to try, the best first. The last one has only what is required. */
+  readonly attempts: readonly (readonly Filter[])[];
+  /** Explains why the last attempt has failed, if a volume is the reason. */
+  readonly explain: (nodes: NodeSet) => string | undefined;
+  /** Records the choice, and returns further fields of the task. */
+  readonly take: (nodeId: string) => Pick<Task, 'owner' | 'volumesFrom'> & Expectations;
+}
+
+interface Need extends VolumeClaim {
+  readonly home: Home;
+  readonly copies: readonly VolumeCopy[];
+}
+
+const followsOtherService = ({ spec }: Task): boolean =>
+  ownerNameOf(spec) !== undefined || volumeSourcesIn(spec.ContainerSpec.Labels).length > 0;
+
+const awaitsNode = (task: Task | undefined): boolean =>
+  task?.nodeId === '' && task.awaitedNodeId !== undefined;
+
+/** Reports whether the task is placed by its volumes or its owner, and not like any other task of its service. */
+export const hasAffinity = (view: View, task: Task): boolean =>
+  awaitsNode(task) ||
+  followsOtherService(task) ||
+  localClaimsOf(view, task).length > 0 ||
+  pinnedPathsOf(view, task).length > 0 ||
+  isDonor(view, task);
+
+/**
+ * Reports whether any of these waiting tasks, which share the spec of `first`, has an affinity. Only anonymous volumes, host paths and
+ * sidecars differ between slots.
+ */
+export function anyHasAffinity(view: View, first: Task, ids: readonly string[]): boolean {
+  if (followsOtherService(first)) return true;
+  if (first.nodeId !== '') return false;
+  const followsPath = (task: Task | undefined): boolean =>
+    awaitsNode(task) || (task !== undefined && pinnedPathsOf(view, task).length > 0);
+  const hasPaths = withSidecars(view, first).some(({ spec }) => dataPathsOf(spec).length > 0);
+  if (hasPaths && ids.some((id) => followsPath(view.task(id)))) return true;
+  if (volumePeersIn(first.serviceLabels).length + claimsOf(view, first).length > 0) return true;
+  const donors = donorsOf(view, first.serviceId);
+  if (donors.size > 0 && ids.some((id) => donors.has((view.task(id) ?? first).slot))) return true;
+  const mayDiffer =
+    mayKeepAnonymous(first.serviceLabels) || sidecarsOf(view, first.serviceName).length > 0;
+  return (
+    mayDiffer &&
+    view.count('home') > 0 &&
+    ids.some((id) => hasAffinity(view, view.task(id) ?? first))
+  );
+}
+
+/** Returns where a task with an affinity may run, or what it has to wait for before that can be decided. */
+export function affinityOf(
+  view: View,
+  homes: HomeDrafts,
+  task: Task,
+  filters: readonly Filter[],
+  now: number,
+): Affinity | Wait {
+  // The policy is gone with the service, but its homes must outlast it. Its plan is about to remove the task.
+  if (view.service(task.serviceId) === undefined && claimsOf(view, task).length > 0)
+    return { err: '' };
+  const owner = ownerFor(view, task);
+  if (owner !== undefined && 'err' in owner) return owner;
+  const shared = volumesFrom(view, task);
+  if ('err' in shared) return shared;
+  const needs = waitForSurvey(view, homes, task, now) ?? volumeNeeds(view, homes, task, now);
+  if ('err' in needs) return needs;
+  const donor = donorsOf(view, task.serviceId).get(task.slot);
+  const wait = donor && waitForDonor(view, donor, now);
+  if (wait) return wait;
+  const awaited = view.node(task.awaitedNodeId ?? '');
+  if (awaited && isRebooting(awaited) && conditionOf(awaited) !== undefined)
+    return {
+      err: `waiting for the reboot of node ${hostOfNode(view, awaited.id)}, which has its data`,
+    };
+  const paths = pinnedPathsOf(view, task);
+  if (paths.some((path) => isStillWritten(view, path, task))) return { err: '' };
+  // If the reboot is abandoned, the usual rules apply again, but the node with the data is still preferred.
+  const nearData = awaited ? [onNode(({ id }) => id === awaited.id, 'its data is not on')] : [];
+  const placed = needs.filter(({ copies }) => copies.length > 0);
+  const pinned = placed.filter(({ isPinned }) => isPinned);
+  const required = [
+    ...filters,
+    ...(owner
+      ? [onNode(({ id }) => id === owner.nodeId, `${owner.serviceName} does not run on`)]
+      : []),
+    ...shared.required,
+    ...(isRebooting(awaited) ? nearData : []),
+    ...pinned.map(atHome),
+    ...paths.map(({ nodeId, path }) => onNode(({ id }) => id === nodeId, `${path} is not on`)),
+    ...needs.map(avoidLeftovers),
+  ];
+  const preferred = [
+    ...placed.filter(({ isPinned }) => !isPinned).map(atHome),
+    ...shared.preferred,
+    ...nearData,
+    ...(donor ? [onNode(({ id }) => id === donor.nodeId, '')] : []),
+  ];
+  const wishes = [
+    [...preferred, ...nearPeers(view, homes, task)],
+    preferred,
+    ...preferred.map((one) => [one]),
+  ];
+  return {
+    attempts: [
+      ...wishes.filter((wish) => wish.length > 0).map((wish) => [...wish, ...required]),
+      required,
+    ],
+    explain: (nodes) => explainPins(view, pinned, paths, required, nodes),
+    take(nodeId) {
+      if (!backupPlanOf(task.spec)) for (const need of needs) homes.place(need, nodeId, task.id);
+      return {
+        ...(owner && { owner: { id: owner.id, container: containerName(owner) } }),
+        ...(shared.mounts.length > 0 && { volumesFrom: shared.mounts }),
+        ...expectationsOf(view, task, needs, nodeId),
+      };
+    },
+  };
+}
+
+/** Explains why the task cannot run on the node with its data. */
+function explainPins(
+  view: View,
+  [need]: readonly Need[],
+  paths: readonly PinnedPath[],
+  required: readonly Filter[],
+  nodes: NodeSet,
+): string | undefined {
+  const refusalOf = ({ nodeId }: { readonly nodeId: string }): string | undefined => {
+    const host = nodes.host(nodeId);
+    return host && explainRefusal(required, host);
+  };
+  const [copy] = need?.copies ?? [];
+  // after a restore or a release of the volume, only the path is in the way
+  const path = paths.find(({ nodeId }) => nodeId !== copy?.nodeId);
+  if (path) return pathProblem(view, path, refusalOf(path));
+  return need && copy && claimProblem(view, need, copy, refusalOf(copy));
+}
+
+/** Reports whether an earlier task of the slot is still stopping on the path's node. That may take longer than an update waits. */
+const isStillWritten = (view: View, { nodeId }: PinnedPath, { serviceId, slot }: Task): boolean =>
+  isNodeUp(view, nodeId) &&
+  [...view.tasksOfService(serviceId)].some(
+    (other) =>
+      other.slot === slot && other.nodeId === nodeId && isHere(other) && !isWanted(other.desired),
+  );
+
+/** Returns a wait while the task's volume peers do not exist yet, or the nodes have yet to be searched for its volumes. */
+function waitForSurvey(view: View, homes: HomeDrafts, task: Task, now: number): Wait | undefined {
+  const until = (view.service(task.serviceId)?.meta.createdAt ?? 0) + peersWaitMs;
+  if (now < until && peersOf(view, task).includes(undefined)) return { err: '', until };
+  const isFull = view.count('home') >= limits.volumeHomesMax;
+  const unknown = volumesAround(view, task).map((name) => homes.get(name));
+  return unknown.some((home) => needsSurvey(home, task) && (home || !isFull))
+    ? { err: '' }
+    : undefined;
+}
+
+function waitForDonor(view: View, donor: Task, now: number): Wait | undefined {
+  const { nodeId, desired } = donor;
+  const until = awaitedUntil(view.node(nodeId));
+  if (until > now)
+    return {
+      err: `waiting for node ${hostOfNode(view, nodeId)}, which may have the task's anonymous volumes`,
+      until,
+    };
+  // until it has stopped, it holds ports and resources that its successor may need on that node
+  const isStopping = isHere(donor) && !isWanted(desired) && isNodeUp(view, nodeId);
+  return isStopping ? { err: '' } : undefined;
+}
+
+function volumeNeeds(
+  view: View,
+  homes: HomeDrafts,
+  task: Task,
+  now: number,
+): readonly Need[] | Wait {
+  const needs: Need[] = [];
+  for (const claim of claimsOf(view, task)) {
+    const home = homes.get(claim.name);
+    if (home === undefined) {
+      if (claim.isPinned)
+        return {
+          err: `the swarm already tracks ${limits.volumeHomesMax} volumes: remove unused ones`,
+        };
+      continue;
+    }
+    const copies = lockOn(view, task, home) ?? homesFor(view, task, claim, home);
+    if ('err' in copies) return copies;
+    const own = copies.find(({ users }) => users.includes(claim.user));
+    const until = awaitedUntil(view.node(own?.nodeId ?? ''));
+    if (own && until > now) return { err: claimProblem(view, claim, own), until };
+    needs.push({ ...claim, isPinned: claim.isPinned && !home.isShared, home, copies });
+  }
+  return needs;
+}
+
+const isOn = (copies: readonly VolumeCopy[], { id }: Node): boolean =>
+  copies.some(({ nodeId }) => nodeId === id);
+
+const atHome = ({ name, copies }: Need): Filter =>
+  onNode((node) => isOn(copies, node), `volume ${name} is not on`);
+
+const avoidLeftovers = ({ name, home, isPinned }: Need): Filter =>
+  onNode(
+    ({ id }) => mayMountOn(home, id, isPinned),
+    `an outdated copy of volume ${name} ("natswarm volume prune ${shellWord(name)}") is on`,
+  );
+
+const nearPeers = (view: View, homes: HomeDrafts, task: Task): readonly Filter[] =>
+  peersOf(view, task).flatMap((peer) => {
+    if (peer === undefined) return [];
+    const places = claimsOf(view, peer).map(({ name }) => {
+      const live = copiesIn(homes.get(name), 'live');
+      return live.length > 0 ? live : foundCopies(homes.get(name));
+    });
+    return onNode(
+      (node) =>
+        constraintsAllow(peer, node) &&
+        places.every((copies) => copies.length === 0 || isOn(copies, node)),
+      '',
+    );
+  });
+
+/** Returns the running task whose network namespace a sidecar joins: that of the same node or slot, if any. Without one, it waits. */
+function ownerFor(view: View, task: Task): Task | Wait | undefined {
+  const name = ownerNameOf(task.spec);
+  if (name === undefined) return undefined;
+  const service = view.serviceByName(name);
+  const slot = task.slot <= (service?.spec.Mode.Replicated?.Replicas ?? 0) ? task.slot : 0;
+  const owner = [...view.tasksOfService(service?.id ?? '')].findLast(
+    (other) =>
+      other.status.state === 'running' &&
+      isWanted(other.desired) &&
+      !other.displaced &&
+      (task.nodeId === '' ? slot === 0 || other.slot === slot : other.nodeId === task.nodeId),
+  );
+  return owner ?? { err: `waiting for service ${name} to run` };
+}

@@ -1,0 +1,148 @@
+import { isGlobal, isJob } from '../../model/mode.ts';
+import type { Service, Task } from '../../model/objects.ts';
+import { placementOf } from '../../spec/labels/read.ts';
+import type { View } from '../../store/view.ts';
+import { isWanted } from '../../common/task-state.ts';
+import { hasAffinity } from './affinity.ts';
+import { filtersOf } from './filter.ts';
+import { loadedNodes, loadOf } from './load.ts';
+import type { Load, LoadedNode, NodeSet } from './node-set.ts';
+import { labelsOf, isFlapping, pickHosts, rankingFor } from './rank.ts';
+import { type Amounts, costOf, type RealUse, shareOf, unknownUse, usedOn } from './real-use.ts';
+
+/** Moves a task to the node that it would get if it were new. */
+export interface Move {
+  readonly task: Task;
+  /** The node's ID. */
+  readonly to: string;
+}
+
+/** A task that is placed by measured usage moves only to a node whose utilization would be lower by this much. */
+const gainMin = 0.2;
+
+/**
+ * Finds tasks that the scheduler would place elsewhere today. A task moves only to a node that the scheduler ranks higher, so a
+ * balanced cluster has no moves.
+ */
+export class Balance {
+  readonly #view: View;
+  readonly #now: number;
+  readonly #nodes: NodeSet;
+  readonly #realUse: RealUse;
+  /** The change in each node's utilization that the planned moves cause. */
+  readonly #moved = new Map<string, number>();
+
+  constructor(view: View, now: number, realUse: RealUse = unknownUse) {
+    this.#view = view;
+    this.#now = now;
+    this.#nodes = loadedNodes(view);
+    this.#realUse = {
+      task: (id) => realUse.task(id),
+      node: (id) => {
+        const known = realUse.node(id);
+        return known && { ...known, used: known.used + (this.#moved.get(id) ?? 0) };
+      },
+    };
+  }
+
+  /**
+   * Yields a move for each task of a service, or undefined for a task that stays. Each costs O(nodes), so the caller may pause in
+   * between. Later results assume that the earlier moves are done.
+   */
+  *movesOf(service: Service): Generator<Move | undefined, void> {
+    const placement = placementOf(service.spec.Labels);
+    if (isGlobal(service) || isJob(service) || placement === 'pack') return;
+    const tasks = [...this.#view.tasksOfService(service.id)].filter(
+      ({ desired, status }) => isWanted(desired) && status.state === 'running',
+    );
+    const [first] = tasks;
+    if (first === undefined) return;
+    const { specVersion } = service;
+    const { TaskTemplate: spec, EndpointSpec: endpoint, Labels: serviceLabels } = service.spec;
+    const next = { ...first, spec, specVersion, serviceLabels, ...(endpoint && { endpoint }) };
+    const filters = filtersOf(next, this.#view);
+    const ranking = rankingFor(this.#view, next, filters, this.#now, this.#realUse);
+    const { membersOn = () => 0 } = ranking;
+    const spread = new Spread(service, this.#nodes);
+    for (const task of tasks) {
+      const from = this.#nodes.host(task.nodeId);
+      if (from === undefined || hasAffinity(this.#view, task)) continue;
+      const use = placement === 'use' ? this.#useOf(task) : undefined;
+      if (placement === 'use' && use === undefined) continue;
+      const load = loadOf(task);
+      this.#change(from, load, use, -1);
+      const best = pickHosts(this.#nodes, ranking, spec.Placement?.Preferences).next().value;
+      const isBetter =
+        best !== undefined &&
+        !isFlapping(best) &&
+        (membersOn(best) - membersOn(from) ||
+          spread.overLabels(best, from) ||
+          (use === undefined
+            ? spread.overNodes(best, from)
+            : this.#costWith(use, best, spread, gainMin) - this.#costWith(use, from, spread))) < 0;
+      this.#change(isBetter ? best : from, load, use, 1);
+      yield isBetter ? { task, to: best.node.id } : undefined;
+    }
+  }
+
+  /** Returns the task's measured usage, or undefined if that of the task or of its node is unknown. Such a task is not moved. */
+  #useOf({ id, nodeId }: Task): Amounts | undefined {
+    return this.#realUse.node(nodeId) && this.#realUse.task(id);
+  }
+
+  #costWith(use: Amounts, host: LoadedNode, spread: Spread, more = 0): number {
+    const used = usedOn(host, this.#realUse) + shareOf(use, host.node);
+    return costOf(spread.tasksOn(host), used + more);
+  }
+
+  /** Adds a task to a host or removes it. Its real use, where known, replaces what the scheduler expects of a task. */
+  #change(host: LoadedNode, load: Load, use: Amounts | undefined, sign: 1 | -1): void {
+    const before = usedOn(host, this.#realUse);
+    if (sign === 1) this.#nodes.add(host, load);
+    else this.#nodes.remove(host, load);
+    if (use === undefined) return;
+    const expected = usedOn(host, this.#realUse) - before;
+    const { id } = host.node;
+    const moved = sign * shareOf(use, host.node) - expected;
+    this.#moved.set(id, (this.#moved.get(id) ?? 0) + moved);
+  }
+}
+
+/** Compares nodes for one more task of a service as the scheduler does, without its tie-breaks. */
+class Spread {
+  readonly #id: string;
+  readonly #nodes: NodeSet;
+  readonly #labels: ReturnType<typeof labelsOf>;
+
+  constructor({ id, spec }: Service, nodes: NodeSet) {
+    this.#id = id;
+    this.#nodes = nodes;
+    this.#labels = labelsOf(spec.TaskTemplate.Placement?.Preferences);
+  }
+
+  overLabels(a: LoadedNode, b: LoadedNode): number {
+    for (let depth = 1; depth <= this.#labels.length; depth++) {
+      const difference = this.#tasksLike(a, depth) - this.#tasksLike(b, depth);
+      if (difference !== 0) return difference;
+    }
+    return 0;
+  }
+
+  overNodes(a: LoadedNode, b: LoadedNode): number {
+    return this.tasksOn(a) - this.tasksOn(b) || a.active - b.active;
+  }
+
+  tasksOn(host: LoadedNode): number {
+    return host.activeOf.get(this.#id) ?? 0;
+  }
+
+  /** Counts tasks on all nodes with the same values of the first labels. */
+  #tasksLike(host: LoadedNode, depth: number): number {
+    const labels = this.#labels.slice(0, depth);
+    let sum = 0;
+    for (const other of this.#nodes.hosts())
+      if (labels.every((label) => label(other.node) === label(host.node)))
+        sum += this.tasksOn(other);
+    return sum;
+  }
+}

@@ -1,0 +1,167 @@
+import { limits } from '../../common/limits.ts';
+import { setNewest } from '../../common/maps.ts';
+import type { Task } from '../../model/objects.ts';
+import { hasStarted, isStartFailure } from '../../model/task-phase.ts';
+import { textDigest } from '../network/table-digest.ts';
+import { dispatchLabels, parametersIn } from '../../spec/job-template.ts';
+import { jobTemplateNamed } from '../../store/lookups.ts';
+import type { View } from '../../store/view.ts';
+import { type Filter, onNode } from './filter.ts';
+import type { LoadedNode, NodeSet } from './node-set.ts';
+
+/** How long a template's jobs avoid a node, ms. One failure may be a glitch. After the second, the time doubles with each further one. */
+const avoidedMs = { first: 10_000, second: 300_000, max: 3_600_000 } as const;
+
+/** The time in which a node is avoided, ms. */
+interface Period {
+  readonly since: number;
+  readonly endsAt: number;
+}
+
+/** The failed starts of one spec of a template. */
+interface Failures {
+  /** By node ID. An expired period stays until a job starts there, because the next one is longer. */
+  readonly periods: Map<string, Period>;
+  /** The nodes that have failed since a job last started on any node, the most recent one last. */
+  readonly failing: Set<string>;
+}
+
+/** The nodes that get a task only if no other node accepts it. */
+export interface Avoidance {
+  readonly nodeIds: ReadonlySet<string>;
+  /** Present if the task must wait for another node instead. `until` is when the next period ends, ms. */
+  readonly exclusion?: { readonly filter: Filter; readonly until: number };
+}
+
+const templateOf = ({ serviceLabels }: Task): string | undefined =>
+  serviceLabels[dispatchLabels.template];
+
+/** Returns when the task started, or failed to start, ms. */
+export const attemptedAt = ({ runningAt, meta }: Task): number => runningAt ?? meta.updatedAt;
+
+/**
+ * Remembers the nodes on which a template's jobs could not start. Each job is a service of its own, so the failures of services do not
+ * show that, and such a node would always be the emptiest. A job's own exit code reveals nothing about its node.
+ */
+export class FailedStarts {
+  readonly #view: View;
+  readonly #nodes: NodeSet;
+  /** The failures of each template and spec, by `#keyOf`. */
+  readonly #failures = new Map<string, Failures>();
+
+  constructor(view: View, nodes: NodeSet) {
+    this.#view = view;
+    this.#nodes = nodes;
+  }
+
+  /** Records a task's start or failed start. Returns whether that has ended an avoidance. */
+  observe(before: Task | undefined, task: Task): boolean {
+    if (templateOf(task) === undefined) return false;
+    if (hasStarted(task)) return !(before && hasStarted(before)) && this.#recordStart(task);
+    if (isStartFailure(task.status) && !(before && isStartFailure(before.status)))
+      this.#recordFailure(task);
+    return false;
+  }
+
+  /** Returns the nodes that a task with these filters avoids now; undefined if there are none. */
+  avoidanceFor(task: Task, filters: readonly Filter[], now: number): Avoidance | undefined {
+    const failures = this.#failuresOf(task);
+    if (failures === undefined) return undefined;
+    const { periods, failing } = failures;
+    const accepts = (host: LoadedNode): boolean => filters.every((one) => one.accepts(host));
+    const hasJob = (host: LoadedNode): boolean => this.#jobsOn(host, task).length > 0;
+    const besides = (ids: ReadonlySet<string>): readonly LoadedNode[] =>
+      [...this.#nodes.hosts()].filter(({ node }) => !ids.has(node.id));
+    const isStalled = failing.size > 0 && !besides(failing).some(hasJob);
+
+    // A failure on all nodes blames none. They take turns, so that one which has recovered gets a job.
+    if (isStalled && !besides(failing).some(accepts)) {
+      const next = [...failing].flatMap((id) => this.#nodes.host(id) ?? []).find(accepts);
+      if (next === undefined || hasJob(next)) return undefined;
+      return { nodeIds: new Set([...failing].filter((id) => id !== next.node.id)) };
+    }
+    // After failures on several nodes, a job on another one shows whether all nodes fail.
+    const nodeIds = new Set(isStalled && failing.size > 1 ? failing : []);
+    let until = Number.POSITIVE_INFINITY;
+    for (const [id, { endsAt }] of periods) {
+      if (now < endsAt) until = Math.min(until, endsAt);
+      if (now < endsAt || this.#awaitsTrial(task, id, endsAt)) nodeIds.add(id);
+    }
+    if (nodeIds.size === 0) return undefined;
+    if (!besides(nodeIds).some(hasJob)) return { nodeIds };
+    // That job's place will become free. Otherwise, a broken node would fail the whole queue while the others are full.
+    const filter = onNode(({ id }) => !nodeIds.has(id), 'jobs recently failed to start on');
+    return { nodeIds, exclusion: { filter, until } };
+  }
+
+  /**
+   * Reports whether a job must wait for another job's trial on a node whose avoidance has just ended. Waiting jobs try that node one at
+   * a time, because it may fail as many as it has capacity for.
+   */
+  #awaitsTrial(task: Task, nodeId: string, endsAt: number): boolean {
+    const dispatchedAt = this.#view.service(task.serviceId)?.meta.createdAt ?? endsAt;
+    const isStarting = (id: string): boolean =>
+      ![...this.#view.tasksOfService(id)].some(({ status }) => status.state === 'running');
+    return dispatchedAt < endsAt && this.#jobsOn(this.#nodes.host(nodeId), task).some(isStarting);
+  }
+
+  /** Returns the IDs of the jobs that the task's template has on an available node, including those of the present pass. */
+  #jobsOn(host: LoadedNode | undefined, task: Task): readonly string[] {
+    const isSibling = (id: string): boolean =>
+      this.#view.service(id)?.dispatch?.template === templateOf(task);
+    return host?.isReady ? [...host.activeOf.keys()].filter(isSibling) : [];
+  }
+
+  #recordFailure(task: Task): void {
+    const { nodeId } = task;
+    const at = attemptedAt(task);
+    const failures = this.#failuresOf(task) ?? { periods: new Map(), failing: new Set() };
+    const { periods, failing }: Failures = failures;
+    setNewest(this.#failures, this.#keyOf(task), failures, limits.nodeFailingServicesKept);
+    const last = periods.get(nodeId);
+    const next = { since: at, endsAt: at + durationAfter(last) };
+    // Jobs that fail together count as one failure.
+    if (at >= (last?.endsAt ?? at)) setNewest(periods, nodeId, next, limits.meshNodesMax);
+    failing.delete(nodeId);
+    if (failing.size < limits.meshNodesMax) failing.add(nodeId);
+  }
+
+  #recordStart(task: Task): boolean {
+    const failures = this.#failuresOf(task);
+    if (failures === undefined) return false;
+    const { periods, failing } = failures;
+    const { size } = periods;
+    const last = periods.get(task.nodeId);
+    // A job that was placed together with a failed one does not show that the node has recovered.
+    if (last && (task.meta.createdAt > last.since || attemptedAt(task) >= last.endsAt))
+      periods.delete(task.nodeId);
+    // Nodes that have failed together with this one had the same cause, such as their registry.
+    if (failing.size > 1 && failing.has(task.nodeId)) for (const id of failing) periods.delete(id);
+    failing.clear();
+    if (periods.size === 0) this.#failures.delete(this.#keyOf(task));
+    return periods.size < size;
+  }
+
+  #failuresOf(task: Task): Failures | undefined {
+    if (this.#failures.size === 0 || templateOf(task) === undefined) return undefined;
+    return this.#failures.get(this.#keyOf(task));
+  }
+
+  /** Identifies a job's template and spec, without the values of its parameters. A changed spec gets a new chance on every node. */
+  #keyOf(task: Task): string {
+    const name = templateOf(task) ?? '';
+    const { Env = [], ...container } = task.spec.ContainerSpec;
+    const template = jobTemplateNamed(this.#view, name);
+    // Without the template, any variable may be a parameter.
+    const isFixed = (entry: string): boolean =>
+      template !== undefined &&
+      !parametersIn(template.spec.Labels).includes(entry.split('=', 1)[0] ?? '');
+    const ContainerSpec = { ...container, Env: Env.filter(isFixed) };
+    return `${name} ${textDigest(JSON.stringify({ ...task.spec, ContainerSpec }))}`;
+  }
+}
+
+function durationAfter(last: Period | undefined): number {
+  if (last === undefined) return avoidedMs.first;
+  return Math.min(Math.max(2 * (last.endsAt - last.since), avoidedMs.second), avoidedMs.max);
+}

@@ -1,0 +1,242 @@
+import { isEncrypted, isOverlay } from '../../model/network.ts';
+import type { Node, Task } from '../../model/objects.ts';
+import { runsPlugin } from '../../model/plugin.ts';
+import { hostPorts } from '../../model/ports.ts';
+import type { Platform, TaskSpec } from '../../model/spec.ts';
+import { canEncrypt, encryptsTraffic } from '../network/encryption.ts';
+import { normalizedPlatform } from '../../common/platform.ts';
+import { accessDenied, accessNeeded } from '../../spec/labels/access.ts';
+import { hostAddressesOf } from '../../spec/labels/engine.ts';
+import { clusterNetworks, localDrivers, localNetworks } from '../../spec/networks.ts';
+import { isDrill, proxyServiceOf } from '../../store/lookups.ts';
+import type { View } from '../../store/view.ts';
+import { addressText } from '../../common/address.ts';
+import { nodeMatches, parseConstraints } from '../../spec/constraint.ts';
+import { needsOf } from '../../spec/needs.ts';
+import { drillRefusal } from './drill.ts';
+import type { LoadedNode } from './node-set.ts';
+import { recordErrorOf } from '../../model/record-error.ts';
+import { clusterMounts, Volumes } from './volumes.ts';
+
+/** A condition that a node must meet for a task. */
+export interface Filter {
+  /** Set if the condition depends on what the host's tasks use, so that a preemption can satisfy it. */
+  readonly isAboutRoom?: true;
+  readonly accepts: (host: LoadedNode) => boolean;
+  /** Explains with Swarm's text that the filter refused `count` nodes, among them `first`. */
+  readonly explain: (count: number, first: LoadedNode) => string;
+}
+
+const nodes = (count: number): string => (count === 1 ? '1 node' : `${count} nodes`);
+
+/** Returns the filters that apply to the task, in Swarm's order (swarm-compat §4.5). */
+export function filtersOf(
+  task: Task,
+  view: View,
+  chosen: Volumes = new Volumes(view),
+): readonly Filter[] {
+  return [
+    readable,
+    ...drill(task, view),
+    readyFilter,
+    ...resources(task),
+    ...plugins(task.spec),
+    ...volumes(task, chosen),
+    ...networks(task, view),
+    ...constraints(task.spec),
+    ...platforms(task.spec),
+    ...access(task.spec),
+    ...boundAddresses(task, view),
+    ...freePorts(task, view),
+    ...maxReplicas(task, view),
+  ];
+}
+
+const readable: Filter = {
+  accepts: (host) => host.recordError === undefined,
+  explain: (count, { node, recordError }) =>
+    `unreadable record of ${nodes(count)} (${node.id}: ${recordError})`,
+};
+
+const readyFilter: Filter = {
+  accepts: (host) => host.isReady,
+  explain: (count) => `${nodes(count)} not available for new tasks`,
+};
+
+function resources(task: Task): readonly Filter[] {
+  const needs = needsOf(task);
+  if (needs.nanoCpus === 0 && needs.memoryBytes === 0 && needs.generic.length === 0) return [];
+  return [
+    {
+      isAboutRoom: true,
+      accepts: ({ capacity }) => capacity.fits(needs),
+      explain: (count) => `insufficient resources on ${nodes(count)}`,
+    },
+  ];
+}
+
+function plugins(spec: TaskSpec): readonly Filter[] {
+  if (runsPlugin(spec)) return [];
+  const volumes = (spec.ContainerSpec.Mounts ?? []).flatMap((mount) => {
+    const name = mount.Type === 'volume' ? mount.VolumeOptions?.DriverConfig?.Name : undefined;
+    return name === undefined || name === '' || name === 'local' ? [] : [name];
+  });
+  const log = spec.LogDriver?.Name ?? '';
+  const needsLog = log !== '' && log !== 'none';
+  if (volumes.length === 0 && !needsLog) return [];
+  const hasAll = (node: Node): boolean =>
+    volumes.every((name) => hasPlugin(node, 'Volume', name)) &&
+    // Nodes that list no log drivers at all accept any.
+    (!needsLog || !tellsOf(node, 'Log') || hasPlugin(node, 'Log', log));
+  return [onNode(hasAll, 'missing plugin on')];
+}
+
+const pluginsOf = (node: Node) => node.description?.engine.plugins ?? [];
+const tellsOf = (node: Node, type: string): boolean =>
+  pluginsOf(node).some((plugin) => plugin.type === type);
+const hasPlugin = (node: Node, type: string, name: string): boolean =>
+  pluginsOf(node).some(
+    (plugin) => plugin.type === type && (plugin.name === name || plugin.name === `${name}:latest`),
+  );
+
+/** Returns a filter that refuses nodes which do not reach the task's CSI volumes, or may not use them beside other tasks. */
+function volumes(task: Task, chosen: Volumes): readonly Filter[] {
+  if (clusterMounts(task).length === 0) return [];
+  return [
+    {
+      accepts: ({ node }) => chosen.choose(task, node) !== undefined,
+      explain: (count, { node }) =>
+        `cannot fulfill requested CSI volume mounts on ${nodes(count)}: ${chosen.refusal(task, node)}`,
+    },
+  ];
+}
+
+/** Returns filters that refuse nodes which cannot connect the task's container to its networks. */
+function networks({ spec, addresses = [], serviceId }: Task, view: View): readonly Filter[] {
+  if (addresses.length === 0 && clusterNetworks(spec).length === 0) return [];
+  const used = addresses.flatMap(({ networkId }) => view.get('network', networkId) ?? []);
+  const local = localNetworks({ spec, addresses }).flatMap((id) => view.get('network', id) ?? []);
+  const specs = used.map(({ spec }) => spec);
+  const filters: Filter[] = [];
+  const drivers = local.flatMap(({ spec: { Driver } }) => (localDrivers.has(Driver) ? [] : Driver));
+  if (drivers.length > 0)
+    filters.push(
+      onNode(
+        (node) => drivers.every((name) => hasPlugin(node, 'Network', name)),
+        'missing plugin on',
+      ),
+    );
+  // in an unencrypted swarm, the proxy's plan decides where it can do without the tunnel
+  const needsTunnel = encryptsTraffic(view)
+    ? specs.some(isOverlay)
+    : specs.some(isEncrypted) && serviceId !== proxyServiceOf(view)?.id;
+  if (needsTunnel)
+    filters.push(onNode((node) => canEncrypt(view, node), 'network encryption not available on'));
+  if (specs.some(({ Ingress }) => Ingress))
+    filters.push(
+      onNode(({ mesh }) => mesh?.address !== undefined, 'no capacity on the ingress network for'),
+    );
+  return filters;
+}
+
+/** Builds a filter from a test of the node alone. `refusal` is the start of its explanation, which ends with the number of nodes. */
+export const onNode = (accepts: (node: Node) => boolean, refusal: string): Filter => ({
+  accepts: ({ node }) => accepts(node),
+  explain: (count) => `${refusal} ${nodes(count)}`,
+});
+
+function drill({ spec }: Task, view: View): readonly Filter[] {
+  const refusal = isDrill(view) && drillRefusal(view, spec);
+  return refusal ? [{ accepts: () => false, explain: () => refusal }] : [];
+}
+
+function constraints(spec: TaskSpec): readonly Filter[] {
+  const parsed = parseConstraints(spec.Placement?.Constraints ?? []);
+  if (parsed.length === 0) return [];
+  return [onNode((node) => nodeMatches(parsed, node), 'scheduling constraints not satisfied on')];
+}
+
+/** Returns a test for the nodes that can run the spec's image; undefined if the spec names no platforms. */
+export function platformTest(spec: TaskSpec): ((node: Node) => boolean) | undefined {
+  const wanted = (spec.Placement?.Platforms ?? []).map(normalized);
+  if (wanted.length === 0) return undefined;
+  return ({ description }) => {
+    const found = description?.platform;
+    if (found === undefined) return false;
+    const { os, arch } = normalizedPlatform(found.os, found.architecture);
+    return wanted.some((p) => (p.os === '' || p.os === os) && (p.arch === '' || p.arch === arch));
+  };
+}
+
+function platforms(spec: TaskSpec): readonly Filter[] {
+  const isSupported = platformTest(spec);
+  return isSupported ? [onNode(isSupported, 'unsupported platform on')] : [];
+}
+
+/** Returns a filter that refuses nodes whose owner has not allowed the devices and privileges that the task needs. */
+function access(spec: TaskSpec): readonly Filter[] {
+  const needed = accessNeeded(spec.ContainerSpec.Labels);
+  if (needed.length === 0) return [];
+  return [
+    onNode(
+      ({ description }) => accessDenied(needed, description?.allows) === undefined,
+      `${needed.join(' and ')} not allowed (natswarm daemon --allow) on`,
+    ),
+  ];
+}
+
+const normalized = ({ OS, Architecture }: Platform) => normalizedPlatform(OS, Architecture);
+
+/**
+ * Returns filters that keep a task on the node to whose address one of its host-mode ports is bound. Loopback addresses, and addresses
+ * that no node reports, get no filter, because any node may have them.
+ */
+function boundAddresses({ spec, endpoint }: Task, view: View): readonly Filter[] {
+  const bound = hostPorts(endpoint).flatMap((port) =>
+    hostAddressesOf(port, spec.ContainerSpec.Labels),
+  );
+  return [...new Set(bound.map(addressText))].flatMap((address) => {
+    const hasIt = (node: Node): boolean =>
+      recordErrorOf(node) === undefined &&
+      [node.status.addr, node.description?.dataAddr].includes(address);
+    const isLoopback = address === '::1' || address.startsWith('127.');
+    if (isLoopback || ![...view.list('node')].some(hasIt)) return [];
+    return onNode(hasIt, `host-mode port address ${address} not found on`);
+  });
+}
+
+/** Returns a hint for a refusal if the slot's own old task is in the way, or ''. Only a start-first update leaves that task running. */
+function orderAdvice(task: Task, view: View, isInWay = (_old: Task): boolean => true): string {
+  for (const old of task.byUpdate ? view.tasksOfService(task.serviceId) : []) {
+    const isOld = old.slot === task.slot && (task.slot > 0 || old.nodeId === task.nodeId);
+    if (isOld && old.status.state === 'running' && old.desired === 'running' && isInWay(old))
+      return ': with start-first, the old task keeps its place until the new one runs; use the order stop-first';
+  }
+  return '';
+}
+
+function freePorts(task: Task, view: View): readonly Filter[] {
+  const needs = needsOf(task);
+  if (needs.ports.length === 0) return [];
+  const hasPort = (old: Task): boolean =>
+    needsOf(old).ports.some(({ key }) => needs.ports.some((port) => port.key === key));
+  return [
+    {
+      isAboutRoom: true,
+      accepts: ({ capacity }) => capacity.hasPorts(needs),
+      explain: (count) =>
+        `host-mode port already in use on ${nodes(count)}${orderAdvice(task, view, hasPort)}`,
+    },
+  ];
+}
+
+function maxReplicas(task: Task, view: View): readonly Filter[] {
+  const max = task.spec.Placement?.MaxReplicas ?? 0;
+  if (max === 0) return [];
+  return [
+    {
+      accepts: ({ activeOf }) => (activeOf.get(task.serviceId) ?? 0) < max,
+      explain: () => `max replicas per node limit exceed${orderAdvice(task, view)}`,
+    },
+  ];
+}

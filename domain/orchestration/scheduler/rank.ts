@@ -1,0 +1,267 @@
+import { compareText } from '../../common/ids.ts';
+import type { Node, Task } from '../../model/objects.ts';
+import type { Placement } from '../../model/spec.ts';
+import { quorumOfTask, servicesOfQuorum } from '../replicas/quorum.ts';
+import { placementOf } from '../../spec/labels/read.ts';
+import { labelReader } from '../../spec/constraint.ts';
+import { stackOf } from '../../spec/labels/stack.ts';
+import type { View } from '../../store/view.ts';
+import type { Filter } from './filter.ts';
+import { Heap } from '../../common/heap.ts';
+import type { LoadedNode, NodeSet } from './node-set.ts';
+import { costOf, type RealUse, usedOn } from './real-use.ts';
+import { groupKey } from './waiting.ts';
+
+/** A node with this many recent failures is ranked last (swarm-compat §4.5). */
+const failuresMax = 5;
+
+/** Ranks nodes for the tasks of one version of one service. */
+export interface Ranking {
+  readonly serviceId: string;
+  /** The key of service and spec version, as in `LoadedNode.fail`. */
+  readonly failureKey: string;
+  readonly now: number;
+  /** The fullest node that accepts comes first, rather than the emptiest. */
+  readonly packs: boolean;
+  /** The share of a host in use, for services that prefer hosts with a low one. */
+  readonly usedOn?: (host: LoadedNode) => number;
+  readonly accepts: (host: LoadedNode) => boolean;
+  /** IDs of the nodes that have fetched the image in advance. */
+  readonly prepared?: ReadonlySet<string> | undefined;
+  /** IDs of the nodes on which other jobs of the task's template could not start. */
+  readonly avoided?: ReadonlySet<string> | undefined;
+  /** For a member of a replicated database: how many members of its cluster a host has. */
+  readonly membersOn?: (host: LoadedNode) => number;
+}
+
+/** Returns the ranking of nodes for a task and all others with the same spec. */
+export function rankingFor(
+  view: View,
+  task: Task,
+  filters: readonly Filter[],
+  now: number,
+  realUse: RealUse,
+): Ranking {
+  const placement = placementOf(task.serviceLabels);
+  const peers = servicesOfQuorum(view, quorumOfTask(view, task));
+  const membersOn = ({ activeOf }: LoadedNode): number =>
+    peers.reduce((sum, { id }) => sum + (activeOf.get(id) ?? 0), 0);
+  return {
+    serviceId: task.serviceId,
+    failureKey: groupKey(task),
+    now,
+    packs: placement === 'pack',
+    ...(placement === 'use' && { usedOn: (host) => usedOn(host, realUse) }),
+    ...(peers.length > 0 && { membersOn }),
+    accepts: (host) => filters.every((filter) => filter.accepts(host)),
+  };
+}
+
+/** Returns the nodes on which a release has fetched the image of this update. They were chosen without knowing the real load. */
+export function preparedNodes(view: View, task: Task): Ranking['prepared'] {
+  const stack = stackOf(task.serviceLabels);
+  if (!task.byUpdate || !stack || placementOf(task.serviceLabels) === 'use') return undefined;
+  const found = [...view.where('release', 'stack', stack)]
+    .flatMap(({ fetch, likelyNodes = [] }) => (fetch ? [] : likelyNodes))
+    .find(({ serviceId }) => serviceId === task.serviceId);
+  return found && new Set(found.nodeIds);
+}
+
+/**
+ * Yields the best host for each further task, until no host accepts one. The caller must place a task on each host before it
+ * takes the next.
+ */
+export type Picker = Generator<LoadedNode, void>;
+
+export const isFlapping = ({ node }: LoadedNode): boolean => node.restUntil !== undefined;
+
+/** Picks hosts, first those that `sparing` accepts. A task takes what is kept for a pinned replica only if no other node has capacity. */
+export function* pickSparing(
+  set: NodeSet,
+  ranking: Ranking,
+  preferences: Placement['Preferences'],
+  sparing: readonly Filter[],
+): Picker {
+  const accepts = (host: LoadedNode): boolean =>
+    ranking.accepts(host) && sparing.every((filter) => filter.accepts(host));
+  if (sparing.length > 0) yield* pickHosts(set, { ...ranking, accepts }, preferences);
+  yield* pickHosts(set, ranking, preferences);
+}
+
+/**
+ * Picks the best host for each further task. For a member of a replicated database, having few other members on the node outranks
+ * every other preference, because its data stays where it first runs.
+ */
+export function* pickHosts(
+  set: NodeSet,
+  ranking: Ranking,
+  preferences: Placement['Preferences'],
+): Picker {
+  const { membersOn, failureKey, now } = ranking;
+  if (membersOn === undefined) return yield* pickSteadyFirst(set, ranking, preferences);
+  // a member that keeps failing on the only free node is better off beside another one
+  const crowdOn = (host: LoadedNode): number =>
+    host.recentFailures(failureKey, now) < failuresMax ? membersOn(host) : Number.MAX_VALUE;
+  for (;;) {
+    const least = Math.min(...[...set.hosts()].filter(ranking.accepts).map(crowdOn));
+    if (!Number.isFinite(least)) return;
+    const accepts = (host: LoadedNode): boolean => crowdOn(host) === least && ranking.accepts(host);
+    yield* pickSteadyFirst(set, { ...ranking, accepts }, preferences);
+  }
+}
+
+/** Picks hosts so that flapping and avoided nodes get only the tasks that no other node accepts. */
+function* pickSteadyFirst(
+  set: NodeSet,
+  ranking: Ranking,
+  preferences: Placement['Preferences'],
+): Picker {
+  const isLastResort = (host: LoadedNode): boolean =>
+    isFlapping(host) || ranking.avoided?.has(host.node.id) === true;
+  for (const isLast of [false, true]) {
+    const accepts = (host: LoadedNode): boolean =>
+      isLastResort(host) === isLast && ranking.accepts(host);
+    yield* pickAmong(set, { ...ranking, accepts }, preferences);
+  }
+}
+
+function pickAmong(set: NodeSet, ranking: Ranking, preferences: Placement['Preferences']): Picker {
+  if (ranking.packs) return packed(set.byLoad(), ranking);
+  const labels = labelsOf(preferences);
+  if (labels.length === 0) return inOrder(set.byLoad(), ranking);
+  return branch([...set.byLoad()], labels, ranking).picker;
+}
+
+type Label = (node: Node) => string;
+
+/** Returns readers for the labels over whose values tasks are spread. Unknown descriptors are ignored. */
+export const labelsOf = (preferences: Placement['Preferences']): readonly Label[] =>
+  (preferences ?? []).flatMap(({ Spread }) => labelReader(Spread?.SpreadDescriptor ?? '') ?? []);
+
+/** A host with tasks or recent failures of the service. */
+interface Candidate {
+  readonly host: LoadedNode;
+  readonly failures: number;
+  tasks: number;
+}
+
+const inOrder = (hosts: Iterable<LoadedNode>, ranking: Ranking): Generator<LoadedNode, void> =>
+  ranking.usedOn === undefined ? ranked(hosts, ranking) : leastUsed(hosts, ranking, ranking.usedOn);
+
+/**
+ * Ranks hosts by recent failures, then by tasks of the service, then by all tasks. `hosts` are ordered by load, so hosts without
+ * a task of the service are used in their order, and a service with one task examines few of a thousand nodes.
+ */
+function* ranked(hosts: Iterable<LoadedNode>, ranking: Ranking): Generator<LoadedNode, void> {
+  const seen = new Map<LoadedNode, Candidate>();
+  for (const host of hosts) {
+    // A host that was used comes again, with its new load.
+    if (seen.has(host) || !ranking.accepts(host)) continue;
+    const candidate = { host, failures: failures(host, ranking), tasks: ofService(host, ranking) };
+    seen.set(host, candidate);
+    if (candidate.failures > 0 || candidate.tasks > 0) continue;
+    candidate.tasks += 1;
+    yield host;
+  }
+  const heap = new Heap([...seen.values()], compareCandidates);
+  for (let best = heap.top; best !== undefined; best = heap.top)
+    if (ranking.accepts(best.host)) {
+      best.tasks += 1;
+      yield best.host;
+      heap.grown();
+    } else heap.drop();
+}
+
+/** Ranks hosts by recent failures, then by the cost of one more task. */
+function* leastUsed(
+  hosts: Iterable<LoadedNode>,
+  ranking: Ranking,
+  usedOn: (host: LoadedNode) => number,
+): Generator<LoadedNode, void> {
+  const costOn = (host: LoadedNode): number => costOf(ofService(host, ranking), usedOn(host));
+  const candidates = [...hosts].filter(ranking.accepts).map((host) => ({
+    host,
+    failures: failures(host, ranking),
+    tasks: ofService(host, ranking),
+    cost: costOn(host),
+  }));
+  const heap = new Heap(
+    candidates,
+    (a, b) => a.failures - b.failures || a.cost - b.cost || compareCandidates(a, b),
+  );
+  for (let best = heap.top; best !== undefined; best = heap.top)
+    if (ranking.accepts(best.host)) {
+      yield best.host;
+      best.tasks += 1;
+      best.cost = costOn(best.host);
+      heap.grown();
+    } else heap.drop();
+}
+
+/** Ranks hosts by recent failures, then by their number of tasks, the fullest first. Filters check the capacity. */
+function* packed(hosts: Iterable<LoadedNode>, ranking: Ranking): Generator<LoadedNode, void> {
+  const compare = (a: LoadedNode, b: LoadedNode): number =>
+    failures(a, ranking) - failures(b, ranking) || b.active - a.active || a.order - b.order;
+  const heap = new Heap([...hosts], compare);
+  // a host that gets a task remains the fullest
+  for (let host = heap.top; host !== undefined; host = heap.top)
+    if (ranking.accepts(host)) yield host;
+    else heap.drop();
+}
+
+const ofService = (host: LoadedNode, { serviceId }: Ranking): number =>
+  host.activeOf.get(serviceId) ?? 0;
+
+/**
+ * Returns a host's penalty for the ranking. Recent failures count only from `failuresMax` on. A low disk and an image that was not
+ * prefetched count for less than that.
+ */
+function failures(host: LoadedNode, { failureKey, now, prepared }: Ranking): number {
+  const recent = host.recentFailures(failureKey, now);
+  const lacksImage = prepared?.has(host.node.id) === false;
+  return (lacksImage ? 2 : 0) + (recent < failuresMax ? 0 : recent) + (host.node.lowDisk ? 1 : 0);
+}
+
+const compareCandidates = (a: Candidate, b: Candidate): number =>
+  a.failures - b.failures ||
+  a.tasks - b.tasks ||
+  a.host.active - b.host.active ||
+  a.host.order - b.host.order;
+
+/** One value of a spread label, with the hosts or the values of the next label below it. */
+interface Branch {
+  /** Tasks of the service on the hosts of this branch. */
+  load: number;
+  readonly order: number;
+  readonly picker: Picker;
+}
+
+/** Spreads tasks evenly over the values of the first label, within each value over those of the second, and so on. */
+function branch(
+  hosts: readonly LoadedNode[],
+  labels: readonly Label[],
+  ranking: Ranking,
+  order = 0,
+): Branch {
+  const [label, ...rest] = labels;
+  const load = hosts.reduce((sum, host) => sum + ofService(host, ranking), 0);
+  if (label === undefined) return { load, order, picker: inOrder(hosts, ranking) };
+  // nodes without the label form one group
+  const byValue = Map.groupBy(hosts, ({ node }) => label(node));
+  const groups = [...byValue].sort(([a], [b]) => compareText(a, b));
+  const children = groups.map(([, group], i) => branch(group, rest, ranking, i));
+  const heap = new Heap(children, (a, b) => a.load - b.load || a.order - b.order);
+  return { load, order, picker: spreadOver(heap) };
+}
+
+/** Yields a host of the branch with the fewest tasks, and removes full branches. */
+function* spreadOver(heap: Heap<Branch>): Generator<LoadedNode, void> {
+  for (let least = heap.top; least !== undefined; least = heap.top) {
+    const { value: host } = least.picker.next();
+    if (host !== undefined) {
+      least.load += 1;
+      heap.grown();
+      yield host;
+    } else heap.drop();
+  }
+}

@@ -1,0 +1,100 @@
+import { isJob } from '../../model/mode.ts';
+import type { Service, Task } from '../../model/objects.ts';
+import type { Labels } from '../../model/spec.ts';
+import { runsHealthy } from '../../model/task-status.ts';
+import { isWaiting } from '../../model/task-phase.ts';
+import { hasFinished } from '../../spec/labels/compose.ts';
+import { startsAfter } from '../../spec/labels/read.ts';
+import { isMemberSpec, quorumOf } from '../../spec/labels/quorum.ts';
+import { isAsleep } from '../../spec/labels/scale.ts';
+import { serviceMeant } from '../../store/lookups.ts';
+import type { View } from '../../store/view.ts';
+import { isWanted } from '../../common/task-state.ts';
+import { hasCompleted } from './job-state.ts';
+
+// Implements the label `natswarm.start-after`: a task is not scheduled until the services that it names are running.
+
+/** A name in the label, and the service that it refers to. */
+type Dependency = readonly [name: string, service: Service | undefined];
+
+const dependenciesIn = (labels: Labels, view: View): readonly Dependency[] =>
+  startsAfter(labels).map((name) => [name, serviceMeant(view, labels, name)]);
+
+/** Yields the services after which a task starts. */
+function* namedBy(task: Task, view: View): Generator<Dependency> {
+  // a change of the label replaces no task, and must still end a wait
+  const own = view.service(task.serviceId);
+  const present = startsAfter(own?.spec.Labels ?? task.serviceLabels);
+  const direct = dependenciesIn(task.serviceLabels, view).filter(([name]) =>
+    present.includes(name),
+  );
+  const isRestart = task.replaces !== undefined && !task.byUpdate;
+  const indirect = own && !isRestart ? restoredBehindJobs(own, direct, view) : [];
+  for (const [name, service] of [...direct, ...indirect]) {
+    // the cluster needs this member most while the other one is down
+    const isPeer = isMemberSpec(own?.spec) && quorumOf(service?.spec) === quorumOf(own?.spec);
+    if (!isPeer) yield [name, service];
+  }
+}
+
+/**
+ * Returns the dependencies of finished jobs that the service's rollback has restored too. A rollback does not run a job again, so the job
+ * cannot keep the order itself. Other dependencies of a job are left out, because the service may work without them.
+ */
+function restoredBehindJobs(
+  own: Service,
+  direct: readonly Dependency[],
+  view: View,
+): readonly Dependency[] {
+  const startedAt = rollbackStartOf(own);
+  if (startedAt === undefined) return [];
+  const reached = new Set(direct.flatMap(([, service]) => service ?? []));
+  const restored: Dependency[] = [];
+  for (const job of reached) {
+    if (!isJob(job) && ![...view.tasksOfService(job.id)].some(hasFinished)) continue;
+    for (const [name, service] of dependenciesIn(job.spec.Labels, view)) {
+      if (service === undefined || service.id === own.id) continue;
+      reached.add(service);
+      if (rollbackStartOf(service) === startedAt) restored.push([name, service]);
+    }
+  }
+  return restored;
+}
+
+/** Returns when the service's rollback began. All services that the rollback of a release restores have the same time. */
+const rollbackStartOf = ({ updateStatus }: Service): number | undefined =>
+  updateStatus?.state.startsWith('rollback') ? updateStatus.startedAt : undefined;
+
+/** Returns a message about a service that must run before the task and does not, or undefined if there is none. */
+export function awaitedBy(task: Task, view: View): string | undefined {
+  for (const [name, service] of namedBy(task, view)) {
+    if (service === undefined) return `waiting for service ${name}, which does not exist`;
+    if (isJob(service)) {
+      if (!hasCompleted(view, service)) return `waiting for job ${service.spec.Name} to complete`;
+    } else if (!runs(service, view)) return `waiting for service ${service.spec.Name} to run`;
+  }
+  return undefined;
+}
+
+/** Returns the IDs of the services that the task requires. */
+export const neededBy = (task: Task, view: View): ReadonlySet<string> =>
+  new Set([...namedBy(task, view)].flatMap(([, service]) => service?.id ?? []));
+
+/** Returns the IDs of the services that the task requires, directly or through their waiting tasks. */
+export function startedBefore(task: Task, view: View): ReadonlySet<string> {
+  const ids = new Set(neededBy(task, view));
+  for (const id of ids) {
+    const waiting = [...view.tasksOfService(id)].find(isWaiting);
+    for (const other of waiting ? neededBy(waiting, view) : []) ids.add(other);
+  }
+  return ids;
+}
+
+/** Reports whether a service satisfies the tasks that wait for it: it has a healthy task, has done its work, or is scaled to zero. */
+function runs({ id, spec }: Service, view: View): boolean {
+  if (isAsleep(spec)) return true;
+  for (const task of view.tasksOfService(id))
+    if ((runsHealthy(task) && isWanted(task.desired) && !task.isStranded) || hasFinished(task))
+      return true;
+  return false;
+}

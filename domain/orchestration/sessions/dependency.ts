@@ -1,0 +1,112 @@
+import { clientOf } from './client-identity.ts';
+import { Fault } from '../../common/errors.ts';
+import type { DependencyKind } from '../../model/dependency.ts';
+import type { NetworkSpec } from '../../model/network.ts';
+import type { Network, Task } from '../../model/objects.ts';
+import { referencesOf } from '../../spec/dependency.ts';
+import { clusterNetworks } from '../../spec/networks.ts';
+import type { View } from '../../store/view.ts';
+import { isTerminal } from '../../common/task-state.ts';
+import { assignmentOf } from './assignments.ts';
+import { nodeVolumeOf } from './node-volume.ts';
+import { type SecretRequest, secretRequestOf } from './secret-request.ts';
+
+/** A node's request for a dependency of one of its tasks: a secret, a config, a local network, a volume, or bus credentials. */
+export interface DependencyAsk {
+  readonly taskId: string;
+  readonly kind: DependencyKind | 'network' | 'volume' | 'client';
+  readonly id: string;
+  /** For `client`: a certificate request, PEM. */
+  readonly request?: string | undefined;
+}
+
+/** What a task needs beside its key to connect to the bus. */
+export interface TaskGrant {
+  readonly certificate: string;
+  readonly roots: string;
+  /** The managers' bus addresses, as `host:port`. */
+  readonly servers: readonly string[];
+}
+
+/** A task whose certificate the leader may sign. */
+export interface ClientTask {
+  readonly clientTaskId: string;
+}
+
+export interface DependencyAnswer {
+  /** The content of a secret or config, base64, or the spec of a network, a `NodeVolume` or a `TaskGrant`, as JSON. */
+  readonly data: string;
+  /** Whether the data is a template, which the node expands for the task. */
+  readonly isTemplate?: true;
+}
+
+/** A secret whose content its driver supplies. */
+export interface DrivenSecret {
+  readonly driver: string;
+  readonly request: SecretRequest;
+  readonly isTemplate?: true;
+}
+
+/**
+ * Returns what a node has requested for one of its tasks, or what the leader needs to produce it. Throws a `Fault` for anything that
+ * no live task of the node needs, because nodes must not see other data.
+ */
+export function dependencyFor(
+  view: View,
+  nodeId: string,
+  { taskId, kind, id }: DependencyAsk,
+): DependencyAnswer | DrivenSecret | ClientTask {
+  const task = assignmentOf(view, nodeId, taskId);
+  const isAlive = task !== undefined && !isTerminal(task.status.state);
+  const answer = isAlive ? answerOf(view, task, kind, id) : undefined;
+  if (answer === undefined) throw new Fault('NotFound', `${kind} ${id} not found`);
+  return answer;
+}
+
+/** Returns the spec from which a node creates a network. A plugin's network gets the options and subnets allocated for it. */
+const specForNode = ({ spec, plugin }: Network): NetworkSpec =>
+  plugin === undefined
+    ? spec
+    : {
+        ...spec,
+        Options: plugin.options ?? {},
+        IPAM: {
+          ...spec.IPAM,
+          Config: [...plugin.ranges, ...plugin.ranges.flatMap(({ ipv6 }) => ipv6 ?? [])].map(
+            ({ subnet, gateway }) => ({
+              Subnet: subnet,
+              Gateway: gateway,
+            }),
+          ),
+        },
+      };
+
+function answerOf(
+  view: View,
+  task: Task,
+  kind: DependencyAsk['kind'],
+  id: string,
+): DependencyAnswer | DrivenSecret | ClientTask | undefined {
+  const { spec } = task;
+  if (kind === 'client') return clientOf(view, task.id) && { clientTaskId: task.id };
+  if (kind === 'network') {
+    const network = clusterNetworks(spec).includes(id) ? view.get('network', id) : undefined;
+    return network && { data: JSON.stringify(specForNode(network)) };
+  }
+  if (kind === 'volume') {
+    const isOwn = task.volumes?.some((one) => one.id === id) === true;
+    const volume = isOwn ? view.get('volume', id) : undefined;
+    return volume && { data: JSON.stringify(nodeVolumeOf(view, volume, task.nodeId)) };
+  }
+  const isNeeded = referencesOf(spec.ContainerSpec).some(
+    (one) => one.kind === kind && one.id === id,
+  );
+  const found = isNeeded ? view.get(kind, id)?.spec : undefined;
+  if (found === undefined) return undefined;
+  const { Data: data, Driver, Templating } = found;
+  const content =
+    Driver === undefined
+      ? { data }
+      : { driver: Driver.Name, request: secretRequestOf(found, task) };
+  return { ...content, ...(Templating && { isTemplate: true }) };
+}

@@ -1,0 +1,78 @@
+import { Fault } from '../../common/errors.ts';
+import { absenceOf, isGivenUp } from '../../model/node-state.ts';
+import type { Node, NodeDescription } from '../../model/objects.ts';
+import { type Change, patchNode } from '../../store/changes.ts';
+import type { View } from '../../store/view.ts';
+import { isBarred } from './flood.ts';
+import { absentFields, backFields, news, nodeReady } from './node-status.ts';
+import { withOutage } from './outages.ts';
+
+/** An agent's report that its Docker Engine does not respond. */
+export interface EngineTrouble {
+  readonly error: string;
+  /** How long its containers are assumed to run without it, ms. */
+  readonly graceMs: number;
+}
+
+/** Handles a node's hello: it is ready, or down if its engine does not respond. Throws a Fault for a blocked node. */
+export function nodeHello(
+  view: View,
+  nodeId: string,
+  description: NodeDescription,
+  trouble: EngineTrouble | undefined,
+  now: number,
+): readonly Change[] {
+  const node = view.node(nodeId);
+  // A blocked node may have sent this hello before its connection was closed.
+  if (node !== undefined && isBarred(node, now))
+    throw new Fault('ResourceExhausted', `this node ${node.status.message}`);
+  if (node === undefined || trouble === undefined) return nodeReady(view, nodeId, description, now);
+  const isKnown = node.engineAwaySince !== undefined;
+  const fields = { ...news(node, description), ...(!isKnown && awayFields(node, trouble, now)) };
+  return Object.keys(fields).length === 0 ? [] : [patchNode(nodeId, fields)];
+}
+
+/**
+ * Handles the state of the engine in a heartbeat. A node without its engine is down: it gets no new tasks, and keeps those that it
+ * has for a grace period, because containers can run without their engine. It is ready again as soon as the engine responds. A node
+ * that is down for another reason needs a hello.
+ */
+export function engineHeard(
+  view: View,
+  nodeId: string,
+  trouble: EngineTrouble | undefined,
+  now: number,
+): readonly Change[] {
+  const node = view.node(nodeId);
+  if (node === undefined || !isNews(node, trouble)) return [];
+  const fields = trouble === undefined ? backFields(node, now) : awayFields(node, trouble, now);
+  return [patchNode(nodeId, fields)];
+}
+
+/** Reports whether the engine state in a heartbeat differs from the stored one, and so needs a commit. */
+export const isNews = (node: Node, trouble: EngineTrouble | undefined): boolean =>
+  trouble === undefined
+    ? node.engineAwaySince !== undefined
+    : node.engineAwaySince === undefined && node.status.state === 'ready';
+
+/**
+ * Returns the fields that mark a node as down because its engine does not respond. The grace period counts from when the node went
+ * down, and does not revive tasks that are already lost.
+ */
+function awayFields(node: Node, { error, graceMs }: EngineTrouble, now: number) {
+  const wasDown = node.status.state === 'down';
+  const before = absenceOf(node) ?? { since: now, until: now };
+  const until = Math.max(before.until, before.since + graceMs);
+  const isHeld = wasDown ? !isGivenUp(node) : graceMs > 0;
+  return {
+    status: { ...node.status, state: 'down', message: error },
+    engineAwaySince: node.engineAwaySince ?? now,
+    unreachableAt: undefined,
+    ...absentFields(
+      { ...before, reason: 'engine-away', until },
+      isHeld ? Math.max(until, node.heldUntil ?? until) : undefined,
+    ),
+    restUntil: undefined,
+    ...(!wasDown && { outages: withOutage(node.outages ?? [], { at: now }) }),
+  } as const;
+}

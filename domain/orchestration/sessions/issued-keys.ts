@@ -1,0 +1,113 @@
+// Tracks the public keys for which a node got certificates. A node can prove one of them to rejoin the swarm
+// (docs/internals/pki.md, "The way back").
+import { Fault } from '../../common/errors.ts';
+import { limits } from '../../common/limits.ts';
+import type { IssuedKey } from '../../model/issued-key.ts';
+import type { Node } from '../../model/objects.ts';
+
+/**
+ * Returns the keys that were issued to a node. Earlier versions recorded none, so the key in the node's description is valid until
+ * the node has used another one.
+ */
+export function issuedKeys({ keys, description }: Pick<Node, 'keys' | 'description'>) {
+  const told = description?.tls?.publicKey;
+  if (keys !== undefined || told === undefined) return keys ?? [];
+  return [{ key: told, seenAt: 0, isTold: true }] satisfies readonly IssuedKey[];
+}
+
+/** Reports whether no key was recorded when it was issued. At most one that the node reported to an earlier version is known. */
+export const isKeyUnknown = (node: Pick<Node, 'keys' | 'description'>): boolean =>
+  issuedKeys(node).every(({ isTold }) => isTold === true);
+
+/** Returns the node fields that preserve a key reported to an earlier version, before a hello replaces the description with it. */
+export const keptKeys = (node: Pick<Node, 'keys' | 'description'>) => {
+  const keys = issuedKeys(node);
+  return node.keys === undefined && keys.length > 0 ? { keys } : {};
+};
+
+/**
+ * Returns a node's keys after it has requested a certificate for `requestedKey`, or undefined if nothing changes. The response can
+ * get lost, so both the present and the new key stay valid. Keys of the last minutes stay too, because a late request must not drop
+ * a newer one. Throws if the node requests too many keys.
+ * @param provenKey the present key, which the node has proved; undefined if it is `requestedKey`
+ */
+export function keysAfterRenewal(
+  node: Node,
+  asked: string,
+  held: string | undefined,
+  now: number,
+): readonly IssuedKey[] | undefined {
+  const known = issuedKeys(node);
+  refuseSpent(node, asked, held);
+  const current = held === undefined || held === asked ? [asked] : [held, asked];
+  const isRecent = ({ seenAt }: IssuedKey, ms: number): boolean => now - seenAt < ms;
+  const last = known.slice(-current.length);
+  const isSame =
+    last.length === current.length &&
+    last.every((one, i) => one.key === current[i] && isRecent(one, limits.issuedKeyKeptMs / 2));
+  if (isSame) return undefined;
+  const former = known.filter(
+    (one) =>
+      !current.includes(one.key) && one.isTold !== true && isRecent(one, limits.issuedKeyKeptMs),
+  );
+  if (former.length + current.length > limits.issuedKeysMax)
+    throw new Fault(
+      'Unavailable',
+      `node ${node.id} requested ${former.length} keys within ${limits.issuedKeyKeptMs / 1_000} s; it gets the next one after that time`,
+    );
+  return [...former, ...current.map((key) => noted(known, key, now))];
+}
+
+/**
+ * Returns a node's keys after it has rejoined with `provenKey` and requested a certificate for `requestedKey`. All other keys become
+ * invalid. `provenKey` can be used again only for the same request, in case the response was lost; the result is undefined then.
+ * Throws a `Fault` for an unknown or used key.
+ */
+export function keysAfterReturn(
+  node: Node,
+  asked: string,
+  held: string,
+  now: number,
+): readonly IssuedKey[] | undefined {
+  const known = issuedKeys(node).find(({ key }) => key === held);
+  if (known === undefined) throw unknownKey();
+  if (known.spentOn === asked) return undefined;
+  refuseSpent(node, asked, held);
+  if (held === asked)
+    throw new Fault('InvalidArgument', 'CSR: the key must differ from the previous one');
+  return [
+    { key: held, seenAt: now, spentOn: asked },
+    { key: asked, seenAt: now },
+  ];
+}
+
+/** Checks a request that a node repeats after a lost response. Throws if the node has used a newer key since. */
+export function refuseFormer(node: Node, key: string): void {
+  const keys = issuedKeys(node);
+  if (keys.length === 0) return;
+  if (keys.some((one) => one.key === key && one.spentOn === undefined)) return;
+  throw new Fault('AlreadyExists', `node ${node.id} is in the cluster with another key`);
+}
+
+export const unknownKey = (): Fault =>
+  new Fault(
+    'PermissionDenied',
+    'this cluster has no such node with this key; leave, and join as a new node',
+  );
+
+/** Throws if the request reuses a key with which the node has already rejoined. */
+function refuseSpent(node: Node, asked: string, held: string | undefined): void {
+  const isSpent = ({ key, spentOn }: IssuedKey): boolean =>
+    spentOn !== undefined && ((key === held && spentOn !== asked) || key === asked);
+  if (issuedKeys(node).some(isSpent))
+    throw new Fault(
+      'PermissionDenied',
+      `node ${node.id} has already used this key to rejoin, and got a new one; leave, and join as a new node`,
+    );
+}
+
+/** Returns the key's entry with a new timestamp. A key that was used to rejoin stays marked as used. */
+function noted(known: readonly IssuedKey[], key: string, now: number): IssuedKey {
+  const spentOn = known.find((one) => one.key === key)?.spentOn;
+  return { key, seenAt: now, ...(spentOn !== undefined && { spentOn }) };
+}

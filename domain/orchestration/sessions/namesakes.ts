@@ -1,0 +1,113 @@
+import { nameKey, nodeNameOf, nodeNames } from '../../model/node-names.ts';
+import type { Node, NodeName } from '../../model/objects.ts';
+import type { Reason } from '../../model/reason.ts';
+import { type Change, patchNode } from '../../store/changes.ts';
+import type { View } from '../../store/view.ts';
+
+// Resolves conflicts between "namesakes": nodes that report the same hostname or address. One of them owns the name, and the others
+// list it in `Node.borrowed`.
+
+/**
+ * Returns the changes, extended by updates of name ownership. The first node with a name keeps it, and constraints do not
+ * match others by it, so no node gets tasks meant for another one by taking its name. A node that is down loses its names to one that
+ * joins, which needs a join token, but not to existing nodes. The names of a removed node go to the oldest other node with them.
+ */
+export function withNamesakes(view: View, changes: readonly Change[]): readonly Change[] {
+  if (!changes.some(({ kind }) => kind === 'node')) return changes;
+  const names = new Names(view);
+  for (const change of changes) {
+    const node = change.kind === 'node' && 'id' in change ? view.node(change.id) : undefined;
+    if (node === undefined) continue;
+    if (change.op === 'delete') names.leave(node);
+    if (change.op !== 'patch' || change.kind !== 'node') continue;
+    const { description, status = node.status } = change.fields;
+    if (description !== undefined) names.say(node, { ...node, description, status });
+  }
+  const noted = names.changes();
+  // first, so that no prefix of a plan gives a node the name of another
+  return noted.length === 0 ? changes : [...noted, ...changes];
+}
+
+/** Explains why constraints do not match a node by the names that it reports. */
+export const namesakeReasons = (view: View, node: Node): readonly Reason[] =>
+  (node.borrowed ?? []).map((name) => ({
+    kind: 'name-taken',
+    name,
+    value: nodeNameOf(node, name),
+    holder: new Names(view).holder(node, name)?.id,
+  }));
+
+/** Tracks which node owns each name, including changes that are not committed yet. */
+class Names {
+  readonly #view: View;
+  readonly #borrowed = new Map<string, ReadonlySet<NodeName>>();
+
+  constructor(view: View) {
+    this.#view = view;
+  }
+
+  /** Applies a new description of a node. */
+  say(before: Node, after: Node): void {
+    for (const name of nodeNames) {
+      const isSame = nodeNameOf(before, name) === nodeNameOf(after, name);
+      if (!isSame) this.#passOn(before, name);
+      const holder = this.holder(after, name);
+      // An earlier version may have let both nodes own the name. The older node keeps it.
+      const isFirst = isSame && this.#has(before, name) && isOlder(before, holder ?? before);
+      const isFree = holder !== undefined && before.description === undefined && isGone(holder);
+      this.#note(after, name, holder === undefined || isFirst || isFree);
+      if (isFree) this.#note(holder, name, false);
+    }
+  }
+  leave(node: Node): void {
+    for (const name of nodeNames) this.#passOn(node, name);
+  }
+
+  /** Passes the node's name to the oldest other node with it. */
+  #passOn(node: Node, name: NodeName): void {
+    if (!this.#has(node, name)) return;
+    const [heir] = [...this.#namesakes(node, name)].toSorted(
+      (a, b) => a.meta.createdAt - b.meta.createdAt,
+    );
+    if (heir !== undefined) this.#note(heir, name, true);
+  }
+
+  /** Returns the other node that owns this node's name, if there is one. */
+  holder(node: Node, name: NodeName): Node | undefined {
+    for (const other of this.#namesakes(node, name)) if (this.#has(other, name)) return other;
+    return undefined;
+  }
+
+  changes(): readonly Change[] {
+    return [...this.#borrowed].flatMap(([id, borrowed]) => {
+      const before = this.#view.node(id)?.borrowed ?? [];
+      const isSame = before.length === borrowed.size && before.every((one) => borrowed.has(one));
+      return isSame
+        ? []
+        : [patchNode(id, { borrowed: borrowed.size > 0 ? [...borrowed] : undefined })];
+    });
+  }
+
+  /** Yields the other nodes with this name. It is lazy, because all nodes behind a NAT share an address, and the first usually owns it. */
+  *#namesakes(node: Node, name: NodeName): Iterable<Node> {
+    const key = nameKey(node, name);
+    if (key === undefined) return;
+    for (const other of this.#view.where('node', 'name', key))
+      if (other.id !== node.id) yield other;
+  }
+  #has(node: Node, name: NodeName): boolean {
+    return !(this.#borrowed.get(node.id) ?? new Set(node.borrowed)).has(name);
+  }
+  #note(node: Node, name: NodeName, has: boolean): void {
+    const next = new Set(this.#borrowed.get(node.id) ?? node.borrowed);
+    if (has) next.delete(name);
+    else next.add(name);
+    this.#borrowed.set(node.id, next);
+  }
+}
+
+const isOlder = (one: Node, other: Node): boolean => one.meta.createdAt < other.meta.createdAt;
+
+/** Reports whether the node is down because its agent does not respond. If only its engine does not, the machine is still up. */
+const isGone = ({ status, engineAwaySince }: Partial<Node>): boolean =>
+  status?.state === 'down' && engineAwaySince === undefined;

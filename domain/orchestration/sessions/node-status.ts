@@ -1,0 +1,235 @@
+import { Fault } from '../../common/errors.ts';
+import { limits } from '../../common/limits.ts';
+import type { Node, NodeDescription } from '../../model/objects.ts';
+import type { Absence, Outage } from '../../model/outage.ts';
+import { sameJson } from '../../common/same-data.ts';
+import { parseAddress } from '../../common/address.ts';
+import { stopGraceMs } from '../../spec/labels/cluster.ts';
+import { compact } from '../../common/compact.ts';
+import { type Change, patchNode } from '../../store/changes.ts';
+import type { View } from '../../store/view.ts';
+import { isTerminal } from '../../common/task-state.ts';
+import { keptKeys } from './issued-keys.ts';
+import { absenceOf, isGivenUp } from '../../model/node-state.ts';
+import { heldUntil, restMs, withOutage } from './outages.ts';
+
+// The changes to a stored node when it connects, stops, or misses heartbeats. A "hello" is the message that opens an agent's session.
+// A node that is down keeps its tasks until `heldUntil`; after that it is "given up", and its tasks may be replaced.
+
+/** Handles a node's hello: marks the node as ready and stores its description. Returns no change if nothing is new. */
+export function nodeReady(
+  view: View,
+  nodeId: string,
+  description: NodeDescription,
+  now: number,
+): readonly Change[] {
+  const node = view.node(nodeId);
+  if (node === undefined) throw new Fault('NotFound', `node ${nodeId} not found`);
+  const at = moved(node, description);
+  if (node.status.state !== 'ready')
+    return [patchNode(nodeId, { ...news(node, description), ...backFields(at, now) })];
+  return describedAt(node, description, heardFields(node, now));
+}
+
+/** Returns the fields that clear `isUnheard`, the mark that a new leader sets until the node has contacted it. */
+const heardFields = ({ isUnheard }: Node, now: number): object =>
+  isUnheard ? { isUnheard: undefined, heardAt: now } : {};
+
+/** Returns the fields that store a description, or none if it is unchanged. It is large, and goes to the disks of all managers. */
+export const news = (node: Node, description: NodeDescription) =>
+  sameJson(node.description, description) ? {} : { ...keptKeys(node), description };
+
+function describedAt(
+  node: Node,
+  description: NodeDescription,
+  more: object = {},
+): readonly Change[] {
+  const at = moved(node, description);
+  const fields = {
+    ...news(node, description),
+    ...(at !== node && { status: at.status }),
+    ...(node.stoppedAt !== undefined && { stoppedAt: undefined }),
+    ...more,
+  };
+  return Object.keys(fields).length === 0 ? [] : [patchNode(node.id, fields)];
+}
+
+/** Applies a node's description that was delayed after its hello. */
+export function nodeDescribed(
+  view: View,
+  nodeId: string,
+  description: NodeDescription,
+): readonly Change[] {
+  const node = view.node(nodeId);
+  return node === undefined ? [] : describedAt(node, description);
+}
+
+/** Returns the node with its reported address, if that is new and valid. Constraints and the API use this address. */
+function moved(node: Node, { addr }: NodeDescription): Node {
+  const { status } = node;
+  return addr === undefined || addr === status.addr || parseAddress(addr) === undefined
+    ? node
+    : { ...node, status: { ...status, addr } };
+}
+
+/** Returns the fields that make a node ready again after it was down. A flapping node also gets a cooldown (`restUntil`). */
+export function backFields(node: Node, now: number) {
+  const rest = restMs(node.outages ?? [], now);
+  const message =
+    rest > 0 ? `node is flapping: new tasks prefer other nodes for ${rest / 1_000} s` : '';
+  const status: Node['status'] = { ...node.status, state: 'ready', message };
+  const restUntil = rest > 0 ? now + rest : undefined;
+  const over = { heldUntil: undefined, engineAwaySince: undefined, barredUntil: undefined };
+  const { reason } = absenceOf(node) ?? {};
+  const mayHaveRebooted = isGivenUp(node) || reason === 'silent' || reason === 'mass-failure';
+  const backAt = mayHaveRebooted ? now : undefined;
+  return {
+    status,
+    restUntil,
+    backAt,
+    ...heardFields(node, now),
+    ...over,
+    absence: undefined,
+    stoppedAt: undefined,
+    refusedAt: undefined,
+    unansweredAt: undefined,
+    unreachableAt: undefined,
+  };
+}
+
+/** Returns the fields that record a node's absence. Without `heldUntil`, the node is given up. */
+export const absentFields = (absence: Absence, heldUntil: number | undefined) => ({
+  heldUntil,
+  absence: compact({
+    ...absence,
+    heldUntil,
+    lost: heldUntil === undefined ? undefined : absence.lost,
+  }),
+});
+
+/**
+ * Declares silent nodes down, and records how long each keeps its tasks at least. A planned stop does not count as an outage.
+ * @param isSilent whether another node, which is not down yet, has missed heartbeats, too
+ * @param silentMs how long the leader has waited for a node's heartbeat
+ */
+export function nodesSilent(
+  view: View,
+  nodeIds: readonly string[],
+  now: number,
+  isSilent: (nodeId: string) => boolean,
+  silentMs: (nodeId: string) => number = () => 0,
+): readonly Change[] {
+  const nodes = nodeIds
+    .map((id) => view.node(id))
+    .filter((node): node is Node => node !== undefined && !isLost(node));
+  const held = (node: Node, reason: Absence['reason'], until: number | undefined) => {
+    const before = absenceOf(node);
+    // a node that alternates between silence and a dead engine cannot renew its grace periods for ever
+    const heardAt = Math.min(now - silentMs(node.id), before?.until ?? now);
+    const graceFrom = heardAt + (reason === 'mass-failure' && until ? until - now : 0);
+    const absence = { since: now, ...before, reason, until: until ?? now, graceFrom };
+    // This assumes the default grace period. The node's plan corrects the time if labels set another one.
+    return absentFields(absence, until && Math.max(until, graceFrom + limits.outageGraceMs));
+  };
+  const stopped: Change[] = [];
+  const lost: Node[] = [];
+  for (const node of nodes) {
+    const until = stoppedUntil(view, node, now);
+    if (until === undefined) lost.push(node);
+    else
+      stopped.push(
+        patchNode(node.id, {
+          ...down(node, stoppedMessage),
+          ...held(node, 'daemon-stopped', until),
+        }),
+      );
+  }
+  // Tasks that were already given up while the engine did not respond get no second grace period.
+  const silent = new Map(
+    lost.map((node) => [node.id, !isGivenUp(node) && hasTasks(view, node.id)]),
+  );
+  const turns = heldUntil(view.list('node'), silent, now, isSilent);
+  const failed = lost.map((node, i) => {
+    const turn = turns[i];
+    const outage: Outage = { at: now, ...(turn !== undefined && { givenUpAt: turn }) };
+    return patchNode(node.id, {
+      ...down(node),
+      ...held(node, (turn ?? now) > now ? 'mass-failure' : 'silent', turn),
+      outages: withOutage(node.outages ?? [], outage),
+    });
+  });
+  return [...stopped, ...failed];
+}
+
+/** Reports whether the node was already declared silent. A node that is down only because of its engine can still fall silent. */
+const isLost = ({ status, engineAwaySince }: Node): boolean =>
+  status.state === 'down' && engineAwaySince === undefined;
+
+export const hasTasks = (view: View, nodeId: string): boolean => {
+  for (const { status } of view.tasksOfNode(nodeId)) if (!isTerminal(status.state)) return true;
+  return false;
+};
+
+/** Marks a node that has left the swarm as down, without a grace period for its tasks. */
+export function nodeLeft(view: View, nodeId: string): readonly Change[] {
+  const node = view.node(nodeId);
+  if (node === undefined) return [];
+  if (isLost(node) && absenceOf(node) === undefined) return [];
+  return [patchNode(nodeId, { ...down(node), heldUntil: undefined, absence: undefined })];
+}
+
+/** Ends the grace periods of all tasks of a node that is down. */
+export function nodeGivenUp(node: Node): Change {
+  const absence = absenceOf(node);
+  return patchNode(node.id, absence ? absentFields(absence, undefined) : { heldUntil: undefined });
+}
+
+/** Ends the flap cooldown. */
+export const nodeRested = ({ id, status }: Node): Change =>
+  patchNode(id, { restUntil: undefined, status: { ...status, message: '' } });
+
+/**
+ * Returns the fields that mark a node as down.
+ * @param message defaults to Swarm's text, whatever the reason is
+ */
+export const down = ({ status }: Node, message = 'heartbeat failure') => ({
+  status: { ...status, state: 'down' as const, message },
+  restUntil: undefined,
+  engineAwaySince: undefined,
+});
+
+const stoppedMessage = 'natswarm was stopped on this node; its containers keep running';
+
+/** Records that the node's daemon stops on purpose, usually for a restart. Nothing else changes yet. */
+export const nodeStops = (view: View, nodeId: string, now: number): readonly Change[] =>
+  view.node(nodeId) === undefined ? [] : [patchNode(nodeId, { stoppedAt: now })];
+
+/** Returns until when a silent node keeps its tasks because its daemon was stopped, or undefined if no such grace period applies. */
+function stoppedUntil(view: View, node: Node, now: number): number | undefined {
+  const { stoppedAt, engineAwaySince } = node;
+  if (stoppedAt === undefined || isGivenUp(node)) return undefined;
+  // an engine that was away before has its own grace period
+  const until =
+    engineAwaySince === undefined
+      ? stoppedAt + stopGraceMs(view.cluster()?.spec.Labels ?? {})
+      : absenceOf(node)?.until;
+  return until !== undefined && until > now ? until : undefined;
+}
+
+/** The phase of a node, as `natswarm tree` shows it. */
+export type NodePhase =
+  'unknown' | 'ready' | 'silent' | 'down' | 'resting' | 'draining' | 'drained';
+
+/**
+ * Returns the node's phase for `natswarm tree`.
+ * @param isSilent whether the node's heartbeats are overdue
+ */
+export function nodePhase(view: View, id: string, isSilent: boolean): NodePhase {
+  const node = view.node(id);
+  if (node === undefined) return 'unknown';
+  if (node.status.state === 'down') return 'down';
+  if (isSilent) return 'silent';
+  if (node.status.state === 'unknown') return 'unknown';
+  if (node.spec.Availability === 'drain') return hasTasks(view, id) ? 'draining' : 'drained';
+  return node.restUntil === undefined ? 'ready' : 'resting';
+}

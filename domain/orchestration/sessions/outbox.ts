@@ -1,0 +1,155 @@
+import { limits } from '../../common/limits.ts';
+import { entryIn } from '../../common/maps.ts';
+import type { Task } from '../../model/objects.ts';
+import {
+  type OwnPart,
+  ownPartOf,
+  type Template,
+  templateKey,
+  templateOf,
+} from '../../model/template.ts';
+import { type EndedTask, endedOf, hasEndedOnNode } from './ended.ts';
+
+/** The content of one message to a node. */
+export interface AssignmentPart {
+  /** Whether it belongs to the full set, with which a session begins. */
+  readonly full: boolean;
+  /** Whether the full set continues in the next part. */
+  readonly more: boolean;
+  /** Templates of these tasks that the node does not have yet. */
+  readonly templates: readonly Template[];
+  readonly put: readonly OwnPart[];
+  readonly ended: readonly EndedTask[];
+  readonly remove: readonly string[];
+}
+
+interface OutboxInput {
+  readonly ids: readonly string[];
+  /** Keys of templates that the node has from an earlier session. */
+  readonly has: readonly string[];
+  /** Returns the task's present state, or undefined if it is not assigned to the node. */
+  readonly task: (id: string) => Task | undefined;
+  /** Returns a value's encoded size in a message, bytes. */
+  readonly sizeOf: (value: unknown) => number;
+}
+
+/** Caches encoded sizes by spec, which many tasks share. */
+const sizes = new WeakMap<object, number>();
+
+/** The assignments that a node still has to get. It holds only IDs, and builds each part when it is sent. */
+export class Outbox {
+  readonly #input: OutboxInput;
+  /** IDs of the tasks to send, in order. The full set comes first. */
+  readonly #waiting: Set<string>;
+  /** How many tasks of the full set have not been sent yet. */
+  #setLeft: number;
+  #isSetOpen = true;
+  /** Tasks sent in this session, with the keys of their templates, or '' for none. */
+  readonly #told = new Map<string, string>();
+  /** How many of the sent tasks use each template (the part that tasks of one service version share). The node drops unused ones. */
+  readonly #users = new Map<string, number>();
+  /** Keys of the templates that the node has from an earlier session. It keeps them only until the full set is complete. */
+  #kept: ReadonlySet<string>;
+
+  constructor(input: OutboxInput) {
+    this.#input = input;
+    this.#waiting = new Set(input.ids);
+    this.#setLeft = input.ids.length;
+    this.#kept = new Set(input.has);
+  }
+
+  /** Queues tasks. Each is sent in the state that it has when its turn comes. */
+  add(ids: Iterable<string>): void {
+    for (const id of ids) this.#waiting.add(id);
+  }
+
+  /** Builds the next message, or returns undefined if there is nothing to send. The full set is sent even if it is empty. */
+  next(): { readonly part: AssignmentPart; readonly bytes: number } | undefined {
+    const draft = new Draft();
+    const full = this.#isSetOpen;
+    for (const id of this.#waiting) {
+      if (!this.#take(id, draft)) break;
+      this.#waiting.delete(id);
+      if (this.#setLeft > 0) this.#setLeft -= 1;
+    }
+    if (!full && draft.isEmpty) return undefined;
+    const more = this.#setLeft > 0;
+    if (full && !more) {
+      this.#isSetOpen = false;
+      this.#kept = new Set();
+    }
+    const { templates, put, ended, remove, bytes } = draft;
+    return { part: { full, more, templates, put, ended, remove }, bytes };
+  }
+
+  /** Adds one task to the part; returns false if it does not fit. */
+  #take(id: string, part: Draft): boolean {
+    const task = this.#input.task(id);
+    const isTold = this.#told.has(id);
+    if (task === undefined) {
+      if (!isTold) return true;
+      if (!part.fits(this.#input.sizeOf(id))) return false;
+      part.remove.push(id);
+      this.#forget(id);
+      return true;
+    }
+    if (!hasEndedOnNode(task)) return this.#takeLive(task, part);
+    // A node that got the task in this session knows of its end. It needs the task again only to learn that it is kept for its log.
+    return (isTold && !task.isEvidence) || this.#takeEnded(task, part);
+  }
+
+  #takeEnded(task: Task, part: Draft): boolean {
+    const ended = endedOf(task);
+    if (!part.fits(this.#input.sizeOf(ended))) return false;
+    part.ended.push(ended);
+    if (!this.#told.has(task.id)) this.#told.set(task.id, '');
+    return true;
+  }
+
+  #takeLive(task: Task, part: Draft): boolean {
+    const key = templateKey(task);
+    const isNew = !this.#users.has(key) && !this.#kept.has(key);
+    const own = ownPartOf(task);
+    if (!part.fits(this.#input.sizeOf(own) + (isNew ? this.#sizeOfTemplate(task) : 0)))
+      return false;
+    if (isNew) part.templates.push(templateOf(task));
+    part.put.push(own);
+    if (!this.#told.has(task.id)) {
+      this.#told.set(task.id, key);
+      this.#users.set(key, (this.#users.get(key) ?? 0) + 1);
+    }
+    return true;
+  }
+
+  #sizeOfTemplate(task: Task): number {
+    return entryIn(sizes, task.spec, () => this.#input.sizeOf(templateOf(task)));
+  }
+
+  #forget(id: string): void {
+    const key = this.#told.get(id) ?? '';
+    this.#told.delete(id);
+    const left = (this.#users.get(key) ?? 0) - 1;
+    if (left > 0) this.#users.set(key, left);
+    else this.#users.delete(key);
+  }
+}
+
+/** A part under construction. It accepts at least one item of any size. */
+class Draft {
+  readonly templates: Template[] = [];
+  readonly put: OwnPart[] = [];
+  readonly ended: EndedTask[] = [];
+  readonly remove: string[] = [];
+  bytes = 0;
+
+  get isEmpty(): boolean {
+    return this.put.length + this.ended.length + this.remove.length === 0;
+  }
+
+  /** Reserves space for one item, or returns false if the part is too full for it. */
+  fits(bytes: number): boolean {
+    if (!this.isEmpty && this.bytes + bytes > limits.assignPartBytesMax) return false;
+    this.bytes += bytes;
+    return true;
+  }
+}

@@ -1,0 +1,43 @@
+import type { Node, NodeDescription } from '../../model/objects.ts';
+import { type Change, patchNode } from '../../store/changes.ts';
+import type { View } from '../../store/view.ts';
+
+const refusal = 'its key for encrypted networks is that of node';
+
+/**
+ * Removes a key for encrypted networks from a node's description if another node has it, since that one would lose its packets. The node
+ * then gets no tasks on encrypted networks, and its status message explains why.
+ * @param decide turns the accepted description into at most one change
+ */
+export function withOwnKey(
+  view: View,
+  nodeId: string,
+  said: NodeDescription,
+  decide: (description: NodeDescription) => readonly Change[],
+): readonly Change[] {
+  const node = view.node(nodeId);
+  if (node === undefined) return decide(said);
+  const holder = holderOf(view, node, said.wireguardKey);
+  const { wireguardKey: _, ...keyless } = said;
+  const [change] = decide(holder === undefined ? said : keyless);
+  const fields = change?.op === 'patch' && change.kind === 'node' ? change.fields : {};
+  const { status = node.status } = fields;
+  const message =
+    holder === undefined ? '' : `${refusal} ${holder.id}: remove its wireguard.key and restart it`;
+  const isFree = status.message === '' || status.message.startsWith(refusal);
+  if (status.state !== 'ready' || !isFree || status.message === message)
+    return change === undefined ? [] : [change];
+  return [patchNode(nodeId, { ...fields, status: { ...status, message } })];
+}
+
+/** Finds another node that had the key first; the older one if an earlier version stored it for both. */
+function holderOf(view: View, node: Node, key: string | undefined): Node | undefined {
+  if (key === undefined) return undefined;
+  const isKnown = node.description?.wireguardKey === key;
+  for (const other of view.where('node', 'wireguardKey', key)) {
+    if (other.id === node.id) continue;
+    const isOlder = node.meta.createdAt < other.meta.createdAt;
+    if (!(isKnown && isOlder)) return other;
+  }
+  return undefined;
+}

@@ -1,0 +1,109 @@
+import { limits } from '../../common/limits.ts';
+import { shortIdOf } from '../../model/container-id.ts';
+import type { Task, TaskStatus } from '../../model/objects.ts';
+import { isUnhealthy, lacksUnnamedVolumes, runsHealthy } from '../../model/task-status.ts';
+import { quorumOfTask } from '../replicas/quorum.ts';
+import { type Change, patchOf } from '../../store/changes.ts';
+import type { Context, View } from '../../store/view.ts';
+import { isAdvance, isTerminal, taskStateRank } from '../../common/task-state.ts';
+
+/** The result of a status report. `foreign` lists the reported tasks that belong to other nodes. */
+export interface Reported {
+  readonly changes: readonly Change[];
+  readonly foreign: readonly string[];
+}
+
+/**
+ * Applies status reports of one node. It drops states that do not advance, because reports can arrive twice or late, and tasks that are
+ * unknown, because they were deleted, or belong to other nodes. The rest is applied: if the whole report were refused, the node
+ * would repeat it forever.
+ */
+export function taskReports(
+  view: View,
+  ctx: Context,
+  nodeId: string,
+  updates: readonly { readonly taskId: string; readonly status: TaskStatus }[],
+): Reported {
+  const foreign: string[] = [];
+  const changes = updates.flatMap(({ taskId, status }) => {
+    const task = view.task(taskId);
+    if (task === undefined) return [];
+    if (task.nodeId !== nodeId) {
+      foreign.push(taskId);
+      return [];
+    }
+    const isNews =
+      accepts(task, status) ||
+      isProgress(task, status, ctx.now) ||
+      isHealthNews(view, task, status);
+    if (!isNews) return unnamedVolumeNews(task, status);
+    const hasRecovered = isUnhealthy(task) && runsHealthy({ status });
+    const runningAt = task.runningAt ?? (status.state === 'running' ? ctx.now : undefined);
+    return patchOf('task', taskId, {
+      status: timely(ownOf(view, nodeId, status), ctx.now),
+      ...(runningAt !== undefined && { runningAt }),
+      ...(hasRecovered && { recoveredAt: ctx.now }),
+      ...(isEndInOutage(view, task, status, ctx.now) && { endedInOutage: true }),
+    });
+  });
+  return { changes, foreign };
+}
+
+/**
+ * Reports whether a task's exit was found shortly after its node returned from an outage. A reboot stops containers with any exit
+ * code, which reveals nothing about the application. A job's task does not count, because its exit is its outcome.
+ */
+function isEndInOutage(view: View, task: Task, status: TaskStatus, now: number): boolean {
+  const { state, exitedBeforeShutdown } = status;
+  if (exitedBeforeShutdown) return false;
+  const backAt = view.node(task.nodeId)?.backAt ?? 0;
+  const isFound = task.meta.createdAt < backAt && now < backAt + limits.findingMs;
+  return isFound && task.desired === 'running' && (state === 'failed' || state === 'complete');
+}
+
+/** Removes a container ID that another node has reported first, since containers are found by it. */
+function ownOf(view: View, nodeId: string, status: TaskStatus): TaskStatus {
+  const id = shortIdOf(status.container?.id);
+  const holders = id === undefined ? [] : [...view.where('task', 'container', id)];
+  if (holders.every((task) => task.nodeId === nodeId)) return status;
+  const { container: _, ...rest } = status;
+  return rest;
+}
+
+const accepts = (task: Task, status: TaskStatus): boolean =>
+  taskStateRank[status.state] !== undefined &&
+  !isTerminal(task.status.state) &&
+  isAdvance(task.status.state, status.state);
+
+/** Reports whether a status is new progress of a long preparation. Each costs a log record, so their rate is limited for readers. */
+const isProgress = (task: Task, status: TaskStatus, now: number): boolean =>
+  status.state === 'preparing' &&
+  task.status.state === 'preparing' &&
+  status.err !== task.status.err &&
+  now - task.meta.updatedAt >= limits.progressEveryMsMin;
+
+/**
+ * Reports whether a status updates the health of a running member of a replicated database. The state stays the same, so the node's
+ * timestamps show which report is the newest. A recovery is stored even if the failure before it is unknown, because that report may
+ * still arrive.
+ */
+function isHealthNews(view: View, task: Task, status: TaskStatus): boolean {
+  if (task.status.state !== 'running' || status.state !== 'running') return false;
+  // the label may have been removed since the check began to fail
+  const isOfMember = [task, { status }].some(isUnhealthy) || quorumOfTask(view, task) !== undefined;
+  return isOfMember && status.at > task.status.at;
+}
+
+/** Returns the change that adds a container's anonymous volumes. An upgraded node reports them once for a container that already runs. */
+function unnamedVolumeNews({ id, status: known }: Task, status: TaskStatus): readonly Change[] {
+  const { unnamedVolumes } = status.container ?? {};
+  if (!unnamedVolumes || !known.container || !lacksUnnamedVolumes(known, status)) return [];
+  const container = { ...known.container, unnamedVolumes };
+  return [patchOf('task', id, { status: { ...known, container } })];
+}
+
+/** Replaces a timestamp that is too far in the future with the manager's time, because it would sort the task after all others. */
+const timely = (status: TaskStatus, now: number): TaskStatus => ({
+  ...status,
+  at: status.at <= now + limits.reportAheadMsMax ? Math.max(status.at, 0) : now,
+});

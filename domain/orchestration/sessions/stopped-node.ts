@@ -1,0 +1,76 @@
+// A stopped daemon cannot report on its containers, so tasks on other nodes probe whether those containers still respond.
+import { limits } from '../../common/limits.ts';
+import type { Node, Task } from '../../model/objects.ts';
+import { proxyId } from '../../model/proxy.ts';
+import { isHere } from '../../model/task-phase.ts';
+import { probePort } from '../network/swarm-ports.ts';
+import { mayServe } from '../network/table.ts';
+import { type Change, patchNode } from '../../store/changes.ts';
+import { isProxyNetwork } from '../../store/lookups.ts';
+import type { View } from '../../store/view.ts';
+import { isDown, isInStopGrace, isUnanswering } from '../../model/node-state.ts';
+
+/** A connection to a task of the stopped node, from the network namespace of another node's task. */
+export interface TaskProbe {
+  readonly from: Task;
+  readonly url: string;
+}
+
+export const probeUrlOf = (address: string): string => `http://${address}:${probePort}/`;
+
+const servesElsewhere = (view: View, task: Task): boolean =>
+  isHere(task) && mayServe(task) && !isDown(view.node(task.nodeId));
+
+function probeOf(view: View, { addresses = [] }: Task, sibling: Task): readonly TaskProbe[] {
+  const proxies = view.tasksOfService(view.get('proxy', proxyId)?.serviceId ?? '');
+  const proxy = [...proxies].find((task) => servesElsewhere(view, task));
+  return addresses.flatMap(({ networkId, address }) => {
+    // on its networks, only the proxy can connect
+    const from = isProxyNetwork(view, networkId) ? proxy : sibling;
+    const isThere = from?.addresses?.some((one) => one.networkId === networkId) === true;
+    return isThere ? { from, url: probeUrlOf(address) } : [];
+  });
+}
+
+/**
+ * Returns probes for some tasks of a node that is down, one per service. A task without a replica elsewhere needs none, because its
+ * clients have no other choice.
+ */
+export function taskProbes(view: View, node: Node): readonly TaskProbe[] {
+  const probes = new Map<string, TaskProbe>();
+  for (const task of isDown(node) ? view.tasksOfNode(node.id) : []) {
+    if (probes.size >= limits.stoppedTaskProbesMax) break;
+    if (!isHere(task) || !mayServe(task) || probes.has(task.serviceId)) continue;
+    const sibling = [...view.tasksOfService(task.serviceId)].find((one) =>
+      servesElsewhere(view, one),
+    );
+    const [probe] = sibling === undefined ? [] : probeOf(view, task, sibling);
+    if (probe !== undefined) probes.set(task.serviceId, probe);
+  }
+  return [...probes.values()];
+}
+
+/** Reports whether the target of a failed probe responded, as with a refused connection. Returns undefined if the probe could not run. */
+export function isAnswer({
+  message,
+  reason,
+}: {
+  readonly message: string;
+  readonly reason?: string | undefined;
+}): boolean | undefined {
+  if (message.includes('ECONNREFUSED')) return true;
+  return reason === 'no-answer' || message.includes('EHOSTUNREACH') ? false : undefined;
+}
+
+/** Records whether a stopped node responds to probes. While it does not, it keeps its tasks, but they get no clients. */
+export function nodeAnswered(
+  view: View,
+  { id, stoppedAt }: Node,
+  answers: boolean,
+  now: number,
+): readonly Change[] {
+  const node = view.node(id);
+  const isSameStop = node !== undefined && node.stoppedAt === stoppedAt && isInStopGrace(node);
+  const isNews = isSameStop && isUnanswering(node) === answers;
+  return isNews ? [patchNode(id, { unansweredAt: answers ? undefined : now })] : [];
+}

@@ -1,0 +1,173 @@
+import { limits } from '../../common/limits.ts';
+import type { Labels, Mount } from '../../model/spec.ts';
+import { invalid } from '../../spec/faults.ts';
+import { itemsOf } from '../../spec/labels/read.ts';
+import { directoriesLabel } from '../../spec/labels/volume.ts';
+
+/*
+ * A directory or file that services bind-mount is tracked like a volume if their label lists it. The name of its record spells its path,
+ * so jobs, transfers and repositories need nothing else.
+ */
+
+const prefix = 'natswarm.dir';
+/** The maximum length of a record's name. It leaves space for the suffix of a spare (a volume for incoming or replaced files). */
+const nameLengthMax = 230;
+const spareSuffix = /\.natswarm-([a-z0-9]+)$/;
+
+/** Encodes a path as a record name: `/srv/my-app/data` becomes `natswarm.dir.srv.my-app.data`. */
+export function directoryName(path: string): string {
+  const escaped = encodeURIComponent(path.replaceAll(/\p{Cs}/gu, '?'))
+    .replaceAll(/[_.!~*'()]|(?<=%2Fnatswarm)-/g, (sign) => `%${sign.charCodeAt(0).toString(16)}`)
+    .replaceAll('%2F', '.');
+  return prefix + escaped.replaceAll(/%(..)/g, (_, hex: string) => `_${hex.toLowerCase()}`);
+}
+
+/** Decodes a record name to its path. Returns undefined for the name of a volume or a spare. */
+export function pathOfDirectory(name: string): string | undefined {
+  if (!name.startsWith(`${prefix}.`)) return undefined;
+  try {
+    const path = decodeURIComponent(
+      name.slice(prefix.length).replaceAll('.', '/').replaceAll('_', '%'),
+    );
+    return isPlainPath(path) && directoryName(path) === name ? path : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+export const isDirectory = (name: string): boolean => pathOfDirectory(name) !== undefined;
+
+/** Returns the path of the directory for which a spare holds data. */
+export const directoryOfSpare = (name: string): string | undefined =>
+  spareSuffix.test(name) ? pathOfDirectory(name.replace(spareSuffix, '')) : undefined;
+
+export const isOfDirectory = (name: string): boolean =>
+  isDirectory(name) || directoryOfSpare(name) !== undefined;
+
+/** Returns the record name for a command argument, which is a volume's name or a directory's path. */
+export const volumeMeant = (word: string): string =>
+  word.startsWith('/') ? directoryName(cleanPath(word)) : word;
+
+/** Returns the name that messages and commands use for a record: a directory's path, or a volume's name. */
+export const volumeWord = (name: string): string => pathOfDirectory(name) ?? name;
+
+/** Returns a record's name without the directory prefix, for naming jobs and scratch volumes after it. */
+export const plainName = (name: string): string =>
+  isDirectory(name) ? name.slice(prefix.length + 1).replace(/^[^a-z0-9]+/i, 'x') : name;
+
+export const cleanPath = (path: string): string =>
+  path.replaceAll(/\/+/g, '/').replace(/(?<=.)\/$/, '');
+
+const isPlainPath = (path: string): boolean =>
+  /^(\/[^/\p{Cc}]+)+$/u.test(path) && !/\/\.\.?(\/|$)|\{\{/.test(path);
+
+export const isWithin = (path: string, dir: string): boolean => `${path}/`.startsWith(`${dir}/`);
+
+/** Groups records by the number of others whose directories contain them, the outermost first. */
+export function nestingLevels<Item extends { readonly name: string }>(
+  items: readonly Item[],
+): readonly (readonly Item[])[] {
+  const paths = items.flatMap(({ name }) => pathOfDirectory(name) ?? []);
+  const levels = Map.groupBy(items, ({ name }) => {
+    const own = volumeWord(name);
+    return paths.filter((path) => own.startsWith(`${path}/`)).length;
+  });
+  return [...levels].sort(([a], [b]) => a - b).map(([, level]) => level);
+}
+
+/** Names of files that exist only because Git tracks no empty directory. */
+export const keepers: ReadonlySet<string> = new Set(['.gitkeep', '.keep', '.gitignore']);
+
+/** Reports whether the path is a socket, a device, a kernel or runtime file, or the time zone, and so holds no application data. */
+export const holdsNoData = (path: string): boolean =>
+  /^\/(?:(?:var\/)?run|dev|proc|sys)(?:\/|$)|\.sock$|^\/etc\/(?:localtime|timezone)$/.test(path);
+
+/** Reports whether the path belongs to the operating system, so that restoring it would damage the server. */
+export const isSystemPath = (path: string): boolean =>
+  holdsNoData(path) ||
+  /^\/(?:home|root|tmp|var|var\/lib)?$/.test(path) ||
+  /^\/(?:s?bin|boot|etc|lib(?:x?32|64)?|usr|root\/\.ssh|var\/log|var\/lib\/(?:docker|containerd|natswarm|dpkg))(?:\/|$)/.test(
+    path,
+  );
+
+export const isTrackable = (path: string): boolean =>
+  isPlainPath(path) && !isSystemPath(path) && directoryName(path).length <= nameLengthMax;
+
+export const directoryMethods = ['pause', 'stop', 'live', 'none'] as const;
+
+export interface ListedDirectory {
+  readonly path: string;
+  /** The backup method. With `none`, the directory is neither tracked nor reported as missing from the backups. */
+  readonly method: (typeof directoryMethods)[number] | undefined;
+}
+
+export const directoriesIn = (labels: Labels | undefined): readonly ListedDirectory[] =>
+  itemsOf(labels ?? {}, directoriesLabel, /(?:(?<!\s)\s+)?,\s*/).map((item) => {
+    const method = directoryMethods.find((one) => item.endsWith(`=${one}`));
+    return { path: cleanPath(method ? item.slice(0, -method.length - 1) : item), method };
+  });
+
+export const entryText = ({ path, method }: ListedDirectory): string =>
+  method ? `${path}=${method}` : path;
+
+/** Returns the innermost entry that contains the mount's source. */
+export const directoryOfMount = (
+  listed: readonly ListedDirectory[],
+  { Type, Source = '' }: Mount,
+): ListedDirectory | undefined =>
+  listed
+    .filter(({ path }) => Type === 'bind' && isWithin(cleanPath(Source), path))
+    .sort((a, b) => b.path.length - a.path.length)[0];
+
+/** Returns the entry that contains the mount's source, and those inside the source, such as another disk. */
+export function directoriesOfMount(
+  listed: readonly ListedDirectory[],
+  mount: Mount,
+): readonly ListedDirectory[] {
+  const outer = directoryOfMount(listed, mount);
+  // A mount of an unlisted path, such as the node's root, does not use the directories below it.
+  if (outer === undefined) return [];
+  const source = cleanPath(mount.Source ?? '');
+  return [outer, ...listed.filter(({ path }) => path.startsWith(`${source}/`))];
+}
+
+/** Returns the record names of the tracked directories that these mounts use. */
+export function directoryNamesOf(
+  labels: Labels | undefined,
+  mounts: readonly Mount[],
+): readonly string[] {
+  const listed = directoriesIn(labels);
+  if (listed.length === 0) return [];
+  const used = new Set(mounts.flatMap((mount) => directoriesOfMount(listed, mount)));
+  return [...used].flatMap(({ path, method }) =>
+    method !== 'none' && isTrackable(path) ? directoryName(path) : [],
+  );
+}
+
+export function checkDirectories(
+  labels: Labels,
+  mounts: readonly Mount[] = [],
+  before?: Labels,
+): void {
+  const listed = directoriesIn(labels);
+  const known = new Set(directoriesIn(before).map(({ path }) => path));
+  const refuse = (why: string): Error => invalid(`label ${directoriesLabel}: ${why}`);
+  if (listed.length > limits.directoriesMax)
+    throw refuse(`it lists more than ${limits.directoriesMax} paths`);
+  for (const entry of listed) {
+    const { path, method } = entry;
+    const shown = JSON.stringify(path.slice(0, 300));
+    const isUsedBy = (mount: Mount): boolean =>
+      directoryOfMount([entry], mount) !== undefined ||
+      directoriesOfMount(listed, mount).includes(entry);
+    // an update may remove a mount
+    if (!known.has(path) && !mounts.some(isUsedBy))
+      throw refuse(
+        `the service has no bind mount from ${shown}. List paths on the node, each as PATH or PATH=${directoryMethods.join('|')}`,
+      );
+    if (method !== 'none' && !isTrackable(path))
+      throw refuse(
+        `${shown} is a system directory, a socket, or too long, and cannot be backed up`,
+      );
+  }
+}

@@ -1,0 +1,99 @@
+import { firstStartLevel, levelOf } from '../../store/format/levels.ts';
+import { limits } from '../../common/limits.ts';
+import { sameData } from '../../common/same-data.ts';
+import type { Change } from '../../store/changes.ts';
+import type { Home } from '../../store/homes.ts';
+import type { View } from '../../store/view.ts';
+import { serviceOfUser, type VolumeClaim } from './claims.ts';
+import { copyOn, isUnfinished, newCopy, putHome, recordOf } from './copies.ts';
+import { isDirectory } from './directories.ts';
+import { awaiting, bound, reused } from './lifecycle.ts';
+
+/** Adds a task to a new copy's `firstTasks`. Beyond the limit, it returns undefined, so that the copy counts as used. */
+function withTask(ids: readonly string[] | undefined, id: string): readonly string[] | undefined {
+  if (ids === undefined || ids.includes(id)) return ids;
+  return ids.length < limits.volumeUsersMax ? [...ids, id] : undefined;
+}
+
+/**
+ * Uncommitted changes to volume records (`Home`), which later steps of the same decision see. A record lists the volume's copies on the
+ * nodes.
+ */
+export class HomeDrafts {
+  readonly #view: View;
+  readonly #changed = new Map<string, Home>();
+
+  constructor(view: View) {
+    this.#view = view;
+  }
+
+  get size(): number {
+    return this.#changed.size;
+  }
+
+  get(name: string): Home | undefined {
+    return this.#changed.get(name) ?? this.#view.get('home', name);
+  }
+
+  /** Stores a changed record. A new record is ignored if the limit on records is reached. */
+  set(home: Home): void {
+    const before = this.get(home.id);
+    if (
+      before
+        ? !sameData(recordOf(before), recordOf(home))
+        : this.#view.count('home') + this.size < limits.volumeHomesMax
+    )
+      this.#changed.set(home.id, home);
+  }
+
+  /** Records that the scheduler has placed a task on this node. A copy that is created for it pins only if a container starts on it. */
+  place(claim: VolumeClaim, nodeId: string, taskId: string): void {
+    const isNew = this.#createsCopy(claim, nodeId);
+    this.bind(claim, nodeId, taskId, isNew);
+    const home = this.get(claim.name);
+    const copy = home && copyOn(home, nodeId);
+    if (home && copy?.blank) this.set(reused(home, copy));
+  }
+
+  /**
+   * Reports whether the placement creates a provisional copy, which pins only once a container starts on it. A volume that was released, or
+   * that the slot has left on another node, keeps its new home at once, so that the old data stays given up.
+   */
+  #createsCopy({ name, user }: VolumeClaim, nodeId: string): boolean {
+    const { copies = [], survey, isReleased } = this.get(name) ?? {};
+    return (
+      levelOf(this.#view.cluster()) >= firstStartLevel &&
+      !isReleased &&
+      !survey?.silent.includes(nodeId) &&
+      !copies.some((copy) => copy.nodeId === nodeId || copy.users.includes(user))
+    );
+  }
+
+  /** Records that a slot uses the volume on this node from now on. */
+  bind({ name, user }: VolumeClaim, nodeId: string, taskId: string, isNew = false): void {
+    const home = this.get(name) ?? { id: name, copies: [] };
+    const known = copyOn(home, nodeId) ?? newCopy(this.#view, nodeId, 'live');
+    if (home.isShared || isUnfinished(known)) return;
+    const firstTasks = withTask(isNew ? [] : known.firstTasks, taskId);
+    if (known.users.includes(user)) {
+      if (firstTasks !== known.firstTasks) this.set(awaiting(home, known, firstTasks));
+      return;
+    }
+    const own = { ...known, firstTasks };
+    const isFull = own.users.length >= limits.volumeUsersMax;
+    const others = isFull
+      ? own.users.filter((other) => serviceOfUser(this.#view, other))
+      : own.users;
+    // the same path on other nodes is no leftover of this directory
+    const copies = home.copies.filter(
+      (copy) => copy === known || copy.state !== 'found' || !isDirectory(name),
+    );
+    this.set(
+      bound({ ...home, copies }, own, user, [...others, user].slice(0, limits.volumeUsersMax)),
+    );
+  }
+
+  changes(): readonly Change[] {
+    return [...this.#changed.values()].map(putHome);
+  }
+}

@@ -1,0 +1,205 @@
+import type { Node, Task } from '../../model/objects.ts';
+import { recordErrorOf } from '../../model/record-error.ts';
+import type { VolumeCopy } from '../../model/volume-home.ts';
+import { shellWord } from '../../common/shell.ts';
+import { backupPlanOf } from '../../spec/labels/backup.ts';
+import { nodeMatches, parseConstraints } from '../../spec/constraint.ts';
+import { needsOf } from '../../spec/needs.ts';
+import { volumePeersIn } from '../../spec/labels/volume.ts';
+import { type Home, homesOf, isHome } from '../../store/homes.ts';
+import { hostOfNode, isNodeUp, serviceMeant } from '../../store/lookups.ts';
+import type { View } from '../../store/view.ts';
+import { isWanted } from '../../common/task-state.ts';
+import { listed } from '../../common/words.ts';
+import {
+  type Claimant,
+  claimsOf,
+  firstSlotOf,
+  presentUsers,
+  slotNameOf,
+  tasksUsing,
+  userNameOf,
+  type VolumeClaim,
+  waitsForData,
+} from './claims.ts';
+import { copiesIn, copyOn, foundCopies, hostOfCopy, isUnfinished } from './copies.ts';
+import { isDirectory, volumeWord } from './directories.ts';
+import { isRequired } from './expectations.ts';
+import { isOutdatedCopy, outdatedProblem, writesTo } from './marks.ts';
+import { claimProblem, waysToReplace } from './outage.ts';
+
+/**
+ * Decides which copies of a local volume a task may use, and when it must wait. A `Home` is the volume's record; a copy that tasks already
+ * use is a home.
+ */
+
+/** The reason why a task cannot be placed yet. */
+export interface Wait {
+  /** The task's error message. It is empty for a short, routine wait, which users need not see. */
+  readonly err: string;
+  /** When to try again even if nothing changes, ms. */
+  readonly until?: number;
+}
+
+export function constraintsAllow({ spec }: Claimant, node: Node | undefined): boolean {
+  if (node === undefined || recordErrorOf(node) !== undefined) return true;
+  return nodeMatches(parseConstraints(spec.Placement?.Constraints ?? []), node);
+}
+
+/**
+ * Reports whether the nodes must be searched for the volume before this task is placed. Anonymous volumes need no search, because only
+ * tasks create them, and report them.
+ */
+export const needsSurvey = (home: Home | undefined, task: Task): boolean =>
+  homesOf(home).length === 0 &&
+  home?.anonymousOf === undefined &&
+  (home?.survey?.at ?? -1) < task.meta.createdAt;
+
+/**
+ * Returns the copies that count as the task's data, of which it needs one, or why it must wait. An empty list lets it create the volume.
+ */
+export function homesFor(
+  view: View,
+  task: Task,
+  claim: VolumeClaim,
+  home: Home,
+): readonly VolumeCopy[] | Wait {
+  const copies = candidatesFor(view, task, claim, home);
+  if ('err' in copies) return copies;
+  const mustExist = (copy: VolumeCopy): boolean =>
+    backupPlanOf(task.spec) !== undefined || isRequired(view, task, claim, copy);
+  const missing = copies.find((copy) => copy.state === 'missing' && mustExist(copy));
+  if (missing) return { err: claimProblem(view, claim, missing) };
+  const outdated = copies.find(isOutdatedCopy);
+  const current = copies.filter((copy) => !isOutdatedCopy(copy));
+  if (outdated === undefined || current.length > 0) return current;
+  // A further replica does not need a found copy, and may create its own.
+  if (!isHome(outdated) && homesOf(home).length > 0) return [];
+  const service = view.service(task.serviceId);
+  const willBePinned = service && waitsForData(view, service) && writesTo(task, home.id);
+  return claim.isPinned || willBePinned
+    ? { err: outdatedProblem(view, home.id, outdated) }
+    : copies;
+}
+
+function candidatesFor(
+  view: View,
+  task: Task,
+  claim: VolumeClaim,
+  home: Home,
+): readonly VolumeCopy[] | Wait {
+  const [live, found] = [homesOf(home), foundCopies(home).filter(({ volume }) => !volume)];
+  if (backupPlanOf(task.spec))
+    return live.length === 1
+      ? live
+      : { err: `volume ${home.id} has ${live.length} homes, and a backup needs exactly one` };
+  const own = live.filter(({ users }) => users.includes(claim.owner ?? claim.user));
+  if (own.length > 0) return own;
+  if (claim.owner !== undefined && live.length > 0) return live;
+  const isPinned = claim.isPinned && !home.isShared;
+  const shared = live.filter((copy) =>
+    isPinned ? !spreadsFrom(view, task, home.id, copy) : replicasOn(task, copy) === 0,
+  );
+  if (shared.length > 0) return shared;
+  const fitting = found.filter(({ nodeId }) => constraintsAllow(task, view.node(nodeId)));
+  if (!isPinned || live.length > 0) return fitting;
+  // The user still chooses among several copies, but a mark tells which one to advise.
+  if (fitting.some(isOutdatedCopy)) return fitting.filter(isOutdatedCopy);
+  // the same path on a node that the service may not use is another directory
+  const isBinding = fitting.length === 0 && !isDirectory(home.id);
+  return doubtAbout(view, task, home, fitting) ?? (isBinding ? found : fitting);
+}
+
+/** Returns a wait if it is unclear which copy has the data: too many nodes have one, or a node that may have one has not responded. */
+function doubtAbout(
+  view: View,
+  task: Task,
+  { id: name, survey }: Home,
+  found: readonly VolumeCopy[],
+): Wait | undefined {
+  const id = volumeWord(name);
+  const adopt = `"natswarm volume adopt ${shellWord(id)} --node NODE"`;
+  const replicas = view.service(task.serviceId)?.spec.Mode.Replicated?.Replicas ?? 1;
+  if (found.length > Math.max(1, replicas / replicasPerNode(task)))
+    return {
+      err: `volume ${id} exists on ${listed(found.map((copy) => hostOfCopy(view, copy)))}: choose a copy with ${adopt}`,
+    };
+  const silent = survey?.silent.find(
+    (nodeId) => view.node(nodeId) && constraintsAllow(task, view.node(nodeId)),
+  );
+  if (silent === undefined) return undefined;
+  const choice =
+    found.length > 0
+      ? `choose a copy with ${adopt}`
+      : `start empty with "natswarm volume release ${shellWord(id)}"`;
+  return {
+    err: `volume ${id} may exist on node ${hostOfNode(view, silent)}, which does not respond: bring it back, or ${choice}`,
+  };
+}
+
+const replicasOn = ({ serviceName }: Task, { users }: VolumeCopy): number =>
+  users.filter((user) => user.startsWith(`${serviceName}.`)).length;
+
+function replicasPerNode(task: Task): number {
+  const { MaxReplicas, Preferences = [] } = task.spec.Placement ?? {};
+  return Preferences.length > 0 || needsOf(task).ports.length > 0
+    ? 1
+    : MaxReplicas || Number.POSITIVE_INFINITY;
+}
+
+/** Reports whether the task's placement deliberately keeps it apart from the current users of a copy. */
+const spreadsFrom = (view: View, task: Task, name: string, copy: VolumeCopy): boolean =>
+  replicasOn(task, copy) >= replicasPerNode(task) ||
+  (!constraintsAllow(task, view.node(copy.nodeId)) &&
+    presentUsers(view, name, copy).some(({ spec }) => spec.Placement?.Constraints?.length));
+
+/** Reports whether a task may mount whatever this node has under the volume's name. */
+export function mayMountOn(home: Home, nodeId: string, isPinned: boolean): boolean {
+  const copy = copyOn(home, nodeId);
+  if (copy && isHome(copy)) return true;
+  if (copy && (copy.isPruned || isUnfinished(copy))) return false;
+  return home.transfer?.to !== nodeId && (!isPinned || (copy?.state ?? 'found') === 'found');
+}
+
+/**
+ * Reports whether the task is a backup that needs the volume's other tasks stopped now. A backup reads the files while it is `starting`.
+ */
+export const stopsUsers = (task: Task): boolean =>
+  task.status.state === 'starting' &&
+  isWanted(task.desired) &&
+  backupPlanOf(task.spec)?.method === 'stop';
+
+/** Returns why the task must not open the volume at present, or undefined if it may. */
+export function lockOn(view: View, task: Task, home: Home): Wait | undefined {
+  const { id, transfer } = home;
+  const live = copiesIn(home, 'live');
+  if (transfer && (['stop', 'finish', 'activate'].includes(transfer.step) || live.length === 0))
+    return { err: `waiting for the ${transfer.source.kind} of volume ${volumeWord(id)}` };
+  if (homesOf(home).some(({ isLost }) => isLost))
+    return { err: `volume ${volumeWord(id)} was lost with its node: ${waysToReplace(view, id)}` };
+  for (const { nodeId, users } of live) {
+    if (!isNodeUp(view, nodeId) || (live.length > 1 && !users.includes(userNameOf(view, task))))
+      continue;
+    const others = tasksUsing(view, id, nodeId);
+    if (others.some(stopsUsers)) return { err: `waiting for the backup of volume ${id}` };
+    if (others.some((other) => !isWanted(other.desired) && slotNameOf(other) === slotNameOf(task)))
+      return { err: '' };
+    // A stack may be removed and deployed under another name before its containers have stopped.
+    const removed = others.filter(({ serviceId }) => view.service(serviceId) === undefined);
+    if (removed.some((other) => writesTo(other, id) && writesTo(task, id))) return { err: '' };
+  }
+  return undefined;
+}
+
+/** Returns the first slots of the services that should share the task's node, with undefined for each that does not exist. */
+export const peersOf = (view: View, { serviceLabels }: Task): readonly (Claimant | undefined)[] =>
+  volumePeersIn(serviceLabels).map((name) => {
+    const service = serviceMeant(view, serviceLabels, name);
+    return service && firstSlotOf(service);
+  });
+
+/** Returns the volumes whose location must be known before the task is placed: its own and those of its peers. */
+export const volumesAround = (view: View, task: Task): readonly string[] =>
+  [task, ...peersOf(view, task)].flatMap((one) =>
+    one ? claimsOf(view, one).map(({ name }) => name) : [],
+  );

@@ -1,0 +1,440 @@
+import { limits } from '../../common/limits.ts';
+import type {
+  CopyState,
+  ErasureProof,
+  MoveMark,
+  Observation,
+  VolumeCopy,
+  VolumeTransfer,
+} from '../../model/volume-home.ts';
+import { type Home, homesOf, isHome, isSameCopy } from '../../store/homes.ts';
+import {
+  copiesIn,
+  copyOn,
+  isUnfinished,
+  isUnused,
+  replacedSets,
+  seemsBlank,
+  spareOf,
+} from './copies.ts';
+import { continuationsOf } from './lost-homes.ts';
+
+/*
+ * The state transitions of a local volume's copies. Each function returns the updated record (`Home`) or copy. A home is a copy that tasks
+ * use; other copies are leftovers. A spare is a second Docker volume for incoming or replaced files. The rules:
+ *
+ * 1. A node erases a copy only after the state log has marked it (`erasingAt`).
+ * 2. The mark needs proof from the disks, obtained in the same decision: a complete, newer copy on a reachable node. If the user has
+ *    accepted the loss of that particular copy, any home with data is enough. Only a volume that the user has given up needs none.
+ * 3. A home is never erased. One that has vanished from its disk is `missing`, and proves nothing.
+ * 4. `moved` means that a home continues this data. When the volume gets any other data, that ceases to be true: such copies are
+ *    relabelled, and pending erasures are withdrawn, because they were requested on other grounds.
+ * 5. Incoming data is written to a spare volume, and exchanged with the target when it is complete. The files that it displaces stay
+ *    in the spare. A failed transfer changes neither the home nor the target.
+ */
+
+const withCopy = (home: Home, copy: VolumeCopy): Home => ({
+  ...home,
+  copies: home.copies.some((one) => isSameCopy(one, copy))
+    ? home.copies.map((one) => (isSameCopy(one, copy) ? copy : one))
+    : [...home.copies, copy],
+});
+
+/** Drops the record of a copy that no longer exists, or whose node was removed. */
+export const forgotten = (home: Home, copy: VolumeCopy): Home => ({
+  ...home,
+  copies: home.copies.filter((one) => !isSameCopy(one, copy)),
+});
+
+const leftover = (copy: VolumeCopy, state: CopyState): VolumeCopy => ({
+  ...copy,
+  state,
+  users: [],
+  scaledAway: undefined,
+  firstTasks: undefined,
+  leftBy: undefined,
+});
+
+const doomed = (copy: VolumeCopy, proof: ErasureProof): VolumeCopy => ({
+  ...copy,
+  isPruned: true,
+  proof,
+  error: undefined,
+});
+
+/** Withdraws the request to erase a copy. One whose erasure may have begun no longer counts as complete. */
+const spared = (copy: VolumeCopy, error?: string): VolumeCopy => ({
+  ...copy,
+  state: copy.erasingAt === undefined || copy.state === 'partial' ? copy.state : 'staged',
+  isPruned: undefined,
+  proof: undefined,
+  erasingAt: undefined,
+  error,
+});
+
+const mayBeOnlyCopy = ({ id }: Home): string =>
+  `the home of volume ${id} has other data now, so this copy may be the only one of its data`;
+
+/**
+ * Applies rule 4, because the volume is about to get other data.
+ * @param leftBy the slot that continues without its data, if no user has chosen that
+ */
+function superseded(home: Home, leftBy?: string): Home {
+  const copies = home.copies.map((copy): VolumeCopy => {
+    const isPending = copy.isPruned && copy.proof !== 'none';
+    const rest = isPending ? spared(copy, mayBeOnlyCopy(home)) : copy;
+    if (rest.state !== 'moved') return rest;
+    return leftBy ? { ...rest, state: 'abandoned', leftBy } : { ...rest, state: 'replaced' };
+  });
+  // earlier versions did not record whose backup it was
+  const backup = { dataId: homesOf(home)[0]?.dataId ?? '', ...home.backup };
+  return {
+    ...home,
+    copies,
+    newHistoryAt: undefined,
+    ...(home.lastBackupAt !== undefined && { backup }),
+  };
+}
+
+/** Turns these copies into leftovers. A missing one leaves nothing. */
+const retired = (home: Home, former: readonly VolumeCopy[], state: CopyState): Home => ({
+  ...home,
+  copies: home.copies.flatMap((copy) => {
+    if (!former.some((one) => isSameCopy(one, copy))) return copy;
+    return copy.state === 'missing' ? [] : leftover(copy, state);
+  }),
+});
+
+/** Makes a node the home in place of the `former` copies, whose users follow. */
+const rehomed = (
+  home: Home,
+  target: VolumeCopy,
+  former: readonly VolumeCopy[],
+  state: CopyState,
+): Home =>
+  withCopy(
+    { ...retired(home, former, state), isShared: undefined },
+    {
+      ...target,
+      state: 'live',
+      users: former.flatMap(({ users }) => users),
+      blank: state === 'moved' && former[0]?.blank ? 'new' : undefined,
+    },
+  );
+
+// ---- Tasks
+
+/** Records that a slot uses the volume on the node of `own` from now on. `users` are all of that copy's users. */
+export function bound(home: Home, own: VolumeCopy, user: string, users: readonly string[]): Home {
+  const leavesData = home.copies.some((copy) => copy.users.includes(user));
+  const base = leavesData || homesOf(home).length === 0 ? superseded(home) : home;
+  const copies = base.copies.map((copy): VolumeCopy => {
+    if (!copy.users.includes(user)) return copy;
+    const others = copy.users.filter((other) => other !== user);
+    // No data is left behind in an empty volume.
+    if (seemsBlank(copy) && others.length === 0) return leftover(copy, 'found');
+    return {
+      ...copy,
+      users: others,
+      leftBy: user,
+      state: others.length > 0 ? copy.state : 'abandoned',
+    };
+  });
+  // only the disk can show that a missing volume is back
+  const state = own.state === 'missing' ? 'missing' : 'live';
+  return withCopy({ ...base, copies }, { ...spared(own), state, users, leftBy: undefined });
+}
+
+/** Records that a new task may write to this copy, so that earlier reports cease to prove that it is empty. */
+export const reused = (home: Home, copy: VolumeCopy): Home =>
+  withCopy(home, { ...copy, blank: 'new' });
+
+/** Records that a task has started on its home. */
+export const confirmed = (home: Home, copy: VolumeCopy, now: number): Home =>
+  withCopy(home, { ...copy, confirmedAt: now });
+
+/**
+ * Updates the tasks that may yet be the first to start on a new home. Without any left, it is unused, and its slots may run elsewhere.
+ * @param firstTasks undefined if a container may have started on it
+ */
+export function awaiting(
+  home: Home,
+  copy: VolumeCopy,
+  firstTasks: readonly string[] | undefined,
+): Home {
+  if (firstTasks?.length !== 0) return withCopy(home, { ...copy, firstTasks });
+  return withCopy(home, { ...leftover(copy, 'found'), firstTasks, bytes: undefined });
+}
+
+/** Records that a task which ignores homes has started on a leftover, whose data the home therefore does not continue. */
+export const diverged = (home: Home, copy: VolumeCopy): Home =>
+  withCopy(home, { ...spared(copy), state: copy.state === 'moved' ? 'found' : copy.state });
+
+// ---- Reports from the disks
+
+/** Records that a search has found a volume of this name. */
+export const discovered = (home: Home, copy: VolumeCopy, now: number): Home =>
+  withCopy(home, { ...copy, state: home.isReleased ? 'replaced' : 'found', confirmedAt: now });
+
+/** Records that the nodes mount the volume from network storage, so that it needs no home. */
+export const shared = (home: Home): Home => ({
+  ...home,
+  isShared: true,
+  copies: copiesIn(home, 'live').map((copy) => leftover(copy, 'found')),
+});
+
+/** Records that a copy which no service needs is gone. `wasDeleted` is not set for an anonymous volume, which no new service can use. */
+export function deleted(home: Home, copy: VolumeCopy): Home {
+  const hadData = isHome(copy) && copy.confirmedAt !== undefined;
+  return { ...forgotten(home, copy), ...(hadData && !home.anonymousOf && { wasDeleted: true }) };
+}
+
+export const vanished = (home: Home, copy: VolumeCopy): Home =>
+  withCopy(home, { ...copy, state: 'missing', bytes: undefined });
+
+/** Records that the home's server has rejoined as another node. Slots that were placed there meanwhile use the same data. */
+export function rejoined(home: Home, copy: VolumeCopy, nodeId: string): Home {
+  const users = [...copy.users, ...(copyOn(home, nodeId)?.users ?? [])];
+  const fields = { nodeId, users: users.slice(0, limits.volumeUsersMax), scaledAway: undefined };
+  return withCopy(forgotten(home, copy), { ...copy, ...fields, firstTasks: undefined });
+}
+
+/** Smaller changes of a size are not worth a record in the log. */
+const sizeChangeMin = 0.02;
+
+/** Applies a node's report that the copy exists. A different data ID than the recorded one means that it was deleted and created again. */
+export function seen(
+  home: Home,
+  copy: VolumeCopy,
+  { size, dataId = copy.dataId, isEmpty, realPath, isOnNetwork }: Observation,
+  now: number,
+): Home {
+  const isOther = copy.dataId !== undefined && dataId !== copy.dataId;
+  const wasMissing = copy.state === 'missing';
+  const { bytes = -1 } = copy;
+  const isResized = typeof size === 'number' && Math.abs(size - bytes) > bytes * sizeChangeMin;
+  const next: VolumeCopy = {
+    ...copy,
+    dataId,
+    // A node that could not inspect the files reports none of these.
+    ...(isEmpty !== undefined && { realPath, isOnNetwork }),
+    // someone else has written to an unused copy
+    ...(isUnused(copy) && (isOther || (isResized && bytes >= 0)) && { firstTasks: undefined }),
+    state: wasMissing ? 'live' : copy.state,
+    ...(isResized && { bytes: size, confirmedAt: copy.confirmedAt ?? now }),
+  };
+  const isReplaced = isOther || (wasMissing && copy.dataId === undefined);
+  // nothing keeps a released volume's tasks from an empty one
+  const isBlank =
+    home.isReleased && isEmpty && next.state === 'replaced' && !copy.volume && !copy.isPruned;
+  if (isBlank) return withCopy(home, { ...next, state: 'found' });
+  if (!isReplaced) return withCopy(home, next);
+  if (!isHome(copy))
+    return withCopy(home, { ...spared(next, 'it has other data now'), state: 'found' });
+  const fresh = { ...next, confirmedAt: now, isChosen: undefined };
+  return withCopy(superseded(home, copy.users[0]), fresh);
+}
+
+/** Records the mark of a move that the record did not know of, or that the copy has none (`marks.ts`). */
+export const marked = (home: Home, copy: VolumeCopy, mark: MoveMark | undefined): Home =>
+  withCopy(home, { ...copy, mark });
+
+/** Acknowledges the move marks of these copies, and all marks written until `at`, so that they do not keep a task from starting. */
+export function acknowledged(home: Home, copies: readonly VolumeCopy[], at = 0): Home {
+  const movedAt = Math.max(home.movedAt ?? 0, at, ...copies.map(({ mark }) => mark?.at ?? 0));
+  const isAmong = (copy: VolumeCopy): boolean => copies.some((one) => isSameCopy(one, copy));
+  return {
+    ...home,
+    movedAt: movedAt || undefined,
+    copies: home.copies.map((copy) => (isAmong(copy) ? { ...copy, mark: undefined } : copy)),
+  };
+}
+
+/**
+ * Records that the slot `user` has continued on an outdated copy, and so has left the newer data behind.
+ * @param target the copy that the move has created, if the swarm has its node
+ */
+export function continued(
+  home: Home,
+  copy: VolumeCopy,
+  user: string,
+  target: VolumeCopy | undefined,
+): Home {
+  const next = acknowledged(superseded(home), [copy]);
+  if (target === undefined || isHome(target)) return next;
+  return withCopy(next, { ...spared(target), state: 'abandoned', leftBy: user });
+}
+
+// ---- Commands
+
+/** Makes the volume on the node of `target` the home, in place of the copies that `contendersOf` returns. */
+export function adopted(home: Home, target: VolumeCopy, now: number): Home {
+  const former = contendersOf(home, target);
+  const own = copyOn(home, target.nodeId);
+  const { state, dataId, isChosen } = own ?? {};
+  const isHomeAlready = state === 'live' && homesOf(home).length === 1;
+  const base = isHomeAlready ? home : superseded(home);
+  const known = state !== 'missing' && { dataId, isChosen };
+  // The user cannot know of a mark on a copy that the record lacks, so that one still counts.
+  const chosen = own ? acknowledged(base, [own, ...former], now) : acknowledged(base, former);
+  return rehomed(chosen, { ...target, ...known, confirmedAt: now }, former, 'replaced');
+}
+
+/**
+ * Returns the copies that the adoption of `target` replaces: those that the volume's tasks use, or could have used. A choice between
+ * a home and the target of its unrecorded move leaves the other homes of a split volume alone.
+ */
+export function contendersOf(home: Home, target: VolumeCopy): readonly VolumeCopy[] {
+  const homes = homesOf(home);
+  const isChoiceFor = ({ mark, nodeId }: VolumeCopy): boolean =>
+    mark !== undefined &&
+    ([nodeId, mark.nodeId].includes(target.nodeId) || mark.hostname === target.hostname);
+  const isContinued = (copy: VolumeCopy): boolean =>
+    continuationsOf(home, copy).some((one) => isSameCopy(one, target));
+  const outdated =
+    homes.length > 1 ? (homes.find(isChoiceFor) ?? homes.find(isContinued)) : undefined;
+  if (outdated) return homes.filter((copy) => copy === outdated || isSameCopy(copy, target));
+  return home.copies.filter(
+    (copy) => !copy.volume && (isHome(copy) || ['found', 'abandoned'].includes(copy.state)),
+  );
+}
+
+/** Gives up the data of these homes, so that their users may start on an empty volume. */
+export function givenUp(home: Home, homes: readonly VolumeCopy[]): Home {
+  const former = [...homes, ...copiesIn(home, 'found')];
+  const base = acknowledged(superseded(home), former);
+  return { ...retired(base, former, 'replaced'), isReleased: true, survey: undefined };
+}
+
+/** Records that these users of a home do not wait for its node, which is being removed. */
+export const dispensed = (home: Home, copy: VolumeCopy, scaledAway: readonly string[]): Home =>
+  withCopy(home, { ...copy, scaledAway });
+
+/** Records that the home's data has begun its backup history. */
+export const historyBegun = (home: Home, copy: VolumeCopy): Home =>
+  withCopy(home, { ...copy, isChosen: undefined });
+
+/**
+ * Records a user's request to delete the copy. For a home in use, that only acknowledges the data which a slot has left in it.
+ * @param isGivenUp the user has removed or released the whole volume
+ */
+export function pruned(home: Home, copy: VolumeCopy, isGivenUp: boolean): Home {
+  if (isHome(copy) && !isGivenUp) return withCopy(home, { ...copy, leftBy: undefined });
+  const old = leftover(copy, isHome(copy) ? 'replaced' : copy.state);
+  // whoever deletes a moved copy relies on the newer one
+  const proof = copy.state === 'moved' ? 'newer' : 'home';
+  return withCopy(home, doomed(old, isGivenUp ? 'none' : proof));
+}
+
+// ---- Erasure
+
+/** Marks the copy for erasure, once rule 2 is met. */
+export const erasing = (home: Home, copy: VolumeCopy, now: number): Home =>
+  withCopy(
+    { ...home, copies: home.copies.map((one) => (isHome(one) ? { ...one, seenAt: now } : one)) },
+    { ...copy, erasingAt: now },
+  );
+
+/** Withdraws the erasure of a copy for which rule 2 is not met, and records why. */
+export const kept = (home: Home, copy: VolumeCopy, why: string): Home =>
+  withCopy(home, spared(copy, why));
+
+/** Records that something has written to a moved copy, whose data the home therefore does not continue. */
+export const modified = (home: Home, copy: VolumeCopy, why: string): Home =>
+  untouched(home, { ...copy, state: copy.volume ? 'replaced' : 'found' }, why);
+
+/** Withdraws an erasure that the node refused before it touched the copy. */
+export const untouched = (home: Home, copy: VolumeCopy, why: string): Home =>
+  kept(home, { ...copy, erasingAt: undefined }, why);
+
+// ---- Transfers
+
+/** Records that a transfer writes to this copy, or will make it the home. */
+export const staging = (home: Home, copy: VolumeCopy): Home => withCopy(home, spared(copy));
+
+function stagedCopy(home: Home, { to, spare }: VolumeTransfer): VolumeCopy | undefined {
+  const copy = spareOf(home, to, spare);
+  return spare !== undefined || (copy && isUnfinished(copy)) ? copy : undefined;
+}
+
+/** Records that a transfer's first pass has delivered all files. */
+export function passed(home: Home, transfer: VolumeTransfer): Home {
+  const copy = stagedCopy(home, transfer);
+  // a restore that an earlier version has begun has no spare, and its files are out of reach
+  const isReachable = transfer.spare !== undefined || transfer.source.kind === 'move';
+  return copy && isReachable ? withCopy(home, { ...copy, state: 'staged' }) : home;
+}
+
+/** Requests the erasure of what a failed transfer has received, unless the volume has got other data meanwhile (rule 4). */
+function discarded(home: Home, { source, facts }: VolumeTransfer, copy: VolumeCopy): VolumeCopy {
+  // an archive or a snapshot is still where it came from
+  if (source.kind !== 'move') return doomed(copy, 'none');
+  const origin = homesOf(home).find(({ nodeId }) => nodeId === source.from);
+  const isContinued = origin && (facts?.dataId ?? origin.dataId) === origin.dataId;
+  return isContinued ? doomed(copy, 'newer') : spared(copy, mayBeOnlyCopy(home));
+}
+
+/**
+ * Updates the copies after a transfer has failed.
+ * @param target the target's own volume, if the transfer has ended during the exchange, which the node may yet complete
+ */
+export function aborted(home: Home, transfer: VolumeTransfer, target?: VolumeCopy): Home {
+  const copy = stagedCopy(home, transfer);
+  if (copy === undefined || transfer.source.kind === 'adopt') return home;
+  if (target === undefined) return withCopy(home, discarded(home, transfer, copy));
+  // either volume may have the data of the other
+  const unknown = { dataId: undefined, bytes: undefined };
+  const spare = { ...copy, ...unknown };
+  return withCopy(
+    withCopy(home, { ...target, ...unknown }),
+    target.state === 'moved' ? discarded(home, transfer, spare) : leftover(spare, 'replaced'),
+  );
+}
+
+interface Arrival extends Pick<Observation, 'isEmpty'> {
+  /** What the target had before, which is now in the spare. */
+  readonly displaced?: Pick<Observation, 'dataId' | 'isEmpty'>;
+}
+
+/** Completes a transfer: the target has the data, and becomes the home in place of the `former` copies. */
+export function arrived(
+  home: Home,
+  transfer: VolumeTransfer,
+  target: VolumeCopy,
+  former: readonly VolumeCopy[],
+  { isEmpty, displaced = {} }: Arrival = {},
+): Home {
+  const { kind } = transfer.source;
+  // A restore also settles the data that tasks have left behind.
+  const answered = kind === 'restore' ? copiesIn(home, 'abandoned') : [];
+  const base =
+    kind === 'move' ? home : retired(acknowledged(superseded(home), former), answered, 'replaced');
+  const isBlank = transfer.source.kind === 'import' && transfer.source.isImplicit && isEmpty;
+  const isChosen =
+    kind === 'move' ? former[0]?.isChosen : (kind !== 'adopt' && !isBlank) || undefined;
+  const next = rehomed(
+    kind === 'import' ? { ...base, seed: undefined } : base,
+    { ...target, isChosen },
+    former,
+    kind === 'move' ? 'moved' : 'replaced',
+  );
+  const staged = transfer.spare === undefined ? undefined : stagedCopy(home, transfer);
+  if (staged === undefined) return next;
+  const { state, bytes, dataId = displaced.dataId } = copyOn(base, transfer.to) ?? {};
+  const spare = { ...staged, bytes, dataId: displaced.dataId, confirmedAt: target.confirmedAt };
+  const isOutdated = state === 'moved' && dataId === displaced.dataId;
+  if (isOutdated) return withCopy(next, doomed(leftover(spare, 'moved'), 'newer'));
+  const replaced = leftover(spare, 'replaced');
+  return displaced.isEmpty
+    ? withCopy(next, doomed(replaced, 'none'))
+    : trimmed(withCopy(next, replaced));
+}
+
+/** Bounds the files that `--overwrite` has displaced. The oldest stay, because they are what a series of attempts began with. */
+function trimmed(home: Home): Home {
+  const sets = replacedSets(home);
+  const [, second] = sets;
+  return second && sets.length > limits.replacedCopiesMax
+    ? withCopy(home, doomed(second, 'home'))
+    : home;
+}

@@ -1,0 +1,123 @@
+import { listIn } from '../../store/kinds/kind.ts';
+import { entryIn } from '../../common/maps.ts';
+import { isGlobal } from '../../model/mode.ts';
+import type { Service } from '../../model/objects.ts';
+import type { Mount } from '../../model/spec.ts';
+import { backupLabels, backupPlanOf } from '../../spec/labels/backup.ts';
+import { compact } from '../../common/compact.ts';
+import { isTemplate } from '../../spec/template/template.ts';
+import { anonymousVolumeName, mayKeepAnonymous } from '../../spec/labels/volume.ts';
+import type { View } from '../../store/view.ts';
+import {
+  type Claimant,
+  claimantsOf,
+  firstSlotOf,
+  isFinishedJob,
+  localMountsOf,
+  slotNameOf,
+  stableName,
+} from './claims.ts';
+import { cleanPath, directoriesIn, directoriesOfMount, directoryName } from './directories.ts';
+import { keptPathsOf } from './kept-paths.ts';
+
+/** A slot's mount of a local volume. */
+export interface VolumeUse {
+  readonly service: Service;
+  readonly slot: Claimant;
+  readonly mount: Mount;
+}
+export type VolumeUses = ReadonlyMap<string, readonly VolumeUse[]>;
+
+/** Returns the slots that mount each volume, by the volume's name. It costs a pass over all services. */
+export function volumeUses(view: View): VolumeUses {
+  const uses = new Map<string, VolumeUse[]>();
+  for (const service of view.list('service')) {
+    const { TaskTemplate } = service.spec;
+    if (isGlobal(service) || isFinishedJob(service) || backupPlanOf(TaskTemplate)) continue;
+    const mounts = [...localMountsOf(TaskTemplate), ...keptMountsOf(view, service)];
+    for (const [name, mount] of directoryMountsOf(service))
+      entryIn(uses, name, () => []).push({ service, slot: firstSlotOf(service), mount });
+    const isPerSlot = mounts.some(({ Source }) => !Source || isTemplate(Source));
+    for (const slot of isPerSlot ? claimantsOf(service) : [firstSlotOf(service)]) {
+      for (const mount of mounts) {
+        const { Source, Target = '' } = mount;
+        const name = Source ? stableName(Source, slot) : anonymousVolumeName(slot, Target);
+        entryIn(uses, name, () => []).push({ service, slot, mount });
+      }
+    }
+  }
+  return uses;
+}
+
+export const mountsOf = ({
+  spec,
+}: {
+  spec: Pick<Service['spec'], 'TaskTemplate'>;
+}): readonly Mount[] => listIn<Mount>(spec.TaskTemplate?.ContainerSpec?.Mounts);
+
+/** Returns the service's bind mounts of tracked directories by record name, with the options that a mount of such a volume would have. */
+function directoryMountsOf(service: Service): readonly (readonly [string, Mount])[] {
+  const listed = directoriesIn(service.spec.Labels);
+  const mounts = mountsOf(service);
+  const targets = new Set(mounts.map(({ Target = '' }) => cleanPath(Target)));
+  return mounts.flatMap((mount) =>
+    directoriesOfMount(listed, mount).flatMap(({ path, method }) => {
+      const source = cleanPath(mount.Source ?? '');
+      const Subpath = source.slice(path.length + 1) || undefined;
+      const VolumeOptions = compact({
+        Subpath,
+        Labels: method && { [backupLabels.method]: method },
+      });
+      const below = path.slice(source.length);
+      if (below === '') return [[directoryName(path), { ...mount, VolumeOptions }] as const];
+      // An inner directory appears below the mount's target, unless another mount hides it.
+      const Target = cleanPath(mount.Target + below);
+      const inner = { ...mount, Source: path, Target, VolumeOptions };
+      return targets.has(Target) ? [] : [[directoryName(path), inner] as const];
+    }),
+  );
+}
+
+/** Returns mounts for the anonymous volumes that the service's slots keep. Those of the image are known only from its tasks. */
+function keptMountsOf(view: View, service: Service): readonly Mount[] {
+  if (!mayKeepAnonymous(service.spec.Labels)) return [];
+  const given = mountsOf(service).filter(({ Type, Source }) => Type === 'volume' && !Source);
+  const tasks = [...view.tasksOfService(service.id)];
+  const paths = new Set(tasks.flatMap(keptPathsOf));
+  return [...paths].map((Target) => ({
+    ...given.find((mount) => mount.Target?.replace(/\/$/, '') === Target),
+    Type: 'volume',
+    Target,
+  }));
+}
+
+/** Divides volumes into the groups that have to be copied at one moment, because the same tasks write to them. */
+export function writtenTogether(
+  names: readonly string[],
+  uses: VolumeUses,
+): readonly (readonly string[])[] {
+  const writersOf = (name: string): readonly string[] =>
+    (uses.get(name) ?? []).flatMap(({ slot, mount }) => (mount.ReadOnly ? [] : slotNameOf(slot)));
+  return connected(names, writersOf);
+}
+
+/** Returns the sorted groups of names that common keys connect, directly or indirectly. */
+export function connected(
+  names: readonly string[],
+  keysOf: (name: string) => readonly string[],
+): readonly (readonly string[])[] {
+  const byKey = new Map<string, string[]>();
+  for (const name of names)
+    for (const key of keysOf(name)) entryIn(byKey, key, () => []).push(name);
+  const open = new Set(names.toSorted());
+  const groups: string[][] = [];
+  for (const first of open) {
+    const group = new Set([first]);
+    for (const name of group) {
+      open.delete(name);
+      for (const other of keysOf(name).flatMap((key) => byKey.get(key) ?? [])) group.add(other);
+    }
+    groups.push([...group].sort());
+  }
+  return groups;
+}

@@ -1,0 +1,172 @@
+import { limits } from '../../common/limits.ts';
+import { expectedUntil, isDown, isOutdated } from '../../model/node-state.ts';
+import type { Node } from '../../model/objects.ts';
+import { needsUpgrade } from '../../model/reason.ts';
+import type { VolumeCopy } from '../../model/volume-home.ts';
+import { canRefill } from '../replicas/quorum.ts';
+import { shellWord } from '../../common/shell.ts';
+import { isRebooting } from '../../spec/labels/reboot.ts';
+import { volumeLabels } from '../../spec/labels/volume.ts';
+import { type Home, homesOf, isSameCopy } from '../../store/homes.ts';
+import { isNodeUp } from '../../store/lookups.ts';
+import type { View } from '../../store/view.ts';
+import { listed } from '../../common/words.ts';
+import type { VolumeClaim } from './claims.ts';
+import { hostOfCopy, isAdoptable, namesakesOf, nodeWordOf } from './copies.ts';
+import { isDirectory, volumeWord } from './directories.ts';
+import { continuationsOf, homesOutOfReach } from './lost-homes.ts';
+import { isOutdatedCopy, outdatedProblem, wordFor } from './marks.ts';
+
+/**
+ * Decides how long a task waits for the node with its data (the volume's home), and builds the messages that explain what a user can do
+ * when that data is unavailable.
+ */
+
+/** Returns until when a task that prefers this node waits for it, in ms since the epoch; 0 if it does not wait. */
+export function awaitedUntil(node: Node | undefined): number {
+  if (isRebooting(node) && node?.spec.Availability === 'drain') return Number.POSITIVE_INFINITY;
+  if (node === undefined || node.status.state === 'ready' || node.spec.Availability === 'drain')
+    return 0;
+  // a node that is not down yet becomes ready or down soon
+  if (!isDown(node)) return Number.POSITIVE_INFINITY;
+  return Math.max(expectedUntil(node), (node.outages?.at(-1)?.at ?? 0) + limits.outageGraceMs);
+}
+
+const isSplit = (view: View, id: string): boolean => homesOf(view.get('home', id)).length > 1;
+
+/** Returns the flag with which `volume release` selects this home; '' if it is the only one. */
+export const nodeFlagFor = (view: View, id: string, copy: VolumeCopy): string =>
+  isSplit(view, id) ? ` --node ${shellWord(nodeWordOf(view, copy))}` : '';
+
+/** Reports whether every node has other replicas' data under this name, so that no move has a target. */
+const hasHomeEverywhere = (view: View, id: string): boolean =>
+  isSplit(view, id) &&
+  homesOf(view.get('home', id)).filter(({ nodeId }) => view.node(nodeId)).length ===
+    view.count('node');
+
+/** Returns the first advice if another node has the hostname of the one that is gone, or else ''. It ends with "Otherwise". */
+export function adoptionAdvice(
+  view: View,
+  name: string,
+  place: Pick<VolumeCopy, 'nodeId' | 'hostname'>,
+): string {
+  const [namesake, other] = namesakesOf(view, place);
+  if (namesake === undefined) return '';
+  // while the old node is listed, its hostname is ambiguous
+  const node = other ? 'NODE' : view.node(place.nodeId) ? namesake.id : place.hostname;
+  return `if it has joined again with its data, run "natswarm volume adopt ${shellWord(name)} --node ${shellWord(node)}". Otherwise `;
+}
+
+/**
+ * Returns advice for a server that may have rejoined, or ''. For a split volume, `adopt` would merge the homes, so it advises removing the
+ * old node, after which the home follows its server.
+ */
+function rejoinAdvice(view: View, id: string, copy: VolumeCopy): string {
+  const home = view.get('home', id);
+  // A copy that a move may have left on another node comes first.
+  if (home && continuationAdvice(view, home, copy)) return '';
+  if (!isSplit(view, id)) return adoptionAdvice(view, volumeWord(id), copy);
+  return view.node(copy.nodeId) && namesakesOf(view, copy).length > 0
+    ? `if it has joined again with its data, run "docker node rm ${shellWord(copy.nodeId)}". Otherwise `
+    : '';
+}
+
+/**
+ * Returns advice to remove a down node that holds this node's hostname, or ''. A server that rejoins before its old node is down does not
+ * get its hostname for constraints.
+ */
+function hostnameAdvice(view: View, { borrowed, description }: Node): string {
+  const isHolder = (other: Node): boolean =>
+    isDown(other) && other.description?.hostname === description?.hostname;
+  const holder = borrowed?.includes('hostname') && [...view.list('node')].find(isHolder);
+  return holder
+    ? `if it has joined again, run "docker node rm ${shellWord(holder.id)}", which has its hostname. Otherwise `
+    : '';
+}
+
+/** Explains why a task cannot run where its volume is, with the remedies. */
+export function homeProblem(view: View, id: string, copy: VolumeCopy, refusal?: string): string {
+  const [node, name] = [view.node(copy.nodeId), volumeWord(id)];
+  const where = `volume ${name} is on node ${hostOfCopy(view, copy)}`;
+  const replace = waysToReplace(view, id, copy);
+  const move = hasHomeEverywhere(view, id) ? '' : `, or ${wayToMoveCopy(view, id, copy)}`;
+  if (node === undefined)
+    return `${where}, which was removed: ${rejoinAdvice(view, id, copy)}${replace}`;
+  if (copy.state === 'missing')
+    return `volume ${name} is missing on its node ${hostOfCopy(view, copy)}: ${replace}`;
+  if (isOutdated(node)) return `${where}, which ${needsUpgrade}`;
+  if (node.status.state !== 'ready')
+    return `${where}, which is down: ${rejoinAdvice(view, id, copy)}bring it back, ${canRefill(view, id) ? 'or ' : ''}${replace}`;
+  const { Availability } = node.spec;
+  if (Availability === 'active')
+    return `${where}, which does not fit (${refusal}): ${hostnameAdvice(view, node)}change the service${move}`;
+  return `${where}, which is ${Availability === 'drain' ? 'drained' : 'paused'}: activate it${move}`;
+}
+
+/** Returns `homeProblem` for a replica. Users who have chosen no policy also learn how to let it start without its data. */
+export function claimProblem(
+  view: View,
+  claim: VolumeClaim,
+  copy: VolumeCopy,
+  refusal?: string,
+): string {
+  const problem = homeProblem(view, claim.name, copy, refusal);
+  return claim.isPinnedByDefault
+    ? `${problem}. To let it start without its data, set the service label ${volumeLabels.policy}=prefer`
+    : problem;
+}
+
+export const wayToMove = (id: string, host = 'NODE', flags = ''): string =>
+  isDirectory(id)
+    ? `copy the directory to another node, and run "natswarm volume adopt ${shellWord(volumeWord(id))} --node ${shellWord(host)}"`
+    : `run "natswarm volume move ${shellWord(id)} --to ${shellWord(host)}${flags}"`;
+
+/** Returns `moveAdvice` for one home of a volume that may have several. */
+export const wayToMoveCopy = (view: View, id: string, copy: VolumeCopy): string =>
+  wayToMove(id, 'NODE', isSplit(view, id) ? ` --from ${shellWord(nodeWordOf(view, copy))}` : '');
+
+/**
+ * Returns the advice for the lost volume of a database member whose cluster has a majority. Older data can keep a member from rejoining.
+ */
+export const refillAdvice = (id: string): string =>
+  `run "natswarm volume release ${shellWord(volumeWord(id))}", so that the member starts empty and copies its data from the others`;
+
+/** Returns the advice to adopt the same data on another node, if the search has found it there. */
+function continuationAdvice(
+  view: View,
+  home: Home,
+  lost: VolumeCopy | undefined,
+): string | undefined {
+  const copies = homesOutOfReach(view, home)
+    .filter((one) => lost === undefined || isSameCopy(one, lost))
+    .flatMap((one) => continuationsOf(home, one));
+  const [copy, other] = copies;
+  if (copy === undefined) return undefined;
+  const hosts = listed(copies.map((one) => hostOfCopy(view, one)));
+  const condition = other || isNodeUp(view, copy.nodeId) ? '' : ', when that node is back';
+  return `use the copy of its data on ${hosts}, which may be newer, with "natswarm volume adopt ${shellWord(home.id)} --node ${shellWord(other ? 'NODE' : wordFor(view, copy))}"${condition}`;
+}
+
+/**
+ * Returns advice on replacing a volume's unavailable data: adopting another copy, restoring it, or starting empty.
+ * @param lost the home to replace, if the volume may have several
+ */
+export function waysToReplace(view: View, id: string, lost?: VolumeCopy): string {
+  const [home, name] = [view.get('home', id), volumeWord(id)];
+  const outdated = homesOf(home).find(isOutdatedCopy);
+  if (outdated) return `choose its data: ${outdatedProblem(view, id, outdated)}`;
+  const copy = home?.copies.findLast((one) => isAdoptable(one) && isNodeUp(view, one.nodeId));
+  const adopt = copy
+    ? `use an older copy with "natswarm volume adopt ${shellWord(name)} --node ${shellWord(hostOfCopy(view, copy))}", `
+    : '';
+  const fill = home?.isExcluded && home.lastBackupAt === undefined ? 'import' : 'restore';
+  if (canRefill(view, id))
+    return `${refillAdvice(id)}. Only if it cannot, ${adopt}${adopt && 'or '}run "natswarm volume ${fill} ${shellWord(name)} --to NODE"`;
+  const release = homesOf(home).some(({ isOnNetwork }) => isOnNetwork)
+    ? 'stop its containers and continue on another node, with the same files on the network file system, by running'
+    : 'start empty with';
+  const nodeFlag = lost ? nodeFlagFor(view, id, lost) : '';
+  const continuation = home && continuationAdvice(view, home, lost);
+  const first = continuation ? `${continuation}. Only if that data is lost, ` : adopt;
+  return `${first}run "natswarm volume ${fill} ${shellWord(name)} --to NODE", or ${release} "natswarm volume release ${shellWord(name)}${nodeFlag}"`;
+}

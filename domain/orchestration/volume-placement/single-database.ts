@@ -1,0 +1,42 @@
+import { peakReplicasOf } from '../../model/mode.ts';
+import type { Mount } from '../../model/spec.ts';
+import { isDatabasePath } from '../../spec/data-paths.ts';
+import { isMemberSpec } from '../../spec/labels/quorum.ts';
+import { isTemplate } from '../../spec/template/template.ts';
+import { anonymousPathOf } from '../../spec/labels/volume.ts';
+import type { Draft } from '../../store/changes.ts';
+import { homesOf } from '../../store/homes.ts';
+import type { View } from '../../store/view.ts';
+import { blankOf } from './blank.ts';
+import { anonymousHomesOf, firstSlotOf, isDatabaseMount, waitsForData } from './claims.ts';
+import { isPerSlot } from './interchangeable.ts';
+import { mountsOf } from './mounts.ts';
+
+/**
+ * Returns a database path that has only ever had one replica. A second one would start empty behind the same name, or write to the
+ * same files.
+ * @param service with the spec that it is about to get
+ */
+export function singleDatabasePathOf(view: View, service: Draft<'service'>): string | undefined {
+  const { Name, Mode } = service.spec;
+  const peak = peakReplicasOf(view.service(service.id));
+  if (Mode.Replicated === undefined || peak > 1) return undefined;
+  if (isMemberSpec(service.spec) || !waitsForData(view, service)) return undefined;
+  const first = firstSlotOf(service);
+  const mounts = mountsOf(service).filter(isDatabaseMount);
+  // A volume's record outlasts the service, so it also knows the replicas of a stack that was removed.
+  const hasHadOneReplica = ({ Source = '' }: Mount): boolean => {
+    const users = homesOf(view.get('home', Source)).flatMap((copy) => copy.users);
+    const own = users.filter((user) => user.replace(/\.\d+$/, '') === Name);
+    return own.length === 0 ? peak === 1 : own.length === 1;
+  };
+  const common = mounts.filter(({ Source = '' }) => !isTemplate(Source)).find(hasHadOneReplica);
+  if (common) return common.Target;
+  // An image often has a further `VOLUME` around the one that the user has mounted for each slot.
+  if (mounts.some(({ Source = '' }) => isPerSlot(Source, first))) return undefined;
+  if (anonymousHomesOf(view, { ...first, slot: 2 }).length > 0) return undefined;
+  return anonymousHomesOf(view, first)
+    .filter((home) => !blankOf(home))
+    .map(({ id }) => anonymousPathOf(id))
+    .find(isDatabasePath);
+}

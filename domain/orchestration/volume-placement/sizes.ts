@@ -1,0 +1,141 @@
+import { limits } from '../../common/limits.ts';
+import type { Task } from '../../model/objects.ts';
+import type { Observation, VolumeCopy, VolumeHome } from '../../model/volume-home.ts';
+import { sameData } from '../../common/same-data.ts';
+import { backupPlanOf } from '../../spec/labels/backup.ts';
+import type { Change } from '../../store/changes.ts';
+import { type Home, homesOf, isHome, isSameCopy } from '../../store/homes.ts';
+import type { View } from '../../store/view.ts';
+import { withBlanks } from './blank.ts';
+import { ownClaimsOf, presentUsers, slotsMounting, tasksUsing, userNameOf } from './claims.ts';
+import { copiesIn, copyOn, newCopy, putHome, recordOf } from './copies.ts';
+import { isRequired } from './expectations.ts';
+import { acknowledged, continued, deleted, marked, seen, shared, vanished } from './lifecycle.ts';
+import { continuingTask, isUnknownMove, lastMoveOf } from './marks.ts';
+
+/**
+ * Updates a volume's record (`Home`) from the nodes' reports on its copies: their size, identity and existence. A copy that tasks use is a
+ * home.
+ */
+
+/** Returns the current report on a copy, or undefined if its node has not responded. */
+export type Reports = (copy: VolumeCopy) => Observation | undefined;
+
+/** Applies the nodes' reports on a volume, and forgets a record that has long been without copies. */
+export function measured(
+  view: View,
+  home: VolumeHome,
+  reportOf: Reports,
+  now: number,
+): readonly Change[] {
+  if (home.transfer) return [];
+  const live = copiesIn(home, 'live');
+  if (live.length > 0 && live.every((copy) => reportOf(copy)?.size === 'shared'))
+    return [putHome(shared(home))];
+  const next = withBlanks(view, observed(view, home, reportOf, now), reportOf, now);
+  const ageMs = now - home.meta.updatedAt;
+  if (next.copies.length > 0 || ageMs <= limits.emptyHomeKeptMs)
+    return next === home ? [] : [putHome(next)];
+  const removal: readonly Change[] = [{ op: 'delete', kind: 'home', id: home.id }];
+  // the marks of deleted volumes must not keep new volumes from being tracked
+  if (!next.wasDeleted || view.count('home') > limits.volumeHomesMax / 2) return removal;
+  // the results of its backups and tests would be reported for as long as they stay
+  const mark: Home = { id: home.id, copies: [], wasDeleted: true };
+  if (!sameData(recordOf(home), mark)) return [putHome(mark)];
+  return ageMs > limits.deletedHomeKeptMs ? removal : [];
+}
+
+/** Returns the record with the reports applied, or the same object if they change nothing. */
+export function observed(view: View, before: Home, reportOf: Reports, now: number): Home {
+  let home = before;
+  for (const old of before.copies) {
+    const copy = home.copies.find((one) => isSameCopy(one, old)) ?? old;
+    home = withReport(view, home, copy, reportOf(copy), now);
+  }
+  return sameData(recordOf(home), recordOf(before)) ? before : home;
+}
+
+function withReport(
+  view: View,
+  home: Home,
+  copy: VolumeCopy,
+  report: Observation | undefined,
+  now: number,
+): Home {
+  if (report !== undefined && !isAbsent(view, home, copy, report, now))
+    return withMark(view, seen(home, copy, report, now), copy, report);
+  const isRemoved = !view.node(copy.nodeId) && (!isHome(copy) || home.anonymousOf !== undefined);
+  if (report === undefined && !isRemoved) return home;
+  if (!isNeeded(view, home, copy)) return deleted(home, copy);
+  return report && copy.confirmedAt !== undefined ? vanished(home, copy) : home;
+}
+
+/** Applies what a node has reported about the mark of a move on its copy. */
+function withMark(
+  view: View,
+  home: Home,
+  { nodeId, volume }: VolumeCopy,
+  report: Observation,
+): Home {
+  const copy = copyOn(home, nodeId);
+  if (copy === undefined || volume !== undefined || report.dataId === undefined) return home;
+  // The time of a move that a 0.7 leader has completed must be recorded before its source can be marked.
+  if (copy.state === 'moved' && home.movedAt === undefined && !report.mark)
+    return acknowledged(home, [], homesOf(home)[0]?.confirmedAt);
+  // A later move of another home of this volume does not make an outdated copy current.
+  const wasOutdated = isHome(copy) && copy.mark !== undefined;
+  const mark =
+    wasOutdated || isUnknownMove(report.mark, lastMoveOf(home)) ? report.mark : undefined;
+  const task = mark && isHome(copy) ? continuingTask(view, home, copy, mark) : undefined;
+  if (!mark || !task) return marked(home, copy, mark);
+  const target =
+    view.node(mark.nodeId) && (copyOn(home, mark.nodeId) ?? newCopy(view, mark.nodeId, 'found'));
+  return continued(home, { ...copy, mark }, userNameOf(view, task), target);
+}
+
+/** How long after its start a task counts as having accepted an empty volume, because a job may exit before the volume is measured. */
+const justStartedMs = 60_000;
+
+/** Reports whether the copy is gone. An empty volume with another data ID also counts as gone, unless a task was meant to start on it. */
+function isAbsent(
+  view: View,
+  { id }: Home,
+  copy: VolumeCopy,
+  { size, dataId, isEmpty }: Observation,
+  now: number,
+): boolean {
+  if (size === 'missing') return true;
+  const isSame = copy.dataId === undefined ? copy.state !== 'missing' : copy.dataId === dataId;
+  const isStandIn = isHome(copy) && !isSame && (isEmpty ?? copy.state === 'missing');
+  const hasAccepted = ({ spec, status, runningAt = 0, localVolumes = [] }: Task): boolean => {
+    const expected = localVolumes.find(({ name }) => name === id);
+    if (expected === undefined || backupPlanOf(spec)) return false;
+    return status.state === 'running' || (!expected.isRequired && now - runningAt < justStartedMs);
+  };
+  return isStandIn && ![...view.tasksOfNode(copy.nodeId)].some(hasAccepted);
+}
+
+/** Reports whether the record of a copy must outlast its volume. */
+function isNeeded(view: View, home: Home, copy: VolumeCopy): boolean {
+  if (!isHome(copy)) return false;
+  if (copy.confirmedAt === undefined) {
+    // An anonymous volume is recorded only once it exists, so it may still have the engine's name.
+    if (home.anonymousOf && presentUsers(view, home.id, copy).length > 0) return true;
+    // A home whose tasks were all rejected before they created the volume does not bind later ones.
+    return tasksUsing(view, home.id, copy.nodeId).length > 0;
+  }
+  return (
+    presentUsers(view, home.id, copy).length > 0 ||
+    copiesIn(home, 'moved').length > 0 ||
+    awaitsFirstUser(view, home, copy)
+  );
+}
+
+/** Reports whether the data was adopted, restored or imported for a pinned service that has had no task since. */
+const awaitsFirstUser = (view: View, { id }: Home, copy: VolumeCopy): boolean =>
+  copy.users.length === 0 &&
+  slotsMounting(view, id).some((slot) =>
+    ownClaimsOf(view, slot).some(
+      (claim) => claim.name === id && isRequired(view, slot, claim, copy),
+    ),
+  );

@@ -1,0 +1,104 @@
+/*
+ * Finds the images that cannot be fetched first, because the release itself starts their registry. Nothing then protects the
+ * old tasks from a wrong tag, so a service counts as that registry only on good evidence.
+ */
+import { isJob } from '../model/mode.ts';
+import { nodeNameOf, nodeNames } from '../model/node-names.ts';
+import type { OwnRegistry, StackContent } from '../model/release.ts';
+import type { ServiceSpec } from '../model/spec.ts';
+import { runningTasksOf } from '../orchestration/planners/own-registry.ts';
+import { claimsOf } from '../proxy/routes.ts';
+import { sameData } from '../common/same-data.ts';
+import { registryHostOf } from '../spec/image.ts';
+import { isJobTemplate } from '../spec/job-template.ts';
+import { startsAfter } from '../spec/labels/read.ts';
+import { serviceMeant } from '../store/lookups.ts';
+import type { View } from '../store/view.ts';
+import { comparable } from './content.ts';
+
+interface Address {
+  readonly host: string;
+  readonly port: number | undefined;
+}
+
+const registryIn = ({ TaskTemplate }: ServiceSpec): string =>
+  registryHostOf(TaskTemplate.ContainerSpec.Image);
+
+function addressOf(registry: string): Address {
+  const [suffix = '', port] = /:(\d+)$/.exec(registry) ?? [];
+  const host = registry.slice(0, registry.length - suffix.length);
+  return { host, port: port === undefined ? undefined : Number(port) };
+}
+
+const isNodeHost = (view: View, host: string): boolean =>
+  /^(?:localhost|127\.[\d.]+|\[::1\])$/.test(host) ||
+  [...view.list('node')].some((node) =>
+    nodeNames.some((name) => nodeNameOf(node, name).toLowerCase() === host),
+  );
+
+const routeTo = (view: View, spec: ServiceSpec, { host, port = 443 }: Address) =>
+  claimsOf(view, spec).find(({ key }) => port === 443 && [host, `${host}/v2`].includes(key));
+
+const publishes = ({ EndpointSpec }: ServiceSpec, { port }: Address): boolean =>
+  (EndpointSpec?.Ports ?? []).some(
+    ({ Protocol, PublishedPort = 0 }) =>
+      Protocol === 'tcp' && (port ? [port] : [443, 80]).includes(PublishedPort),
+  );
+
+const runsRegistryImage = ({ TaskTemplate }: ServiceSpec): boolean =>
+  /(?:^|\/)registry(?:[:@][^/]*)?$/.test(TaskTemplate.ContainerSpec.Image);
+
+/**
+ * Reports whether the service with this spec probably serves the registry at this address.
+ * @param isAwaited Whether a service that moves to this registry depends on this service.
+ */
+function serves(view: View, spec: ServiceSpec, address: Address, isAwaited: boolean): boolean {
+  if (routeTo(view, spec, address)) return true;
+  const isLikely = isAwaited || runsRegistryImage(spec);
+  // Any other name may or may not lead to a node. Without a port, it is usually that of a public registry.
+  const mayBeMeant = (isLikely && address.port !== undefined) || isNodeHost(view, address.host);
+  const isOnHost = spec.TaskTemplate.Networks?.some(({ Target }) => Target === 'host') === true;
+  return mayBeMeant && (publishes(spec, address) || (isOnHost && isLikely));
+}
+
+/**
+ * Returns the services whose image is in a registry that the same release starts, each with that registry's service.
+ * @param planned The state after a dry run of the release.
+ */
+export function ownRegistriesOf(
+  view: View,
+  planned: View,
+  { services }: StackContent,
+): readonly OwnRegistry[] {
+  const started = services.filter(({ id, spec }) => {
+    const present = view.service(id)?.spec;
+    const isChanged = !present || !sameData(comparable(present), comparable(spec));
+    return isChanged && !isJob({ spec }) && spec.Mode.Replicated?.Replicas !== 0;
+  });
+  return services.flatMap(({ id: serviceId, spec }) => {
+    if (view.service(serviceId) === undefined && !isJobTemplate(spec)) return [];
+    const registry = registryIn(spec);
+    const address = addressOf(registry);
+    const usesItAlready = runningTasksOf(view, serviceId).some(
+      (task) => registryHostOf(task.spec.ContainerSpec.Image) === registry,
+    );
+    const awaitedIds = (usesItAlready ? [] : startsAfter(spec.Labels)).map(
+      (name) => serviceMeant(planned, spec.Labels, name)?.id,
+    );
+    const isRegistry = (one: StackContent['services'][number]): boolean =>
+      registryIn(one.spec) !== registry &&
+      serves(view, one.spec, address, awaitedIds.includes(one.id));
+    const found = started.find(isRegistry);
+    if (found === undefined) return [];
+    const isServedNow = [...view.list('service')].some(
+      (one) => isRegistry(one) && runningTasksOf(view, one.id).length > 0,
+    );
+    if (isServedNow) return [];
+    const route = routeTo(view, found.spec, address);
+    return {
+      serviceId,
+      registryId: found.id,
+      ...(route && !route.secret && { domain: route.host }),
+    };
+  });
+}

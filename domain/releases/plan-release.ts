@@ -1,0 +1,285 @@
+import { limits } from '../common/limits.ts';
+import type { Service } from '../model/objects.ts';
+import type { Outcome, Release, ReleaseFailure, StackContent } from '../model/release.ts';
+import { isDraining } from '../proxy/drain.ts';
+import { sameData } from '../common/same-data.ts';
+import { isMemberSpec } from '../spec/labels/quorum.ts';
+import { type Change, patchOf } from '../store/changes.ts';
+import type { View } from '../store/view.ts';
+import { contentOf, driftedIn, isSameContent, servicesOf } from './content.ts';
+import { isExcused, staysExcused, wellCountOf } from './excuses.ts';
+import { currentOf, historyOf, isGood, predecessorOf, releasesOf } from './history.ts';
+import { servicesToFetch } from './likely-nodes.ts';
+import { lacksOnlyNodes } from './review.ts';
+import { serviceStandings, siteStandings, type Standing } from './standing.ts';
+import { hasOnlyWatchedTasks } from './watched.ts';
+
+/*
+ * How a running release ends. The rules:
+ *
+ * 1. It succeeds when all its services have run for a few seconds, and their sites respond. A repeat does not watch the same tasks again.
+ * 2. It fails early only for a fault that waiting cannot fix, such as a paused update. Everything else gets until the deadline.
+ * 3. A missing certificate never fails it: the domain's DNS record may follow later, and a rollback would not bring one.
+ * 4. If only excused services keep it from succeeding, it fails but keeps its changes. The others must first pass rule 1.
+ * 5. Services that it prunes are removed only when it keeps its changes, so that a rollback can restore them.
+ * 6. All its times are stored, so a new leader continues it.
+ *
+ * A repeat is a deploy that changes nothing. An excused service already lacked replicas, and the release did not change it (excuses.ts).
+ */
+
+/**
+ * The times of a release, ms. It is checked every `poll`. A result counts when it has lasted for `stable`, because a task may exit soon.
+ * A rollback begins after `logs`, in which clients read the logs of the failed tasks, and may take `undo`.
+ * Certificates and the first checks of sites are awaited for `sites`.
+ */
+export const releaseTimeMs = {
+  look: 200,
+  stable: 5_000,
+  logs: 3_000,
+  undo: 600_000,
+  sites: 90_000,
+} as const;
+
+export const noContent: StackContent = { services: [], files: [], networks: [] };
+
+/** Returns the change that ends a release with this outcome, and clears the fields that only a running release needs. */
+export const ended = (
+  { id, isRepeat, likelyNodes }: Release,
+  outcome: Outcome,
+  now: number,
+): Change =>
+  patchOf('release', id, {
+    outcome,
+    endedAt: now,
+    work: undefined,
+    ...(likelyNodes && { likelyNodes: undefined, fetch: undefined, request: undefined }),
+    deadline: undefined,
+    drainingSince: undefined,
+    runningSince: undefined,
+    failingSince: undefined,
+    attendedAt: undefined,
+    ...(isRepeat && { content: noContent }),
+  });
+
+/**
+ * Returns the release's present deadline, and the changes that store it. The time limit pauses while old tasks finish their requests,
+ * because visitors decide how long that takes. It restarts whenever an updated member of a replicated database comes up, because members
+ * are updated one at a time.
+ */
+export function clockOf(view: View, release: Release, now: number) {
+  const { id, stack, drainingSince, outcome, undone, work } = release;
+  const drained = (release.deadline ?? 0) + now - (drainingSince ?? now);
+  const services = outcome === 'running' || undone !== undefined ? servicesOf(view, stack) : [];
+  const limitMs = undone ? releaseTimeMs.undo : (work?.timeoutMs ?? 0);
+  const deadline = Math.max(drained, lastMemberUpAt(view, services) + limitMs);
+  const drains = services.some((service) => isDraining(view, service, now));
+  if (deadline === drained && drains === (drainingSince !== undefined))
+    return { deadline, changes: [] };
+  const fields = { deadline, drainingSince: drains ? now : undefined };
+  return { deadline, changes: [patchOf('release', id, fields)] };
+}
+
+/** Returns when an updated database member last came up. Restarts do not count, so a crashing member cannot prolong a release. */
+const lastMemberUpAt = (view: View, services: readonly Service[]): number =>
+  services
+    .filter(({ spec }) => isMemberSpec(spec))
+    .flatMap(({ id }) => [...view.tasksOfService(id)])
+    .filter(({ byUpdate }) => byUpdate)
+    .reduce((last, { runningAt = -Infinity }) => Math.max(last, runningAt), -Infinity);
+
+export const inStates = (
+  all: readonly Standing[],
+  ...states: readonly string[]
+): readonly Standing[] => all.filter(({ state }) => states.includes(state));
+
+/** Records when the services have begun to run or to fail, and returns whether either has lasted long enough to count. */
+export function timed(release: Release, isRunning: boolean, isFailing: boolean, now: number) {
+  const runningSince = isRunning ? (release.runningSince ?? now) : undefined;
+  const failingSince = isFailing ? (release.failingSince ?? now) : undefined;
+  const isSame = runningSince === release.runningSince && failingSince === release.failingSince;
+  const isStable = (since = now): boolean => now - since >= releaseTimeMs.stable;
+  return {
+    changes: isSame ? [] : [patchOf('release', release.id, { runningSince, failingSince })],
+    hasRun: isStable(runningSince),
+    hasFailed: isStable(failingSince),
+  };
+}
+
+/**
+ * Returns the sites (proxied hostnames) that keep a release from succeeding.
+ * @param ranMs how long all its services have run
+ */
+function awaitedSites(view: View, stack: string, ranMs: number, now: number): readonly Standing[] {
+  // until the services are stable, a site's status may be that of the tasks before
+  if (ranMs < releaseTimeMs.stable) return [];
+  const awaitsCertificates = ranMs < releaseTimeMs.sites;
+  return siteStandings(view, stack, now).filter(
+    ({ isPending }) => !isPending || awaitsCertificates,
+  );
+}
+
+/** Reports whether the release changes nothing, and an earlier success has already proven that the same tasks keep running. */
+function isProven(view: View, { stack, isRepeat }: Release, now: number): boolean {
+  if (!isRepeat) return false;
+  const success = releasesOf(view, stack).findLast(isGood);
+  if (success?.outcome !== 'succeeded' || success.endedAt === undefined) return false;
+  const watch = { from: success.endedAt - releaseTimeMs.stable, until: success.endedAt };
+  return (
+    hasOnlyWatchedTasks(view, stack, watch, now) && siteStandings(view, stack, now).length === 0
+  );
+}
+
+/** Returns what a release waits for while all its services run; undefined at other times. */
+export function stabilityText({ runningSince }: Release, now: number): string | undefined {
+  if (runningSince === undefined || now - runningSince >= releaseTimeMs.stable) return undefined;
+  return `verifying that the services stay up for ${releaseTimeMs.stable / 1_000} s`;
+}
+
+/** Returns the excused services for which the release stops waiting. It waits for them until the deadline, or until one has failed. */
+function givenUp(view: View, release: Release, open: readonly Standing[], now: number) {
+  const isLate = now >= (release.deadline ?? 0);
+  if (!isLate && inStates(open, 'failed').length === 0) return [];
+  const excused = open.filter(({ name }) => isExcused(view, release, name, now));
+  return isLate || inStates(excused, 'failed').length > 0 ? excused : [];
+}
+
+/** Checks a running release, and returns the changes that end it or record its progress, by the rules at the top of this file. */
+export function watchRelease(view: View, release: Release, now: number): readonly Change[] {
+  const { stack, deadline = 0, runningSince = now, meta } = release;
+  const open = inStates(serviceStandings(view, release, now), 'waiting', 'failed');
+  if (open.length === 0 && isProven(view, release, now)) return succeed(view, release, now);
+
+  const excused = givenUp(view, release, open, now);
+  const isJudged = ({ name }: Standing): boolean => !excused.some((one) => one.name === name);
+  const services = open.filter(isJudged);
+  const isRunning = services.length === 0;
+  const ranMs = isRunning ? now - runningSince : 0;
+  const sites = awaitedSites(view, stack, ranMs, now).filter(isJudged);
+  const tooSlow = `did not converge within ${Math.round((Math.min(now, deadline) - meta.createdAt) / 1_000)} s`;
+  const failed = inStates([...services, ...sites], 'failed');
+  const { changes, hasRun, hasFailed } = timed(release, isRunning, failed.length > 0, now);
+
+  // Success is checked before the deadline, so that a leader that checks late does not fail a stack that works.
+  if (hasRun && sites.length === 0)
+    return excused.length === 0
+      ? succeed(view, release, now)
+      : excuse(view, release, failureOf(now < deadline ? 'failed' : tooSlow, excused), now);
+
+  // A final fault has lasted. If the services run, it can only be that of a site.
+  if (hasFailed) return fail(view, release, hasRun ? 'cannot be reached' : 'failed', failed, now);
+
+  // Whatever is still open may only be slow.
+  if (now < deadline) return changes;
+
+  // The time is up, and tasks are missing.
+  if (!isRunning) return fail(view, release, tooSlow, open, now);
+
+  // The services were in time, but their sites have stayed silent.
+  if (ranMs >= releaseTimeMs.sites) return fail(view, release, 'cannot be reached', sites, now);
+
+  // Services that began to run just before the deadline still get the time to prove themselves.
+  return changes;
+}
+
+/** Makes the release's changes final. */
+function keepChanges(view: View, release: Release): readonly Change[] {
+  const { stack, isRepeat, work } = release;
+  // A deploy that has changed nothing adds no version, so its result applies to the current release.
+  const owner = (isRepeat && currentOf(view, stack)) || release;
+  // The release records what has actually run, because somebody may have fixed or removed a service meanwhile.
+  const content = contentOf(view, stack, work?.pruned);
+  const isDrift = isRepeat && !isSameContent(content, owner.content);
+  const isKnown = isDrift || sameData(content, owner.content);
+  return [
+    ...(work?.pruned ?? []).map((id): Change => ({ op: 'delete', kind: 'service', id })),
+    ...(isKnown ? [] : [patchOf('release', owner.id, { content })]),
+  ];
+}
+
+const succeed = (view: View, release: Release, now: number): readonly Change[] => [
+  ...keepChanges(view, release),
+  ended(release, 'succeeded', now),
+];
+
+/** Reports whether a release that has failed only for excused services may become the target of a rollback. */
+function isGoodDespite(
+  view: View,
+  release: Release,
+  failure: ReleaseFailure,
+  now: number,
+): boolean {
+  const { stack } = release;
+  const names = failure.services.map(({ name }) => name);
+  // a broken version must not become a target of rollbacks just because it was deployed twice
+  const lastGood = historyOf(view, stack).findLast(isGood);
+  const proven = lastGood?.content ?? noContent;
+  if (driftedIn(proven, contentOf(view, stack)).some(({ name }) => names.includes(name)))
+    return false;
+  const predecessor = predecessorOf(view, release);
+  if (predecessor !== undefined && isGood(predecessor)) return true;
+  // The failed predecessor may have broken these services by changing others, and this release may still have that change.
+  return servicesOf(view, stack)
+    .filter(({ spec }) => names.includes(spec.Name))
+    .filter(({ spec }) => !(lastGood && staysExcused(view, lastGood, spec.Name, now)))
+    .every((service) => lacksOnlyNodes(view, service, now));
+}
+
+/** Ends a release that has failed only for excused services. */
+function excuse(
+  view: View,
+  release: Release,
+  failure: ReleaseFailure,
+  now: number,
+): readonly Change[] {
+  const isUnproven = !isGoodDespite(view, release, failure, now);
+  const services = failure.services.map((one) => ({
+    ...one,
+    well: wellCountOf(view, one.name, now),
+  }));
+  const excused = {
+    ...failure,
+    services,
+    isExcused: true,
+    ...(isUnproven && { isUnproven }),
+  } as const;
+  return [
+    ...keepChanges(view, release),
+    patchOf('release', release.id, { failure: excused }),
+    ended(release, 'failed', now),
+  ];
+}
+
+export const failureOf = (what: string, causes: readonly Standing[]): ReleaseFailure => ({
+  what,
+  services: causes.map(({ name, text, awaitsVolume }) => ({
+    name,
+    ...(awaitsVolume && { awaitsVolume }),
+    text: text.slice(0, limits.clientEventTextMax),
+  })),
+});
+
+function fail(
+  view: View,
+  release: Release,
+  what: string,
+  causes: readonly Standing[],
+  now: number,
+): readonly Change[] {
+  const { id, work } = release;
+  const noted = patchOf('release', id, { failure: failureOf(what, causes) });
+  // the earlier content is kept only if the user has asked for a rollback
+  if (work?.before === undefined) return [noted, ended(release, 'failed', now)];
+  const likelyNodes = servicesToFetch(view, release.stack, work.before, now);
+  const phase = {
+    ...(likelyNodes.length > 0
+      ? { likelyNodes, fetch: { until: now + releaseTimeMs.undo, progress: [] } }
+      : { likelyNodes: undefined }),
+    deadline: now + releaseTimeMs.logs,
+    runningSince: undefined,
+    failingSince: undefined,
+  };
+  return [
+    noted,
+    patchOf('release', id, { outcome: 'rolling-back', drainingSince: undefined, ...phase }),
+  ];
+}

@@ -1,0 +1,184 @@
+import { isJob } from '../model/mode.ts';
+import type { Service } from '../model/objects.ts';
+import type { Release, StackContent } from '../model/release.ts';
+import { endedItself } from '../model/task-phase.ts';
+import { currentIn, exitsIn, healthIn, presentSlots, replicasIn } from '../orchestration/replicas/exits.ts';
+import { earlyCrashMs, isUnknown, isWell, wellForMs } from '../orchestration/replicas/health.ts';
+import type { Plan } from '../orchestration/planners/plan.ts';
+import type { Slot } from '../orchestration/replicas/slot.ts';
+import { patchOf } from '../store/changes.ts';
+import type { View } from '../store/view.ts';
+import { contentOf, hasDrifted, servicesOf } from './content.ts';
+import { excusedAndUnchangedIn } from './excuses.ts';
+import { currentOf, isGood } from './history.ts';
+import { ranForMs, runsItsSpec, serviceStandings } from './standing.ts';
+import { isSwitchedOff } from './switched-off.ts';
+
+/**
+ * Keeps a stack's history accurate after its release has ended, so that a rollback finds the last version that ran well.
+ * It marks releases that enter a restart loop later, and records drift: changes that were made outside a deploy.
+ */
+
+/**
+ * The interval of the review, and how long a release or drift must run to count as good, ms.
+ * Nobody watches a change by the docker CLI, so it has to run for longer than a release. So does a paused update.
+ */
+export const reviewMs = { look: 5_000, release: 5_000, drift: 60_000 } as const;
+/** How many drifted versions are retained: the present one, and the one that a rollback would return to. */
+export const driftsKept = 2;
+
+export function planReview(view: View, stack: string, now: number): Plan {
+  const current = currentOf(view, stack);
+  if (current === undefined) return { changes: [] };
+  const present = contentOf(view, stack);
+  const verdict = hasDrifted(current.content, present)
+    ? ofDrift(view, current, present, now)
+    : ofRelease(view, current, now);
+  if (verdict === 'settled') return { changes: [] };
+  const changes = verdict === 'open' ? [] : [patchOf('release', current.id, verdict)];
+  return { changes, wakeAt: now + reviewMs.look };
+}
+
+/**
+ * The result of a review: the release's fields to change, `open` to review it again soon, or `settled` if only a change of a service or
+ * the exit of a task can make a difference.
+ */
+type Verdict = 'settled' | 'open' | { [Field in keyof Release]?: Release[Field] | undefined };
+
+/**
+ * Returns the names of the services that crash repeatedly. Clean exits may be intended, so they never make a rollback skip a version.
+ * @param earlyUntil A single crash before this time counts too, until the replica has recovered from it.
+ */
+function crashingIn(view: View, stack: string, now: number, earlyUntil = 0): readonly string[] {
+  const crashes = (slot: Slot): boolean => {
+    const { state, loop } = healthIn(view, slot, now);
+    if (state === 'unknown') return false;
+    const [first, last] = [exitsIn(slot)[0], exitsIn(slot).at(-1)];
+    const isEarly = first && first.at < earlyUntil && last?.state === 'failed';
+    if (isEarly && last.ranMs < earlyCrashMs && ['recovering', 'down'].includes(state)) return true;
+    return loop.some((exit) => exit.state !== 'complete');
+  };
+  return servicesOf(view, stack)
+    .filter((one) => !isJob(one) && presentSlots(view, one).some(crashes))
+    .map(({ spec }) => spec.Name);
+}
+
+/** Returns the first crashing service of a good release, unless a rollback past that release would not change it. */
+function culpritOf(
+  view: View,
+  release: Release,
+  now: number,
+  earlyUntil: number,
+): string | undefined {
+  if (!isGood(release)) return undefined;
+  const spared = excusedAndUnchangedIn(view, release);
+  return crashingIn(view, release.stack, now, earlyUntil).find((name) => !spared.includes(name));
+}
+
+/**
+ * Returns the restart-loop mark that makes rollbacks skip a release, or undefined if it needs none.
+ * The mark is cleared if the same version runs again, because the cause then was outside of it.
+ */
+export function markOf(
+  view: View,
+  release: Release,
+  now: number,
+  isSuperseded = false,
+): Release['loop'] {
+  const { loop, suspect, endedAt = 0 } = release;
+  // it may be superseded before its restart loop can show
+  const crashing = culpritOf(view, release, now, isSuperseded ? endedAt + earlyCrashMs : 0);
+  if (crashing) return loop ?? { service: crashing, at: now };
+  if (suspect && isSwitchedOff(view, suspect)) return loop ?? { service: suspect, at: now };
+  if (loop === undefined || isSwitchedOff(view, loop.service)) return loop;
+  return hasRecovered(view, loop.service, now) ? undefined : loop;
+}
+
+/**
+ * Reports whether a service has recovered from its restart loop.
+ * Tasks that an update or a scale has created have no record of the earlier exits, so they must first outlast an early crash.
+ */
+export function hasRecovered(view: View, name: string, now: number): boolean {
+  const service = view.serviceByName(name);
+  if (service === undefined) return true;
+  if (!runsItsSpec(view, service, now)) return false;
+  const knowsExits = presentSlots(view, service).some((slot) => exitsIn(slot).length > 0);
+  return knowsExits || wellForMs(replicasIn(view, service, now)) >= earlyCrashMs;
+}
+
+/** Reports whether the current release has failed or is crashing. A slow start, a lost node or an excused service is not its fault. */
+export function isFaulty(view: View, release: Release, now: number): boolean {
+  if (isGood(release)) {
+    const mark = markOf(view, release, now);
+    const culprits = mark ? [mark.service, ...crashingIn(view, release.stack, now)] : [];
+    const excused = release.failure?.services.map(({ name }) => name) ?? [];
+    return culprits.some((name) => !excused.includes(name));
+  }
+  if (release.failure) return true;
+  // it has yet to succeed, so every crash is an early one
+  if (crashingIn(view, release.stack, now, Infinity).length > 0) return true;
+  return serviceStandings(view, release, now).some(({ state }) => state === 'failed');
+}
+
+/** Reports whether each replica that the service lacks is on a lost node, is unscheduled, or was given up with its node. */
+export function lacksOnlyNodes(view: View, service: Service, now: number): boolean {
+  return presentSlots(view, service).every((slot) => {
+    const task = currentIn(slot);
+    const health = healthIn(view, slot, now);
+    if (task === undefined || isWell(health) || isUnknown(health)) return true;
+    if (health.state === 'ended') return task.status.state === 'complete' || !endedItself(task);
+    return task.status.state === 'pending';
+  });
+}
+
+/** Reports whether the service has a replica on a lost node, or is short only because it lacks nodes. */
+const lacksNodes = (view: View, service: Service, now: number): boolean =>
+  replicasIn(view, service, now).some(isUnknown) ||
+  (!runsItsSpec(view, service, now) && lacksOnlyNodes(view, service, now));
+
+/** Reports whether a deploy of the same version has failed only for services that lack nodes. */
+export function isStrandedRepeat(view: View, { isRepeat, failure }: Release, now: number): boolean {
+  if (!isRepeat || failure === undefined) return false;
+  return failure.services.every(({ name }) => {
+    const service = view.serviceByName(name);
+    return service !== undefined && lacksNodes(view, service, now);
+  });
+}
+
+function ofRelease(view: View, release: Release, now: number): Verdict {
+  const { stack, outcome, drifts, endedAt = 0 } = release;
+  const loop = markOf(view, release, now);
+  if (loop !== release.loop) return { loop };
+  if (loop) return 'open';
+  const early = culpritOf(view, release, now, endedAt + earlyCrashMs);
+  if (early !== release.suspect) return { suspect: early };
+  if (early) return 'open';
+  const hasRun = (ms: number): boolean => (ranForMs(view, stack, now) ?? -1) >= ms;
+  // it has converged late, for example behind a canary or an update window, or after a failed start
+  if (outcome === 'failed')
+    return hasRun(reviewMs.release) &&
+      serviceStandings(view, release, now, { ignoresPause: hasRun(reviewMs.drift) }).every(
+        ({ state }) => state === 'done',
+      )
+      ? { outcome: 'succeeded', failure: undefined, endedAt: now, drifts: undefined }
+      : 'open';
+  // Somebody has undone the drift, so the release is the latest version again.
+  if (drifts) return hasRun(reviewMs.release) ? { drifts: undefined } : 'open';
+  return 'settled';
+}
+
+/** Reviews a drifted stack. Drift is recorded once it has run well, because a later fault or change would leave no trace of that. */
+function ofDrift(
+  view: View,
+  { stack, drifts = [] }: Release,
+  present: StackContent,
+  now: number,
+): Verdict {
+  const others = drifts.filter((one) => hasDrifted(one, present));
+  if (crashingIn(view, stack, now).length > 0)
+    return others.length < drifts.length ? { drifts: others } : 'open';
+  const last = drifts.at(-1);
+  if (last && !hasDrifted(last, present)) return 'settled';
+  const hasRun = (ranForMs(view, stack, now) ?? 0) >= reviewMs.drift;
+  return hasRun ? { drifts: [...others, present].slice(-driftsKept) } : 'open';
+}

@@ -1,0 +1,241 @@
+import { isJob } from '../model/mode.ts';
+import { nodeNameOf } from '../model/node-names.ts';
+import { isOutdated } from '../model/node-state.ts';
+import type { Service, Task } from '../model/objects.ts';
+import { needsUpgrade, type Reason, reasonText } from '../model/reason.ts';
+import type { Release } from '../model/release.ts';
+import { endedItself, isWaiting } from '../model/task-phase.ts';
+import { outdatedTasksOf } from '../orchestration/planners/dirty.ts';
+import { isGated } from '../orchestration/planners/gates.ts';
+import { hasEligibleNode } from '../orchestration/planners/global.ts';
+import { serviceReasons } from '../orchestration/planners/reasons.ts';
+import { isActive, isPaused, rolloutOf } from '../orchestration/planners/update-state.ts';
+import { domainsOf } from '../proxy/status.ts';
+import { presentSlots, replicasIn } from '../orchestration/replicas/exits.ts';
+import { areAllUnknown, type Health, isWell, wellForMs } from '../orchestration/replicas/health.ts';
+import { servicesOfQuorum } from '../orchestration/replicas/quorum.ts';
+import { newestOf } from '../orchestration/replicas/slot.ts';
+import { canEnd } from '../spec/labels/compose.ts';
+import { httpRoutesOf } from '../spec/labels/http.ts';
+import { quorumOf } from '../spec/labels/quorum.ts';
+import { stackOf } from '../spec/labels/stack.ts';
+import { hostOfNode } from '../store/lookups.ts';
+import type { View } from '../store/view.ts';
+import { isWanted } from '../common/task-state.ts';
+import { localClaimsOf } from '../orchestration/volume-placement/claims.ts';
+import { pinnedPathsOf } from '../orchestration/volume-placement/host-paths.ts';
+import { servicesOf } from './content.ts';
+import { type ObservedService, observeService } from './observed-service.ts';
+import { progressOf, type ServiceProgress } from './progress.ts';
+import { slowStepOf } from './slow-step.ts';
+import { hidesFault } from './switched-off.ts';
+
+/** Computes the progress of a release. A standing is the state (done, waiting or failed) of one service or site, with its explanation. */
+
+export interface Standing extends ServiceProgress {
+  readonly name: string;
+  readonly awaitsVolume?: true;
+}
+
+const updateReasons = (view: View, service: Service, now: number): readonly Reason[] =>
+  isActive(service) ? serviceReasons(view, service.id, now) : [];
+
+const gateKinds: ReadonlySet<Reason['kind']> = new Set([
+  'update-window-closed',
+  'update-registry',
+  'update-member',
+  'update-node',
+  'sole-writer',
+]);
+
+function gateAmong(reasons: readonly Reason[]): string | undefined {
+  for (const { count: _, ...reason } of reasons) {
+    if (gateKinds.has(reason.kind)) return reasonText(reason);
+    if (reason.kind === 'update-canary' && reason.until !== undefined)
+      return `${reasonText(reason)} until ${new Date(reason.until).toJSON()}`;
+  }
+  return undefined;
+}
+
+/** Returns the gate that an update waits for by design, such as its window or a canary, or undefined if no gate holds it up. */
+export const gateOf = (view: View, service: Service, now: number): string | undefined =>
+  gateAmong(updateReasons(view, service, now));
+
+/** Describes the gate or the monitor period that an update waits for. */
+function updateWaitOf(view: View, service: Service, now: number): string | undefined {
+  const reasons = updateReasons(view, service, now);
+  const kind = 'update-monitored';
+  return reasons.some((reason) => reason.kind === kind)
+    ? `${reasonText({ kind })} for ${rolloutOf(service).monitorMs / 1_000} s`
+    : gateAmong(reasons);
+}
+
+/** Reports whether the service should run, but does so on no live node. Docker's task counts can look complete then. */
+function lacksLiveTask(view: View, service: Service, replicas: readonly Health[]): boolean {
+  if (isJob(service) || replicas.some(isWell)) return false;
+  if (areAllUnknown(replicas)) return true;
+  const hasFinished =
+    canEnd(service.spec) &&
+    presentSlots(view, service).some((slot) => newestOf(slot)?.status.state === 'complete');
+  return !hasFinished && hasEligibleNode(view, service);
+}
+
+function noLiveTaskText(view: View, tasks: readonly Task[]): string {
+  const held = tasks.find(
+    ({ desired, nodeId }) => isWanted(desired) && isOutdated(view.node(nodeId)),
+  );
+  return held
+    ? `its node ${hostOfNode(view, held.nodeId)} ${needsUpgrade}`
+    : 'no task is running on a node that is up';
+}
+
+/**
+ * Returns how far the deploy of one service is.
+ * @param isRollback a completed rollback counts as done
+ */
+export function standingOf(
+  view: View,
+  observed: ObservedService,
+  isRollback: boolean,
+  now: number,
+): Standing {
+  const { service, tasks, replicas } = observed;
+  const isUpdateDue =
+    !isJob(service) &&
+    service.updateStatus === undefined &&
+    outdatedTasksOf(view, service).some(({ status }) => status.state === 'running');
+  const gate = updateWaitOf(view, service, now);
+  const progress = progressOf(observed, { isRollback, isUpdateDue, gate });
+  if (progress.state === 'done' && lacksLiveTask(view, service, replicas))
+    return { name: service.spec.Name, state: 'waiting', text: noLiveTaskText(view, tasks) };
+  const slow = progress.state === 'waiting' && slowStepOf(view, service, now);
+  const text = progress.text + (slow ? `: ${slow}` : '');
+  const awaitsVolume =
+    progress.state !== 'done' && tasks.some((task) => waitsForVolume(view, task));
+  return { name: service.spec.Name, ...progress, text, ...(awaitsVolume && { awaitsVolume }) };
+}
+
+const waitsForVolume = (view: View, task: Task): boolean =>
+  (isWaiting(task) || task.isStranded === true) &&
+  task.status.err !== undefined &&
+  localClaimsOf(view, task).length + pinnedPathsOf(view, task).length > 0;
+
+/**
+ * Returns the service without the status of its paused update, unless a gate has stopped that update.
+ * An update stays paused after its tasks have recovered, so only the tasks show whether its version runs.
+ */
+function unpaused(service: Service): Service {
+  const { updateStatus: _, ...rest } = service;
+  return isPaused(service) && !isGated(service) ? rest : service;
+}
+
+/**
+ * Reports whether a member of the service's replicated database is still rolling back.
+ * Members that never took the change roll back at once, and the release goes on until the member that failed has done so too.
+ */
+const awaitsPeersRollback = (view: View, { spec }: Service): boolean =>
+  servicesOfQuorum(view, quorumOf(spec)).some(
+    ({ updateStatus }) => updateStatus?.state === 'rollback_started',
+  );
+
+/** Returns the progress of each of the release's services. A rollback runs no jobs, and so waits for none. */
+export function serviceStandings(
+  view: View,
+  release: Release,
+  now: number,
+  { ignoresPause = false } = {},
+): readonly Standing[] {
+  const { stack, restores, undone, work, meta } = release;
+  const isRollback = restores !== undefined || undone !== undefined;
+  const own = servicesOf(view, stack)
+    .filter((service) => undone ?? !work?.pruned.includes(service.id))
+    .filter((service) => !(isRollback && isJob(service)))
+    .map((service) => {
+      const isEarlier = (service.updateStatus?.startedAt ?? meta.createdAt) < meta.createdAt;
+      const acceptsRollback = isRollback || isEarlier;
+      const hasOwnSpec = acceptsRollback || service.updateStatus?.state !== 'rollback_paused';
+      const judged = ignoresPause && hasOwnSpec ? unpaused(service) : service;
+      const standing = standingOf(view, observeService(view, judged, now), acceptsRollback, now);
+      if (standing.state === 'failed' && awaitsPeersRollback(view, service))
+        return { ...standing, state: 'waiting' as const };
+      const prepared = release.likelyNodes?.find(({ serviceId }) => serviceId === service.id);
+      return standing.state === 'waiting' && prepared?.nodeIds.length === 0
+        ? { ...standing, text: `${standing.text} (no node could fetch its image in advance)` }
+        : standing;
+    });
+  return isRollback ? [...own, ...stoppingNodes(view, stack)] : own;
+}
+
+/** Returns the stack's services that do not run. An update that was rolled back does not count. */
+export const brokenServices = (view: View, stack: string, now: number): readonly Standing[] =>
+  servicesOf(view, stack)
+    .map((service) => standingOf(view, observeService(view, service, now), true, now))
+    .filter(({ state }) => state !== 'done');
+
+/** Reports whether the service has converged on its spec. A paused update is ignored, because its tasks may have recovered since. */
+export const runsItsSpec = (view: View, service: Service, now: number): boolean =>
+  standingOf(view, observeService(view, unpaused(service), now), true, now).state === 'done';
+
+/** Returns how long all tasks of the stack have run, in ms, or undefined if a service is broken or cannot be reached. */
+export function ranForMs(view: View, stack: string, now: number): number | undefined {
+  const services = servicesOf(view, stack).filter((service) => !isJob(service));
+  if (services.length === 0 || !services.every((service) => runsItsSpec(view, service, now)))
+    return undefined;
+  if (siteStandings(view, stack, now).some(({ isPending }) => !isPending)) return undefined;
+  if (hidesFault(view, stack)) return undefined;
+  return wellForMs(services.flatMap((service) => replicasIn(view, service, now)));
+}
+
+/** A routed task that has not passed its start after this time may never do so, ms. */
+const heldMs = 60_000;
+
+/** Reports whether the service's update is replacing tasks, and no new one has failed, lacks a node, or has long kept its route waiting. */
+export function isProgressing(view: View, name: string, now: number): boolean {
+  const service = view.serviceByName(name);
+  const isHeld = ({ status: { state, err }, meta }: Task): boolean =>
+    err !== undefined &&
+    (state === 'pending' || (state === 'starting' && now - meta.updatedAt >= heldMs));
+  const isStuck = (task: Task): boolean =>
+    task.specVersion === service?.specVersion && (endedItself(task) || isHeld(task));
+  return (
+    service !== undefined &&
+    isActive(service) &&
+    ![...view.tasksOfService(service.id)].some(isStuck)
+  );
+}
+
+/** Returns a waiting standing for each live node that still runs replaced tasks of the stack. */
+export function stoppingNodes(view: View, stack: string): readonly Standing[] {
+  const stopping = [...view.list('task')].filter(
+    ({ desired, status, serviceLabels }) =>
+      status.state === 'running' && !isWanted(desired) && stackOf(serviceLabels) === stack,
+  );
+  return [...new Set(stopping.flatMap(({ nodeId }) => view.node(nodeId) ?? []))]
+    .filter(({ status }) => status.state === 'ready')
+    .map((node) => ({
+      name: nodeNameOf(node, 'hostname'),
+      state: 'waiting',
+      text: 'stopping tasks',
+    }));
+}
+
+export interface SiteStanding extends Standing {
+  /** It waits for a certificate or a first check. That never fails a release. */
+  readonly isPending?: true;
+}
+
+/** Returns the stack's proxy routes that do not work yet. */
+export function siteStandings(view: View, stack: string, now: number): readonly SiteStanding[] {
+  const names = servicesOf(view, stack).flatMap(({ spec }) =>
+    httpRoutesOf(spec.Labels) ? spec.Name : [],
+  );
+  if (names.length === 0) return [];
+  return domainsOf(view, now).flatMap(({ ID, Routes, Pending, Reason = '' }) =>
+    Routes.flatMap(({ Service: name, Error: error, MayPass, Waiting }): SiteStanding[] => {
+      if (!names.includes(name)) return [];
+      if (error) return [{ name, state: MayPass ? 'waiting' : 'failed', text: error }];
+      if (Waiting) return [{ name, state: 'waiting', text: Waiting }];
+      return Pending ? [{ name: ID, state: 'waiting', text: Reason, isPending: true }] : [];
+    }),
+  );
+}

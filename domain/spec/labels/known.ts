@@ -1,0 +1,118 @@
+/** The labels with settings. Misspelled ones are refused, because a nightly job without its schedule would run at once. */
+import type { Labels, ServiceSpec } from '../../model/spec.ts';
+import { meant, nearest } from '../../common/nearest.ts';
+import { satisfiesLabel } from '../constraint.ts';
+import { accessLabels } from './access.ts';
+import { backupLabels } from './backup.ts';
+import { canaryLabels } from './canary.ts';
+import { clientLabel } from './client.ts';
+import { clusterLabels, swarmNameLabel } from './cluster.ts';
+import { groupsLabel, noNewPrivilegesLabel, restartLabel, sidecarLabel } from './compose.ts';
+import { drainLabel } from './drain.ts';
+import { engineLabels } from './engine.ts';
+import { envSecretsLabel } from '../env-secrets.ts';
+import { invalid } from '../faults.ts';
+import { dispatchLabels, jobTemplateLabels } from '../job-template.ts';
+import { outageGraceLabel } from './outage.ts';
+import { httpLabels, labelsBeside, withoutRouteName } from './http.ts';
+import { jobLabels } from './job.ts';
+import { labelDescriptions } from './descriptions.ts';
+import { placementLabel, priorityLabel, startLabel, zoneLabel } from './read.ts';
+import { volumeBackupLabels } from './mount.ts';
+import { publishLabels } from './publish.ts';
+import { quorumLabel } from './quorum.ts';
+import { gateLabels } from './gate.ts';
+import { scaleLabels } from './scale.ts';
+import { scheduleLabels } from './schedule.ts';
+import { tmpfsLabel } from './tmpfs.ts';
+import { directoriesLabel, volumeLabels } from './volume.ts';
+import { windowLabels } from './window.ts';
+
+/** The labels that each kind of object accepts. A label without a description does not compile. */
+export const knownLabels = {
+  service: [
+    ...scheduleLabels,
+    ...Object.values(jobLabels),
+    ...Object.values(jobTemplateLabels),
+    ...Object.values(dispatchLabels),
+    ...windowLabels,
+    ...canaryLabels,
+    ...publishLabels,
+    ...gateLabels,
+    ...scaleLabels,
+    placementLabel,
+    priorityLabel,
+    startLabel,
+    restartLabel,
+    clientLabel,
+    directoriesLabel,
+    ...Object.values(volumeLabels),
+    ...Object.values(httpLabels),
+    drainLabel,
+    outageGraceLabel,
+    quorumLabel,
+  ],
+  container: [
+    ...accessLabels,
+    sidecarLabel,
+    groupsLabel,
+    envSecretsLabel,
+    noNewPrivilegesLabel,
+    tmpfsLabel,
+    ...Object.values(engineLabels),
+    ...Object.values(backupLabels),
+  ],
+  cluster: [...clusterLabels, swarmNameLabel, volumeLabels.policy, outageGraceLabel],
+  node: [zoneLabel, satisfiesLabel],
+  volume: Object.values(volumeBackupLabels),
+  network: [],
+} as const satisfies Readonly<Record<string, readonly (keyof typeof labelDescriptions)[]>>;
+type Holder = keyof typeof knownLabels;
+const holders = Object.keys(knownLabels) as readonly Holder[];
+const all: readonly string[] = Object.keys(labelDescriptions);
+
+const hints: Readonly<Record<Holder, string>> = {
+  service: ': --label, in a stack file "labels" below "deploy"',
+  container: ': --container-label, in a stack file "labels" of the service instead of "deploy"',
+  cluster: ': natswarm swarm label',
+  node: '',
+  volume: ': --mount volume-label, in a Compose file "labels" in the top-level "volumes"',
+  network: '',
+};
+
+/** Reports whether a label has natswarm's prefix, or is within two edits of a known label: `natswam.schedule`, `natswarm-schedule`. */
+const isOurs = (name: string): boolean =>
+  /^\s*natswarm\./i.test(name) || nearest(name, all, 2) !== undefined;
+
+/**
+ * Throws for a label that looks like one of natswarm's, but does not exist for this kind of object.
+ * @param before the object's present labels, which may stay
+ */
+export function checkLabelNames(holder: Holder, labels: Labels, before: Labels = {}): void {
+  const own: readonly string[] = knownLabels[holder];
+  for (const name of Object.keys(labels)) {
+    const plain = withoutRouteName(name);
+    if (own.includes(plain) || Object.hasOwn(before, name) || !isOurs(name)) continue;
+    const right = holders
+      .filter((one) => (knownLabels[one] as readonly string[]).includes(plain))
+      .map((one) => `the ${one}'s${hints[one]}`);
+    if (right.length > 0) throw invalid(`label ${name} is ${right.join('; or ')}`);
+    const hint =
+      own.length > 0
+        ? meant(name, labelsBeside(name) ?? own)
+        : `: a ${holder} has none that begin with natswarm`;
+    throw invalid(`unknown label ${name}${hint}`);
+  }
+}
+
+/** Throws for unknown natswarm labels on a service or its containers. The labels in `before`, its present and previous specs, may stay. */
+export function checkServiceLabelNames(
+  { Labels: labels, TaskTemplate }: ServiceSpec,
+  ...before: readonly (ServiceSpec | undefined)[]
+): void {
+  const ofServices = before.map((spec) => spec?.Labels);
+  checkLabelNames('service', labels, Object.assign({}, ...ofServices));
+  const ofContainers = before.map((spec) => spec?.TaskTemplate.ContainerSpec.Labels);
+  const own = TaskTemplate.ContainerSpec.Labels ?? {};
+  checkLabelNames('container', own, Object.assign({}, ...ofContainers));
+}

@@ -1,0 +1,75 @@
+/** How the routing mesh publishes the ports of a service, from labels, because Docker's spec has no fields for it. */
+
+import type { Labels, PortConfig } from '../../model/spec.ts';
+import { ipv4Number } from '../../common/ipv4.ts';
+import type { ServiceRow } from '../../model/network-rows.ts';
+import { invalid } from '../faults.ts';
+import { checkBooleanLabel, labelOf } from './read.ts';
+
+export const takeOverLabel = 'natswarm.publish.take-over';
+const names = {
+  hidesClients: 'natswarm.publish.snat',
+  prefersLocal: 'natswarm.publish.prefer-local',
+  bind: 'natswarm.publish.bind',
+  bindPorts: 'natswarm.publish.bind-ports',
+  takesOver: takeOverLabel,
+} as const;
+export const publishLabels = Object.values(names);
+
+export type Publishing = Required<Pick<ServiceRow, 'hidesClients' | 'prefersLocal'>> &
+  Pick<ServiceRow, 'bind' | 'takesOver'>;
+
+/** A valid interface name of Linux; a value that looks like an address must be one. */
+const interfaceName = /^(?![\d.]+$)[\w.-]{1,15}$/;
+const isPlace = (text: string): boolean =>
+  ipv4Number(text) !== undefined || interfaceName.test(text);
+
+/** Returns the address or interface to which each individually bound port is published, by a key such as `8181/tcp`. */
+export const portBindingsIn = (labels: Labels): ReadonlyMap<string, string> =>
+  new Map(
+    labelOf(labels, names.bindPorts)
+      ?.split(',')
+      .map((entry) => {
+        const [, port = '', protocol = 'tcp', place = ''] =
+          /^([1-9]\d{0,4})(?:\/(tcp|udp|sctp))?=(.*)$/.exec(entry.trim()) ?? [];
+        return [`${port}/${protocol}`, place];
+      }),
+  );
+
+export function checkPublishLabels(labels: Labels): void {
+  if (![...portBindingsIn(labels).values()].every(isPlace))
+    throw invalid(`label ${names.bindPorts} must be a list such as 8181=127.0.0.1,53/udp=eth1`);
+  for (const name of [names.hidesClients, names.prefersLocal, names.takesOver])
+    checkBooleanLabel(labels, name);
+  const place = labelOf(labels, names.bind);
+  if (place !== undefined && !isPlace(place))
+    throw invalid(`label ${names.bind} must be an IPv4 address or the name of a network interface`);
+}
+
+/** Returns how a service's ports are published. It ignores invalid values, which earlier versions may have stored. */
+export function publishingOf(labels: Labels): Publishing {
+  const place = labelOf(labels, names.bind);
+  return {
+    hidesClients: labelOf(labels, names.hidesClients) === 'true',
+    prefersLocal: labelOf(labels, names.prefersLocal) === 'true',
+    ...(place !== undefined && isPlace(place) && { bind: place }),
+    ...(labelOf(labels, names.takesOver) === 'true' && { takesOver: true }),
+  };
+}
+
+/** Separates the ports that have their own address. */
+export function splitByBinding(
+  all: readonly PortConfig[],
+  labels: Labels,
+): Pick<ServiceRow, 'ports' | 'boundPorts'> {
+  const bindings = portBindingsIn(labels);
+  const bindOf = (port: PortConfig): string =>
+    bindings.get(`${port.PublishedPort}/${port.Protocol}`) ?? '';
+  const boundPorts = all
+    .map((port) => ({ ...port, bind: bindOf(port) }))
+    .filter(({ bind }) => isPlace(bind));
+  return {
+    ports: all.filter((port) => bindOf(port) === ''),
+    ...(boundPorts.length > 0 && { boundPorts }),
+  };
+}

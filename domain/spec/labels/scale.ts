@@ -1,0 +1,225 @@
+/** How a service scales by its load, from labels, because Docker's spec has no fields for it. */
+import { durationWithin } from '../../common/duration.ts';
+import { limits } from '../../common/limits.ts';
+import { usesMesh } from '../../model/ports.ts';
+import type { Labels, ServiceSpec, TaskSpec } from '../../model/spec.ts';
+import { shortenedInTests } from '../../common/test-waits.ts';
+import { invalid } from '../faults.ts';
+import { figureIn } from '../figure.ts';
+import { labelOf } from './read.ts';
+import { type ProbeUrl, probeUrlIn } from '../probe-url.ts';
+
+const names = {
+  min: 'natswarm.scale.min',
+  max: 'natswarm.scale.max',
+  cpu: 'natswarm.scale.cpu',
+  memory: 'natswarm.scale.memory',
+  url: 'natswarm.scale.url',
+  target: 'natswarm.scale.target',
+  metric: 'natswarm.scale.metric',
+  connections: 'natswarm.scale.connections',
+  idle: 'natswarm.scale.idle',
+} as const;
+export const scaleLabels = Object.values(names);
+
+export type Measure = 'cpu' | 'memory';
+
+/** A measure with the use that a task should have on average. */
+export interface ScaleTarget {
+  /** What is measured. `load` is the service's custom metric. */
+  readonly measure: Measure | 'load' | 'connections';
+  /** The target usage, as a share of `reserved`. */
+  readonly share: number;
+  /** What a task reserves: processors, or bytes. For the custom metric and for connections, how much one task can handle. */
+  readonly reserved: number;
+  /** Whether the metric is that of all tasks together, rather than of each task. */
+  readonly isOfService?: boolean;
+}
+
+export interface ScaleRule {
+  /** The fewest replicas. With 0, the service scales to zero when it has no connections (`idleMsOf`). */
+  readonly min: number;
+  readonly max: number;
+  readonly targets: readonly ScaleTarget[];
+}
+
+const flags: Readonly<Record<Measure, string>> = {
+  cpu: '--reserve-cpu',
+  memory: '--reserve-memory',
+};
+const percentMax = 1_000;
+
+/** Parses a positive percentage, such as `70%` or `70`, into a fraction. Returns undefined for anything else. */
+function shareIn(text: string): number | undefined {
+  const percent = Number(/^(\d{1,4})\s*%?$/.exec(text)?.[1] ?? 0);
+  return percent > 0 && percent <= percentMax ? percent / 100 : undefined;
+}
+
+function countIn(text: string, least = 1): number | undefined {
+  const count = /^\d{1,6}$/.test(text) ? Number(text) : -1;
+  return count >= least && count <= limits.replicasMax ? count : undefined;
+}
+
+/** Returns what a task reserves, or its limit if it reserves nothing. */
+function reservedBy({ Resources }: TaskSpec, measure: Measure): number {
+  const { Reservations, Limits } = Resources ?? {};
+  return measure === 'cpu'
+    ? (Reservations?.NanoCPUs ?? Limits?.NanoCPUs ?? 0) / 1e9
+    : (Reservations?.MemoryBytes ?? Limits?.MemoryBytes ?? 0);
+}
+
+function targetOf({ Labels, TaskTemplate }: RuledSpec, measure: Measure): ScaleTarget | undefined {
+  const share = shareIn(labelOf(Labels, names[measure]) ?? '');
+  const reserved = reservedBy(TaskTemplate, measure);
+  return share === undefined || reserved <= 0 ? undefined : { measure, share, reserved };
+}
+
+/** The source of a service's custom metric: its URL, and the name of the Prometheus metric in the response, if any. */
+export interface LoadSource extends ProbeUrl {
+  readonly metric: string | undefined;
+}
+
+export function loadSourceOf(labels: Labels): LoadSource | undefined {
+  const url = probeUrlIn(labelOf(labels, names.url) ?? '');
+  return url && { ...url, metric: labelOf(labels, names.metric) };
+}
+
+/** Reports whether a bus client pushes the service's custom metric, instead of nodes querying a URL for it. */
+export const takesSentLoad = (labels: Labels): boolean =>
+  labelOf(labels, names.target) !== undefined && labelOf(labels, names.url) === undefined;
+
+function loadTargetOf(labels: Labels): ScaleTarget | undefined {
+  const source = loadSourceOf(labels);
+  const reserved = figureIn(labelOf(labels, names.target) ?? '', undefined) ?? 0;
+  if ((source === undefined && !takesSentLoad(labels)) || reserved <= 0) return undefined;
+  return { measure: 'load', share: 1, reserved, isOfService: source?.ownPort === undefined };
+}
+
+/** Returns the target for the number of connections per task, or undefined if the service does not scale by them. */
+function connectionsTargetOf(labels: Labels): ScaleTarget | undefined {
+  const reserved = countIn(labelOf(labels, names.connections) ?? '');
+  return reserved === undefined ? undefined : { measure: 'connections', share: 1, reserved };
+}
+
+type RuledSpec = Pick<ServiceSpec, 'Labels' | 'Mode' | 'TaskTemplate' | 'EndpointSpec'>;
+
+const sleeps = (labels: Labels): boolean => countIn(labelOf(labels, names.min) ?? '', 0) === 0;
+
+/** Returns the service's autoscaling rule, or undefined if it does not autoscale. */
+export function scaleRuleOf(spec: RuledSpec): ScaleRule | undefined {
+  const max = countIn(labelOf(spec.Labels, names.max) ?? (sleeps(spec.Labels) ? '1' : ''));
+  if (max === undefined || spec.Mode.Replicated === undefined) return undefined;
+  const used = (['cpu', 'memory'] as const).flatMap((measure) => targetOf(spec, measure) ?? []);
+  const others = [loadTargetOf(spec.Labels), connectionsTargetOf(spec.Labels)];
+  const targets = [...used, ...others.filter((target) => target !== undefined)];
+  const min = Math.min(max, countIn(labelOf(spec.Labels, names.min) ?? '1', 0) ?? 1);
+  return targets.length === 0 && min > 0 ? undefined : { min, max, targets };
+}
+
+const idleMsDefault = 300_000;
+/** The shortest idle time, ms. It must span several of the nodes' reports. */
+const idleMsMin = shortenedInTests(30_000);
+const idleMsMax = 30 * 86_400_000;
+const idleIn = (text: string): number | undefined => durationWithin(text, idleMsMin, idleMsMax);
+
+/** Returns the time without connections after which the service scales to zero, ms, or undefined if it never does. */
+export const idleMsOf = (spec: RuledSpec): number | undefined =>
+  scaleRuleOf(spec)?.min === 0
+    ? (idleIn(labelOf(spec.Labels, names.idle) ?? '') ?? idleMsDefault)
+    : undefined;
+
+/** Reports whether the service is scaled to zero until a client connects. */
+export const isAsleep = (spec: RuledSpec): boolean =>
+  spec.Mode.Replicated?.Replicas === 0 && idleMsOf(spec) !== undefined;
+
+/** Reports whether nodes count the service's connections. */
+export const isCounted = (spec: RuledSpec): boolean => {
+  const { min, targets = [] } = scaleRuleOf(spec) ?? {};
+  return min === 0 || targets.some(({ measure }) => measure === 'connections');
+};
+
+/** Reports whether nodes measure the CPU and memory usage of the service's tasks for autoscaling. */
+export const isMeasured = (labels: Labels): boolean =>
+  labelOf(labels, names.cpu) !== undefined || labelOf(labels, names.memory) !== undefined;
+
+function checkLoadLabels(labels: Labels): void {
+  const [url, target, metric] = [names.url, names.target, names.metric].map((name) =>
+    labelOf(labels, name),
+  );
+  if (url === undefined && metric !== undefined)
+    throw invalid(`label ${names.metric} needs the label ${names.url}`);
+  if (url === undefined && target === undefined) return;
+  if (url !== undefined && loadSourceOf(labels) === undefined)
+    throw invalid(
+      `label ${names.url} must be a URL such as http://:9100/load, which queries each task, or http://queue/length`,
+    );
+  if (target === undefined) throw invalid(`label ${names.url} needs the label ${names.target}`);
+  if (loadTargetOf(labels) === undefined)
+    throw invalid(`label ${names.target} must be a number above 0, such as 100`);
+  if (metric !== undefined && !/^[a-zA-Z_:][\w:]{0,199}$/.test(metric))
+    throw invalid(`label ${names.metric} must be the name of a metric, such as requests_in_flight`);
+}
+
+/** Reports whether the service has a virtual IP or a mesh port, which is where its connections are counted. */
+const hasEntrance = ({ EndpointSpec, TaskTemplate }: RuledSpec): boolean =>
+  usesMesh(EndpointSpec) ||
+  (EndpointSpec?.Mode !== 'dnsrr' && (TaskTemplate.Networks ?? []).length > 0);
+
+function checkConnectionLabels(spec: RuledSpec): void {
+  const [connections, idle] = [names.connections, names.idle].map((name) =>
+    labelOf(spec.Labels, name),
+  );
+  if (connections !== undefined && countIn(connections) === undefined)
+    throw invalid(`label ${names.connections} must be a number from 1 to ${limits.replicasMax}`);
+  const isSleeper = sleeps(spec.Labels);
+  if (idle !== undefined && !isSleeper) throw invalid(`label ${names.idle} needs ${names.min}=0`);
+  if (idle !== undefined && idleIn(idle) === undefined)
+    throw invalid(`label ${names.idle} must be a duration from 30s to 30d, such as 10m`);
+  if ((connections !== undefined || isSleeper) && !hasEntrance(spec))
+    throw invalid(
+      `label ${isSleeper ? `${names.min}=0` : names.connections} requires a published port or a virtual IP: set --publish or --network`,
+    );
+}
+
+export function checkScaleLabels(spec: RuledSpec): void {
+  const { Labels, Mode, TaskTemplate } = spec;
+  const given = scaleLabels.find((name) => labelOf(Labels, name) !== undefined);
+  if (given === undefined) return;
+  if (Mode.Replicated === undefined)
+    throw invalid(`label ${given} is for services in mode replicated`);
+  for (const [name, least] of [
+    [names.min, 0],
+    [names.max, 1],
+  ] as const) {
+    const text = labelOf(Labels, name);
+    if (text !== undefined && countIn(text, least) === undefined)
+      throw invalid(`label ${name} must be a number from ${least} to ${limits.replicasMax}`);
+  }
+  const target = [names.cpu, names.memory, names.url, names.target, names.connections].find(
+    (name) => labelOf(Labels, name) !== undefined,
+  );
+  // a service that only sleeps has one task at most
+  if (labelOf(Labels, names.max) === undefined && (target !== undefined || !sleeps(Labels)))
+    throw invalid(`label ${target ?? given} needs the label ${names.max}`);
+  checkLoadLabels(Labels);
+  checkConnectionLabels(spec);
+  if (!isMeasured(Labels) && loadTargetOf(Labels) === undefined && !isCounted(spec))
+    throw invalid(
+      `label ${given} needs ${names.connections}, ${names.cpu}, ${names.memory} or ${names.target}`,
+    );
+  for (const measure of ['cpu', 'memory'] as const) {
+    const text = labelOf(Labels, names[measure]);
+    if (text === undefined) continue;
+    if (shareIn(text) === undefined)
+      throw invalid(
+        `label ${names[measure]} must be a percentage from 1 to ${percentMax}, such as 70%`,
+      );
+    if (reservedBy(TaskTemplate, measure) <= 0)
+      throw invalid(
+        `label ${names[measure]} is a percentage of the task's reservation: set ${flags[measure]}`,
+      );
+  }
+  const { min = 1, max = 1 } = scaleRuleOf(spec) ?? {};
+  if (Number(labelOf(Labels, names.min) ?? min) > max)
+    throw invalid(`label ${names.min} must not be above ${names.max}`);
+}

@@ -1,0 +1,41 @@
+import type { Service } from '../../model/objects.ts';
+import { isMeshPort, isOpen, portKey } from '../../model/ports.ts';
+import type { NetworkAttachmentConfig, PortConfig, TaskSpec } from '../../model/spec.ts';
+import { volumesSavedBy } from '../../spec/labels/backup.ts';
+import { hasClientLabel } from '../../spec/labels/client.ts';
+import { ownerNameOf } from '../../spec/labels/compose.ts';
+import { httpRoutesOf } from '../../spec/labels/http.ts';
+import { quorumOf } from '../../spec/labels/quorum.ts';
+import { kindRow, listIn } from './kind.ts';
+
+/** Describes services for the store. Each index returns the keys under which `view.where('service', index, key)` finds a service. */
+export const serviceKind = kindRow<Service>()({
+  hasVersionOfSpec: true,
+  indexes: {
+    /** Names are unique without regard to case. */
+    name: ({ spec }) => spec.Name.toLowerCase(),
+    /** Every port that it publishes or should publish, as `tcp/8080`. */
+    port: ({ spec, endpoint }) =>
+      [...portsIn(spec.EndpointSpec?.Ports), ...portsIn(endpoint?.ports)]
+        .filter((port) => !isOpen(port))
+        .map(portKey),
+    network: ({ spec }) =>
+      listIn<NetworkAttachmentConfig>(
+        (spec.TaskTemplate as TaskSpec | null | undefined)?.Networks,
+      ).flatMap(({ Target }) => Target ?? []),
+    /** Sidecars, by the name of their owner. */
+    owner: ({ spec }) => ownerNameOf(spec.TaskTemplate)?.toLowerCase(),
+    /** Backup jobs, by their volumes. */
+    backup: ({ spec }) => volumesSavedBy(spec.TaskTemplate),
+    /** Dispatched jobs, by the name of their template. */
+    template: ({ dispatch }) => dispatch?.template,
+    unfinished: ({ dispatch }) => (dispatch?.stage === 'finished' ? undefined : dispatch?.template),
+    client: ({ spec }) => (hasClientLabel(spec.Labels) ? 'client' : undefined),
+    /** The services of a replicated database, by its cluster. */
+    quorum: ({ spec }) => quorumOf(spec),
+    routed: ({ spec }) => httpRoutesOf(spec.Labels) && 'routed',
+    mesh: ({ endpoint }) => (portsIn(endpoint?.ports).some(isMeshPort) ? 'mesh' : undefined),
+  },
+});
+
+const portsIn = (value: unknown): readonly PortConfig[] => listIn<PortConfig>(value);

@@ -1,0 +1,272 @@
+import type { BackupTerms } from '../../model/backup-terms.ts';
+import { textDigest } from '../../orchestration/network/table-digest.ts';
+import { shellWord } from '../../common/shell.ts';
+import { sizeText } from '../../orchestration/volume-placement/overwrite.ts';
+import { utcTime } from '../../common/words.ts';
+
+/*
+ * Decisions about the snapshots in one volume's repository.
+ *
+ * - A history is the snapshots of one piece of data, whose identity each of them carries. Retention never crosses histories.
+ * - Data without snapshots begins a history only if the repository has no data, or with a user's consent.
+ * - A node of version 60a07b41 gives snapshots no identity (`initialHistory`), and drops that of a volume that moves through it. If the
+ *   swarm knows that the data is the same, it inherits the history: its snapshots then name the identities that they continue.
+ * - A snapshot counts only when it is complete, which is known after restic has stored it. The tags that say so are added to it. Where
+ *   that is impossible (restic needs an exclusive lock for it), a receipt carries them: a tiny snapshot of the same run.
+ * - The first pass of a run is read while the volume's users run. That of the latest backup is kept as the parent of the next one. Those
+ *   of failed runs since are kept as a last resort, and are restored only by their ID.
+ */
+
+/** A snapshot as restic lists it. */
+export interface StoredSnapshot {
+  readonly id: string;
+  /** The creation time, in ms since the epoch. */
+  readonly at: number;
+  readonly tags: readonly string[];
+  /** The size. It is unknown for snapshots of restic before 0.17. */
+  readonly bytes?: number | undefined;
+}
+
+/** A complete backup. */
+export interface Snapshot extends StoredSnapshot {
+  readonly history: string;
+  /** The IDs of all snapshots that its run stored, including a receipt and a first pass. */
+  readonly parts: readonly string[];
+  /** Set if the snapshot is only the first pass of a failed run. */
+  readonly isInconsistent?: true;
+}
+
+export const initialHistory = 'initial';
+export const snapshotTags = {
+  complete: 'complete',
+  receipt: 'receipt',
+  empty: 'empty',
+  firstPass: 'first-pass',
+  singleFile: 'single-file',
+} as const;
+
+/** Returns the value of the tag `name=value`, '' for a bare tag, or undefined if the tag is absent. */
+export const tagOf = ({ tags }: Pick<StoredSnapshot, 'tags'>, name: string): string | undefined =>
+  tags.find((tag) => tag.split('=')[0] === name)?.slice(name.length + 1);
+
+export const hasTag = (snapshot: Pick<StoredSnapshot, 'tags'>, name: string): boolean =>
+  tagOf(snapshot, name) !== undefined;
+
+const identityOf = (snapshot: StoredSnapshot): string => tagOf(snapshot, 'data') ?? initialHistory;
+
+const claim = 'inherits=';
+const claimsOf = ({ tags }: StoredSnapshot): readonly string[] =>
+  tags.filter((tag) => tag.startsWith(claim)).map((tag) => tag.slice(claim.length));
+
+/** Returns the complete backups among the stored snapshots, oldest first, each with its history. */
+export function completeSnapshots(stored: readonly StoredSnapshot[]): readonly Snapshot[] {
+  const runs = Map.groupBy(stored, (one) => tagOf(one, 'run') ?? one.id);
+  const complete = [...runs.values()].flatMap((parts) => {
+    const tagged = parts.find((one) => hasTag(one, snapshotTags.complete));
+    const receipt = parts.find((one) => hasTag(one, snapshotTags.receipt));
+    const proven =
+      receipt && parts.find(({ id }) => id.startsWith(tagOf(receipt, snapshotTags.receipt) || '-'));
+    const data = tagged ?? (proven && { ...proven, tags: [...proven.tags, ...receipt.tags] });
+    return data ? { ...data, parts: parts.map(({ id }) => id) } : [];
+  });
+  complete.sort((a, b) => a.at - b.at);
+  const heirs = new Map(
+    complete.flatMap((one) => claimsOf(one).map((old) => [old, identityOf(one)])),
+  );
+  return complete.map((one) => ({
+    ...one,
+    history: heirs.get(identityOf(one)) ?? identityOf(one),
+    ...(hasTag(one, snapshotTags.empty) && { bytes: 0 }),
+  }));
+}
+
+export const firstPassOf = (
+  stored: readonly StoredSnapshot[],
+  { parts }: Snapshot,
+): StoredSnapshot | undefined =>
+  stored.find((one) => parts.includes(one.id) && hasTag(one, snapshotTags.firstPass));
+
+/** Returns the snapshots that incomplete runs left behind, oldest first. */
+function remainsIn(stored: readonly StoredSnapshot[]): readonly StoredSnapshot[] {
+  const completed = new Set(completeSnapshots(stored).flatMap(({ parts }) => parts));
+  return stored
+    .filter((one) => hasTag(one, 'run') && !completed.has(one.id))
+    .sort((a, b) => a.at - b.at);
+}
+
+/** Returns the complete snapshots and the first passes of failed runs, oldest first. */
+export function listedSnapshots(stored: readonly StoredSnapshot[]): readonly Snapshot[] {
+  const inconsistent = remainsIn(stored)
+    .filter((one) => hasTag(one, snapshotTags.firstPass))
+    .map(
+      (one): Snapshot => ({
+        ...one,
+        history: identityOf(one),
+        parts: [one.id],
+        isInconsistent: true,
+      }),
+    );
+  return [...completeSnapshots(stored), ...inconsistent].sort((a, b) => a.at - b.at);
+}
+
+const inconsistentKept = 3;
+
+/** Returns the IDs of failed runs' snapshots to forget before a run, so that repeated failures do not fill the repository. */
+export function surplusRemains(
+  stored: readonly StoredSnapshot[],
+  dataId: string,
+): readonly string[] {
+  const own = remainsIn(stored).filter((one) => identityOf(one) === dataId);
+  const oldestKept = own.filter((one) => hasTag(one, snapshotTags.firstPass)).at(-inconsistentKept);
+  return own.filter(({ at }) => at < (oldestKept?.at ?? 0)).map(({ id }) => id);
+}
+
+/**
+ * Returns the tags that assign the next snapshot to a history, and that history's latest snapshot. Throws if the repository holds only
+ * backups of other data.
+ * @param terms absent in a task stored by version 60a07b41, which had neither data identities nor user consent
+ */
+export function nextHistory(
+  snapshots: readonly Snapshot[],
+  volume: string,
+  dataId: string,
+  terms: BackupTerms | undefined,
+): { readonly tags: readonly string[]; readonly previous: Snapshot | undefined } {
+  const continuing = (history: string) => {
+    const own = snapshots.filter((one) => one.history === history);
+    // claims are repeated, because the snapshot that made them first will expire
+    const claims = new Set(own.map(identityOf).filter((id) => id !== dataId));
+    return {
+      tags: [`data=${dataId}`, ...[...claims].map((id) => claim + id)],
+      previous: own.at(-1),
+    };
+  };
+  const newest = snapshots.at(-1);
+  if (newest === undefined || snapshots.some(({ history }) => history === dataId))
+    return continuing(dataId);
+  if (terms === undefined)
+    return continuing(newest.history === initialHistory ? initialHistory : dataId);
+  const isExpected = (terms.dataId ?? dataId) === dataId;
+  if (isExpected && terms.mayInherit) return continuing(newest.history);
+  const hasNoData = snapshots.every(({ bytes }) => bytes === 0);
+  if (hasNoData || (isExpected && terms.mayBranch)) return continuing(dataId);
+  throw new Error(
+    `the repository has backups of other data than volume ${volume} holds now, the latest from ${utcTime(newest.at)} (${sizeText(newest.bytes)}). Get that data back with "natswarm volume restore ${shellWord(volume)} --overwrite", or keep both the volume and those backups, and begin others with "natswarm volume backup ${shellWord(volume)} --new-history"`,
+  );
+}
+
+const dayMs = 86_400_000;
+/** For each retention rule, maps a snapshot to its period in UTC. Weeks begin on Monday; 1 January 1970 was a Thursday. */
+const periods: Readonly<Record<string, (snapshot: Snapshot) => string | number>> = {
+  last: ({ id }) => id,
+  hourly: ({ at }) => Math.floor(at / 3_600_000),
+  daily: ({ at }) => Math.floor(at / dayMs),
+  weekly: ({ at }) => Math.floor((at / dayMs + 3) / 7),
+  monthly: ({ at }) => new Date(at).toISOString().slice(0, 7),
+  yearly: ({ at }) => new Date(at).getUTCFullYear(),
+};
+
+/**
+ * Returns the snapshots that the rules retain. As in restic, `daily=7` retains the newest snapshot of each of the last seven days that have
+ * one.
+ */
+function retained(snapshots: readonly Snapshot[], keep: readonly string[]): readonly Snapshot[] {
+  return keep.flatMap((rule) => {
+    const [period = '', count] = rule.split('=');
+    const newest = new Map(snapshots.map((one) => [periods[period]?.(one), one]));
+    return [...newest.values()].slice(-Number(count));
+  });
+}
+
+/**
+ * Returns the snapshot's retention group. Groups are retained separately, so that snapshots of an emptied volume, and dumps (which cannot
+ * replace its files), never push out restorable snapshots.
+ */
+function kindOf(snapshot: Snapshot): string {
+  if (hasTag(snapshot, snapshotTags.empty)) return 'empty';
+  return tagOf(snapshot, 'method') === 'dump' ? 'dump' : 'files';
+}
+
+/**
+ * Returns the IDs to forget after the backup `run`: the expired snapshots of its history, and the leftovers of that history's failed runs.
+ * The snapshot `verified` is retained.
+ */
+export function expiredSnapshots(
+  stored: readonly StoredSnapshot[],
+  run: string,
+  keep: readonly string[],
+  verified?: string,
+): readonly string[] {
+  const all = completeSnapshots(stored);
+  const latest = all.find((one) => tagOf(one, 'run') === run);
+  if (latest === undefined) return [];
+  const own = all.filter(({ history }) => history === latest.history);
+  const groups = [...Map.groupBy(own, kindOf).values()];
+  const kept = [
+    latest,
+    ...own.filter(({ id }) => id === verified),
+    ...groups.flatMap((group) => retained(group, keep)),
+  ];
+  const needed = new Set([...kept, firstPassOf(stored, latest) ?? latest].map(({ id }) => id));
+  const byId = new Map(stored.map((one) => [one.id, one]));
+  for (const { id, parts } of kept)
+    if (!hasTag(byId.get(id) ?? latest, snapshotTags.complete))
+      for (const part of parts)
+        if (hasTag(byId.get(part) ?? latest, snapshotTags.receipt)) needed.add(part);
+  const identities = [latest.history, ...claimsOf(latest)];
+  const isOwn = (one: StoredSnapshot): boolean =>
+    hasTag(one, 'run') && identities.includes(identityOf(one));
+  return stored.filter((one) => isOwn(one) && !needed.has(one.id)).map(({ id }) => id);
+}
+
+/**
+ * Returns the snapshot to restore. Throws if there is none, or if the ID is ambiguous.
+ * @param id the start of a snapshot's ID; '' for the latest
+ * @param dataId the volume's present data, whose history is preferred
+ */
+export function chooseSnapshot(
+  snapshots: readonly Snapshot[],
+  volume: string,
+  id: string,
+  dataId?: string,
+): Snapshot {
+  const matches = snapshots.filter((one) => one.id.startsWith(id));
+  const see = `see "natswarm volume snapshots ${shellWord(volume)}"`;
+  if (id !== '' && matches.length > 1)
+    throw new Error(`several snapshots begin with ${id}: ${see}`);
+  const chosen = matches.findLast(({ history }) => history === dataId) ?? matches.at(-1);
+  if (chosen !== undefined) return chosen;
+  throw new Error(`volume ${volume} has no complete backup${id && ` ${id}: ${see}`}`);
+}
+
+/** Returns the snapshots that can replace a volume's files (no dumps): those of the history `dataId`, or all if that has none. */
+export function restorable<T extends { readonly history: string; readonly method: string }>(
+  snapshots: readonly T[],
+  dataId: string | undefined,
+): readonly T[] {
+  const files = snapshots.filter(({ method }) => method !== 'dump');
+  const own = files.filter(({ history }) => history === dataId);
+  return own.length > 0 ? own : files;
+}
+
+/** Returns the ID of a backup run. All runs with the same volumes share its prefix. */
+export const runIdOf = (volumes: readonly string[], unique: string): string =>
+  `${textDigest(volumes.toSorted().join())}.${unique}`;
+
+/**
+ * Returns each volume's latest snapshot. A run that failed between two commits leaves its volumes at different moments, and a database
+ * whose log is in a volume of its own would not survive that. The latest run that they all have is chosen then.
+ * @param lists the snapshots of each volume, the oldest first
+ */
+export function latestTogether<T extends { readonly run?: string | undefined }>(
+  lists: readonly (readonly T[])[],
+): readonly (T | undefined)[] {
+  const groupOf = (list: readonly T[]): string | undefined => list.at(-1)?.run?.split('.')[0];
+  return lists.map((list) => {
+    const peers = lists.filter((other) => groupOf(other) === groupOf(list));
+    const isCommon = (run: T['run']): boolean =>
+      peers.every((peer) => peer.some((one) => one.run === run));
+    const common = peers.map((peer) => peer.at(-1)?.run).find((run) => run && isCommon(run));
+    return list.findLast(({ run }) => common === undefined || run === common);
+  });
+}

@@ -1,0 +1,267 @@
+import * as v from 'valibot';
+import { daemonFault } from '../../common/errors.ts';
+import { limits } from '../../common/limits.ts';
+import type { Service } from '../../model/objects.ts';
+import type { Mount } from '../../model/spec.ts';
+import { directoryFates, type VolumeCopy } from '../../model/volume-home.ts';
+import { DirtyCheck } from '../../orchestration/planners/dirty.ts';
+import { shellWord } from '../../common/shell.ts';
+import { nodeMatches, parseConstraints } from '../../spec/constraint.ts';
+import { directoriesLabel } from '../../spec/labels/volume.ts';
+import { type Home, homesOf } from '../../store/homes.ts';
+import { hostOfNode } from '../../store/lookups.ts';
+import type { View } from '../../store/view.ts';
+import { isWanted } from '../../common/task-state.ts';
+import { pinningPaths } from '../transfers/pins.ts';
+import { firstSlotOf, ownClaimsOf } from '../../orchestration/volume-placement/claims.ts';
+import { hostOfCopy } from '../../orchestration/volume-placement/copies.ts';
+import {
+  cleanPath,
+  directoriesIn,
+  directoryNamesOf,
+  directoryOfMount,
+  holdsNoData,
+  isDirectory,
+  pathOfDirectory,
+  volumeWord,
+} from '../../orchestration/volume-placement/directories.ts';
+import { utcTime } from '../../common/words.ts';
+import { isRequired } from '../../orchestration/volume-placement/expectations.ts';
+import { mountsOf } from '../../orchestration/volume-placement/mounts.ts';
+
+/* Compares a deploy or rollback with the directories on the nodes, before it stops any task. */
+
+export interface NodePath {
+  readonly nodeId: string;
+  readonly path: string;
+}
+
+/** The schema of the nodes' current reports on paths. A node that does not respond has no entries. */
+export const pathReports = v.nullish(
+  v.pipe(
+    v.array(
+      v.object({
+        nodeId: v.string(),
+        path: v.string(),
+        realPath: v.optional(v.string()),
+        fate: v.optional(v.picklist(directoryFates)),
+        isAbsent: v.optional(v.literal(true)),
+        isEmpty: v.optional(v.literal(true)),
+      }),
+      'a list of reports',
+    ),
+    v.maxLength(limits.volumeHomesMax, 'a shorter list'),
+  ),
+  [],
+);
+export type PathReports = Readonly<v.InferOutput<typeof pathReports>>;
+
+export const reportOn = (reports: PathReports, nodeId: string, path: string) =>
+  reports.find((one) => one.nodeId === nodeId && one.path === path);
+
+/** Returns whether a tracked directory is `missing` or was `replaced` on a node, or undefined if neither is known. */
+export function fateOf(reports: PathReports, { id }: Home, { nodeId, state }: VolumeCopy) {
+  const report = reportOn(reports, nodeId, volumeWord(id));
+  if (report) return report.fate;
+  return isDirectory(id) && state === 'missing' ? state : undefined;
+}
+
+/** Returns the node and path of each home (the copy that tasks use) of those names that are tracked directories. */
+export const homePaths = (view: View, names: readonly string[]): readonly NodePath[] =>
+  [...new Set(names)].flatMap((name) => {
+    const path = pathOfDirectory(name);
+    return path ? homesOf(view.get('home', name)).map(({ nodeId }) => ({ nodeId, path })) : [];
+  });
+
+/**
+ * Checks the services' tracked directories and returns warnings. Throws if a running task would be replaced by one that cannot start.
+ * @param view has the new specs, and the old tasks
+ */
+export function checkDirectoriesOf(
+  view: View,
+  services: readonly Service[],
+  reports: PathReports,
+): readonly string[] {
+  const warnings = new Set<string>();
+  const refusals = new Set<string>();
+  for (const service of services) {
+    const slot = firstSlotOf(service);
+    const written = directoryNamesOf(
+      service.spec.Labels,
+      mountsOf(service).filter(({ ReadOnly }) => !ReadOnly),
+    );
+    for (const claim of ownClaimsOf(view, slot)) {
+      const home = view.get('home', claim.name) ?? { id: claim.name, copies: [] };
+      for (const copy of homesOf(home)) {
+        const fate = fateOf(reports, home, copy);
+        if (fate === 'replaced' && written.includes(home.id))
+          warnings.add(replacedText(view, home, copy));
+        if (fate === 'missing' && isRequired(view, slot, claim, copy))
+          (replacesTaskOn(view, service, copy.nodeId) ? refusals : warnings).add(
+            missingText(view, service, home, copy),
+          );
+      }
+    }
+  }
+  if (refusals.size > 0)
+    throw daemonFault(
+      'FailedPrecondition',
+      `nothing was changed, because ${[...refusals].join('. ')}`,
+    );
+  return [...warnings];
+}
+
+function replacesTaskOn(view: View, service: Service, nodeId: string): boolean {
+  if (service.spec.Mode.Replicated?.Replicas === 0) return false;
+  const check = new DirtyCheck(service);
+  return [...view.tasksOfService(service.id)]
+    .filter(
+      (task) => task.nodeId === nodeId && task.status.state === 'running' && isWanted(task.desired),
+    )
+    .some((task) => check.isDirty(task, view.node(nodeId)));
+}
+
+const wayBack = ({ id, lastBackupAt }: Home, flags = ''): string =>
+  `put the data back${lastBackupAt === undefined ? '' : `, or restore the backup of ${utcTime(lastBackupAt)} with "natswarm volume restore ${shellWord(volumeWord(id))}${flags}"`}`;
+
+/**
+ * Returns the warning about a replaced directory. The new directory has files, so the advice omits `--overwrite`: without it, the restore
+ * first shows both copies.
+ */
+const replacedText = (view: View, home: Home, copy: VolumeCopy): string =>
+  `${volumeWord(home.id)} was replaced on node ${hostOfCopy(view, copy)}, for example by a new checkout, so new tasks do not see what was written to the old one. Unless you have copied it, ${wayBack(home)}${home.lastBackupAt === undefined ? '' : ', with --snapshot if a backup has run since'}. If the service only reads it, mount it with ":ro"`;
+
+function missingText(view: View, { spec }: Service, home: Home, copy: VolumeCopy): string {
+  const path = volumeWord(home.id);
+  return `${path} is missing or empty on node ${hostOfCopy(view, copy)}, and a new task of ${spec.Name} cannot start without its data: ${wayBack(home, ' --overwrite')}. To start empty, run "natswarm volume release ${shellWord(path)}". If it never needs a backup, keep an empty directory there, and add "${path}=none" to the label ${directoriesLabel}`;
+}
+
+type Mounted = Partial<Pick<Mount, 'Source' | 'Target' | 'ReadOnly'>>;
+
+export interface MountChange {
+  readonly target: string;
+  readonly from: string;
+  readonly to: string;
+}
+
+/** Returns the writable mounts whose source changes. */
+export const changedMounts = (
+  before: readonly Mounted[],
+  after: readonly Mounted[],
+): readonly MountChange[] =>
+  before.flatMap(({ Source = '', Target = '', ReadOnly }) => {
+    const target = cleanPath(Target);
+    const next = after.find((one) => cleanPath(one.Target ?? '') === target);
+    const [from, to] = [cleanPath(Source), cleanPath(next?.Source ?? '')];
+    const mayHaveData = from !== '' && !ReadOnly && !holdsNoData(from);
+    return mayHaveData && to !== '' && to !== from ? { target, from, to } : [];
+  });
+
+/**
+ * Returns the warning about a mount whose source changes.
+ * @param where such as ` on node one`
+ */
+export const changedMountText = (
+  service: string,
+  { target, from, to }: MountChange,
+  where = '',
+): string =>
+  `${service} starts without ${from}${where}, and mounts ${to} at ${target} instead. No data is copied or deleted, so the service may find outdated data, or none`;
+
+/**
+ * Returns the mounts whose source a rollback changes, each with its service and the nodes of its tasks.
+ * @param view has the services before their rollback
+ */
+function changesOf(view: View, restored: readonly Service[]) {
+  return restored.flatMap((service) => {
+    const present = view.serviceByName(service.spec.Name) ?? service;
+    const nodeIds = new Set(
+      [...view.tasksOfService(present.id)].flatMap(({ nodeId }) => nodeId || []),
+    );
+    const listed = directoriesIn(service.spec.Labels);
+    const withData = mountsOf(service).filter(
+      (mount) => directoryOfMount(listed, mount)?.method !== 'none',
+    );
+    return changedMounts(mountsOf(present), withData).map((change) => ({
+      ...change,
+      service,
+      nodeIds: [...nodeIds],
+    }));
+  });
+}
+
+/** Returns the bind mount sources that the next tasks of pinned services need. */
+function neededSources(view: View, restored: readonly Service[]) {
+  return restored.flatMap((service) => {
+    const { Labels, TaskTemplate } = service.spec;
+    const paths = mountsOf(service).flatMap((mount) => {
+      const { Source = '', ReadOnly } = mount;
+      if (!pinningPaths(service).includes(Source)) return [];
+      const listed = directoryOfMount(directoriesIn(Labels), mount);
+      if (listed === undefined || listed.method === 'none')
+        return { path: cleanPath(Source), isCreated: false };
+      // the node creates a tracked directory, which is of use only to a task that can fill it
+      return ReadOnly ? { path: listed.path, isCreated: true } : [];
+    });
+    const constraints = parseConstraints(TaskTemplate.Placement?.Constraints ?? []);
+    return [...view.list('node')]
+      .filter((node) => nodeMatches(constraints, node) && replacesTaskOn(view, service, node.id))
+      .flatMap(({ id }) => paths.map((one) => ({ ...one, nodeId: id, name: service.spec.Name })));
+  });
+}
+
+/**
+ * Checks that a rollback's bind mount sources exist. A deploy creates the directories of its checkout, but those of an earlier release may
+ * have been deleted. Throws if a task could not start, and returns warnings for those that start with an empty directory.
+ */
+export function checkRollbackSources(
+  view: View,
+  restored: readonly Service[],
+  reports: PathReports,
+): readonly string[] {
+  const absent = neededSources(view, restored).filter(
+    ({ nodeId, path }) => reportOn(reports, nodeId, path)?.isAbsent,
+  );
+  const causes = [
+    ...new Set(
+      absent.map(
+        ({ nodeId, path, name }) =>
+          `${name} would mount ${path}, which no longer exists on node ${hostOfNode(view, nodeId)}`,
+      ),
+    ),
+  ];
+  const remedy = 'check out the earlier version and deploy that';
+  if (absent.every(({ isCreated }) => isCreated))
+    return causes.map(
+      (cause) => `${cause}, so it gets an empty directory. For its files, ${remedy}`,
+    );
+  throw daemonFault(
+    'FailedPrecondition',
+    `nothing was changed, because ${causes.join('; ')}. Create what is missing, or ${remedy}`,
+  );
+}
+
+/** Returns the paths on which the nodes must report before a rollback. */
+export const rollbackPaths = (view: View, restored: readonly Service[]): readonly NodePath[] => [
+  ...homePaths(
+    view,
+    restored.flatMap((one) => directoryNamesOf(one.spec.Labels, mountsOf(one))),
+  ),
+  ...neededSources(view, restored),
+  ...changesOf(view, restored).flatMap(({ from, to, nodeIds }) =>
+    nodeIds.flatMap((nodeId) => [from, to].map((path) => ({ nodeId, path }))),
+  ),
+];
+
+/** Returns warnings about the mounts whose source a rollback changes. Two symbolic links to one directory do not count as a change. */
+export function rollbackMountWarnings(
+  view: View,
+  restored: readonly Service[],
+  reports: PathReports,
+): readonly string[] {
+  const real = (nodeId: string, path: string): string =>
+    reportOn(reports, nodeId, path)?.realPath ?? path;
+  return changesOf(view, restored)
+    .filter(({ from, to, nodeIds }) => !nodeIds.some((id) => real(id, from) === real(id, to)))
+    .map((change) => changedMountText(change.service.spec.Name, change));
+}

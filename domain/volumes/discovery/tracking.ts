@@ -1,0 +1,232 @@
+import { backupEnded } from '../backups/backup.ts';
+import { limits } from '../../common/limits.ts';
+import { isGlobal, isJob } from '../../model/mode.ts';
+import type { Task } from '../../model/objects.ts';
+import { awaitsStart, endedUnstarted, isHere, isWaiting } from '../../model/task-phase.ts';
+import type { VolumeCopy } from '../../model/volume-home.ts';
+import { lacksSourceVolume } from '../../orchestration/scheduler/volumes-from.ts';
+import { backupPlanOf } from '../../spec/labels/backup.ts';
+import { engineLabels } from '../../spec/labels/engine.ts';
+import {
+  anonymousVolumeName,
+  directoriesLabel,
+  isVolumeName,
+  keepsAnonymousAt,
+  volumeLabels,
+} from '../../spec/labels/volume.ts';
+import type { Change } from '../../store/changes.ts';
+import { type Home, homesOf } from '../../store/homes.ts';
+import type { View } from '../../store/view.ts';
+import { isTerminal, isWanted } from '../../common/task-state.ts';
+import {
+  evictions,
+  localMountsOf,
+  ownClaimsOf,
+  sidecarsOf,
+  slotNameOf,
+  tasksUsing,
+  userNameOf,
+  userSince,
+  volumeNamesOf,
+  volumePolicyOf,
+} from '../../orchestration/volume-placement/claims.ts';
+import { copiesIn, copyOn, newCopy } from '../../orchestration/volume-placement/copies.ts';
+import { HomeDrafts } from '../../orchestration/volume-placement/drafts.ts';
+import { needsSurvey, stopsUsers, volumesAround } from '../../orchestration/volume-placement/homes.ts';
+import { isUnnamedIn, keptPathsOf } from '../../orchestration/volume-placement/kept-paths.ts';
+import { awaiting, confirmed, discovered, diverged, forgotten } from '../../orchestration/volume-placement/lifecycle.ts';
+import { isUnknownMove, lastMoveOf } from '../../orchestration/volume-placement/marks.ts';
+import type { Reports } from '../../orchestration/volume-placement/sizes.ts';
+
+/**
+ * Updates the records of local volumes (`Home`) from what tasks do. A record lists the volume's copies on the nodes; a copy that tasks use
+ * is a home. A survey searches the nodes for a volume that has no home.
+ */
+
+export const hasDirectories = (view: View, serviceId: string): boolean =>
+  view.service(serviceId)?.spec.Labels?.[directoriesLabel] !== undefined;
+
+/** Reports cheaply whether a task can affect the volume records. */
+export const mayUseVolumes = (
+  view: View,
+  { spec, status, serviceId, serviceName, serviceLabels }: Task,
+): boolean =>
+  hasDirectories(view, serviceId) ||
+  localMountsOf(spec).length > 0 ||
+  (status?.container?.volumes ?? status?.container?.unnamedVolumes) !== undefined ||
+  spec?.ContainerSpec?.Labels?.[engineLabels.volumesFrom] !== undefined ||
+  serviceLabels?.[volumeLabels.peers] !== undefined ||
+  sidecarsOf(view, serviceName).length > 0;
+
+/** Adopts the volumes of running tasks, records completed backups, and stops the tasks that use a volume which a backup reads, or lack one. */
+export function planHomes(view: View, tasks: readonly Task[], now: number): readonly Change[] {
+  const homes = new HomeDrafts(view);
+  const stopped: Task[] = [];
+  const assigned = tasks
+    .filter(({ nodeId }) => nodeId !== '')
+    .toSorted((a, b) => a.meta.createdAt - b.meta.createdAt);
+  const newest = new Map(assigned.map((task) => [userNameOf(view, task), task]));
+  for (const task of assigned) {
+    const service = view.service(task.serviceId);
+    if (service === undefined) continue;
+    const backup = backupPlanOf(task.spec);
+    const runsEverywhere = isGlobal(service) && !isJob(service);
+    if (runsEverywhere && isHere(task) && lacksSourceVolume(view, task)) stopped.push(task);
+    if (volumePolicyOf(view, service) === 'any') noteUntracked(homes, task);
+    else if (backup === undefined) {
+      if (newest.get(userNameOf(view, task)) === task) adopt(view, homes, task);
+      if (hasStarted(task)) confirm(view, homes, task, now);
+    } else if (stopsUsers(task))
+      stopped.push(
+        ...tasksUsing(view, backup.volume, task.nodeId).filter(({ spec }) => !backupPlanOf(spec)),
+      );
+    else if (isTerminal(task.status.state))
+      for (const home of backup.volumes.flatMap(({ name }) => homes.get(name) ?? []))
+        homes.set(backupEnded(view, home, task));
+  }
+  for (const { id } of view.where('home', 'stage', 'new')) followFirstTasks(view, homes, id);
+  return [...homes.changes(), ...evictions(stopped)];
+}
+
+/** Records what has become of the tasks that were placed on a volume's new homes. One that is deleted may have started. */
+function followFirstTasks(view: View, homes: HomeDrafts, name: string): void {
+  for (const copy of copiesIn(homes.get(name), 'live')) {
+    const home = homes.get(name);
+    if (home === undefined || home.transfer || copy.firstTasks === undefined) continue;
+    const tasks = copy.firstTasks.map((id) => view.task(id));
+    const isUnstarted = tasks.every((task) => task && (awaitsStart(task) || endedUnstarted(task)));
+    const open = tasks.flatMap((task) => (task && awaitsStart(task) ? task.id : []));
+    homes.set(awaiting(home, copy, isUnstarted ? open : undefined));
+  }
+}
+
+const hasStarted = ({ runningAt, status }: Task): boolean =>
+  runningAt !== undefined || status.container !== undefined;
+
+/** Records that a task which ignores homes (policy `any`) runs on the old copy of a moved volume, which has therefore diverged. */
+function noteUntracked(homes: HomeDrafts, task: Task): void {
+  if (!isHere(task)) return;
+  for (const name of volumeNamesOf(task)) {
+    const home = homes.get(name);
+    const copy = copyOn(home, task.nodeId);
+    if (home && copy?.state === 'moved') homes.set(diverged(home, copy));
+  }
+}
+
+/** Reports whether any container of the slot has run. Until then, its volume has no data, not even from a predecessor. */
+const hasSlotRun = (view: View, { serviceId, slot }: Task): boolean =>
+  [...view.tasksOfService(serviceId)].some(
+    (task) => task.slot === slot && task.runningAt !== undefined,
+  );
+
+/**
+ * Records the task's volumes as homes on its node. A node reports only the paths of anonymous volumes, not their names, so it cannot claim
+ * another slot's volume.
+ */
+function adopt(view: View, homes: HomeDrafts, task: Task): void {
+  const anonymousOf = `${task.serviceId}.${task.slot}`;
+  const room =
+    limits.anonymousVolumesMax - [...view.where('home', 'anonymousOf', anonymousOf)].length;
+  const added = keptPathsOf(task)
+    .filter((target) => keepsAnonymousAt(task, target))
+    .map((target) => anonymousVolumeName(task, target))
+    .filter((name) => isVolumeName(name) && !homes.get(name));
+  for (const name of added.slice(0, room)) {
+    const claim = { name, user: slotNameOf(task), isPinned: false };
+    homes.set({ id: name, anonymousOf, copies: [] });
+    if (hasSlotRun(view, task)) homes.bind(claim, task.nodeId, task.id);
+    else homes.place(claim, task.nodeId, task.id);
+  }
+  if (isHere(task) && isWanted(task.desired) && !task.displaced)
+    for (const claim of ownClaimsOf(view, task)) homes.bind(claim, task.nodeId, task.id);
+}
+
+/** Records that the task has started on its volumes, which proves that they exist. */
+function confirm(view: View, homes: HomeDrafts, task: Task, now: number): void {
+  for (const { name } of ownClaimsOf(view, task)) {
+    if (isUnnamedIn(task, name)) continue;
+    const home = homes.get(name);
+    const copy = copyOn(home, task.nodeId);
+    // Tasks from before the volume was released prove nothing about the new copy.
+    if (
+      home &&
+      copy?.state === 'live' &&
+      (copy.confirmedAt ?? -1) < userSince(view, task.serviceId) &&
+      isWanted(task.desired)
+    )
+      homes.set(confirmed(home, copy, now));
+  }
+}
+
+/** Returns the volumes without a home that waiting tasks need. `isUrgent` is set if a task waits for the survey itself. */
+export function surveyDue(
+  view: View,
+  tasks: readonly Task[],
+): { readonly names: readonly string[]; readonly isUrgent: boolean } {
+  const names = new Set<string>();
+  let isUrgent = false;
+  for (const task of tasks.filter(isWaiting))
+    for (const name of volumesAround(view, task)) {
+      const home = view.get('home', name);
+      if (home ? homesOf(home).length > 0 : view.count('home') >= limits.volumeHomesMax) continue;
+      names.add(name);
+      isUrgent ||= needsSurvey(home, task);
+    }
+  return { names: [...names], isUrgent };
+}
+
+/** For each node, whether each of its volumes is shared; undefined for a node that has not responded. */
+export type Inventories = ReadonlyMap<string, ReadonlyMap<string, boolean> | undefined>;
+
+/** Returns the local volumes that a search has found for the first time. Their nodes must report on them before a task uses one. */
+export const newlyFound = (
+  view: View,
+  names: readonly string[],
+  inventories: Inventories,
+): readonly (readonly [Home, VolumeCopy])[] =>
+  names.flatMap((id) => {
+    const home = view.get('home', id) ?? { id, copies: [] };
+    return [...inventories]
+      .filter(([nodeId, volumes]) => volumes?.get(id) === false && !copyOn(home, nodeId))
+      .map(([nodeId]) => [home, newCopy(view, nodeId, 'found')] as const);
+  });
+
+/**
+ * Records what a search has found. It never changes a volume that has a home.
+ * @param reportsOn the reports on the copies of `newlyFound`, which may have the mark of a move
+ */
+export function surveyed(
+  view: View,
+  { names, isUrgent }: ReturnType<typeof surveyDue>,
+  inventories: Inventories,
+  at: number,
+  reportsOn?: (home: Home) => Reports,
+): readonly Change[] {
+  const homes = new HomeDrafts(view);
+  const nodes = [...inventories.keys()];
+  for (const id of names) {
+    let home: Home = homes.get(id) ?? { id, copies: [] };
+    if (homesOf(home).length > 0) continue;
+    for (const [nodeId, volumes] of inventories) {
+      const copy = copyOn(home, nodeId);
+      if (copy?.state === 'found' && volumes?.has(id) === false) home = forgotten(home, copy);
+      if (copy || !volumes?.has(id) || nodeId === home.transfer?.to) continue;
+      const found = newCopy(view, nodeId, 'found');
+      const { mark } = reportsOn?.(home)(found) ?? {};
+      home = discovered(
+        home,
+        isUnknownMove(mark, lastMoveOf(home)) ? { ...found, mark } : found,
+        at,
+      );
+    }
+    const holders = nodes.filter((nodeId) => inventories.get(nodeId)?.has(id));
+    const silent = home.isReleased ? [] : nodes.filter((nodeId) => !inventories.get(nodeId));
+    const mayBeShared = holders.length > 0 && (home.isShared || silent.length === 0);
+    homes.set({
+      ...home,
+      isShared: mayBeShared && holders.every((nodeId) => inventories.get(nodeId)?.get(id)),
+      survey: { at: isUrgent ? at : (home.survey?.at ?? at), silent },
+    });
+  }
+  return homes.changes();
+}

@@ -1,0 +1,213 @@
+import { durationIn } from '../../common/duration.ts';
+import {
+  isManagedJob,
+  isRecoveryOn,
+  managedLabel,
+  type Recovery,
+  recoveryId,
+  recoveryOf,
+} from '../../model/recovery.ts';
+import type { ServiceSpec } from '../../model/spec.ts';
+import type { VolumeHome } from '../../model/volume-home.ts';
+import { withSpec } from '../../orchestration/planners/next-version.ts';
+import { sameData } from '../../common/same-data.ts';
+import { backupPlanOf, volumesSavedBy } from '../../spec/labels/backup.ts';
+import type { NextRun } from '../../spec/labels/schedule.ts';
+import { convertServiceSpec } from '../../spec/service.ts';
+import { type Change, patchOf } from '../../store/changes.ts';
+import { homesOf } from '../../store/homes.ts';
+import type { Context, View } from '../../store/view.ts';
+import { emptyJob, forced, jobMount, jobName, withJobSettings } from '../backups/backup-job.ts';
+import { backupJobsOf, retentionIn } from '../../orchestration/volume-placement/backup-terms.ts';
+import {
+  awaitsConsent,
+  consentAdvice,
+  hasSchedule,
+  managedJobOf,
+  scheduledJobOf,
+} from '../backups/backup.ts';
+import { isOrphanedVolume, presentUsers, volumePolicyOf } from '../../orchestration/volume-placement/claims.ts';
+import { copiesIn, putHome } from '../../orchestration/volume-placement/copies.ts';
+import { isDirectory, volumeWord } from '../../orchestration/volume-placement/directories.ts';
+import { writtenTogether } from '../../orchestration/volume-placement/mounts.ts';
+import { repositoryProblem } from './repository.ts';
+import { excluded } from './volume-labels.ts';
+import { VolumeLabels } from './volume-settings.ts';
+
+/*
+ * The backup jobs that recovery manages: one for each volume, or for each group of volumes that share a freeze. The rules:
+ *
+ * 1. Every volume with data has a job, or a reason that the status shows (`exemptionOf`).
+ * 2. A user's own scheduled job takes the place of the managed one.
+ * 3. Removing a stack changes nothing about its backups: exclusion and retention outlive the labels that have set them.
+ * 4. A job is changed in place, because its tasks are the record of its last results.
+ */
+
+export const isExcluded = (home: VolumeHome, labels: VolumeLabels): boolean => {
+  const { use, settings } = labels.of(home.id);
+  return use ? settings.method === excluded : home.isExcluded === true;
+};
+
+/** Reports whether a task has ever stored data in the volume. Shared volumes do not count. */
+export const hasData = (home: VolumeHome): boolean =>
+  !home.isShared &&
+  homesOf(home).some(({ confirmedAt, firstTasks }) => confirmedAt !== undefined && !firstTasks);
+
+/** Returns the record that supersedes an unused directory record: another one for the same directory that is in use, or is newer. */
+export function successorOf(view: View, home: VolumeHome): VolumeHome | undefined {
+  const [own] = homesOf(home);
+  if (!own || !isDirectory(home.id) || presentUsers(view, home.id, own).length > 0)
+    return undefined;
+  const place = own.realPath ?? volumeWord(home.id);
+  return [...view.list('home')].find(
+    (other) =>
+      !other.isExcluded &&
+      copiesIn(other, 'live')
+        .filter(
+          ({ nodeId, realPath }) =>
+            nodeId === own.nodeId && (realPath ?? volumeWord(other.id)) === place,
+        )
+        .some(
+          (copy) =>
+            presentUsers(view, other.id, copy).length > 0 ||
+            (copy.confirmedAt ?? 0) > (own.confirmedAt ?? 0),
+        ),
+  );
+}
+
+/** Returns why recovery creates no backup job for a volume with data, or undefined if it needs one. */
+export function exemptionOf(
+  view: View,
+  home: VolumeHome,
+  labels: VolumeLabels,
+): string | undefined {
+  if (isExcluded(home, labels)) return 'it is excluded by its label';
+  if (homesOf(home).length > 1) return 'it is split: several nodes have their own data';
+  if (isOrphanedVolume(view, home)) return 'it is an anonymous volume of a removed service';
+  const [copy] = homesOf(home);
+  if (copy?.state === 'missing' && presentUsers(view, home.id, copy).length === 0)
+    return 'it was deleted from its node';
+  const successor = successorOf(view, home);
+  if (successor) return `it is the same directory as ${volumeWord(successor.id)}`;
+  if (awaitsConsent(view, home.id)) return consentAdvice;
+  const uses = labels.uses.get(home.id) ?? [];
+  const isUntracked = uses.every(({ service }) => volumePolicyOf(view, service) === 'any');
+  return uses.length > 0 && isUntracked ? 'it is not tracked (natswarm.volumes=any)' : undefined;
+}
+
+/** Returns the volumes that need a managed job, grouped so that each group shares one job. */
+function groupsOf(view: View, labels: VolumeLabels): readonly (readonly string[])[] {
+  const homes = [...view.list('home')].filter(
+    (home) =>
+      hasData(home) &&
+      exemptionOf(view, home, labels) === undefined &&
+      backupJobsOf(view, home.id).every((job) => isManagedJob(job) || !hasSchedule(job)),
+  );
+  const alike = Map.groupBy(homes, (home) => {
+    const { method = 'pause', schedule = '' } = labels.of(home.id).settings;
+    const { state, nodeId, isLost } = homesOf(home)[0] ?? {};
+    // a volume that is gone must not keep the others from their backup
+    return method === 'pause' && state === 'live' && !isLost ? `${nodeId} ${schedule}` : home.id;
+  });
+  return [...alike.values()].flatMap((some) =>
+    writtenTogether(
+      some.map(({ id }) => id),
+      labels.uses,
+    ),
+  );
+}
+
+function specOf(
+  view: View,
+  { settings: defaults }: Recovery,
+  volumes: readonly string[],
+  labels: VolumeLabels,
+  { Name, TaskTemplate: { ForceUpdate } }: ServiceSpec,
+): ServiceSpec {
+  const { settings, use } = labels.of(volumes[0] ?? '');
+  const { method = 'pause', schedule = defaults.schedule, command } = settings;
+  const keepOf = (name: string): string => {
+    const own = labels.of(name);
+    // the removal of a stack must not shorten the retention that its labels had set
+    const kept = own.use ? undefined : retentionIn(managedJobOf(view, name), name)?.join();
+    return own.settings.keep ?? kept ?? defaults.keep;
+  };
+  // the volumes share one freeze, which needs the most generous of their limits; 0 means none
+  const limitOf = (text: string): number => durationIn(text) || Number.MAX_VALUE;
+  const [maxDowntime] = volumes
+    .flatMap((name) => labels.of(name).settings.maxDowntime ?? [])
+    .sort((a, b) => limitOf(b) - limitOf(a));
+  const isPause = method === 'pause';
+  const own = isPause
+    ? {}
+    : { keep: keepOf(volumes[0] ?? ''), service: command && use?.service.spec.Name };
+  const empty = emptyJob(Name);
+  const spec = withJobSettings(
+    view,
+    {
+      ...empty,
+      Labels: { [managedLabel]: 'managed' },
+      TaskTemplate: { ...empty.TaskTemplate, ForceUpdate },
+    },
+    { secret: defaults.secret, method, schedule, command, maxDowntime, ...own },
+    volumes.map((name, i) => jobMount(name, i, isPause ? keepOf(name) : undefined)),
+  );
+  return convertServiceSpec(spec, { apiVersion: '', newName: () => Name });
+}
+
+/** Reports whether a user's backup request has yet to start this job. */
+const isRequested = ({ request }: Recovery, spec: ServiceSpec, executedAt = 0): boolean =>
+  request !== undefined &&
+  executedAt < request.at &&
+  (request.mayStop || backupPlanOf(spec.TaskTemplate)?.method !== 'stop');
+
+/** Creates, changes and removes the managed jobs, and starts all scheduled jobs when a user has requested that. */
+export function planRecoveryJobs(view: View, ctx: Context, nextRun: NextRun): readonly Change[] {
+  const recovery = recoveryOf(view);
+  if (recovery === undefined) return [];
+  const surplus = new Set([...view.list('service')].filter(isManagedJob));
+  const removals = (): readonly Change[] =>
+    [...surplus].map(({ id }) => ({ op: 'delete', kind: 'service', id }));
+  // Recovery was disabled. Its jobs are removed, and the snapshots remain.
+  if (recovery.enabledAt === undefined) return removals();
+  // a drill writes no backups, and an unfinished restore has volumes without their data
+  if (!isRecoveryOn(view)) return [];
+  const handled = recovery.request ? [patchOf('recovery', recoveryId, { request: undefined })] : [];
+  // the jobs keep their last valid secret, and the request ends so that its client sees the problem
+  if (repositoryProblem(view, recovery) !== undefined) return handled;
+  const labels = new VolumeLabels(view, ctx.now, nextRun);
+  const changes: Change[] = [...view.list('home')]
+    .filter((home) => isExcluded(home, labels) !== (home.isExcluded === true))
+    .map((home) => putHome({ ...home, isExcluded: home.isExcluded ? undefined : true }));
+  const names = new Set<string>();
+  for (const volumes of groupsOf(view, labels)) {
+    // each job goes to one group only, also when its volumes no longer belong together
+    const job = volumes
+      .map((name) => managedJobOf(view, name))
+      .find((one) => one && surplus.delete(one));
+    const base = job?.spec ?? emptyJob(jobName(view, volumes[0] ?? '', 'backup', ctx.newId, names));
+    names.add(base.Name.toLowerCase());
+    const spec = specOf(view, recovery, volumes, labels, base);
+    const isDue = isRequested(recovery, spec, job?.executedAt);
+    if (job === undefined) {
+      const run = isDue ? { runVersion: 1, executedAt: ctx.now } : { runVersion: 0 };
+      changes.push({
+        op: 'put',
+        kind: 'service',
+        object: { id: ctx.newId(), spec, specVersion: 1, ...run },
+      });
+    } else if (isDue || !sameData(spec, job.spec))
+      changes.push(withSpec(job, isDue ? forced(spec) : spec, ctx.now));
+  }
+  return [...removals(), ...changes, ...ownRuns(view, recovery, ctx.now), ...handled];
+}
+
+/** Returns the changes that start the users' own scheduled backup jobs after a backup request. */
+const ownRuns = (view: View, recovery: Recovery, now: number): readonly Change[] =>
+  [...view.list('service')]
+    .filter((job) => {
+      const [volume = ''] = volumesSavedBy(job.spec.TaskTemplate);
+      const isOwn = !isManagedJob(job) && scheduledJobOf(view, volume) === job;
+      return isOwn && isRequested(recovery, job.spec, job.executedAt);
+    })
+    .map((job) => withSpec(job, forced(job.spec), now));

@@ -1,0 +1,164 @@
+import { rebootLabels, usualAvailability } from '../../spec/labels/reboot.ts';
+import { nodeNameOf } from '../../model/node-names.ts';
+import type { Node } from '../../model/objects.ts';
+import type { RestoreServer } from '../../model/swarm-restore.ts';
+import type { Labels } from '../../model/spec.ts';
+import { normalizedPlatform } from '../../common/platform.ts';
+import {
+  type Constraint,
+  constraintText,
+  parseConstraints,
+  satisfiesLabel,
+} from '../../spec/constraint.ts';
+import { homesOf } from '../../store/homes.ts';
+import type { View } from '../../store/view.ts';
+import { listed } from '../../common/words.ts';
+
+/** Decides which new server replaces which lost nodes when a swarm is restored. */
+
+export interface NewServer {
+  readonly destination: string;
+  readonly hostname: string;
+  /** As `uname -m` prints it. */
+  readonly cpu: string;
+}
+
+const hostOf = (node: Node): string => nodeNameOf(node, 'hostname') || node.id;
+const archOf = (cpu: string): string => normalizedPlatform('linux', cpu).arch;
+const isManager = ({ spec }: Node): boolean => spec.Role === 'manager';
+
+/** Parses the `--map NODE=SERVER` options. A node is given by ID or hostname, a server by SSH destination or hostname. */
+function wishedMap(
+  nodes: readonly Node[],
+  servers: readonly NewServer[],
+  wishes: readonly string[],
+) {
+  const map = new Map<Node, NewServer>();
+  for (const wish of wishes) {
+    const [old = '', word] = wish.split(/=(.*)/);
+    const named = nodes.filter((node) => [node.id, hostOf(node)].includes(old));
+    const server = servers.find(({ destination, hostname }) =>
+      [destination, destination.replace(/^.*@/, ''), hostname].includes(word ?? ''),
+    );
+    if (named.length === 0)
+      throw new Error(
+        `--map ${wish}: the backup has no node ${old}, only ${listed(nodes.map(hostOf))}`,
+      );
+    if (server === undefined)
+      throw new Error(`--map ${wish}: expected NODE=DESTINATION, with one of the given servers`);
+    for (const node of named) map.set(node, server);
+  }
+  return map;
+}
+
+/**
+ * Returns the lost nodes that each server replaces. Explicit mappings come first, then equal hostnames. The other nodes are spread over the
+ * servers of their architecture: the managers first, and then by the size of their volumes.
+ */
+export function mapNodes(
+  view: View,
+  servers: readonly NewServer[],
+  wishes: readonly string[],
+): ReadonlyMap<NewServer, readonly Node[]> {
+  const copies = [...view.list('home')].flatMap(homesOf);
+  const bytesOn = (some: readonly Node[]): number =>
+    copies.reduce(
+      (sum, { nodeId, bytes = 1 }) => sum + (some.some(({ id }) => id === nodeId) ? bytes : 0),
+      0,
+    );
+  const nodes = [...view.list('node')].sort(
+    (a, b) =>
+      Number(isManager(b)) - Number(isManager(a)) ||
+      bytesOn([b]) - bytesOn([a]) ||
+      (hostOf(a) < hostOf(b) ? -1 : 1),
+  );
+  const map = wishedMap(nodes, servers, wishes);
+  for (const node of nodes) {
+    const namesake = servers.find(
+      ({ hostname }) => hostname.toLowerCase() === hostOf(node).toLowerCase(),
+    );
+    if (namesake && !map.has(node)) map.set(node, namesake);
+  }
+  const nodesOf = (server: NewServer): readonly Node[] =>
+    nodes.filter((node) => map.get(node) === server);
+  for (const node of nodes.filter((one) => !map.has(one))) {
+    const differs = ({ cpu }: NewServer): number =>
+      Number(archOf(cpu) !== archOf(node.description?.platform.architecture ?? cpu));
+    const [best] = servers.toSorted(
+      (a, b) =>
+        differs(a) - differs(b) ||
+        nodesOf(a).length - nodesOf(b).length ||
+        bytesOn(nodesOf(a)) - bytesOn(nodesOf(b)),
+    );
+    if (best) map.set(node, best);
+  }
+  return new Map(servers.map((server) => [server, nodesOf(server)]));
+}
+
+function constraintsIn(view: View): readonly Constraint[] {
+  const specs = [...view.list('service')].flatMap(({ spec, previousSpec }) => [spec, previousSpec]);
+  const texts = new Set(specs.flatMap((spec) => spec?.TaskTemplate.Placement?.Constraints ?? []));
+  // a platform cannot be made up
+  return parseConstraints([...texts]).filter(({ key }) => !/^node\.platform\./i.test(key));
+}
+
+/** Returns the labels with which a server meets every constraint that one of its nodes met, also in the next deploy of the same file. */
+function labelsFor(view: View, server: NewServer, nodes: readonly Node[]): Labels {
+  const [first] = nodes;
+  if (first === undefined) return {};
+  const all = Object.assign({}, ...nodes.toReversed().map(({ spec }) => spec.Labels)) as Labels;
+  const passing: readonly string[] = [
+    satisfiesLabel,
+    'ssh.destination',
+    ...Object.values(rebootLabels),
+  ];
+  const own = Object.fromEntries(Object.entries(all).filter(([name]) => !passing.includes(name)));
+  const names = nodes
+    .map(hostOf)
+    .filter((name) => name.toLowerCase() !== server.hostname.toLowerCase())
+    .map((value) => constraintText({ key: 'node.hostname', operator: '==', value }));
+  const standIn = (granted: readonly string[]): Node => ({
+    id: '',
+    meta: first.meta,
+    role: nodes.some(isManager) ? 'manager' : 'worker',
+    spec: { ...first.spec, Labels: { ...own, [satisfiesLabel]: granted.join() } },
+    status: { ...first.status, addr: '' },
+    ...(first.description && {
+      description: {
+        ...first.description,
+        hostname: server.hostname,
+        engine: { version: '', labels: {}, plugins: [] },
+      },
+    }),
+  });
+  const met = constraintsIn(view).filter(({ matches }) => nodes.some(matches));
+  // an earlier restore has granted these, and a file that is not deployed now may rely on them
+  const inherited = nodes
+    .flatMap(({ spec }) => spec.Labels[satisfiesLabel]?.split(/(?:(?<!\s)\s+)?,\s*/) ?? [])
+    .filter((text) => text.includes('=='));
+  const granted = new Set([...names, ...inherited]);
+  // each `==` that is granted may make a `!=` fail
+  for (const operator of ['==', '!='])
+    for (const one of met)
+      if (one.operator === operator && !one.matches(standIn([...granted])))
+        granted.add(constraintText(one));
+  return granted.size > 0 ? { ...own, [satisfiesLabel]: [...granted].join() } : own;
+}
+
+/** Returns the role, labels and availability of each new server. The first one is a manager, which receives the state. */
+export function restoreServers(
+  view: View,
+  map: ReturnType<typeof mapNodes>,
+): readonly RestoreServer[] {
+  const isActive = (node: Node): boolean => usualAvailability(node) === 'active';
+  const servers = [...map].map(
+    ([server, nodes]): RestoreServer => ({
+      destination: server.destination,
+      isManager: nodes.some(isManager),
+      replaces: nodes.map((node) => ({ hostname: hostOf(node), addr: node.status.addr })),
+      labels: labelsFor(view, server, nodes),
+      availability: nodes[0] && !nodes.some(isActive) ? usualAvailability(nodes[0]) : 'active',
+    }),
+  );
+  return servers.sort((a, b) => Number(b.isManager) - Number(a.isManager));
+}

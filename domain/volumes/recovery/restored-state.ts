@@ -1,0 +1,166 @@
+import { type Objects, ofKinds } from '../../store/kinds/table.ts';
+import { isGlobal, isJob, jobEndOf, jobRunOf } from '../../model/mode.ts';
+import type { Service, Task } from '../../model/objects.ts';
+import type { Recovery, SavedImage } from '../../model/recovery.ts';
+import type { Release } from '../../model/release.ts';
+import type { SwarmRestore } from '../../model/swarm-restore.ts';
+import type { VolumeHome } from '../../model/volume-home.ts';
+import { backupPlanOf } from '../../spec/labels/backup.ts';
+import { compact } from '../../common/compact.ts';
+import { scheduleOf } from '../../spec/labels/schedule.ts';
+import { homesOf } from '../../store/homes.ts';
+import { hasOutcome } from '../../spec/labels/job.ts';
+import { tasksOfRun } from '../../store/lookups.ts';
+import type { View } from '../../store/view.ts';
+import { isTerminal, isWanted } from '../../common/task-state.ts';
+import { hostOfCopy } from '../../orchestration/volume-placement/copies.ts';
+import { storageDigest } from './repository.ts';
+import { lostVolumes } from './restore-plan.ts';
+import { secretIdOf } from './state-runs.ts';
+import { verifyPlanOf } from './verify-plan.ts';
+
+export interface Restored {
+  readonly restore: SwarmRestore;
+  readonly images: readonly SavedImage[];
+  readonly now: number;
+  /** The new content of recovery's secret, as text and in base64. */
+  readonly settings: { readonly text: string; readonly data: string };
+}
+
+/**
+ * Returns the state with which a swarm restarts after the loss of all its nodes. It lists none of them, so it never contacts one. Each
+ * volume waits for its data, and each service for new tasks. Work that was complete is not repeated.
+ */
+export function restoredState(view: View, restored: Restored): Objects {
+  const { restore, settings } = restored;
+  const all = ofKinds<Objects>((kind) => [...view.list(kind)]);
+  const services = all.service.filter(({ spec }) => !verifyPlanOf(spec.TaskTemplate));
+  const secret = all.recovery[0]?.settings.secret.toLowerCase();
+  return {
+    ...all,
+    node: [],
+    evidence: [],
+    service: services.map((service) => restoredService(view, service, restored)),
+    task: services.flatMap((service) => keptTasks(view, service)),
+    home: lostVolumes(view).map((home) => lostHome(view, home, restore)),
+    // no backup has these files, and the restore reports that
+    hostPaths: [],
+    // a rollback in a drill would bring back what the drill leaves out
+    release: restore.isDrill ? [] : all.release.map(restoredRelease),
+    // their storage belongs to the real swarm, and a drill must not attach or delete it
+    volume: restore.isDrill ? [] : all.volume,
+    secret: all.secret.map((one) =>
+      one.spec.Name.toLowerCase() === secret
+        ? { ...one, spec: { ...one.spec, Data: settings.data } }
+        : one,
+    ),
+    recovery: all.recovery.map((recovery) => restoredRecovery(view, recovery, restored)),
+  };
+}
+
+const restoredRelease = (release: Release): Release =>
+  (release.work ?? release.request)
+    ? compact({
+        ...release,
+        outcome: 'cancelled' as const,
+        work: undefined,
+        request: undefined,
+        fetch: undefined,
+        likelyNodes: undefined,
+      })
+    : release;
+
+/**
+ * Reports whether the restore discards a scheduled job's latest run. An interrupted run is not repeated; the next one starts on schedule.
+ */
+function dropsRun(view: View, service: Service): boolean {
+  if (scheduleOf(service.spec) === undefined) return false;
+  const run = tasksOfRun(view, service);
+  const done = run.filter(({ status }) => status.state === 'complete').length;
+  const isComplete = done >= (service.spec.Mode.ReplicatedJob?.TotalCompletions ?? 0);
+  return !isComplete || isGlobal(service) || backupPlanOf(service.spec.TaskTemplate) !== undefined;
+}
+
+/** Returns the finished tasks that the restored state retains, so that completed work is not repeated. */
+function keptTasks(view: View, service: Service): readonly Task[] {
+  if (isGlobal(service) || dropsRun(view, service)) return [];
+  const slots = Map.groupBy([...view.tasksOfService(service.id)], ({ slot }) => slot);
+  return [...slots.values()].flatMap((tasks) => {
+    const ended = tasks.filter(({ status }) => isTerminal(status.state));
+    // a slot with a failed task and without its pending successor would count as failed for good
+    if (tasks.some((task) => isWanted(task.desired) && !ended.includes(task))) return [];
+    if (isJob(service)) return ended;
+    // its restart policy decides whether it runs again
+    const last = ended.toSorted((a, b) => a.meta.createdAt - b.meta.createdAt).at(-1);
+    return last?.status.state === 'complete' ? [last] : [];
+  });
+}
+
+function restoredService(view: View, service: Service, { restore, now }: Restored): Service {
+  const { spec } = service;
+  // the engine would send a drill's logs to the real collector
+  const TaskTemplate = restore.isDrill
+    ? compact({ ...spec.TaskTemplate, LogDriver: undefined })
+    : spec.TaskTemplate;
+  return compact({
+    ...service,
+    spec: { ...spec, TaskTemplate },
+    nextRunAt: undefined,
+    moving: undefined,
+    ...(dropsRun(view, service) && { runVersion: 0 }),
+    ...interruptedJob(service, now),
+  });
+}
+
+/**
+ * Returns the fields that mark an unfinished job as lost. The job may have finished after the backup, so it is not repeated. Its retention
+ * period restarts, because its caller was away too.
+ */
+function interruptedJob(job: Service, at: number): Pick<Service, 'jobEnd'> {
+  const awaitsOutcome =
+    hasOutcome(job) && scheduleOf(job.spec) === undefined && jobEndOf(job) === undefined;
+  if (job.jobDigest === undefined && !awaitsOutcome) return {};
+  const cause = 'the swarm was restored from a backup';
+  return { jobEnd: { run: jobRunOf(job), outcome: 'lost', cause, ...jobEndOf(job), at } };
+}
+
+/** Returns the volume's record with all its homes marked as lost, so that its tasks wait for a restore. */
+function lostHome(view: View, home: VolumeHome, { volumes }: SwarmRestore): VolumeHome {
+  const { snapshot } = volumes.find(({ name }) => name === home.id) ?? {};
+  const { verification } = home;
+  return compact({
+    ...home,
+    copies: homesOf(home).map((copy) => ({
+      ...copy,
+      hostname: hostOfCopy(view, copy),
+      isLost: true as const,
+    })),
+    transfer: undefined,
+    newHistoryAt: undefined,
+    verification: verification && compact({ ...verification, request: undefined }),
+    // the state may be older than the snapshot
+    lastBackupAt: snapshot?.at ?? home.lastBackupAt,
+  });
+}
+
+function restoredRecovery(
+  view: View,
+  recovery: Recovery,
+  { restore, images, settings }: Restored,
+): Recovery {
+  const { asOf: at } = restore;
+  return compact({
+    ...recovery,
+    restore,
+    exported: storageDigest(settings.text),
+    nextRunAt: undefined,
+    request: undefined,
+    imageRestore: undefined,
+    state: compact({
+      at,
+      secretId: secretIdOf(view, recovery),
+      repository: recovery.state?.repository,
+    }),
+    images: compact({ at, saved: images, test: recovery.images?.test }),
+  });
+}

@@ -1,0 +1,142 @@
+import { awaitsConsent, consentAdvice } from '../backups/backup.ts';
+import { authorityOf } from '../../managers/ca/signing.ts';
+import { isGlobal, isJob } from '../../model/mode.ts';
+import type { Service } from '../../model/objects.ts';
+import type { Mount } from '../../model/spec.ts';
+import { isHere } from '../../model/task-phase.ts';
+import { shellWord } from '../../common/shell.ts';
+import { backupPlanOf } from '../../spec/labels/backup.ts';
+import { labelsOfMount, volumeBackupLabels } from '../../spec/labels/mount.ts';
+import { stackOf } from '../../spec/labels/stack.ts';
+import { directoriesLabel, isNodeLocal, keepsAnonymousAt } from '../../spec/labels/volume.ts';
+import type { View } from '../../store/view.ts';
+import { pinningPaths } from '../transfers/pins.ts';
+import { firstSlotOf, stableName, volumePolicyOf } from '../../orchestration/volume-placement/claims.ts';
+import {
+  cleanPath,
+  directoriesIn,
+  directoryName,
+  directoryOfMount,
+  holdsNoData,
+  isSystemPath,
+  isTrackable,
+} from '../../orchestration/volume-placement/directories.ts';
+import { keptDataPathsOf } from '../../orchestration/volume-placement/kept-paths.ts';
+import { mountsOf } from '../../orchestration/volume-placement/mounts.ts';
+import { verifyPlanOf } from './verify-plan.ts';
+import { excluded } from './volume-labels.ts';
+
+/** Data that recovery does not back up, with the reason. */
+export interface Gap {
+  readonly name: string;
+  readonly reason: string;
+  readonly remedy?: string | undefined;
+  /** Set if a user has accepted the gap, or if it is not application data. */
+  readonly isExcluded?: true | undefined;
+  /** For a tracked directory whose backup needs a further step: the names of the gaps that its mounts were before it was tracked. */
+  readonly formerNames?: readonly string[];
+}
+
+export const gapName = ({ spec }: Service, { Source, Target }: Mount): string =>
+  `${Source || Target} (${spec.Name})`;
+
+/** Reports whether a volume's data is on network storage or a plugin rather than on the node that mounts it. */
+export const isOnNetwork = (view: View, { Type, Source = '', VolumeOptions }: Mount): boolean => {
+  const { Name, Options } = VolumeOptions?.DriverConfig ?? {};
+  return (
+    Type === 'volume' &&
+    (!isNodeLocal(Name, Options) || view.get('home', Source)?.isShared === true)
+  );
+};
+
+/** Returns why no tracked volume holds the mount's data, or undefined if one does or the mount has no data. */
+export function reasonFor(view: View, service: Service, mount: Mount): string | undefined {
+  const { Type, Source = '', ReadOnly, VolumeOptions } = mount;
+  const { Name: driver, Options } = VolumeOptions?.DriverConfig ?? {};
+  if (Type === 'bind') {
+    if (holdsNoData(Source)) return undefined;
+    return ReadOnly ? 'read-only bind mount, which new servers need too' : 'writable bind mount';
+  }
+  if (Type === 'cluster') return 'CSI volume';
+  if (Type !== 'volume' || Options?.['type'] === 'tmpfs') return undefined;
+  if (isOnNetwork(view, mount))
+    return `on network storage or a plugin (${Options?.['type'] ?? driver ?? 'as the nodes mount it'})`;
+  if (isGlobal(service)) return 'volume of a global service';
+  if (volumePolicyOf(view, service) === 'any')
+    return view.get('home', Source) ? undefined : 'not tracked (natswarm.volumes=any)';
+  if (Source === '')
+    return keepsAnonymousAt(
+      { serviceLabels: service.spec.Labels, ...(isJob(service) && { run: 0 }) },
+      cleanPath(mount.Target ?? ''),
+    )
+      ? undefined
+      : 'anonymous volume, which ends with its task';
+  return stableName(Source, firstSlotOf(service))
+    ? undefined
+    : 'its name changes with the task or node';
+}
+
+function gapOf(view: View, service: Service, mount: Mount): Gap | undefined {
+  const { Type, Source = '', ReadOnly } = mount;
+  const { Labels } = service.spec;
+  const [name, reason] = [gapName(service, mount), reasonFor(view, service, mount)];
+  if (reason === undefined) return undefined;
+  const listed = directoryOfMount(directoriesIn(Labels), mount);
+  if ((listed?.method ?? labelsOfMount(mount)[volumeBackupLabels.method]) === excluded)
+    return { name, reason: `${reason}, excluded by its label`, isExcluded: true };
+  if (Type !== 'bind') return { name, reason };
+  if (isSystemPath(cleanPath(Source))) return { name, reason, isExcluded: ReadOnly || undefined };
+  if (volumePolicyOf(view, service) === 'any') return { name, reason };
+  if (listed) return undefined;
+  if (Source.includes(',') || !isTrackable(cleanPath(Source)))
+    return { name, reason, remedy: 'give it a shorter path, without a comma' };
+  const isPinned = pinningPaths(service).length > 0 && Labels[directoriesLabel] === undefined;
+  const redeploy = isPinned && stackOf(Labels) ? 'deploy its stack again, or ' : '';
+  const consent = awaitsConsent(view, directoryName(cleanPath(Source)))
+    ? `; then ${consentAdvice}`
+    : '';
+  return {
+    name,
+    reason,
+    remedy: `${redeploy}list it in the service's label ${directoriesLabel}${consent}`,
+  };
+}
+
+/** Returns the kept anonymous volumes that cannot be backed up: those of a global service, and those that still have the engine's name. */
+function keptVolumeGaps(view: View, service: Service): readonly Gap[] {
+  const nameAt = (Target: string): string => gapName(service, { Type: 'volume', Target });
+  if (isGlobal(service))
+    return keptDataPathsOf(view, service)
+      .filter((path) => !mountsOf(service).some(({ Target }) => Target === path))
+      .map((path) => ({ name: nameAt(path), reason: 'volume of a global service' }));
+  if (volumePolicyOf(view, service) === 'any') return [];
+  const paths = [...view.tasksOfService(service.id)]
+    .filter(isHere)
+    .flatMap(({ status }) => status.container?.unnamedVolumes ?? []);
+  return [...new Set(paths)].map((path) => ({
+    name: nameAt(path),
+    reason: 'anonymous volume, which is backed up from the next task on',
+    remedy: `run "docker service update --force ${shellWord(service.spec.Name)}"`,
+  }));
+}
+
+/** Returns the data that services have outside of tracked volumes, and anything else that a restore cannot bring back. */
+export function untrackedData(view: View): readonly Gap[] {
+  const mounts = [...view.list('service')]
+    .filter(({ spec }) => !backupPlanOf(spec.TaskTemplate) && !verifyPlanOf(spec.TaskTemplate))
+    .flatMap((service) => [
+      ...mountsOf(service).flatMap((mount) => gapOf(view, service, mount) ?? []),
+      ...keptVolumeGaps(view, service),
+    ]);
+  const secrets = [...view.list('secret')]
+    .filter(({ spec }) => spec.Driver !== undefined)
+    .map(({ spec }) => ({
+      name: `secret ${spec.Name}`,
+      reason: 'its content comes from a driver',
+      isExcluded: true as const,
+    }));
+  const cluster = view.cluster();
+  const reason = 'an external CA holds it, so the state cannot be restored';
+  const root = cluster && !authorityOf(cluster) ? [{ name: 'the root key', reason }] : [];
+  return [...root, ...mounts, ...secrets];
+}

@@ -1,0 +1,137 @@
+import type { DiskSpace } from '../../common/disk-room.ts';
+import { limits } from '../../common/limits.ts';
+import type { Node } from '../../model/objects.ts';
+import { isRecoveryOn, recoveryOf } from '../../model/recovery.ts';
+import { isWaiting } from '../../model/task-phase.ts';
+import type { VerifyResult, VolumeHome } from '../../model/volume-home.ts';
+import { compact } from '../../common/compact.ts';
+import { never, type NextRun } from '../../spec/labels/schedule.ts';
+import type { Change } from '../../store/changes.ts';
+import { hostOfNode } from '../../store/lookups.ts';
+import type { View } from '../../store/view.ts';
+import { isTerminal } from '../../common/task-state.ts';
+import { lastBackupOf } from '../../orchestration/volume-placement/backup-terms.ts';
+import { mayRemoveSnapshots, scheduledJobOf } from '../backups/backup.ts';
+import { putHome } from '../../orchestration/volume-placement/copies.ts';
+import { conditionOf } from '../../orchestration/volume-placement/notices.ts';
+import { verifyPlanOf } from './verify-plan.ts';
+import type { VolumeLabels } from './volume-settings.ts';
+
+/* A verification is requested, gets a job on a node, and ends with a result. From the request on, backups remove no snapshots. */
+
+export const withVerification = (home: VolumeHome, fields: VolumeHome['verification']): Change =>
+  putHome({ ...home, verification: compact({ ...home.verification, ...fields }) });
+
+const jobRemoval = (view: View, { verification }: VolumeHome): readonly Change[] => {
+  const { id } = view.service(verification?.request?.jobId ?? '') ?? {};
+  return id === undefined ? [] : [{ op: 'delete', kind: 'service', id }];
+};
+
+/**
+ * Returns the changes that end a verification: they remove its job and record its result.
+ * @param result without one, it is cancelled
+ */
+export function verificationEnded(
+  view: View,
+  home: VolumeHome,
+  result?: Omit<VerifyResult, 'id'>,
+): readonly Change[] {
+  const { id = '' } = home.verification?.request ?? {};
+  const { last } = home.verification ?? {};
+  // a test without the check command does not refute a failed check
+  const stands =
+    last?.error &&
+    last.level === 'check' &&
+    result?.level === 'restore' &&
+    last.snapshot === result.snapshot;
+  const error = stands ? last.error : result?.error?.slice(0, limits.statusTextLengthMax);
+  const fields = result && {
+    last: compact({ ...(stands ? last : result), at: result.at, id, error }),
+    ...(error === undefined && { passed: result.snapshot }),
+  };
+  return [...jobRemoval(view, home), withVerification(home, { ...fields, request: undefined })];
+}
+
+/** Returns the ID of the node that runs the volume's current verification. */
+export function verifierOf(view: View, { verification }: VolumeHome): string | undefined {
+  const job = view.service(verification?.request?.jobId ?? '');
+  return job?.spec.TaskTemplate.Placement?.Constraints?.[0]?.slice('node.id=='.length);
+}
+
+/** How long a job may wait for its node to accept it, ms. */
+const waitLimitMs = 120_000;
+
+/**
+ * Records the result once a verification's job has finished. If the job lost its node, that proves nothing about the backup, so the
+ * verification starts again.
+ */
+export function followVerification(view: View, home: VolumeHome, now: number): readonly Change[] {
+  const { request } = home.verification ?? {};
+  if (request?.jobId === undefined) return [];
+  const job = view.service(request.jobId);
+  const [task] = view.tasksOfService(request.jobId);
+  const { state = 'new', err } = task?.status ?? {};
+  const hasEnded = ['complete', 'failed', 'rejected'].includes(state);
+  const nodeId = verifierOf(view, home) ?? '';
+  const wasStopped = isTerminal(state) && !hasEnded;
+  const hasLostNode = !hasEnded && !isAble(view.node(nodeId));
+  if (job === undefined || wasStopped || hasLostNode)
+    return [
+      ...jobRemoval(view, home),
+      withVerification(home, { request: compact({ ...request, jobId: undefined }) }),
+    ];
+  // scheduled verifications run one at a time, so one that cannot start must fail and make way
+  const isStuck = task !== undefined && isWaiting(task) && now - job.meta.createdAt > waitLimitMs;
+  if (!hasEnded && !isStuck) return [];
+  const { copies = [], check } = verifyPlanOf(job.spec.TaskTemplate) ?? {};
+  return verificationEnded(view, home, {
+    at: now,
+    level: check ? 'check' : 'restore',
+    snapshot: copies[0]?.snapshot,
+    hostname: hostOfNode(view, nodeId),
+    error: state === 'complete' ? undefined : (err ?? `its task is ${state}`),
+  });
+}
+
+/**
+ * Reports whether a requested verification may start. It waits for backups that began before the request, because they may still remove the
+ * snapshot that it would choose.
+ */
+export const mayBeginVerification = (view: View, { id, verification }: VolumeHome): boolean =>
+  verification?.request !== undefined &&
+  !verification.request.jobId &&
+  !mayRemoveSnapshots(view, id);
+
+/**
+ * Returns the volume whose scheduled verification is next, and its time. Verifications run one at a time. A failed one is repeated after
+ * the next backup.
+ */
+export function nextVerification(
+  view: View,
+  labels: VolumeLabels,
+  nextRun: NextRun,
+): { readonly home: VolumeHome; readonly at: number } | undefined {
+  const { enabledAt = 0, settings, restore } = recoveryOf(view) ?? {};
+  const homes = [...view.list('home')];
+  if (!settings || !isRecoveryOn(view) || homes.some(({ verification }) => verification?.request))
+    return undefined;
+  const due = homes.flatMap((home) => {
+    const backupAt = lastBackupOf(home);
+    const pattern = labels.of(home.id).settings.verifySchedule ?? settings.verifySchedule;
+    if (backupAt === undefined || pattern === never || !scheduledJobOf(view, home.id)) return [];
+    const { at: lastAt = 0, error } = home.verification?.last ?? {};
+    if (error !== undefined && backupAt > lastAt) return { home, at: backupAt };
+    // Occurrences at which there was nothing to test are skipped, not caught up.
+    const since = Math.max(lastAt, enabledAt, home.meta.createdAt, restore?.finishedAt ?? 0);
+    const at = nextRun({ pattern, timezone: 'UTC' }, since);
+    return at === undefined ? [] : { home, at };
+  });
+  return due.sort((a, b) => a.at - b.at)[0];
+}
+
+export const isAble = (node: Node | undefined): boolean =>
+  conditionOf(node) === undefined && node?.status.state === 'ready';
+
+/** Reports whether a copy fits on the disk and leaves a tenth of it or 1 GB free, whichever is less. */
+export const hasRoom = ({ free, size }: DiskSpace, bytes: number): boolean =>
+  free - bytes * 1.05 >= Math.min(size / 10, 1e9);

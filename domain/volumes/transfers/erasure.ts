@@ -1,0 +1,130 @@
+import { isDown } from '../../model/node-state.ts';
+import type { Observation, VolumeCopy, VolumeHome } from '../../model/volume-home.ts';
+import { shellWord } from '../../common/shell.ts';
+import type { Change } from '../../store/changes.ts';
+import { type Home, homesOf, isSameCopy } from '../../store/homes.ts';
+import { isNodeUp } from '../../store/lookups.ts';
+import type { View } from '../../store/view.ts';
+import { copiesIn, hostOfCopy, isUnfinished, putHome, volumeOfCopy } from '../../orchestration/volume-placement/copies.ts';
+import { erasing, forgotten, kept, modified, untouched } from '../../orchestration/volume-placement/lifecycle.ts';
+import { observed, type Reports } from '../../orchestration/volume-placement/sizes.ts';
+import { isPastReturn } from './transfer.ts';
+
+/**
+ * Decides whether a pruned copy of a volume may be erased now (rule 2 of `domain/orchestration/volume-placement/lifecycle.ts`). That usually needs proof that the
+ * volume's homes, the copies that its tasks use, still have the data.
+ */
+
+/** Returns why the state shows that the homes cannot replace a leftover copy, or undefined if it shows no such reason. */
+export function homeAbsence(view: View, home: Home): string | undefined {
+  const homes = homesOf(home);
+  const [missing] = copiesIn(home, 'missing');
+  const down = homes.find(({ nodeId }) => isDown(view.node(nodeId)));
+  if (homes.length === 0) return `volume ${home.id} has no available home`;
+  if (missing) return `volume ${home.id} is missing on node ${hostOfCopy(view, missing)}`;
+  const outdated = homes.find(({ mark }) => mark);
+  if (outdated) return `volume ${home.id} is outdated on node ${hostOfCopy(view, outdated)}`;
+  return down && `volume ${home.id} has no available home: node ${hostOfCopy(view, down)} is down`;
+}
+
+/** Reports whether a failed move's leftover waits for the move's source to return. Until then, it is the only reachable data. */
+export const awaitsSource = (view: View, home: Home, copy: VolumeCopy): boolean =>
+  isUnfinished(copy) &&
+  copy.proof !== 'none' &&
+  copy.erasingAt === undefined &&
+  homeAbsence(view, home) !== undefined;
+
+export const dueErasures = (view: View, home: Home): readonly VolumeCopy[] =>
+  home.transfer && isPastReturn(view, home.transfer)
+    ? []
+    : home.copies.filter(
+        (copy) => copy.isPruned && isNodeUp(view, copy.nodeId) && !awaitsSource(view, home, copy),
+      );
+
+/** Returns the copies whose nodes must report before this one is erased. */
+export function witnessesOf(view: View, home: Home, copy: VolumeCopy): readonly VolumeCopy[] {
+  if (copy.proof === 'none' || homeAbsence(view, home) !== undefined) return [];
+  return [...homesOf(home), ...(copy.erasingAt === undefined ? [copy] : [])];
+}
+
+/**
+ * Decides on an erasure from the witnesses' reports. The result is the copy if its node may erase it now. The mark in the log is not enough
+ * for that, because the home may have been lost since it was set.
+ * @param queried the volume's record at the time when the reports were requested
+ */
+export function judgeErasure(
+  view: View,
+  asked: VolumeHome,
+  target: VolumeCopy,
+  reportOf: Reports,
+  now: number,
+): { readonly changes: readonly Change[]; readonly result: VolumeCopy | undefined } {
+  if (view.get('home', asked.id)?.meta.version !== asked.meta.version)
+    return { changes: [], result: undefined };
+  const home = observed(view, asked, reportOf, now);
+  const decided = (next: Home, result?: VolumeCopy) => ({
+    changes: next === asked ? [] : [putHome(next)],
+    result,
+  });
+  const copy = home.copies.find((one) => isSameCopy(one, target));
+  if (!copy?.isPruned || awaitsSource(view, home, copy)) return decided(home);
+  const witnesses = witnessesOf(view, home, copy).map(reportOf);
+  const objection = copy.proof === 'none' ? undefined : objectionTo(view, home, copy, reportOf);
+  if (objection !== undefined) return decided(kept(home, copy, objection));
+  // no response means unknown
+  if (witnesses.includes(undefined)) return decided(home);
+  if (copy.erasingAt !== undefined) return decided(home, copy);
+  return decided(erasing(home, copy, now), { ...copy, erasingAt: now });
+}
+
+/** Returns why the reports forbid erasing the copy, or undefined if they do not. */
+function objectionTo(
+  view: View,
+  home: Home,
+  copy: VolumeCopy,
+  reportOf: Reports,
+): string | undefined {
+  const absence = homeAbsence(view, home);
+  if (absence !== undefined) return absence;
+  const where = (test: (report: Observation) => unknown): string | undefined => {
+    const one = homesOf(home).find((own) => test(reportOf(own) ?? { size: 'unknown' }));
+    return one && `on node ${hostOfCopy(view, one)}`;
+  };
+  const missing = where(({ size }) => size === 'missing');
+  if (missing) return `volume ${home.id} is missing ${missing}`;
+  const own = reportOf(copy);
+  if (own?.isEmpty !== false) return undefined;
+  const name = volumeOfCopy(home, copy);
+  const host = hostOfCopy(view, copy);
+  const advice = `Use it with "natswarm volume adopt ${shellWord(home.id)} --node ${shellWord(host)} --copy ${shellWord(name)}", or run "docker volume rm ${shellWord(name)}" on ${host}`;
+  const empty = where(({ isEmpty }) => isEmpty);
+  if (empty) return `volume ${home.id} is empty ${empty}, and this copy is not. ${advice}`;
+  const mayHaveFiles = own.noFilesIn !== 'all';
+  const withoutFiles = where(({ noFilesIn }) => noFilesIn);
+  if (mayHaveFiles && withoutFiles)
+    return `only empty directories were found in volume ${home.id} ${withoutFiles}, so this copy may have its last files. ${advice}`;
+  return undefined;
+}
+
+/** The prefixes of a node's refusal to erase a copy that does not match its record. */
+export const refusals = {
+  partlyErased: 'it may be partly deleted',
+  modified: 'its files have changed since the move',
+} as const;
+
+/** Records the result of a node's erasure: the copy is forgotten, or retained with the node's refusal. */
+export function copyErased(
+  view: View,
+  name: string,
+  target: VolumeCopy,
+  refusal?: string,
+): readonly Change[] {
+  const home = view.get('home', name);
+  const copy = home?.copies.find((one) => isSameCopy(one, target));
+  if (home === undefined || copy?.erasingAt === undefined) return [];
+  if (refusal === undefined) return [putHome(forgotten(home, copy))];
+  if (refusal.startsWith(refusals.partlyErased)) return [putHome(kept(home, copy, refusal))];
+  return [
+    putHome((refusal.startsWith(refusals.modified) ? modified : untouched)(home, copy, refusal)),
+  ];
+}
